@@ -7,7 +7,10 @@
 
 import { summaryOf, closingLine } from "./test-summary.ts";
 
-const child = Bun.spawn([process.execPath, "test", ...process.argv.slice(2)], {
+/** Ends a test or hook that hangs. Bun's 5 s also end sound ones: removing an installed package took 12 s on a busy disk. */
+const timeout = "--timeout=60000";
+
+const child = Bun.spawn([process.execPath, "test", timeout, ...process.argv.slice(2)], {
   cwd: `${import.meta.dir}/..`,
   stdin: "ignore",
   stdout: "inherit",
