@@ -6,6 +6,7 @@
 // (option-values.ts), which command takes which option (cli/commands.ts), what an option does, how a file is read
 // (cli/config-file.ts).
 
+import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
 
 export interface Option {
@@ -321,33 +322,14 @@ export const optionTable = {
     why: "earliest, latest, an offset, or a time as RFC 3339; the default is latest, with --until-end earliest",
   },
   ...groupOptions,
-  last: {
-    flag: "last",
-    env: null,
-    kind: "integer",
-    default: null,
-    min: 0,
-    max: 1_000_000,
-    unit: "N",
-    why: "Begin with the last N records of each partition",
-  },
-  max: {
-    flag: "max",
-    env: null,
-    kind: "integer",
-    default: null,
-    min: 1,
-    max: Number.MAX_SAFE_INTEGER,
-    unit: "N",
-    why: "Stop after N records",
-  },
-  untilEnd: {
-    flag: "until-end",
+  ...consumeOptions,
+  noOpen: {
+    flag: "no-open",
     env: null,
     kind: "flag",
     default: false,
     unit: "",
-    why: "Stop at the end of the topic as it is now, instead of waiting for more",
+    why: "Do not open the console in a browser",
   },
   printAs: {
     flag: "format",

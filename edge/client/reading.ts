@@ -19,6 +19,8 @@ export interface ReadOptions {
   readonly from?: Start;
   /** Default: all. */
   readonly partitions?: readonly number[];
+  /** Only records that match, chosen at the node: `state:paid total>100`. A page may then be empty before the end. */
+  readonly where?: string | undefined;
   /** 1 to 10,000; default 500. */
   readonly maxRecords?: number;
   /** Default 1 MiB; one record always comes. */
@@ -44,9 +46,9 @@ export interface Page {
  *  which the node would take for all. */
 export function startQuery(
   from: Start,
-  partitions: readonly number[] | undefined,
+  { partitions, where }: Pick<ReadOptions, "partitions" | "where">,
 ): URLSearchParams {
-  const query = new URLSearchParams();
+  const query = new URLSearchParams(where === undefined ? {} : { where });
   if (partitions?.length === 0) {
     const message = "Cannot read: partitions is an empty list; leave it out for all";
     throw new RivuletError(message, { code: "invalid_option" });
@@ -61,8 +63,8 @@ export function startQuery(
 }
 
 export function readAsk(topic: string, options: ReadOptions): Ask {
-  const { from = "earliest", partitions, signal, maxRecords, maxBytes, waitMs = 0 } = options;
-  const query = startQuery(from, partitions);
+  const { from = "earliest", signal, maxRecords, maxBytes, waitMs = 0 } = options;
+  const query = startQuery(from, options);
   if (maxRecords !== undefined) query.set("maxRecords", String(maxRecords));
   if (maxBytes !== undefined) query.set("maxBytes", String(maxBytes));
   if (waitMs > 0) query.set("waitMs", String(waitMs));

@@ -31,6 +31,8 @@ export interface ConsumeOptions {
   readonly from?: Start;
   /** Default: all, those that are made later included. */
   readonly partitions?: readonly number[];
+  /** Only records that match, chosen at the node: `state:paid total>100`. A cursor goes on with the same filter only. */
+  readonly where?: string | undefined;
   readonly signal?: AbortSignal;
   /** Retention passed the position. Absent: next() rejects with `gap`. A function: it is told, and reading goes on. */
   readonly onGap?: (gap: Gap) => void;
@@ -166,14 +168,13 @@ export class TailFollower {
   }
 
   #connect(): Promise<TailConnection> {
-    const { partitions } = this.#options;
     const from = this.#isAwaited ? "earliest" : (this.#options.from ?? "latest");
     const last = this.#events.findLast(({ id }) => id !== "")?.id ?? this.#cursor;
     const start = last === null ? from : { cursor: last };
     return TailConnection.open(this.#transport, {
       method: "GET",
       path: `/v1/topics/${segment(this.#topic)}/tail`,
-      query: startQuery(start, partitions),
+      query: startQuery(start, this.#options),
       headers: { accept: "text/event-stream" },
       repeatable: true,
       signal: this.#life.signal,

@@ -110,7 +110,7 @@ function startAtCursor(request: StartRequest, text: string): Start | Refusal {
     return refuse("topic_recreated", detail, { members: { topicId: view.topicId } });
   }
   if (cursor.filter !== null && cursor.filter !== filter?.sum) {
-    return invalid("The cursor was reached with another filter (key, keyPrefix, header)");
+    return invalid("The cursor was reached with another filter (key, keyPrefix, header, where)");
   }
   const at = new Map(cursor.positions.map(({ partition, offset }) => [partition, offset]));
   const beyond = cursor.positions.find(({ partition }) => partition >= view.partitions);

@@ -190,7 +190,8 @@ export class ReadAnswer {
       positions: this.#positions,
       maxRecords: maxRecords - this.#count,
       maxBytes: Math.min(pageBytes, room),
-      fetchBytes: filter === null ? Math.min(pageBytes, maxBytes) : scanBytes,
+      fetchBytes:
+        filter === null ? Math.min(pageBytes, maxBytes) : Math.ceil(scanBytes / filter.passes),
       minBytes,
       waitMs: this.#count > 0 ? 0 : waitMs,
       as,

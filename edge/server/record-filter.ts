@@ -1,16 +1,18 @@
-// Filters of reads and tails: which records a caller wants, by key and by header, decided where the records lie.
+// Filters of reads and tails: which records a caller wants, by key, header and content, decided where the records lie.
 //
 //   key=order-1        the key is this text             keyPrefix=order-    the key begins with it
 //   header=type        a header of that name            header=type:paid    a header of that name with that value
+//   where=total>100    the language of where.ts
 //
 // Promise: all that are given must hold; a record without a key has no key that is equal to anything; nothing is
 // encoded for a record that is not wanted. Left to others: positions, which go on over records that are passed
 // (record-reader.ts).
 
 import { murmur2 } from "../../src/bytes/murmur2.ts";
-import { encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { decodeUtf8, encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
+import { parseWhere, type WhereRecord } from "../contract/where.ts";
 import type { Fields, Parsed } from "./route.ts";
 
 export const filterFields = {
@@ -27,6 +29,13 @@ export const filterFields = {
     },
     repeated: true,
   },
+  where: {
+    schema: {
+      type: "string",
+      description:
+        'Only records for which all terms hold: text, "two words", field:value, a.b>=100, key:prefix*, header.name:value, -term',
+    },
+  },
 } as const satisfies Fields;
 
 /** Each is looked for among all headers of each record. */
@@ -37,14 +46,18 @@ export interface RecordFilter {
   readonly text: string;
   /** Told in cursors: positions that were reached over passed records are for this filter alone. */
   readonly sum: number;
+  /** How many times it may read a record, at least 1: who scans takes that much less at a time. */
+  readonly passes: number;
   /** Whether the record that the cursor stands on is wanted. */
-  matches(cursor: RecordCursor): boolean;
+  matches(cursor: RecordCursor, partition: number): boolean;
 }
 
 /** null: every record is wanted. */
 export function filterOf(query: Parsed<typeof filterFields>): RecordFilter | Refusal | null {
   const { key, keyPrefix, header = [] } = query;
-  if (key === undefined && keyPrefix === undefined && header.length === 0) return null;
+  const where = query.where?.trim() ? parseWhere(query.where) : null;
+  if (where?.ok === false) return refuse("invalid_request", where.detail);
+  if ((key ?? keyPrefix ?? where) === null && header.length === 0) return null;
   if (key !== undefined && keyPrefix !== undefined) {
     return refuse("invalid_request", "Only one of key and keyPrefix is wanted");
   }
@@ -55,7 +68,8 @@ export function filterOf(query: Parsed<typeof filterFields>): RecordFilter | Ref
   if (nameless !== undefined) {
     return refuse("invalid_request", `header must be name or name:value, got "${nameless}"`);
   }
-  const text = JSON.stringify([key ?? null, keyPrefix ?? null, headers]);
+  const text =
+    JSON.stringify([key ?? null, keyPrefix ?? null, headers]) + (where === null ? "" : query.where);
   const wantedKey = key ?? keyPrefix;
   const wantedHeaders = headers.map(wantedHeader);
   const keyBytes = wantedKey === undefined ? null : encodeUtf8(wantedKey);
@@ -63,11 +77,47 @@ export function filterOf(query: Parsed<typeof filterFields>): RecordFilter | Ref
   return {
     text,
     sum: murmur2(encodeUtf8(text)),
-    matches: (cursor) =>
+    passes: where?.terms ?? 1,
+    matches: (cursor, partition) =>
       (keyBytes === null || keyMatches(cursor, keyBytes, exact)) &&
-      (wantedHeaders.length === 0 || headersMatch(cursor, wantedHeaders)),
+      (wantedHeaders.length === 0 || headersMatch(cursor, wantedHeaders)) &&
+      (where === null || where.matches(new DecodedRecord(cursor, partition))),
   };
 }
+
+/** The record that a cursor stands on. Each part is decoded when a term first asks for it. */
+class DecodedRecord implements WhereRecord {
+  readonly partition: number;
+  readonly offset: number;
+  readonly timestamp: number;
+  readonly #cursor: RecordCursor;
+  #key: string | null | undefined;
+  #value: string | null | undefined;
+  #headers: WhereRecord["headers"] | undefined;
+
+  constructor(cursor: RecordCursor, partition: number) {
+    this.#cursor = cursor;
+    this.partition = partition;
+    this.offset = cursor.offset;
+    this.timestamp = cursor.timestamp;
+  }
+
+  get key(): string | null {
+    if (this.#key === undefined) this.#key = textOf(this.#cursor.key);
+    return this.#key;
+  }
+
+  get value(): string | null {
+    if (this.#value === undefined) this.#value = textOf(this.#cursor.value);
+    return this.#value;
+  }
+
+  get headers(): WhereRecord["headers"] {
+    return (this.#headers ??= this.#cursor.headers().map(([name, value]) => [name, textOf(value)]));
+  }
+}
+
+const textOf = (bytes: Uint8Array | null): string | null => bytes && decodeUtf8(bytes);
 
 interface WantedHeader {
   readonly name: string;

@@ -48,7 +48,8 @@ export class RecordReader {
   peekWanted(filter: RecordFilter | null): RecordCursor | null {
     for (;;) {
       const cursor = this.peek();
-      if (cursor === null || filter === null || filter.matches(cursor)) return cursor;
+      if (cursor === null || filter === null || filter.matches(cursor, this.partition))
+        return cursor;
       this.take();
     }
   }

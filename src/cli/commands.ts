@@ -73,6 +73,21 @@ export const commands: readonly Command[] = [
     load: async () => (await import("./start.ts")).start,
   },
   {
+    name: "demo",
+    positionals: [],
+    summary: "Run three nodes with a busy shop, and open the console",
+    about:
+      "Runs a cluster of three nodes in this process until Ctrl-C, in memory. A shop with an hour of history writes to it,\n" +
+      "and five consumer groups read: one keeps up, four are behind, each for another reason. The first node listens at\n" +
+      "--http, or on a free port when the default one is taken.",
+    options: ["http", "noOpen", "json"],
+    examples: [
+      ["rivulet demo", "look around in the browser"],
+      ["rivulet demo --no-open", "only print the addresses"],
+    ],
+    load: async () => (await import("./demo.ts")).demo,
+  },
+  {
     name: "config",
     positionals: [],
     summary: "Show what a node would run with, and why",
@@ -215,6 +230,7 @@ export const commands: readonly Command[] = [
       "last",
       "max",
       "untilEnd",
+      "where",
       "printAs",
       "keySeparator",
       "json",
@@ -225,6 +241,7 @@ export const commands: readonly Command[] = [
       ["rivulet consume orders --from 2026-01-31T12:00:00Z", "since that time, then follow"],
       ["rivulet consume orders --from 1200 --partition 0", "from an offset"],
       ["rivulet consume orders --until-end --format json | jq .key", "whole records"],
+      ["rivulet consume orders --until-end --where 'total>100'", "search the history"],
       ["rivulet consume orders --group billing", "a share of them, together with others"],
     ],
     load: async () => (await import("./consume.ts")).consume,

@@ -11,6 +11,7 @@ import {
   connect,
   RivuletError,
   type Client,
+  type Page,
   type ReadRecord,
   type Start,
 } from "../../edge/client/client.ts";
@@ -132,8 +133,9 @@ class Printer {
 
 async function readToEnd(client: Client, call: Invocation, printer: Printer): Promise<void> {
   const [topic] = call.positionals;
-  const size = { maxRecords: pageRecords, maxBytes: pageBytes };
-  let page = await client.read(topic, { ...startOf(call, "earliest"), ...size });
+  const where = call.options.where ?? undefined;
+  const wanted = { where, maxRecords: pageRecords, maxBytes: pageBytes };
+  let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
   const ends = new Map(page.partitions.map((one) => [one.partition, one.highWatermark]));
   const endOf = (partition: number): number => ends.get(partition) ?? 0;
   for (;;) {
@@ -142,8 +144,18 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
     await printer.flush();
     const behind = page.partitions.some((one) => one.nextOffset < endOf(one.partition));
     if (!behind || printer.done) return;
-    page = await client.read(topic, { from: { cursor: page.cursor }, ...size });
+    if (where !== undefined)
+      call.terminal.progress(`Searching: at ${percentOf(page)}% of ${topic}`);
+    page = await client.read(topic, { from: { cursor: page.cursor }, ...wanted });
+    if (where !== undefined) call.terminal.progress("");
   }
+}
+
+/** How far into the log a page ends, by offsets. */
+function percentOf({ partitions }: Page): number {
+  const upTo = (end: "nextOffset" | "highWatermark"): number =>
+    partitions.reduce((sum, one) => sum + one[end] - one.logStartOffset, 0);
+  return Math.floor((100 * upTo("nextOffset")) / Math.max(1, upTo("highWatermark")));
 }
 
 async function follow(
@@ -153,6 +165,7 @@ async function follow(
   const { terminal, positionals } = call;
   const consumer = client.consume(positionals[0], {
     ...startOf(call, "latest"),
+    where: call.options.where ?? undefined,
     onGap: (gap) =>
       terminal.say(`Records are missing, retention took them: ${JSON.stringify(gap)}`),
   });
@@ -178,6 +191,10 @@ async function followInGroup(
   const { group, from, partition, last, untilEnd } = options;
   if (partition !== null || last !== null)
     throw new Failure("--partition and --last do not go with --group: the group shares partitions");
+  if (options.where !== null)
+    throw new Failure(
+      "--where does not go with --group: the group would commit records that nobody saw",
+    );
   if (from !== null && from !== "earliest" && from !== "latest")
     throw new Failure("With --group, --from is where a new group begins: earliest or latest");
   const interrupt = listenForInterrupt(systemWorld);

@@ -21,8 +21,7 @@ const batchMs = 120_000;
 
 /** Resolves when the history is written and every member has joined. `port`: of the first node; 0 takes a free one. */
 export async function startDemo(port = 0): Promise<Demo> {
-  const settings = { "offsets.topic.num.partitions": "3" };
-  const cluster = await startCluster({ regions: ["fra", "iad", "sin"], settings, port });
+  const cluster = await startCluster({ regions: ["fra", "iad", "sin"], port });
   const stopping = new AbortController();
   const { signal } = stopping;
   const stop = async (): Promise<void> => {

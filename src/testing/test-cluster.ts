@@ -28,6 +28,8 @@ export interface TestClusterOptions {
   readonly regions?: readonly string[];
   /** Broker settings of every node under Kafka's names, e.g. {"num.partitions": "3"}. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** HTTP port of the first node; left out or 0: a free one. */
+  readonly port?: number;
 }
 
 const nodesMax = 9;
@@ -38,7 +40,7 @@ const lookMs = 2;
 /** Starts nodes that form a cluster; resolves when each votes as it is to and any one may be lost. Rejects with Fault for
  *  wrong settings. Three in memory take about 0.1 s. */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { nodes = 3, storage = "memory", settings = {}, regions = [] } = options;
+  const { nodes = 3, storage = "memory", settings = {}, regions = [], port = 0 } = options;
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
     throw new RangeError(`A cluster in a test has 1 to ${nodesMax} nodes, wanted ${nodes}`);
   const scratch = storage === "disk" ? mkdtempSync(join(tmpdir(), "rivulet-test-")) : null;
@@ -47,7 +49,15 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const meeting = new MemoryMeeting(network);
   const made = Array.from(
     { length: nodes },
-    (_, i) => new TestNode({ meeting, place: i + 1, folder, settings, region: regions[i] ?? null }),
+    (_, i) =>
+      new TestNode({
+        meeting,
+        place: i + 1,
+        folder,
+        settings,
+        region: regions[i] ?? null,
+        port: i === 0 ? port : 0,
+      }),
   );
   const cluster = new TestCluster(network, made, scratch);
   try {

@@ -26,6 +26,8 @@ export interface TestNodeParts {
   readonly folder: string | null;
   readonly settings: Readonly<Record<string, string>>;
   readonly region: string | null;
+  /** For HTTP; 0: a free one. */
+  readonly port: number;
 }
 
 export class TestNode extends TestClient {
@@ -87,7 +89,7 @@ export class TestNode extends TestClient {
     const life = new Life();
     this.#life = life;
     // A member tells others its URL before its door is open: the port is bound first, so that nobody else takes it.
-    const port = this.#port === 0 ? await Port.bind() : null;
+    const port = this.#port === 0 ? await Port.bind(this.#parts.port) : null;
     this.#port = port?.port ?? this.#port;
     const network = meeting.at(place);
     const started = await startNode({
@@ -156,13 +158,13 @@ class Port {
   readonly #served: Served;
   readonly #gate: { door: ServeOptions["door"] | null };
 
-  static async bind(): Promise<Port> {
+  static async bind(port: number): Promise<Port> {
     const gate: { door: ServeOptions["door"] | null } = { door: null };
     const door: ServeOptions["door"] = {
       answer: (request) => gate.door?.answer(request) ?? closed,
       close: () => gate.door?.close(),
     };
-    return new Port(await serve({ door, host: "127.0.0.1", port: 0 }), gate);
+    return new Port(await serve({ door, host: "127.0.0.1", port }), gate);
   }
 
   private constructor(served: Served, gate: { door: ServeOptions["door"] | null }) {

@@ -1,7 +1,7 @@
 // The filter language: a table of terms, and its two readers beside naive models.
 
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareDecimals, parseDecimal } from "../../edge/contract/decimal.ts";
 import { someField } from "../../edge/contract/json-field.ts";
 import { parseWhere, type WhereRecord } from "../../edge/contract/where.ts";

@@ -88,7 +88,16 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
-  "src/cli": ["src/node", "src/cluster", "src/journal", "edge/client", "edge/contract", "."],
+  "src/demo": ["src/testing", "edge/client", "."],
+  "src/cli": [
+    "src/demo",
+    "src/node",
+    "src/cluster",
+    "src/journal",
+    "edge/client",
+    "edge/contract",
+    ".",
+  ],
   "src/testing": [
     "src/node",
     "src/cluster",

@@ -1,0 +1,42 @@
+// Options that choose the records of `rivulet consume`: rows of the one table (options.ts).
+
+import type { Option } from "./options.ts";
+
+export const consumeOptions = {
+  last: {
+    flag: "last",
+    env: null,
+    kind: "integer",
+    default: null,
+    min: 0,
+    max: 1_000_000,
+    unit: "N",
+    why: "Begin with the last N records of each partition",
+  },
+  max: {
+    flag: "max",
+    env: null,
+    kind: "integer",
+    default: null,
+    min: 1,
+    max: Number.MAX_SAFE_INTEGER,
+    unit: "N",
+    why: "Stop after N records",
+  },
+  untilEnd: {
+    flag: "until-end",
+    env: null,
+    kind: "flag",
+    default: false,
+    unit: "",
+    why: "Stop at the end of the topic as it is now, instead of waiting for more",
+  },
+  where: {
+    flag: "where",
+    env: null,
+    kind: "text",
+    default: null,
+    unit: "FILTER",
+    why: "Only records that match, chosen at the node: text, field:value, field>number, key:prefix*, -term",
+  },
+} as const satisfies Record<string, Option>;
