@@ -24,7 +24,11 @@ const donePlaces = {
 
 const joinFields = {
   topics: { ...listOf({ type: "string", minLength: 1 }), maxItems: 10_000 },
-  pattern: { ...text, description: "RE2: topics whose whole name matches, those to come too" },
+  pattern: {
+    ...text,
+    description:
+      "RE2: topics whose whole name matches, those to come too; none whose name begins with __",
+  },
   token: { ...text, description: "Of the answer before; none: a new member" },
   done: {
     type: ["boolean", "array"],

@@ -8,7 +8,7 @@
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
-import { askGroup, clientOf, fenced } from "./group-requests.ts";
+import { askGroup, clientOf, fenced, refusedPlace } from "./group-requests.ts";
 import { readToken, tokenText, type InHand } from "./group-token.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -153,7 +153,9 @@ export class GroupMember {
     const answer = await this.#ask({ done, owned });
     if (!answer.ok) return await this.#fenced(answer, before);
     this.#heard(answer);
-    this.#held = before.map((one, at) => ({ ...one, start: this.#held[at].next }));
+    this.#held = this.#held.map((one, at) => {
+      return { ...one, start: one.next, next: Math.max(one.next, before[at].next) };
+    });
     return owned.flatMap(({ topic, topicId, partitions }) => {
       const stays = answer.assignment.find((one) => one.topicId === topicId)?.partitions ?? [];
       const wanted = partitions.filter((partition) => !stays.includes(partition));
@@ -173,6 +175,15 @@ export class GroupMember {
     return gone.ok || isHarmless(fenced(gone, [])) ? null : gone;
   }
 
+  /** A new member whose caller gets no token, because it is refused or has hung up, gives its partitions back. It commits
+   *  nothing: nobody has seen what was read for it. */
+  async leaveIfUntold(refusal: Refusal | null): Promise<void> {
+    if (!this.isNew || this.#epoch === 0) return;
+    if (refusal === null && !this.#call.context.request.signal.aborted) return;
+    await this.finish(false);
+    await this.leave();
+  }
+
   /** The position goes back: the log does not reach so far any more. */
   takeBack({ topic, topicId, partition, next: offset }: Held): Promise<Refusal | null> {
     const partitions = [{ partition, offset, leaderEpoch: -1, metadata: "" }];
@@ -184,7 +195,8 @@ export class GroupMember {
     const places = topics.flatMap(({ topic, topicId, partitions }) =>
       partitions.map(({ partition }) => ({ topic, topicId, partition })),
     );
-    const strange = places.find((place) => !this.#held.some((one) => keyOf(one) === keyOf(place)));
+    const held = new Set(this.#held.map(keyOf));
+    const strange = places.find((place) => !held.has(keyOf(place)));
     if (strange !== undefined) {
       const { topic, partition } = strange;
       const detail = `Cannot commit ${topic}-${partition}: the token does not have it`;
@@ -199,7 +211,7 @@ export class GroupMember {
       knowsEpochs: true,
       topics,
     });
-    return answer.ok ? null : fenced(answer, places);
+    return answer.ok ? refusedPlace(answer.topics) : fenced(answer, places);
   }
 
   /** Assigned partitions whose position is not known yet. */
@@ -291,7 +303,7 @@ function isHarmless({ code, members }: Refusal): boolean {
   return code === "fenced_member_epoch" && Array.isArray(lost) && lost.length === 0;
 }
 
-function mayRead({ services, principal }: RouteContext, name: string): boolean {
+export function mayRead({ services, principal }: RouteContext, name: string): boolean {
   return services.options.authorize(principal, "read", { type: "topic", name });
 }
 

@@ -14,6 +14,7 @@ export async function handleJoin(call: RouteContext): Promise<HttpAnswer> {
   if ("ok" in member) return call.refuse(member);
   const { from = "earliest" } = body.value;
   const refusal = (await member.speak()) ?? (await placeNew(call, member, from));
+  await member.leaveIfUntold(refusal);
   if (refusal !== null) return call.refuse(refusal);
   const { token, assignment, heartbeatMs, held } = member;
   const positions = held.map(({ topic, partition, next }) => ({ topic, partition, offset: next }));

@@ -1,6 +1,6 @@
 // A group's committed offsets, without membership: read, committed, moved and deleted.
 //
-// Promise: all of a request is committed or nothing of it; an offset that the log cannot have is refused. Left to others:
+// Promise: a request with an offset that the log cannot have commits nothing. Left to others:
 // who may commit (the coordinator: members in their epoch, and anybody while there are none).
 
 import type { HttpAnswer } from "../http/message.ts";
@@ -8,8 +8,8 @@ import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
-import { GroupMember, offsetFault } from "./group-member.ts";
-import { askGroup } from "./group-requests.ts";
+import { GroupMember, mayRead, offsetFault } from "./group-member.ts";
+import { askGroup, refusedPlace } from "./group-requests.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Fields } from "./route.ts";
@@ -36,7 +36,7 @@ async function storedOffsets(
 ): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
   const everything = { memberId: null, memberEpoch: -1, topics: null };
   const told = await askGroup(call, { kind: "fetchOffsets", groupId, ...everything });
-  return told.ok ? told.topics : told;
+  return told.ok ? told.topics.filter(({ topic }) => mayRead(call, topic)) : told;
 }
 
 type Offset = BodyTypes["CommitOffsets"]["offsets"][number];
@@ -54,6 +54,8 @@ async function commit(
   offsets: readonly Offset[],
   token?: string,
 ): Promise<Refusal | null> {
+  const forbidden = offsets.find(({ topic }) => !mayRead(call, topic));
+  if (forbidden !== undefined) return notReadable(call, forbidden.topic);
   const unknown = offsets.find(({ topic }) => call.services.broker.topics.named(topic) === null);
   if (unknown !== undefined) return unknownTopic(call, unknown.topic);
   const fault = await offsetFault(
@@ -81,15 +83,8 @@ async function commit(
   return told.ok ? refusedPlace(told.topics) : told;
 }
 
-/** The first partition that was refused by itself. */
-export function refusedPlace(
-  topics: readonly OfTopic<{ readonly partition: number; readonly code: Refusal["code"] | null }>[],
-): Refusal | null {
-  for (const { topic, partitions } of topics)
-    for (const { partition, code } of partitions)
-      if (code !== null)
-        return refuse(code, `Refused for ${topic}-${partition}`, { members: { topic, partition } });
-  return null;
+function notReadable({ principal }: RouteContext, topic: string): Refusal {
+  return refuse("topic_authorization_failed", `${principal.name} may not read ${topic}`);
 }
 
 export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer> {
@@ -116,6 +111,7 @@ async function movesOf(
   { topic, partitions, to }: BodyTypes["MoveOffsets"],
 ): Promise<readonly Move[] | Refusal> {
   const { broker } = call.services;
+  if (!mayRead(call, topic)) return notReadable(call, topic);
   const view = broker.topics.named(topic);
   if (view === null) return unknownTopic(call, topic);
   const beyond = partitions?.find((partition) => partition >= view.partitions);
@@ -139,6 +135,9 @@ async function offsetsOf(
   group: string,
   topic: string,
 ): Promise<ReadonlyMap<number, number> | Refusal> {
+  const { services, principal } = call;
+  if (!services.options.authorize(principal, "describe", { type: "group", name: group }))
+    return refuse("group_authorization_failed", `${principal.name} may not describe ${group}`);
   const stored = await storedOffsets(call, group);
   if ("ok" in stored) return stored;
   const own = stored.find((one) => one.topic === topic)?.partitions ?? [];

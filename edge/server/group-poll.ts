@@ -5,7 +5,7 @@
 //     \__________________________________________________________________________________________________/
 //
 // Promise: while it waits the caller is a member like any other, so partitions come and go with nothing in its hands; one
-// who joined and hung up before the answer leaves at once, for nobody has its token. Left to others: membership
+// who joined and hung up or was refused leaves at once, for nobody has its token. Left to others: membership
 // (group-member.ts), one page (group-page.ts).
 
 import type { HttpAnswer } from "../http/message.ts";
@@ -51,6 +51,7 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
   if ("ok" in member) return call.refuse(member);
   const poll = new GroupPolling(call, body.value, member);
   const refusal = await poll.wait.during(() => poll.run());
+  await member.leaveIfUntold(refusal);
   return refusal === null ? call.text(200, poll.answer()) : call.refuse(refusal);
 }
 
@@ -71,13 +72,9 @@ class GroupPolling {
   }
 
   async run(): Promise<Refusal | null> {
-    const { request } = this.#call.context;
     for (;;) {
       const refusal = (await this.#member.speak()) ?? (await this.#place()) ?? (await this.#read());
-      if (refusal !== null) return refusal;
-      if (this.#records.length === 0 && this.#left > 0) continue;
-      if (request.signal.aborted && this.#member.isNew) await this.#member.leave();
-      return null;
+      if (refusal !== null || this.#records.length > 0 || this.#left <= 0) return refusal;
     }
   }
 

@@ -1,6 +1,6 @@
 // What the routes of groups have in common: asking the coordinator, and who speaks.
 
-import type { AnswerOf, RequestKind, RequestOf } from "../../src/broker/groups.ts";
+import type { AnswerOf, OfTopic, RequestKind, RequestOf } from "../../src/broker/groups.ts";
 import { codes, refuse, type Refusal } from "../../src/errors.ts";
 import type { World } from "../../src/world.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -67,3 +67,14 @@ const overCodes: ReadonlySet<string> = new Set([
   "fenced_instance_id",
   "group_id_not_found",
 ]);
+
+/** The first partition that was refused by itself. */
+export function refusedPlace(
+  topics: readonly OfTopic<{ readonly partition: number; readonly code: Refusal["code"] | null }>[],
+): Refusal | null {
+  for (const { topic, partitions } of topics)
+    for (const { partition, code } of partitions)
+      if (code !== null)
+        return refuse(code, `Refused for ${topic}-${partition}`, { members: { topic, partition } });
+  return null;
+}

@@ -17,6 +17,15 @@ const write = (partition: number, ...values: readonly string[]): Promise<Answere
 const ask = async (verb: string, body: object, group = "billing"): Promise<Json> =>
   (await node.ask(`POST /v1/groups/${group}/${verb}`, body)).json;
 
+/** For a door of the test's own. */
+const post = (verb: string, body: object, signal: AbortSignal | null = null): Request =>
+  new Request(`http://127.0.0.1:7480/v1/groups/billing/${verb}`, {
+    method: "POST",
+    body: JSON.stringify(body),
+    headers: { "content-type": "application/json" },
+    signal,
+  });
+
 const join = (more: object = {}): Promise<Json> => ask("poll", { topics: ["orders"], ...more });
 const poll = ({ token }: Json, more: object = {}): Promise<Json> => ask("poll", { token, ...more });
 const sorted = (texts: readonly unknown[]): readonly string[] => texts.map(String).toSorted();
@@ -242,6 +251,47 @@ describe("members", () => {
     await answered;
   });
 
+  test("that hang up before their first answer commit none of its records", async () => {
+    await write(0, "a", "b");
+    const leaving = new AbortController();
+    const door = createDoor({
+      ...node,
+      broker: overriding(node.broker, {
+        records: {
+          fetch: (request) => node.broker.records.fetch(request).finally(() => leaving.abort()),
+        },
+      }),
+    });
+    await door.fetch(post("poll", { topics: ["orders"] }, leaving.signal));
+    door.close();
+    expect(values(await join())).toEqual(["a", "b"]);
+  });
+
+  test.each(["poll", "join"])("whose first %s is refused keep no partitions", async (verb) => {
+    await write(0, "a");
+    expect((await ask(verb, { topics: ["orders"], from: "none" })).code).toBe(
+      "no_committed_offset",
+    );
+    expect(values(await join())).toEqual(["a"]);
+  });
+
+  test("who read by other routes go on where their heartbeat said they were", async () => {
+    await write(0, "a", "b");
+    const { token } = await ask("join", { topics: ["orders"] });
+    const alive = await ask("heartbeat", { token, done: [{ ...place(0), offset: 2 }] });
+    expect(values(await poll(alive))).toEqual([]);
+  });
+
+  test("commit nothing for a topic that they may not read", async () => {
+    const door = createDoor({
+      ...node,
+      options: { authorize: (_, __, { type }) => type !== "topic" },
+    });
+    const answer = await door.fetch(post("offsets", { offsets: [{ ...place(0), offset: 0 }] }));
+    door.close();
+    expect([answer.status, await offsets()]).toEqual([403, {}]);
+  });
+
   test("commit at a node that has yet to hear of their topic", async () => {
     await write(0, "a");
     const first = await join();
@@ -259,10 +309,7 @@ describe("members", () => {
         },
       }),
     });
-    const body = JSON.stringify({ token: first["token"] });
-    const url = "http://127.0.0.1:7480/v1/groups/billing/poll";
-    const headers = { "content-type": "application/json" };
-    const answer = await late.fetch(new Request(url, { method: "POST", body, headers }));
+    const answer = await late.fetch(post("poll", { token: first["token"] }));
     expect([answer.status, await offsets()]).toEqual([200, { 0: 1, 1: 0 }]);
     late.close();
   });
