@@ -12,6 +12,8 @@ import type { Timer, World } from "../world.ts";
 const lateMsMax = 1_000;
 /** ... and those who spoke meanwhile are heard first. */
 const graceMs = 500;
+/** How long deadlines may keep the thread before requests have their turn, ms. */
+const roundMs = 2;
 
 interface Noted {
   readonly name: string;
@@ -32,6 +34,8 @@ export class Deadlines {
   #noted: Noted[] = [];
   #timer: Timer | null = null;
   #timerAt = Infinity;
+  /** When due() gave the first name of this round; null: between rounds. */
+  #roundAt: number | null = null;
 
   /** `onDue`: due() has something. */
   constructor(world: World, onDue: () => void) {
@@ -64,11 +68,12 @@ export class Deadlines {
     if (at < this.#timerAt) this.#wait();
   }
 
-  /** Takes out one name whose time has come; null: there is none. */
+  /** Takes out one name whose time has come; null: there is none, or this round is long enough and `onDue` follows. */
   due(): string | null {
     const now = this.#world.monotonic();
+    this.#roundAt ??= now;
     for (let first = this.#noted.at(0); first !== undefined; first = this.#noted.at(0)) {
-      if (first.at > now) break;
+      if (first.at > now || now - this.#roundAt > roundMs) break;
       this.#pop();
       const { name } = first;
       const deadline = this.#deadlines.get(name);
@@ -80,6 +85,7 @@ export class Deadlines {
       deadline.notedAt = deadline.at;
       this.#push({ name, at: deadline.at });
     }
+    this.#roundAt = null;
     this.#wait();
     return null;
   }
@@ -87,6 +93,7 @@ export class Deadlines {
   clear(): void {
     this.#deadlines.clear();
     this.#noted = [];
+    this.#roundAt = null;
     this.#wait();
   }
 
@@ -94,11 +101,10 @@ export class Deadlines {
   #wait(): void {
     this.#timer?.cancel();
     const first = this.#noted.at(0);
-    this.#timerAt = first?.at ?? Infinity;
+    const now = this.#world.monotonic();
+    this.#timerAt = Math.max(now, first?.at ?? Infinity);
     this.#timer =
-      first === undefined
-        ? null
-        : this.#world.setTimer(Math.max(0, first.at - this.#world.monotonic()), () => this.#ring());
+      first === undefined ? null : this.#world.setTimer(this.#timerAt - now, () => this.#ring());
   }
 
   #ring(): void {

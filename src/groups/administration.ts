@@ -155,6 +155,7 @@ export function deleteGroup(
   const offsets = offsetsState(turn.states, groupId);
   const ofOffsets = offsets === undefined ? [] : offsetTombstones(groupId, offsets);
   turn.write([...ofOffsets, ...groupTombstones(turn, groupId)]);
+  if (turn.memory.usage !== null) turn.memory.usage.groups -= 1;
   return { ok: true };
 }
 

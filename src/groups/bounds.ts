@@ -1,16 +1,11 @@
 // What groups may take of the coordinator's memory and log: how many there are, how long their names are, and how much
 // their members say about themselves.
 
-import type { ReadStates } from "../coordinator/machine.ts";
 import { refuse, type Refusal } from "../errors.ts";
-import {
-  configuredGroups,
-  groupIds,
-  groupState,
-  offsetsState,
-  type GroupState,
-} from "./group-state.ts";
+import type { ClassicGroup } from "./classic/classic-group.ts";
+import { configuredGroups, groupIds, groupState, offsetsState } from "./group-state.ts";
 import type { GroupRequest } from "./requests.ts";
+import { classicGroupBytes, stateBytes, sumOf } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
 /** Of groups, members, clients, protocols, topics: each stands in many records, whose keys hold 32,767 bytes. */
@@ -20,6 +15,8 @@ const nameCharsMax = 1_024;
 const smallBytes = 1_024;
 /** ... and what all members of a group say lies in memory, a classic group's also in one record. */
 const subscriptionBytesMax = 4 * 1_024 * 1_024;
+
+const recountMs = 1_000;
 
 /** Why a request is refused that calls something by too long a name; null: it does not. */
 export function nameFault(request: GroupRequest): Refusal | null {
@@ -49,18 +46,48 @@ export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
     groupState(states, groupId) !== undefined ||
     offsetsState(states, groupId) !== undefined;
   if (isKnown) return null;
-  // Some may have gone since they were counted.
-  if (memory.groups >= settings.groupsMax)
-    memory.groups = countGroups(states) + memory.classic.size;
-  memory.groups += 1;
-  if (memory.groups <= settings.groupsMax) return null;
+  if (reserve(turn, "groups", { amount: 1, max: settings.groupsMax })) return null;
   const detail = `This coordinator has its ${settings.groupsMax} groups`;
   return refuse("coordinator_not_available", detail);
 }
 
-/** With those that have configs alone. Cost: a walk over all. */
-export function countGroups(states: ReadStates<GroupState>): number {
-  return groupIds(states).size + configuredGroups(states).length;
+/** Why the state cannot grow by so many bytes; null: it can. What does not grow is never refused. */
+export function noRoomFor(turn: Turn, bytes: number): Refusal | null {
+  const max = turn.settings.stateBytesMax;
+  if (bytes <= 0 || reserve(turn, "bytes", { amount: bytes, max })) return null;
+  const detail = `This coordinator has its ${max} bytes of offsets and members: delete groups that nobody uses`;
+  return refuse("coordinator_not_available", detail);
+}
+
+/** What was counted, and all that was reserved since. */
+export interface Usage {
+  groups: number;
+  bytes: number;
+  /** Monotonic, ms. */
+  readonly countedAt: number;
+}
+
+/** False: it does not fit. What has gone is noticed by counting again, which a flood of requests must not cause each time. */
+function reserve(
+  turn: Turn,
+  what: "groups" | "bytes",
+  { amount, max }: { readonly amount: number; readonly max: number },
+): boolean {
+  let usage = turn.memory.usage ?? countUsage(turn);
+  if (usage[what] + amount > max && turn.now - usage.countedAt >= recountMs)
+    usage = countUsage(turn);
+  turn.memory.usage = usage;
+  if (usage[what] + amount > max) return false;
+  usage[what] += amount;
+  return true;
+}
+
+/** Cost: a walk over all. */
+function countUsage({ states, memory: { classic }, now }: Turn): Usage {
+  const names = new Set([...groupIds(states), ...configuredGroups(states), ...classic.keys()]);
+  const stored = sumOf(states.keys(), (key) => stateBytes(states.get(key)));
+  const bytes = stored + sumOf(classic.values(), classicGroupBytes);
+  return { groups: names.size, bytes, countedAt: now };
 }
 
 /** Why a group with so many members takes no new one; null: it does. */
@@ -74,25 +101,28 @@ export function noPlaceForMember(turn: Turn, groupId: string, members: number): 
 
 /** Why what the leader of a classic group assigns cannot be written down; null: it can. */
 export function tooMuchAssigned(
-  groupId: string,
-  assignments: readonly Uint8Array[],
+  turn: Turn,
+  { groupId, members }: ClassicGroup,
+  assignments: Iterable<{ readonly assignment: Uint8Array }>,
 ): Refusal | null {
-  const total = assignments.reduce((sum, { length }) => sum + length, 0);
-  if (total <= subscriptionBytesMax) return null;
+  const [total, before] = [assignments, members.values()].map((of) =>
+    sumOf(of, ({ assignment }) => assignment.length),
+  );
+  if (total <= subscriptionBytesMax) return noRoomFor(turn, total - before);
   const detail = `Assignments of group ${groupId} may have ${subscriptionBytesMax} bytes together, got ${total}`;
   return refuse("message_too_large", detail);
 }
 
 /** Why a member may not say so much; null: it may. */
 export function tooMuchSaid(
+  turn: Turn,
   groupId: string,
-  bytes: number,
-  others: () => Iterable<number>,
+  said: { readonly bytes: number; readonly bytesBefore: number; readonly groupBytes: () => number },
 ): Refusal | null {
-  if (bytes <= smallBytes) return null;
-  let total = bytes;
-  for (const one of others()) total += one;
-  if (total <= subscriptionBytesMax) return null;
+  const growth = said.bytes - said.bytesBefore;
+  if (growth <= 0 || said.bytes <= smallBytes) return noRoomFor(turn, growth);
+  const total = said.groupBytes() + growth;
+  if (total <= subscriptionBytesMax) return noRoomFor(turn, growth);
   const detail = `Members of group ${groupId} may send ${subscriptionBytesMax} bytes of metadata and topic names together, got ${total}`;
   return refuse("group_max_size_reached", detail);
 }

@@ -116,6 +116,7 @@ export const blankMember: MemberState = {
     serverAssignor: null,
     classicMemberMetadata: null,
     sessionTimeoutMs: -1,
+    skipsInternalTopics: false,
   },
   target: [],
   current: {

@@ -6,10 +6,16 @@
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
 import { refuse } from "../errors.ts";
 import { deleteGroup, deleteOffsets, describeGroup, listGroups } from "./administration.ts";
-import { countGroups, nameFault, noPlaceFor } from "./bounds.ts";
+import { nameFault, noPlaceFor } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
-import { joinClassicGroup } from "./classic/join-group.ts";
-import { awaitHeartbeat, joinTimeIsUp, sessionIsOver, syncTimeIsUp } from "./classic/rebalance.ts";
+import { joinClassicGroup, notMember } from "./classic/join-group.ts";
+import {
+  awaitHeartbeat,
+  joinTimeIsUp,
+  prepareRebalance,
+  sessionIsOver,
+  syncTimeIsUp,
+} from "./classic/rebalance.ts";
 import { heartbeatOfClassic, leaveClassicGroup, syncClassicGroup } from "./classic/sync-group.ts";
 import { assignWhenDue, consumerState } from "./consumer/assignment.ts";
 import {
@@ -63,7 +69,7 @@ export function groupMachine(given: {
         seen: new Map(),
         searches: new Map(),
         heard: new Map(),
-        groups: countGroups(at.states),
+        usage: null,
       };
       return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
     },
@@ -81,6 +87,7 @@ function takeOver(turn: Turn): void {
       const group = ClassicGroup.fromRecord(groupId, state.value);
       turn.memory.classic.set(groupId, group);
       for (const member of group.members.values()) awaitHeartbeat(turn, group, member);
+      if (group.leader === null) prepareRebalance(turn, group, "the group became a classic one");
     } else if (state?.type === "consumer") {
       for (const [memberId, member] of state.members) {
         turn.remind("session", groupId, memberId, sessionMs(turn, groupId, member));
@@ -163,10 +170,6 @@ function joinGroup(turn: Turn, request: RequestOf<"joinGroup">, ticket: Ticket):
   if (group.members.size === 0 && group.expected.size === 0) turn.memory.classic.delete(groupId);
 }
 
-function notMember(groupId: string, memberId: string) {
-  return refuse("unknown_member_id", `Group ${groupId} has no member ${memberId}`);
-}
-
 function syncGroup(turn: Turn, request: RequestOf<"syncGroup">, ticket: Ticket): void {
   const { groupId, memberId } = request;
   const consumer = consumerState(turn, groupId);
@@ -233,7 +236,7 @@ function poll(turn: Turn, request: RequestOf<"poll">): AnswerOf<"poll"> {
     const committed = commitOffsets(turn, { kind: "commitOffsets", ...who, topics: done });
     if (!committed.ok) return committed;
   }
-  const heartbeat = { ...rest, groupId, memberId, memberEpoch: epoch };
+  const heartbeat = { ...rest, groupId, memberId, memberEpoch: epoch, skipsInternalTopics: true };
   const alive = heartbeatOfConsumer(turn, { ...heartbeat, kind: "consumerHeartbeat" });
   if (!alive.ok) return alive;
   const owned = consumerState(turn, groupId)?.members.get(memberId)?.current.assignedPartitions;

@@ -5,6 +5,7 @@
 
 import { refuse, type Code, type Refusal } from "../errors.ts";
 import { noUuid } from "../schema/field.ts";
+import { noRoomFor } from "./bounds.ts";
 import { classicSpeaker } from "./classic/sync-group.ts";
 import { awaitHeartbeat } from "./classic/rebalance.ts";
 import { hasSince } from "./consumer/reconciliation.ts";
@@ -12,6 +13,7 @@ import { offsetOf, offsetsOf, type CommittedOffset, type TopicOffsets } from "./
 import { groupState, offsetsState, type ConsumerState } from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "./requests.ts";
+import { offsetBytes, sumOf } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
 type Commit = RequestOf<"commitOffsets">;
@@ -20,7 +22,7 @@ type Commit = RequestOf<"commitOffsets">;
 const repeatMsMax = 3_600_000;
 
 export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffsets"> {
-  const refusal = refusalOf(turn, request);
+  const refusal = refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request));
   if (refusal !== null) return refusal;
   const records: GroupRecord[] = [];
   const topics = request.topics.map((ofTopic) => {
@@ -37,6 +39,17 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   });
   if (records.length > 0) turn.write(records);
   return { ok: true, topics };
+}
+
+/** Bytes by which the commit makes the state larger, at most. */
+function growthOf({ states }: Turn, { groupId, topics }: Commit): number {
+  const stored = offsetsState(states, groupId)?.topics;
+  return sumOf(topics, ({ topic, partitions }) =>
+    sumOf(partitions, ({ partition, metadata: { length } }) => {
+      const before = offsetOf(stored?.get(topic), partition);
+      return before === null ? offsetBytes + length : Math.max(0, length - before.metadata.length);
+    }),
+  );
 }
 
 function faultOf({ settings }: Turn, partitions: number, committed: PartitionOffset): Code | null {

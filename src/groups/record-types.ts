@@ -8,6 +8,7 @@
 
 import {
   array,
+  bool,
   bytes,
   int32,
   int64,
@@ -116,6 +117,8 @@ export const recordTypes = {
       ),
       /** A member over HTTP may ask for a shorter session than the group's; -1: it did not. */
       sessionTimeoutMs: int32({ tag: 10_000, default: -1 }),
+      /** Its pattern finds no topic whose name begins with `__`: a fetch loop would read its own commits for ever. */
+      skipsInternalTopics: bool({ tag: 10_001 }),
     },
     version: 0,
     flexible: 0,

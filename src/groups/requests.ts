@@ -178,6 +178,8 @@ interface Exchanges {
       readonly assignor: string | null;
       readonly owned: readonly OwnedByMember[] | null;
       readonly sessionTimeoutMs: number;
+      /** As in the member's record; left out: as before. */
+      readonly skipsInternalTopics?: boolean;
     };
     answer: {
       readonly memberId: string;

@@ -15,6 +15,8 @@ export const groupDefaults = {
   sessionsMax: 100_000,
   /** Groups of one of the topic's 50 partitions: with an offset each, all of them take some 250 MB. */
   groupsMax: 7_500,
+  /** Offsets, their metadata and what members say, of one of the 50 partitions, as sizes.ts counts them. */
+  stateBytesMax: 16 * 1_024 * 1_024,
   /** offset.metadata.max.bytes */
   offsetMetadataCharsMax: 4_096,
   /** offsets.retention.minutes */

@@ -4,6 +4,7 @@
 
 import type { Decision, Moment, States, Ticket } from "../coordinator/machine.ts";
 import type { Refusal } from "../errors.ts";
+import type { Usage } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
 import type { Search } from "./consumer/patterns.ts";
 import { applyRecords, groupState, type GroupState } from "./group-state.ts";
@@ -15,8 +16,8 @@ import type { GroupSettings } from "./settings.ts";
 export interface GroupMemory {
   /** Classic groups with members, or with some that are joining. */
   readonly classic: Map<string, ClassicGroup>;
-  /** Groups that there are at most; counted anew when it comes to that. */
-  groups: number;
+  /** An upper bound; null: it has to be counted. */
+  usage: Usage | null;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;
   /** Searches for topics by pattern that are under way. */

@@ -3,6 +3,13 @@ import { expect, test } from "bun:test";
 import { Deadlines } from "../../src/coordinator/deadlines.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 
+class StillWorld extends VirtualWorld {
+  stoodMs = 0;
+  override monotonic(): number {
+    return super.monotonic() + this.stoodMs;
+  }
+}
+
 test("each name is due once, at its newest time, whatever was set before (20 seeds)", async () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const world = new VirtualWorld(seed);
@@ -32,12 +39,6 @@ test("each name is due once, at its newest time, whatever was set before (20 see
 });
 
 test("whoever spoke while the process stood still is heard before anything is due", async () => {
-  class StillWorld extends VirtualWorld {
-    stoodMs = 0;
-    override monotonic(): number {
-      return super.monotonic() + this.stoodMs;
-    }
-  }
   const world = new StillWorld(1);
   const due: (string | null)[] = [];
   const deadlines = new Deadlines(world, () => {
@@ -61,4 +62,21 @@ test("what ends and begins again keeps no more room than what is due soon", asyn
     await world.run(10);
   }
   expect(deadlines.noted).toBeLessThan(20);
+});
+
+test("a deadline that is always due again lets others have the thread", async () => {
+  const world = new StillWorld(1);
+  const rounds: number[] = [];
+  let left = 10;
+  const deadlines = new Deadlines(world, () => {
+    let count = 0;
+    for (; deadlines.due() !== null; count += 1) {
+      if ((left -= 1) > 0) deadlines.set("search", world.monotonic());
+      world.stoodMs += 5;
+    }
+    rounds.push(count);
+  });
+  deadlines.set("search", world.monotonic());
+  await world.run(100);
+  expect(rounds).toEqual(Array.from({ length: 10 }, () => 1));
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 
-import { Club } from "./club.ts";
+import { Club, idOf } from "./club.ts";
 
 const bytes = (length: number) => [{ name: "range", metadata: new Uint8Array(length) }];
 
@@ -71,6 +71,35 @@ describe("a coordinator", () => {
     club.now("deleteGroup", { groupId: "b" });
     expect(club.commit({ 0: 1 }, { groupId: "d" }).answer?.ok).toBe(true);
     expect(club.commit({ 0: 1 }, { groupId: "e" }).answer?.ok).toBe(false);
+  });
+
+  test("that is full refuses what grows, and goes on with what does not", () => {
+    const club = new Club({ orders: 4 }, { stateBytesMax: 10_000 });
+    const commit = (groupId: string, offset: number) => {
+      const partitions = [{ partition: 0, offset, leaderEpoch: -1, metadata: "m".repeat(4_000) }];
+      const topics = [{ topic: "orders", topicId: idOf("orders"), partitions }];
+      return club.refused("commitOffsets", { groupId, topics }) ?? "ok";
+    };
+    const full = "coordinator_not_available";
+    expect([commit("a", 1), commit("b", 1), commit("c", 1)]).toEqual(["ok", "ok", full]);
+    club.trial.moveLeader();
+    expect([commit("c", 1), commit("a", 2)]).toEqual([full, "ok"]);
+    expect(club.refused("joinGroup", { protocols: bytes(4_000) })).toBe(full);
+    const topics = Array.from({ length: 1_000 }, () => "");
+    expect(club.refused("poll", { memberId: "ana", memberEpoch: 0, topics })).toBe(full);
+    club.now("deleteGroup", { groupId: "b" });
+    club.trial.pass(1_000);
+    expect(commit("c", 1)).toBe("ok");
+  });
+
+  test("does not spin on a static member that stays away with a rebalance timeout of 0", () => {
+    const club = new Club();
+    club.ask("joinGroup", { newMemberId: "ana", instanceId: "a", rebalanceTimeoutMs: 0 });
+    club.ask("joinGroup", { newMemberId: "ben" });
+    club.trial.pass(1_000);
+    club.now("leaveGroup", { members: [{ memberId: "ben", instanceId: null, reason: null }] });
+    club.trial.pass(20_000);
+    expect(club.now("describeGroup").state).toBe("Empty");
   });
 
   test("keeps no more than 4 MiB of what the members of a group say", () => {

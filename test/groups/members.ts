@@ -166,7 +166,7 @@ export class ClassicMember implements Member {
 }
 
 /** The protocol's own bytes, version 1: topics, no user data, nothing owned. */
-function subscriptionOf(topics: readonly string[]): Uint8Array {
+export function subscriptionOf(topics: readonly string[]): Uint8Array {
   return Buffer.concat([int16(1), array(topics.map(text)), int32(-1), array([])]);
 }
 

@@ -98,3 +98,14 @@ describe("poll", () => {
     );
   });
 });
+
+test("a member with a short session is asked for three heartbeats within it", () => {
+  const club = new Club();
+  const short = { memberId: "a", memberEpoch: 0, topics: ["orders"], sessionTimeoutMs: 6_000 };
+  const { memberEpoch } = club.now("poll", short);
+  for (let polls = 0; polls < 4; polls += 1) {
+    club.trial.pass(5_000);
+    const { heartbeatIntervalMs } = club.now("poll", { memberId: "a", memberEpoch });
+    expect(heartbeatIntervalMs).toBeLessThanOrEqual(2_000);
+  }
+});

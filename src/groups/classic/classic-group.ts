@@ -139,7 +139,8 @@ export class ClassicGroup {
   #commonProtocols(): Set<string> {
     const counts = new Map<string, number>();
     for (const { protocols } of this.members.values())
-      for (const { name } of protocols) counts.set(name, (counts.get(name) ?? 0) + 1);
+      for (const name of new Set(protocols.map((one) => one.name)))
+        counts.set(name, (counts.get(name) ?? 0) + 1);
     return new Set([...counts.keys()].filter((name) => counts.get(name) === this.members.size));
   }
 

@@ -14,6 +14,7 @@ import type { Ticket } from "../../coordinator/machine.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
 import type { ClassicProtocol, RequestOf } from "../requests.ts";
+import { classicMemberBytes, sumOf } from "../sizes.ts";
 import type { Turn } from "../turn.ts";
 import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
 import {
@@ -47,16 +48,17 @@ export function joinClassicGroup(
 function refusalOf(turn: Turn, group: ClassicGroup, request: Join): Refusal | null {
   const { groupId } = group;
   const { memberId, instanceId, protocolType, protocols } = request;
-  const isKnown = group.members.has(memberId) || group.expected.has(memberId);
-  const replaces = instanceId !== null && group.withInstance(instanceId) !== undefined;
-  const isNew = !isKnown && !replaces;
+  const before =
+    group.members.get(memberId) ??
+    (instanceId === null ? undefined : group.withInstance(instanceId));
+  const isNew = before === undefined && !group.expected.has(memberId);
   const refusal =
     (isNew ? noPlaceForMember(turn, groupId, group.members.size + group.expected.size) : null) ??
-    tooMuchSaid(groupId, saidBy(request), () =>
-      Array.from(group.members.values(), (member) =>
-        member.memberId === memberId ? 0 : saidBy(member),
-      ),
-    );
+    tooMuchSaid(turn, groupId, {
+      bytes: classicMemberBytes(request),
+      bytesBefore: before === undefined ? 0 : classicMemberBytes(before),
+      groupBytes: () => sumOf(group.members.values(), classicMemberBytes),
+    });
   if (refusal !== null) return refusal;
   if (!group.supports(protocolType, protocols)) {
     const offered = protocols.map(({ name }) => name).join(", ");
@@ -209,20 +211,6 @@ function hasSameProtocols(a: readonly ClassicProtocol[], b: readonly ClassicProt
       return b[at].name === name && isSame;
     })
   );
-}
-
-/** All that a group's record holds of a member, in characters and bytes. */
-function saidBy(
-  member: Pick<ClassicMember, "clientId" | "clientHost" | "instanceId" | "memberId" | "protocols">,
-): number {
-  const { clientId, clientHost, instanceId, memberId, protocols } = member;
-  const names = [clientId, clientHost, instanceId ?? "", memberId];
-  return names.reduce((sum, { length }) => sum + length, bytesOf(protocols));
-}
-
-/** Of what a member says: its names are a stranger's, too. */
-export function bytesOf(protocols: readonly ClassicProtocol[]): number {
-  return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0);
 }
 
 function because(what: string, reason: string | null): string {

@@ -10,6 +10,9 @@ import { refuse, type Code } from "../../errors.ts";
 import type { Turn } from "../turn.ts";
 import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
 
+/** How soon a group whose static members all stay away is looked at again, ms. */
+const joinAgainMsMin = 1_000;
+
 /** Somebody came, went or changed: begins a rebalance, or goes on with the one that is under way. */
 export function rebalance(turn: Turn, group: ClassicGroup, reason: string): void {
   if (group.phase === "PreparingRebalance") completeIfAllJoined(turn, group);
@@ -59,7 +62,8 @@ function completeJoin(turn: Turn, group: ClassicGroup): void {
   for (const member of group.members.values())
     if (member.joining === null && member.instanceId === null) drop(turn, group, member);
   if (group.members.size > 0 && !electLeader(group)) {
-    turn.remind("join", group.groupId, "", group.rebalanceTimeoutMs);
+    // Members choose their timeouts, 0 too.
+    turn.remind("join", group.groupId, "", Math.max(joinAgainMsMin, group.rebalanceTimeoutMs));
     return;
   }
   turn.remind("join", group.groupId, "", null);
@@ -163,9 +167,11 @@ export function refuseWaiting(turn: Turn, member: ClassicMember, code: Code): vo
 function refuseSyncs(turn: Turn, group: ClassicGroup, code: Code): void {
   for (const member of group.members.values()) {
     member.assignment = nothing;
-    if (member.syncing !== null)
-      turn.answer(member.syncing, refuse(code, `Group ${group.groupId} rebalances again`));
+    if (member.syncing === null) continue;
+    turn.answer(member.syncing, refuse(code, `Group ${group.groupId} rebalances again`));
     member.syncing = null;
+    // Its session may have run out while it waited.
+    awaitHeartbeat(turn, group, member);
   }
 }
 

@@ -28,7 +28,7 @@ export function syncClassicGroup(
   ticket: Ticket,
 ): void {
   const member = classicSpeaker(group, request);
-  const refusal = "ok" in member ? member : syncRefusalOf(group, request);
+  const refusal = "ok" in member ? member : syncRefusalOf(turn, group, request);
   if (refusal !== null || "ok" in member) {
     if (refusal !== null) turn.answer(ticket, refusal);
     return;
@@ -45,7 +45,11 @@ export function syncClassicGroup(
   if (member.memberId === group.leader) assign(turn, group, request.assignments);
 }
 
-function syncRefusalOf(group: ClassicGroup, request: RequestOf<"syncGroup">): Refusal | null {
+function syncRefusalOf(
+  turn: Turn,
+  group: ClassicGroup,
+  request: RequestOf<"syncGroup">,
+): Refusal | null {
   const { protocolType, protocol } = request;
   const isOther =
     (protocolType !== null && protocolType !== group.protocolType) ||
@@ -55,8 +59,7 @@ function syncRefusalOf(group: ClassicGroup, request: RequestOf<"syncGroup">): Re
     return refuse("inconsistent_group_protocol", detail);
   }
   if (group.phase === "PreparingRebalance") return rebalancing(group);
-  const assignments = request.assignments.map(({ assignment }) => assignment);
-  return tooMuchAssigned(group.groupId, assignments);
+  return tooMuchAssigned(turn, group, request.assignments);
 }
 
 function rebalancing({ groupId }: ClassicGroup): Refusal {

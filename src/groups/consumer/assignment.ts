@@ -26,9 +26,10 @@ export function wantedTopics(group: ConsumerState, { metadata }: MemberState): R
 
 function foundBy(
   { patterns }: ConsumerState,
-  { subscribedTopicRegex: pattern }: MemberState["metadata"],
+  { subscribedTopicRegex: pattern, skipsInternalTopics }: MemberState["metadata"],
 ): readonly string[] {
-  return patterns.get(pattern ?? "")?.topics ?? [];
+  const found = patterns.get(pattern ?? "")?.topics ?? [];
+  return skipsInternalTopics ? found.filter((name) => !name.startsWith("__")) : found;
 }
 
 /** Topics that somebody wants and that there are. */
@@ -55,7 +56,6 @@ function hashOf(topics: readonly KnownTopic[]): number {
 export function refresh(turn: Turn, groupId: string, reason: string | null): void {
   const group = consumerState(turn, groupId);
   if (group === null) return;
-  turn.memory.seen.set(groupId, turn.topics.version);
   const metadataHash = hashOf(topicsOf(group, turn.topics));
   if (reason === null && metadataHash === group.group.metadataHash) return;
   turn.write([

@@ -7,8 +7,7 @@
 // Left to others: all that does not depend on how a member speaks (consumer-heartbeat.ts, reconciliation.ts).
 
 import { refuse, type Refusal } from "../../errors.ts";
-import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
-import { bytesOf } from "../classic/join-group.ts";
+import { noPlaceForMember } from "../bounds.ts";
 import { named } from "../classic/rebalance.ts";
 import { readSubscription, writeAssignment, type Subscription } from "../consumer-protocol.ts";
 import { blankMember, type ConsumerState, type MemberState } from "../group-state.ts";
@@ -21,9 +20,10 @@ import {
   memberOf,
   reconcile,
   replace,
+  sizeFault,
   withInstance,
 } from "./consumer-heartbeat.ts";
-import { consumerProtocolType } from "./conversion.ts";
+import { consumerProtocolType, withNames } from "./conversion.ts";
 import { removeMembers } from "./leaving.ts";
 import { memberStates, partitionCount, withoutTaken } from "./reconciliation.ts";
 
@@ -41,19 +41,15 @@ export function joinAsClassic(
     const detail = `Consumer group ${groupId} takes classic members of protocol type consumer, with a protocol that all of them know`;
     return refuse("inconsistent_group_protocol", detail);
   }
-  if (request.memberId === "" && request.mustKnowId) {
+  if (request.memberId === "" && request.instanceId === null && request.mustKnowId) {
     const members = { memberId };
     return refuse("member_id_required", `Join again as ${memberId}`, { members });
   }
-  const tooMuch = tooMuchSaid(groupId, bytesOf(protocols), () =>
-    Array.from(group.members.values(), ({ metadata }) =>
-      bytesOf(metadata.classicMemberMetadata?.supportedProtocols ?? []),
-    ),
-  );
+  const metadata = metadataOf(request, subscription);
+  const tooMuch = sizeFault(turn, group, { groupId, memberId, metadata });
   if (tooMuch !== null) return tooMuch;
   const before = joining(turn, group, { ...request, memberId });
   if ("ok" in before) return before;
-  const metadata = metadataOf(request, subscription);
   const why = changeOf(before.metadata, metadata, memberId);
   if (!group.members.has(memberId) || !isEqual(metadata, before.metadata))
     turn.write([{ type: "consumerMember", key: { groupId, memberId }, value: metadata }]);
@@ -80,10 +76,10 @@ export function joinAsClassic(
 function speaksWith({ members }: ConsumerState, { protocolType, protocols }: Join): boolean {
   const others = Array.from(members.values(), ({ metadata }) => metadata.classicMemberMetadata)
     .filter((classic) => classic !== null)
-    .map(({ supportedProtocols }) => supportedProtocols);
+    .map(({ supportedProtocols }) => new Set(supportedProtocols.map(({ name }) => name)));
   return (
     protocolType === consumerProtocolType &&
-    protocols.some(({ name }) => others.every((known) => known.some((one) => one.name === name)))
+    protocols.some(({ name }) => others.every((known) => known.has(name)))
   );
 }
 
@@ -168,10 +164,7 @@ export function syncAsClassic(
   // What it has to give up now it confirms by joining once more.
   const isRevoking = current.state === memberStates.unrevoked;
   turn.remind("revoke", groupId, memberId, isRevoking ? metadata.rebalanceTimeoutMs : null);
-  const partitions = current.assignedPartitions.flatMap(({ topicId, partitions: owned }) => {
-    const topic = turn.topics.withId(topicId)?.name;
-    return topic === undefined ? [] : [{ topic, partitions: owned }];
-  });
+  const partitions = withNames(turn, current.assignedPartitions);
   const version = readSubscription(first.metadata)?.version ?? 0;
   return {
     ok: true,

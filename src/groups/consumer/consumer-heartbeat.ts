@@ -16,8 +16,9 @@ import {
   type MemberState,
   type TopicPartitions,
 } from "../group-state.ts";
-import type { GroupRecord } from "../record-types.ts";
+import type { GroupRecord, KeyOf } from "../record-types.ts";
 import type { AnswerOf, OwnedByMember, RequestOf } from "../requests.ts";
+import { consumerMemberBytes, sumOf } from "../sizes.ts";
 import type { Turn } from "../turn.ts";
 import { assignWhenDue, consumerState, refresh, wantedTopics } from "./assignment.ts";
 import { assignors } from "./assignors.ts";
@@ -69,40 +70,42 @@ export function consumerHeartbeat(
   const pattern = metadata.subscribedTopicRegex ?? "";
   const isNewPattern = pattern !== "" && pattern !== before.metadata.subscribedTopicRegex;
   const fault =
-    (isNewPattern ? patternFault(group, pattern) : null) ?? sizeFault(group, request, metadata);
+    (isNewPattern ? patternFault(group, pattern) : null) ??
+    sizeFault(turn, group, { groupId, memberId, metadata });
   if (fault !== null) return fault;
   const why = changeOf(before.metadata, metadata, memberId);
   if (!group.members.has(memberId) || !isEqual(metadata, before.metadata))
     turn.write([{ type: "consumerMember", key: { groupId, memberId }, value: metadata }]);
   const haveTopicsChanged = turn.memory.seen.get(groupId) !== turn.topics.version;
   if (why !== null || haveTopicsChanged) refresh(turn, groupId, why);
-  if (isNewPattern || (haveTopicsChanged && group.patterns.size > 0)) searchSoon(turn, groupId);
+  if (isNewPattern || haveTopicsChanged) searchSoon(turn, groupId);
+  turn.memory.seen.set(groupId, turn.topics.version);
   assignWhenDue(turn, groupId);
   const after = reconcile(turn, { groupId, memberId }, { owned, mustLook: why !== null });
-  turn.remind("session", groupId, memberId, sessionMs(turn, groupId, after));
+  const timeoutMs = sessionMs(turn, groupId, after);
+  turn.remind("session", groupId, memberId, timeoutMs);
   return {
     ok: true,
     memberId,
     memberEpoch: after.current.memberEpoch,
-    heartbeatIntervalMs: heartbeatMs(turn, groupId),
+    // A poll may wait for one interval, and its caller for another before it speaks again.
+    heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
     assignment: mustTell(request, before, after) ? assignmentOf(after) : null,
   };
 }
 
-/** Of topic names that were sent. */
-function sizeFault(
+/** Why the member may not say so much about itself; null: it may. */
+export function sizeFault(
+  turn: Turn,
   { members }: ConsumerState,
-  { groupId, memberId, topics }: Heartbeat,
-  metadata: MemberState["metadata"],
+  { groupId, memberId, metadata }: KeyOf<"consumerMember"> & Pick<MemberState, "metadata">,
 ): Refusal | null {
-  if (topics === null) return null;
-  return tooMuchSaid(groupId, saidBy(metadata), () =>
-    Array.from(members, ([id, member]) => (id === memberId ? 0 : saidBy(member.metadata))),
-  );
-}
-
-function saidBy({ subscribedTopicNames: names }: MemberState["metadata"]): number {
-  return names.reduce((sum, name) => sum + name.length, 0);
+  const before = members.get(memberId);
+  return tooMuchSaid(turn, groupId, {
+    bytes: consumerMemberBytes({ metadata }),
+    bytesBefore: before === undefined ? 0 : consumerMemberBytes(before),
+    groupBytes: () => sumOf(members.values(), consumerMemberBytes),
+  });
 }
 
 /** Whether the member may not know what it is assigned: an answer may have been lost, and librdkafka does not ask anew as
@@ -224,6 +227,7 @@ function updated(before: MemberState["metadata"], request: Heartbeat): MemberSta
     serverAssignor: request.assignor ?? before.serverAssignor,
     classicMemberMetadata: null,
     sessionTimeoutMs: sessionTimeoutMs < 0 ? before.sessionTimeoutMs : sessionTimeoutMs,
+    skipsInternalTopics: request.skipsInternalTopics ?? before.skipsInternalTopics,
   };
 }
 

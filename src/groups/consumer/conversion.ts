@@ -6,19 +6,26 @@
 // Left to others: classic members within a consumer group (classic-members.ts).
 
 import { refuse, type Refusal } from "../../errors.ts";
-import { ClassicGroup, nothing } from "../classic/classic-group.ts";
+import { ClassicGroup, type ClassicMember } from "../classic/classic-group.ts";
 import { awaitHeartbeat, prepareRebalance, refuseWaiting } from "../classic/rebalance.ts";
-import { readAssignment, readSubscription } from "../consumer-protocol.ts";
+import {
+  readAssignment,
+  readSubscription,
+  writeAssignment,
+  type NamedPartitions,
+} from "../consumer-protocol.ts";
 import {
   blankConsumer,
   blankMember,
   consumerRecords,
   type ConsumerState,
   type MemberState,
+  type TopicPartitions,
 } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
+import { joined } from "./reconciliation.ts";
 
 export const consumerProtocolType = "consumer";
 
@@ -27,6 +34,8 @@ export function convertToConsumer(turn: Turn, classic: ClassicGroup): Refusal | 
   const { groupId, generation } = classic;
   const members = new Map<string, MemberState>();
   for (const member of classic.members.values()) {
+    // It has no partitions yet, and joins again.
+    if (member.isNew && classic.protocolType === consumerProtocolType) continue;
     const converted = memberState(turn, classic, member);
     if (converted === null) {
       const detail = `Group ${groupId} cannot become a consumer group: ${classic.protocolType} members of ${classic.protocol} speak another protocol`;
@@ -57,7 +66,7 @@ export function convertToConsumer(turn: Turn, classic: ClassicGroup): Refusal | 
 function memberState(
   { topics }: Turn,
   group: ClassicGroup,
-  member: ClassicGroup["members"] extends ReadonlyMap<string, infer M> ? M : never,
+  member: ClassicMember,
 ): MemberState | null {
   const subscription = readSubscription(group.metadataOf(member));
   const assignment = readAssignment(member.assignment);
@@ -113,9 +122,10 @@ export function convertToClassic(
   { group, reason }: { readonly group: ConsumerState; readonly reason: string },
 ): void {
   const classic = new ClassicGroup(groupId);
-  for (const [memberId, { metadata }] of group.members) {
+  for (const [memberId, { metadata, current }] of group.members) {
     const { instanceId, clientId, clientHost, rebalanceTimeoutMs } = metadata;
     const { sessionTimeoutMs = 0, supportedProtocols = [] } = metadata.classicMemberMetadata ?? {};
+    const owned = joined(current.assignedPartitions, current.partitionsPendingRevocation);
     const member = {
       memberId,
       instanceId,
@@ -124,7 +134,8 @@ export function convertToClassic(
       rebalanceTimeoutMs,
       sessionTimeoutMs,
       protocols: supportedProtocols,
-      assignment: nothing,
+      // It reads them until it joins again, and a new member may come before that.
+      assignment: writeAssignment(withNames(turn, owned), 0),
       isNew: false,
       joining: null,
       syncing: null,
@@ -135,11 +146,21 @@ export function convertToClassic(
   }
   classic.generation = group.group.epoch;
   classic.phase = "Stable";
+  // Tells a successor that this rebalance is still to be done.
+  classic.leader = null;
   classic.protocol = classic.preferredProtocol();
   turn.memory.classic.set(groupId, classic);
   turn.memory.seen.delete(groupId);
   turn.write([...removal(groupId, group), classic.record(turn.time)]);
   prepareRebalance(turn, classic, reason);
+}
+
+/** As classic members name partitions; without topics that are gone. */
+export function withNames({ topics }: Turn, of: TopicPartitions): NamedPartitions {
+  return of.flatMap(({ topicId, partitions }) => {
+    const topic = topics.withId(topicId)?.name;
+    return topic === undefined ? [] : [{ topic, partitions }];
+  });
 }
 
 /** All that Kafka's coordinator would have to forget of the group. */

@@ -25,6 +25,8 @@ export interface Search {
   readonly version: number;
   readonly names: readonly string[];
   readonly patterns: string[];
+  /** Topics or patterns have changed since it began: another search follows. */
+  isStale: boolean;
   at: number;
   found: string[];
   readonly results: Map<string, readonly string[]>;
@@ -52,9 +54,12 @@ function compile(pattern: string): RE2JS | string {
   }
 }
 
-/** Looks for the topics of a group's patterns, soon. */
+/** Looks for the topics of a group's patterns, soon. A search under way ends first: topics may change faster than it runs. */
 export function searchSoon(turn: Turn, groupId: string): void {
-  turn.memory.searches.delete(groupId);
+  const group = consumerState(turn, groupId);
+  if (group === null || group.patterns.size + patternsOf(group).size === 0) return;
+  const under = turn.memory.searches.get(groupId);
+  if (under !== undefined) under.isStale = true;
   turn.remind("patterns", groupId, "", 0);
 }
 
@@ -62,12 +67,20 @@ export function searchSoon(turn: Turn, groupId: string): void {
 export function search(turn: Turn, groupId: string): void {
   const { memory, topics } = turn;
   const group = consumerState(turn, groupId);
-  if (group === null) return;
+  if (group === null) return void memory.searches.delete(groupId);
   let under = memory.searches.get(groupId);
   if (under === undefined) {
     const patterns = [...patternsOf(group)];
     const names = [...topics.names()];
-    under = { version: topics.version, names, patterns, at: 0, found: [], results: new Map() };
+    under = {
+      version: topics.version,
+      names,
+      patterns,
+      isStale: false,
+      at: 0,
+      found: [],
+      results: new Map(),
+    };
     memory.searches.set(groupId, under);
   }
   look(under);
@@ -79,6 +92,7 @@ export function search(turn: Turn, groupId: string): void {
   turn.write(recordsOf(turn, groupId, { group, search: under }));
   refresh(turn, groupId, null);
   assignWhenDue(turn, groupId);
+  if (under.isStale) searchSoon(turn, groupId);
 }
 
 export function patternsOf({ members }: ConsumerState): ReadonlySet<string> {

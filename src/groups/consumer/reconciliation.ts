@@ -6,7 +6,7 @@
 //   stable  <-- all that it shall have is free --  unreleased      it has the new epoch, and gets the rest when others let go
 //
 // Promise: a partition is given to a member only when nobody else has it, or still has to give it up. Left to others: the
-// target (assignment.ts), who is dropped for being slow (heartbeat.ts).
+// target (assignment.ts), who is dropped for being slow (consumer-heartbeat.ts).
 
 import type {
   ConsumerState,
@@ -58,11 +58,7 @@ export function reconciled(current: Current, goal: Goal): Current {
 
 /** Whether the member may still work on one of these: it does unless it says otherwise. */
 function hasAny(owned: readonly OwnedByMember[] | null, of: OwnedPartitions): boolean {
-  if (owned === null) return true;
-  return of.some(({ topicId, partitions }) => {
-    const had = owned.find((one) => one.topicId === topicId)?.partitions ?? [];
-    return partitions.some((partition) => had.includes(partition));
-  });
+  return owned === null || overlap(of, owned, true).length > 0;
 }
 
 /** Whether these are all, and no others. */
@@ -76,9 +72,10 @@ function overlap(
   target: TopicPartitions,
   isWanted: boolean,
 ): OwnedPartitions {
+  const byTopic = new Map(target.map(({ topicId, partitions }) => [topicId, partitions]));
   return had.flatMap((owned) => {
     const { topicId, partitions } = owned;
-    const wanted = new Set(target.find((one) => one.topicId === topicId)?.partitions);
+    const wanted = new Set(byTopic.get(topicId));
     const places = [...partitions.keys()].filter((at) => wanted.has(partitions[at]) === isWanted);
     if (places.length === 0) return [];
     const epochs = epochsOf(owned);
@@ -108,7 +105,8 @@ export function partitionCount(of: TopicPartitions): number {
   return of.reduce((count, { partitions }) => count + partitions.length, 0);
 }
 
-function joined(a: OwnedPartitions, b: OwnedPartitions): OwnedPartitions {
+/** Both together, one entry a topic. */
+export function joined(a: OwnedPartitions, b: OwnedPartitions): OwnedPartitions {
   if (b.length === 0) return a;
   const of = new Map(a.map((one) => [one.topicId, one]));
   for (const { topicId, partitions, assignmentEpochs } of b) {

@@ -1,0 +1,65 @@
+import { describe, expect, test } from "bun:test";
+
+import { Club } from "./club.ts";
+import { ClassicMember, NewMember, subscriptionOf, type Member } from "./members.ts";
+
+const topics = ["orders"];
+
+function settle(club: Club, members: readonly Member[]): void {
+  for (let second = 0; second < 10; second += 1) {
+    for (const member of members) member.step();
+    club.trial.pass(1_000);
+  }
+}
+
+/** A classic member with half of the partitions, which has not heard yet that the only new member has left. */
+function leftAlone() {
+  const club = new Club();
+  const [modern, classic] = [
+    new NewMember(club, "a", topics),
+    new ClassicMember(club, "b", topics),
+  ];
+  settle(club, [modern, classic]);
+  expect(classic.has.size).toBe(2);
+  modern.leave();
+  return { club, classic };
+}
+
+describe("a group that has just become classic", () => {
+  test("does not give a new member what a classic one still reads", () => {
+    const { club, classic } = leftAlone();
+    const next = new NewMember(club, "c", topics);
+    const another = new NewMember(club, "d", topics);
+    settle(club, [next, another]);
+    expect([...next.has, ...another.has].filter((one) => classic.has.has(one))).toEqual([]);
+  });
+
+  test("hands on the partitions of who left, also under another coordinator", () => {
+    const { club, classic } = leftAlone();
+    club.trial.moveLeader();
+    settle(club, [classic]);
+    expect(classic.has.size).toBe(4);
+  });
+});
+
+test("members of both protocols may start at the same moment", () => {
+  const club = new Club();
+  const [classic, modern] = [
+    new ClassicMember(club, "a", topics),
+    new NewMember(club, "b", topics),
+  ];
+  classic.step();
+  modern.step();
+  expect(club.now("describeGroup").type).toBe("consumer");
+  settle(club, [classic, modern]);
+  expect([classic.has.size, modern.has.size]).toEqual([2, 2]);
+});
+
+test("a static classic member of a consumer group takes its own place after a restart", () => {
+  const club = new Club();
+  new NewMember(club, "a", topics).step();
+  const protocols = [{ name: "range", metadata: subscriptionOf(topics) }];
+  for (const newMemberId of ["before", "after"])
+    club.now("joinGroup", { newMemberId, instanceId: "host-1", protocols, mustKnowId: true });
+  expect(club.now("describeGroup").members.map(({ memberId }) => memberId)).toEqual(["a", "after"]);
+});

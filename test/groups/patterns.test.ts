@@ -1,0 +1,46 @@
+import { describe, expect, test } from "bun:test";
+
+import { Club } from "./club.ts";
+
+const joining = { memberEpoch: 0, owned: [], rebalanceTimeoutMs: 60_000 };
+
+/** Topics that the first member is to read, once it has been heard and the group has had time. */
+function targetOf(club: Club): readonly string[] {
+  const member = () => {
+    const group = club.now("describeGroup");
+    if (group.type !== "consumer") throw new Error("A consumer group was expected");
+    return group.members[0];
+  };
+  const { memberId, memberEpoch } = member();
+  club.now("consumerHeartbeat", { memberId, memberEpoch });
+  club.trial.pass(2_000);
+  return member().target.map(({ topic }) => topic);
+}
+
+describe("a pattern", () => {
+  test("is resolved by the next coordinator when the first one did not get to it", () => {
+    const club = new Club();
+    club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern: "o.*" });
+    club.trial.moveLeader();
+    expect(targetOf(club)).toEqual(["orders"]);
+  });
+
+  test("finds a topic that was created just before a member left", () => {
+    const club = new Club();
+    for (const memberId of ["ana", "ben"])
+      club.now("consumerHeartbeat", { ...joining, memberId, pattern: "o.*" });
+    club.trial.pass(2_000);
+    club.topics.set("offers", 1);
+    club.now("consumerHeartbeat", { memberId: "ben", memberEpoch: -1 });
+    expect(targetOf(club).toSorted()).toEqual(["offers", "orders"]);
+  });
+
+  test("finds the offsets topic for Kafka's clients, but not for a fetch loop, which would read its own commits for ever", () => {
+    const found = (["consumerHeartbeat", "poll"] as const).map((kind) => {
+      const club = new Club({ orders: 1, __consumer_offsets: 1 });
+      club.now(kind, { ...joining, memberId: "ana", pattern: ".*" });
+      return targetOf(club).toSorted();
+    });
+    expect(found).toEqual([["__consumer_offsets", "orders"], ["orders"]]);
+  });
+});
