@@ -14,10 +14,12 @@ export const limits = {
   adminBodyBytesMax: 1 * MiB,
   /** One request of Kafka's protocol: socket.request.max.bytes ... */
   kafkaRequestBytesMax: 100 * MiB,
-  /** Answers of the Kafka port that lie unsent. */
-  kafkaUnsentBytesMax: 64 * MiB,
   /** ... and all together that have begun and are not whole. */
   kafkaIncomingBytesMax: 256 * MiB,
+  /** Elements of all arrays of one such request: three for each partition of a node. */
+  kafkaRequestElementsMax: 60_000,
+  /** Answers of the Kafka port that lie unsent. */
+  kafkaUnsentBytesMax: 64 * MiB,
   /** One batch after decompression, and what a stream of lines may hold beyond a hundred times what was sent. */
   decodedBytesMax: 64 * MiB,
   /** Default of max.message.bytes: one batch as stored, Kafka's own number. */

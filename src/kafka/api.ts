@@ -28,6 +28,8 @@ export interface Call {
   readonly signal: AbortSignal;
   /** Whether who asks may do this. */
   may(action: Action, resource: Resource): boolean;
+  /** Answers the items of one of the request's lists side by side, so many in a turn of the event loop. */
+  each<T, R>(items: readonly T[], answer: (item: T) => Promise<R>): Promise<R[]>;
   /** The request's memory around a view that was read of it; held as long as the handler works. */
   sliceOf(view: Uint8Array): Slice;
   /** `release` is called once, when the answer was sent or nobody takes it. */

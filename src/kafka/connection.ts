@@ -40,6 +40,8 @@ export interface ConnectionParts {
   readonly pressure: Pressure;
   /** Monotonic ms. */
   readonly now: () => number;
+  /** As World.defer. */
+  readonly defer: (fn: () => void) => void;
   /** Where HTTP is spoken. */
   readonly httpUrl: () => string;
   readonly say: (level: "warn" | "error", message: string, facts: object) => void;
@@ -131,7 +133,7 @@ export class Connection implements ListedConnection {
 
   /** The socket takes bytes again. */
   drain(): void {
-    this.#send();
+    this.#flush();
   }
 
   /** The socket is gone. */
@@ -224,6 +226,8 @@ export class Connection implements ListedConnection {
     for (;;) {
       const [frame] = this.#waiting;
       if (frame === undefined || this.#isClosed || this.#isEnding || this.#isOver) return;
+      // Who does not read its answers gets no further ones.
+      if (this.#unsent.length > 0) return;
       if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
       this.#waiting.shift();
       this.#onlyWrites = frame.isWrite;
@@ -281,18 +285,18 @@ export class Connection implements ListedConnection {
 
   /** Hands over the answers that are due, in order. */
   #flush(): void {
-    for (;;) {
+    while (!this.#isOver) {
       const slot = this.#slots[0];
       if (slot === undefined || slot.answer === null) break;
       this.#slots.shift();
-      if (slot.answer === "end") {
-        this.#isOver = true;
-        break;
-      }
-      this.#queue(slot.answer);
+      if (slot.answer === "end") this.#isOver = true;
+      else this.#queue(slot.answer);
     }
     this.#send();
-    this.#next();
+    // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
+    // close the connection at any moment.
+    if (this.#waiting.at(0)?.isWrite === false) this.#parts.defer(() => this.#next());
+    else this.#next();
     this.#pace();
     if (this.#isEnding && this.isIdle) this.#wire.end();
   }
@@ -332,11 +336,10 @@ export class Connection implements ListedConnection {
   /** Reads the socket, or lets the client wait. */
   #pace(): void {
     if (this.#isClosed) return;
-    const waitingBytes = this.#waiting.reduce((sum, { slice }) => sum + slice.bytes.length, 0);
     const isCrowded =
       this.#waiting.length >= waitingMax ||
       this.#slots.length >= waitingMax ||
-      waitingBytes > waitingBytesMax;
+      this.#waiting.reduce((sum, { slice }) => sum + slice.bytes.length, 0) > waitingBytesMax;
     const mustWait = isCrowded || (this.#slots.length > 0 && this.#parts.pressure.holds(this));
     if (mustWait === this.#isPaused) return;
     this.#isPaused = mustWait;

@@ -9,6 +9,7 @@
 import { anonymous, type Authorize } from "../authorize.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
+import { limits } from "../limits.ts";
 import { compileDecoder, compileEncoder, type Decode, type Encode } from "../schema/compiler.ts";
 import type { Fields, Write } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
@@ -18,6 +19,7 @@ import type { Api, Call } from "./api.ts";
 import { apis } from "./api-table.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
+import { Turns } from "./request-lists.ts";
 import type { Services } from "./services.ts";
 
 /** What was asked, before its body is read. */
@@ -55,7 +57,7 @@ const encoders = new Map<string, Encode<Fields>>();
 
 /** Throws WireFault and UnknownRequest. */
 export function readHead(bytes: Uint8Array): RequestHead {
-  const reader = new WireReader(bytes);
+  const reader = new WireReader(bytes, { elementsMax: limits.kafkaRequestElementsMax });
   const key = reader.int16();
   const version = reader.int16();
   const correlationId = reader.int32();
@@ -91,6 +93,7 @@ export class Dispatcher {
     const release = (): void => {
       for (const one of releases.splice(0)) one();
     };
+    let turns: Turns | undefined;
     const call: Call = {
       services: this.#services,
       apis,
@@ -105,6 +108,7 @@ export class Dispatcher {
         return caller.signal;
       },
       may: (action, resource) => this.#authorize(anonymous, action, resource),
+      each: (items, answer) => (turns ??= new Turns(this.#services.world)).each(items, answer),
       sliceOf: (view) => partOf(frame, view),
       onSent: (one) => void releases.push(one),
     };

@@ -4,6 +4,7 @@ import { codes, type Code, type Refusal } from "../errors.ts";
 
 /** Numbers that no refusal of the broker stands for. */
 export const errorCodes = {
+  corruptMessage: 2,
   unknownTopicOrPartition: 3,
   leaderNotAvailable: 5,
   notLeaderOrFollower: 6,
@@ -41,6 +42,22 @@ const translated: Partial<Record<Code, number>> = {
 
 export function errorCode({ code }: Pick<Refusal, "code">): number {
   return translated[code] ?? codes[code].kafka;
+}
+
+/** Versions before 4 do not know the error of storage. */
+export function produceErrorCode(refusal: Pick<Refusal, "code">, version: number): number {
+  return version < 4 ? withoutStorageError(refusal) : errorCode(refusal);
+}
+
+/** Nor do versions before 6. Of damage the application has to hear: at the error of storage a consumer retries for ever. */
+export function fetchErrorCode(refusal: Pick<Refusal, "code">, version: number): number {
+  if (refusal.code === "storage_damaged") return errorCodes.corruptMessage;
+  return version < 6 ? withoutStorageError(refusal) : errorCode(refusal);
+}
+
+function withoutStorageError(refusal: Pick<Refusal, "code">): number {
+  const code = errorCode(refusal);
+  return code === codes.storage_failed.kafka ? errorCodes.notLeaderOrFollower : code;
 }
 
 /** Of a coordinator: clients look for it again at 16, and try again at 15. */

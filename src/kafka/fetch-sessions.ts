@@ -4,8 +4,10 @@
 //   id 0, epoch -1    all partitions, no session                  id n, epoch 0 or -1   that one ends; else as with id 0
 //
 // Promise: an answer that leaves a partition out says that nothing is new there; after an error it is told once more. At most
-// `sessionsMax` are kept, the one that was silent for longest goes first. Left to others: reading records (apis/01-fetch.ts).
+// `sessionsMax` are kept, who finds no room fetches without one. Left to others: reading records (apis/01-fetch.ts).
 
+import { limits } from "../limits.ts";
+import type { World } from "../world.ts";
 import { errorCodes } from "./errors.ts";
 
 /** A partition as a client asks for it; of topic and id one is there, by the version of the request. */
@@ -44,6 +46,10 @@ interface Followed {
 
 /** As many as Kafka keeps (max.incremental.fetch.session.cache.slots). */
 const sessionsMax = 1_000;
+/** Of all sessions together. */
+const partitionsMax = 200_000;
+/** A session that was used within this time stays, as in Kafka: else one consumer too many would end every session in turn. */
+const evictionMs = 120_000;
 const int32Max = 2 ** 31 - 1;
 
 const keyOf = ({
@@ -58,10 +64,16 @@ export class FetchSession {
   epoch = 1;
   /** The answer under way tells changes alone. */
   isIncremental = false;
+  /** Monotonic, ms. */
+  usedAt = 0;
   readonly #partitions = new Map<string, Followed>();
 
   constructor(id: number) {
     this.id = id;
+  }
+
+  get size(): number {
+    return this.#partitions.size;
   }
 
   /** In the order in which they are to be read. */
@@ -102,43 +114,64 @@ export class FetchSession {
 }
 
 export class FetchSessions {
+  readonly #world: World;
   /** The one that was used last stands last. */
   readonly #sessions = new Map<number, FetchSession>();
-  /** A fresh id from 1 to 2^31 - 1. */
-  readonly #draw: () => number;
+  /** Of all sessions. */
+  #partitions = 0;
 
-  constructor(random: () => number) {
-    this.#draw = () => 1 + Math.floor(random() * (int32Max - 1));
+  constructor(world: World) {
+    this.#world = world;
   }
 
   /** The session of a request, null for none; or the error that the client hears, at which it begins anew. */
   of(request: SessionRequest): FetchSession | null | { readonly error: number } {
     const { sessionId, sessionEpoch } = request;
+    const session = this.#sessions.get(sessionId);
     if (sessionEpoch <= 0) {
-      this.#sessions.delete(sessionId);
+      if (session !== undefined) this.#remove(session);
       return sessionEpoch === 0 ? this.#begin(request) : null;
     }
-    const session = this.#sessions.get(sessionId);
-    if (session === undefined) return { error: errorCodes.fetchSessionIdNotFound };
+    if (session === undefined) return notFound;
     if (session.epoch !== sessionEpoch) return { error: errorCodes.invalidFetchSessionEpoch };
+    this.#remove(session);
     session.epoch = sessionEpoch === int32Max ? 1 : sessionEpoch + 1;
     session.isIncremental = true;
     session.follow(request);
-    this.#sessions.delete(sessionId);
-    this.#sessions.set(sessionId, session);
+    return this.#makeRoom(session.size) ? this.#keep(session) : notFound;
+  }
+
+  #begin(request: SessionRequest): FetchSession | null {
+    if (!this.#makeRoom(request.wanted.length)) return null;
+    let id = 0;
+    while (id === 0 || this.#sessions.has(id)) id = Math.floor(this.#world.random() * int32Max);
+    const session = new FetchSession(id);
+    session.follow(request);
+    return this.#keep(session);
+  }
+
+  /** For one more session; false: there is none. */
+  #makeRoom(partitions: number): boolean {
+    if (partitions > limits.partitionsPerNodeMax) return false;
+    while (this.#sessions.size >= sessionsMax || this.#partitions + partitions > partitionsMax) {
+      const [oldest] = this.#sessions.values();
+      if (this.#world.monotonic() - oldest.usedAt < evictionMs) return false;
+      this.#remove(oldest);
+    }
+    return true;
+  }
+
+  #keep(session: FetchSession): FetchSession {
+    session.usedAt = this.#world.monotonic();
+    this.#sessions.set(session.id, session);
+    this.#partitions += session.size;
     return session;
   }
 
-  #begin(request: SessionRequest): FetchSession {
-    for (const id of this.#sessions.keys()) {
-      if (this.#sessions.size < sessionsMax) break;
-      this.#sessions.delete(id);
-    }
-    let id = this.#draw();
-    while (this.#sessions.has(id)) id = this.#draw();
-    const session = new FetchSession(id);
-    session.follow(request);
-    this.#sessions.set(id, session);
-    return session;
+  #remove(session: FetchSession): void {
+    this.#sessions.delete(session.id);
+    this.#partitions -= session.size;
   }
 }
+
+const notFound = { error: errorCodes.fetchSessionIdNotFound };

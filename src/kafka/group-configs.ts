@@ -4,13 +4,19 @@ import type { Call } from "./api.ts";
 import { configSource, configTypes, type DescribedConfig } from "./configs.ts";
 import { errorCodes, groupErrorCode } from "./errors.ts";
 
+/** Kafka keeps these configs in its metadata, so its clients ask any node. */
+const anywhere = { where: "anywhere" } as const;
+
 export async function groupConfigs(
   groupId: string,
   call: Call,
 ): Promise<readonly DescribedConfig[] | { readonly error: number; readonly detail: string }> {
   if (!call.may("describe_configs", { type: "group", name: groupId }))
     return { error: errorCodes.groupAuthorizationFailed, detail: `Cannot describe ${groupId}` };
-  const found = await call.services.groups.ask({ kind: "describeConfigs", groupId });
+  const found = await call.services.broker.groups.ask(
+    { kind: "describeConfigs", groupId },
+    anywhere,
+  );
   if (!found.ok) return { error: groupErrorCode(found), detail: found.detail };
   return found.configs.map(({ name, value, default: byDefault, isOwn }) => {
     const source = isOwn ? configSource.group : configSource.default;
@@ -48,7 +54,7 @@ export async function alterGroupConfigs(
     return { name, value: configOperation === operation.delete ? null : value };
   });
   const request = { kind: "alterConfigs", groupId, changes, validateOnly } as const;
-  const changed = await call.services.groups.ask(request);
+  const changed = await call.services.broker.groups.ask(request, anywhere);
   if (changed.ok) return { errorCode: 0 };
   return { errorCode: groupErrorCode(changed), errorMessage: changed.detail };
 }

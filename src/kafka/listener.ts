@@ -46,6 +46,7 @@ export class Listener {
       incoming: new Crowd(limits.kafkaIncomingBytesMax),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
+      defer: (fn) => world.defer(fn),
       httpUrl,
       say: quieted(say, () => world.monotonic()),
     };

@@ -40,7 +40,7 @@ export class Services {
     this.groups = new Groups(given.broker, given.addresses.isGateway ? "anywhere" : "here");
     this.addresses = given.addresses;
     const { world } = given;
-    this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(() => world.random());
+    this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.closest = given.addresses.isGateway ? null : new ClosestReplica(given.broker, world);
     this.authorize = given.authorize;
     this.world = given.world;

@@ -1,9 +1,10 @@
 // One topic with its partitions and leaders, as Metadata and DescribeTopicPartitions tell it.
 
-import { theCluster, type Action } from "../authorize.ts";
+import { theCluster } from "../authorize.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { noUuid } from "../schema/field.ts";
 import type { Call } from "./api.ts";
+import { authorizedOperations } from "./authorized-operations.ts";
 import { errorCode, errorCodes } from "./errors.ts";
 
 /** By id where one is given. */
@@ -33,7 +34,9 @@ export async function describeTopic(
     name,
     topicId: topic.topicId,
     isInternal: isInternalTopic(name),
-    ...(tellsRights ? { topicAuthorizedOperations: rightsTo(name, call) } : {}),
+    ...(tellsRights
+      ? { topicAuthorizedOperations: authorizedOperations({ type: "topic", name }, call) }
+      : {}),
     partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, inSyncReplicas }) => ({
       errorCode: leader === null ? errorCodes.leaderNotAvailable : 0,
       partitionIndex: partition,
@@ -44,22 +47,4 @@ export async function describeTopic(
       offlineReplicas: [],
     })),
   };
-}
-
-/** Kafka's numbers of operations on a topic. */
-const operations: readonly (readonly [Action, number])[] = [
-  ["read", 3],
-  ["write", 4],
-  ["create", 5],
-  ["delete", 6],
-  ["alter", 7],
-  ["describe", 8],
-  ["describe_configs", 10],
-  ["alter_configs", 11],
-];
-
-/** A bit for each operation that the caller may do. */
-function rightsTo(name: string, call: Call): number {
-  const allowed = operations.filter(([action]) => call.may(action, { type: "topic", name }));
-  return allowed.reduce((bits, [, operation]) => bits | (1 << operation), 0);
 }

@@ -4,6 +4,7 @@
 // are left before anything is made of it, and one message never becomes more than `elementsMax` objects. Text is read
 // leniently. Left to others: which value comes next (compiler.ts).
 
+import { Buffer } from "node:buffer";
 import { int32At, uint32At } from "../bytes/big-endian.ts";
 
 /** The bytes are no such message. Whoever sent them cannot be understood any further. */
@@ -11,8 +12,6 @@ export class WireFault extends Error {
   override readonly name = "WireFault";
 }
 
-/** Elements of all arrays of one message: a frame of 100 MB could hold a hundred million empty strings. */
-const elementsMax = 1_000_000;
 /** Compact lengths could say more, but what is read here may be written where lengths have 16 bits. */
 export const stringBytesMax = 0x7fff;
 const two32 = 0x1_0000_0000;
@@ -22,12 +21,14 @@ const hex = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(
 export class WireReader {
   /** Borrowed. */
   readonly bytes: Uint8Array;
-  at: number;
+  at = 0;
+  readonly #elementsMax: number;
   #elements = 0;
 
-  constructor(bytes: Uint8Array, at = 0) {
+  /** `elementsMax`: of all arrays together; a frame of 100 MB could hold a hundred million empty strings. */
+  constructor(bytes: Uint8Array, { elementsMax = 1_000_000 } = {}) {
     this.bytes = bytes;
-    this.at = at;
+    this.#elementsMax = elementsMax;
   }
 
   get left(): number {
@@ -89,7 +90,11 @@ export class WireReader {
       }
       return read;
     }
-    return text.decode(this.bytes.slice(at, at + length));
+    read = text.decode(this.bytes.slice(at, at + length));
+    // A byte that is no UTF-8 becomes a character of three.
+    if (Buffer.byteLength(read) > stringBytesMax)
+      throw new WireFault(`A text of ${length} bytes is no UTF-8`);
+    return read;
   }
 
   uuid(): string {
@@ -105,7 +110,11 @@ export class WireReader {
   /** Checks the count of an array and returns it. */
   count(elements: number): number {
     this.#elements += elements;
-    if (elements > this.left || this.#elements > elementsMax)
+    if (this.#elements > this.#elementsMax)
+      throw new WireFault(
+        `A message may have ${this.#elementsMax} elements, got ${this.#elements}`,
+      );
+    if (elements > this.left)
       throw new WireFault(`An array of ${elements} cannot stand in the ${this.left} bytes left`);
     return elements;
   }

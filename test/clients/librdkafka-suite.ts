@@ -16,7 +16,8 @@ const [, , checkout, ...numbers] = process.argv;
 if (checkout === undefined)
   throw new Error("Usage: bun test/clients/librdkafka-suite.ts LIBRDKAFKA [NUMBER...]");
 const tests = join(checkout, "tests");
-const testMsMax = 240_000;
+/** Some wait for timeouts of their own, one after the other, for ten minutes. */
+const testMsMax = 1_200_000;
 const atOnce = 6;
 
 /** What a test's source says that it needs, and the API by which a node would have it. */

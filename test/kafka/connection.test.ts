@@ -1,5 +1,6 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
+import { createConnection } from "node:net";
 import { batchOf } from "../partition/batches.ts";
 import { limits } from "../../src/limits.ts";
 import { portOwner } from "../../src/node/port-owner.ts";
@@ -88,6 +89,23 @@ describe("a connection", () => {
       });
     }
   });
+
+  test("that reads no answers is served no further, until it does", async () => {
+    await broker.createTopic("unread");
+    await broker.send("unread", { value: "x".repeat(900_000) });
+    const [host, port] = broker.kafka.split(":");
+    const socket = createConnection({ host, port: Number(port) }).pause();
+    const reads = Array.from({ length: 50 }, () => fetch("unread", 0));
+    socket.write(Buffer.concat([...reads, produce("unread")].map(requestBytes)));
+    await using other = await connect();
+    for (let turn = 0; turn < 200; turn += 1) await other.ask(versions);
+    expect(await other.ask(produce("unread"))).toMatchObject({
+      responses: [{ partitionResponses: [{ baseOffset: 1 }] }],
+    });
+    socket.resume();
+    await broker.waitFor("unread", 5);
+    socket.destroy();
+  }, 30_000);
 
   test("hears what was answered before a write that ends it", async () => {
     await broker.createTopic("before");

@@ -1,4 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
+import { FetchSession, FetchSessions } from "../../src/kafka/fetch-sessions.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { WireClient } from "./wire-client.ts";
 
@@ -46,4 +48,36 @@ test("an incremental fetch names what is new, and nothing else", async () => {
   expect(await fetch(id, 5)).toMatchObject({ errorCode: 71, told: [] });
   expect(await fetch(id, -1, both)).toMatchObject({ id: 0, errorCode: 0 });
   expect(await fetch(id, 6)).toMatchObject({ errorCode: 70, told: [] });
+});
+
+const opening = (topic: string, partitions: number) => ({
+  sessionId: 0,
+  sessionEpoch: 0,
+  forgotten: [],
+  wanted: Array.from({ length: partitions }, (_, partition) => {
+    return { topic, topicId: "", currentLeaderEpoch: -1, ...position(partition, 0) };
+  }),
+});
+
+test.each([
+  [1_000, 1],
+  [10, 20_000],
+])(
+  "%d sessions of %d partitions are all, and stay while they are used",
+  async (count, size) => {
+    const world = new VirtualWorld(1);
+    const sessions = new FetchSessions(world);
+    const request = opening("orders", size);
+    for (let n = 0; n < count; n += 1) expect(sessions.of(request)).toBeInstanceOf(FetchSession);
+    expect(sessions.of(request)).toBeNull();
+    await world.run(121_000);
+    expect(sessions.of(request)).toBeInstanceOf(FetchSession);
+  },
+  30_000,
+);
+
+test("a session that grows beyond the partitions of a node ends", () => {
+  const sessions = new FetchSessions(new VirtualWorld(1));
+  const { id: sessionId } = sessions.of(opening("a", 20_000)) as FetchSession;
+  expect(sessions.of({ ...opening("b", 1), sessionId, sessionEpoch: 1 })).toEqual({ error: 70 });
 });

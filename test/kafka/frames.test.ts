@@ -14,7 +14,8 @@ describe("frames of real clients and of a real Kafka", () => {
       const at = { version, isFlexible: version >= api.flexible };
       const fields = side === "request" ? api.request : api.response;
       const frame = Buffer.from(hex, "hex");
-      const reader = new WireReader(frame, 4);
+      const reader = new WireReader(frame);
+      reader.take(4);
       if (side === "request") {
         reader.int32();
         reader.view(Math.max(0, reader.int16()));

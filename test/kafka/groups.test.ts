@@ -4,6 +4,7 @@ import { expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 
 import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { WireClient } from "./wire-client.ts";
 
 const clientOf = (brokers: string): Kafka =>
   new Kafka({
@@ -96,4 +97,14 @@ test("a group moves to another coordinator: nothing is skipped, what is committe
   await second.committed(21);
   await second.leave();
   expect(second.read).toEqual(numbered(20, 21));
+}, 60_000);
+
+test("any node tells a group's configs", async () => {
+  await using cluster = await startCluster();
+  for (const address of cluster.kafka.split(",")) {
+    await using client = await WireClient.connect(address);
+    const body = { resources: [{ resourceType: 32, resourceName: "billing" }] };
+    const told = await client.ask({ name: "DescribeConfigs", version: 4, body });
+    expect(told).toMatchObject({ results: [{ errorCode: 0 }] });
+  }
 }, 60_000);

@@ -3,7 +3,7 @@
 import type { Acks, Appended } from "../../broker/broker.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { Append, RefusedAt } from "../records.ts";
-import { currentLeader, errorCode, errorCodes } from "../errors.ts";
+import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
 import { array, int16, int32, int64, records, string, struct, uuid } from "../../schema/field.ts";
 
 export const produce = api({
@@ -79,7 +79,10 @@ export const produce = api({
     const responses = topicData.map(({ name, topicId, partitionData }) => ({
       name,
       topicId,
-      partitionResponses: partitionData.map(({ index }) => ({ index, ...told(outcomes[at++]) })),
+      partitionResponses: partitionData.map(({ index }) => ({
+        index,
+        ...told(outcomes[at++], call.version),
+      })),
     }));
     return { responses, nodeEndpoints: call.services.endpoints(outcomes, call.reachedAt) };
   },
@@ -119,12 +122,12 @@ function judge(
   return { topic: name, partition, batch: call.sliceOf(records) };
 }
 
-function told(outcome: Outcome) {
+function told(outcome: Outcome, version: number) {
   if ("error" in outcome)
     return { errorCode: outcome.error, baseOffset: -1, errorMessage: outcome.detail };
   if (!outcome.ok)
     return {
-      errorCode: errorCode(outcome),
+      errorCode: produceErrorCode(outcome, version),
       baseOffset: -1,
       errorMessage: outcome.detail,
       recordErrors: recordErrors(outcome),

@@ -3,11 +3,11 @@
 import type { FetchedPartition } from "../../broker/broker.ts";
 import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
-import { api, type Call } from "../api.ts";
+import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { WantedPartition } from "../fetch-sessions.ts";
 import type { Place, Position, RefusedAt } from "../records.ts";
 import type { Services } from "../services.ts";
-import { currentLeader, errorCode, errorCodes } from "../errors.ts";
+import { currentLeader, errorCode, errorCodes, fetchErrorCode } from "../errors.ts";
 import {
   array,
   int16,
@@ -114,7 +114,7 @@ export const fetch = api({
     if ("ok" in outcomes) return { errorCode: errorCode(outcomes), responses: [] };
     const topics = new Map<string, ToldTopic>();
     wanted.forEach((one, at) => {
-      const partition = { partitionIndex: one.partition, ...told(outcomes[at]) };
+      const partition = { partitionIndex: one.partition, ...told(outcomes[at], call.version) };
       if (session?.tells(one, partition) === false) return;
       const { topic, topicId } = one;
       const key = topic + topicId;
@@ -155,6 +155,9 @@ function flat<P, T extends object>(
   }[],
   shown: (partition: P) => T,
 ) {
+  // A session would keep the name once for each partition.
+  if (topics.some(({ topic }) => topic.length > limits.topicNameCharsMax))
+    throw new ConnectionEnd(`A topic's name may have ${limits.topicNameCharsMax} characters`);
   return topics.flatMap(({ topic, topicId, partitions }) =>
     partitions.map((one) => ({ ...shown(one), topic, topicId })),
   );
@@ -242,7 +245,7 @@ type Asked = Parameters<Call["services"]["records"]["fetch"]>[0];
 const bytesOf = ({ batches }: FetchedPartition): number =>
   batches.reduce((sum, { length }) => sum + length, 0);
 
-function told(outcome: Outcome) {
+function told(outcome: Outcome, version: number) {
   const none = { highWatermark: -1, abortedTransactions: [], records: [] };
   if ("error" in outcome) return { errorCode: outcome.error, ...none };
   if ("preferredReadReplica" in outcome) {
@@ -253,7 +256,7 @@ function told(outcome: Outcome) {
   if (!outcome.ok) {
     const abortedTransactions = outcome.code === "offset_out_of_range" ? null : [];
     return {
-      errorCode: errorCode(outcome),
+      errorCode: fetchErrorCode(outcome, version),
       ...none,
       abortedTransactions,
       ...currentLeader(outcome),

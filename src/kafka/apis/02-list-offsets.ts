@@ -38,28 +38,23 @@ export const listOffsets = api({
     }),
   },
   handle: async ({ topics }, call) => ({
-    topics: await Promise.all(
-      topics.map(async ({ name, partitions }) => {
-        const mayRead = call.may("describe", { type: "topic", name });
-        return {
-          name,
-          partitions: await Promise.all(
-            partitions.map(async ({ partitionIndex, timestamp }) => {
-              if (!mayRead)
-                return { partitionIndex, errorCode: errorCodes.topicAuthorizationFailed };
-              const { records } = call.services;
-              const of = { topic: name, partition: partitionIndex };
-              if (timestamp === largest)
-                return { partitionIndex, ...told(await records.largestTimestamp(of)) };
-              const at = specOf(timestamp);
-              if (at === null) return { partitionIndex, errorCode: 0 };
-              const [found] = await records.listOffsets([{ ...of, at }]);
-              return { partitionIndex, ...told(found) };
-            }),
-          ),
-        };
-      }),
-    ),
+    topics: await call.each(topics, async ({ name, partitions }) => {
+      const mayRead = call.may("describe", { type: "topic", name });
+      return {
+        name,
+        partitions: await call.each(partitions, async ({ partitionIndex, timestamp }) => {
+          if (!mayRead) return { partitionIndex, errorCode: errorCodes.topicAuthorizationFailed };
+          const { records } = call.services;
+          const of = { topic: name, partition: partitionIndex };
+          if (timestamp === largest)
+            return { partitionIndex, ...told(await records.largestTimestamp(of)) };
+          const at = specOf(timestamp);
+          if (at === null) return { partitionIndex, errorCode: 0 };
+          const [found] = await records.listOffsets([{ ...of, at }]);
+          return { partitionIndex, ...told(found) };
+        }),
+      };
+    }),
   }),
 });
 

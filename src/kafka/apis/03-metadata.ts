@@ -2,6 +2,9 @@
 
 import { noUuid } from "../../schema/field.ts";
 import { api } from "../api.ts";
+import { theCluster } from "../../authorize.ts";
+import { authorizedOperations } from "../authorized-operations.ts";
+import { distinct } from "../request-lists.ts";
 import { describeTopic } from "../topic-metadata.ts";
 import { array, bool, int16, int32, list, string, uuid } from "../../schema/field.ts";
 
@@ -51,16 +54,19 @@ export const metadata = api({
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
     const asked = isAll
       ? call.services.topicNames().map((name) => ({ name, topicId: noUuid }))
-      : topics;
+      : distinct(topics, ({ name, topicId }) => (topicId === noUuid ? name : topicId));
     const { clusterId } = broker.status();
     const mayCreate = allowAutoTopicCreation && !isAll;
     const how = { mayCreate, tellsRights: includeTopicAuthorizedOperations, call };
     return {
       brokers: addresses.all(call.reachedAt),
       clusterId,
+      ...(request.includeClusterAuthorizedOperations && {
+        clusterAuthorizedOperations: authorizedOperations(theCluster, call),
+      }),
       // Any node passes administration on to who decides.
       controllerId: addresses.nodeId,
-      topics: await Promise.all(asked.map((topic) => describeTopic(topic, how))),
+      topics: await call.each(asked, (topic) => describeTopic(topic, how)),
     };
   },
 });

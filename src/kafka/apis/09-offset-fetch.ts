@@ -2,6 +2,7 @@
 
 import type { OfTopic } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
+import { distinct, distinctPartitions } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { topicOf } from "../group-requests.ts";
 import {
@@ -68,7 +69,12 @@ export const offsetFetch = api({
   },
   handle: async ({ groupId, topics, groups }, call) => {
     if (call.version >= 8)
-      return { groups: await Promise.all(groups.map((one) => offsetsOf(one, call))) };
+      return {
+        groups: await call.each(
+          distinct(groups, (one) => one.groupId),
+          (one) => offsetsOf(one, call),
+        ),
+      };
     const wanted = topics?.map((one) => ({ ...one, topicId: noUuid })) ?? null;
     const found = await offsetsOf(
       { groupId, memberId: null, memberEpoch: -1, topics: wanted },
@@ -87,7 +93,8 @@ async function offsetsOf({ groupId, memberId, memberEpoch, topics }: WantedGroup
   const none = { groupId, topics: [] };
   if (!call.may("describe", { type: "group", name: groupId }))
     return { ...none, errorCode: errorCodes.groupAuthorizationFailed };
-  const found = topics?.map((one) => ({ one, of: topicOf(one, call) })) ?? null;
+  const found =
+    topics && distinctPartitions(topics).map((one) => ({ one, of: topicOf(one, call) }));
   const answer = await call.services.groups.ask({
     kind: "fetchOffsets",
     groupId,

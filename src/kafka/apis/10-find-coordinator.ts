@@ -36,7 +36,7 @@ export const findCoordinator = api({
   handle: async ({ key, keyType, coordinatorKeys }, call) => {
     if (call.version < 4) return find(key, keyType, call);
     return {
-      coordinators: await Promise.all(coordinatorKeys.map((one) => find(one, keyType, call))),
+      coordinators: await call.each(coordinatorKeys, (one) => find(one, keyType, call)),
     };
   },
 });

@@ -1,6 +1,7 @@
 // Classic groups and who is in them. One that is not there is "Dead"; so is a consumer group, which has an API of its own.
 
 import { api, type Call } from "../api.ts";
+import { authorizedOperations } from "../authorized-operations.ts";
 import { codes } from "../../errors.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, bool, bytes, int16, int32, list, string } from "../../schema/field.ts";
@@ -31,8 +32,13 @@ export const describeGroups = api({
       authorizedOperations: int32({ from: 3, default: -2147483648 }),
     }),
   },
-  handle: async ({ groups }, call) => ({
-    groups: await Promise.all(groups.map((groupId) => described(groupId, call))),
+  handle: async ({ groups, includeAuthorizedOperations }, call) => ({
+    groups: await call.each([...new Set(groups)], async (name) => ({
+      ...(await described(name, call)),
+      ...(includeAuthorizedOperations && {
+        authorizedOperations: authorizedOperations({ type: "group", name }, call),
+      }),
+    })),
   }),
 });
 

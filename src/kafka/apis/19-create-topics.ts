@@ -50,28 +50,25 @@ export const createTopics = api({
     const counts = new Map<string, number>();
     for (const { name } of topics) counts.set(name, (counts.get(name) ?? 0) + 1);
     return {
-      topics: await Promise.all(
-        topics.map(async (wish) => {
-          const { name } = wish;
-          const none = { name, topicId: noUuid, configs: [] };
-          if (!mayCreate) return { ...none, errorCode: errorCodes.clusterAuthorizationFailed };
-          if ((counts.get(name) ?? 0) > 1)
-            return {
-              ...none,
-              errorCode: errorCodes.invalidRequest,
-              errorMessage: `Topic ${name} is asked for twice`,
-            };
-          const asked = newTopic(wish);
-          if ("error" in asked)
-            return { ...none, errorCode: asked.error, errorMessage: asked.detail };
-          const made = await call.services.broker.topics.create(asked, { validateOnly });
-          if ("ok" in made)
-            return { ...none, errorCode: errorCode(made), errorMessage: made.detail };
-          const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
-          const told = configs.map(describedConfig);
-          return { name, topicId, errorCode: 0, numPartitions, replicationFactor, configs: told };
-        }),
-      ),
+      topics: await call.each(topics, async (wish) => {
+        const { name } = wish;
+        const none = { name, topicId: noUuid, configs: [] };
+        if (!mayCreate) return { ...none, errorCode: errorCodes.clusterAuthorizationFailed };
+        if ((counts.get(name) ?? 0) > 1)
+          return {
+            ...none,
+            errorCode: errorCodes.invalidRequest,
+            errorMessage: `Topic ${name} is asked for twice`,
+          };
+        const asked = newTopic(wish);
+        if ("error" in asked)
+          return { ...none, errorCode: asked.error, errorMessage: asked.detail };
+        const made = await call.services.broker.topics.create(asked, { validateOnly });
+        if ("ok" in made) return { ...none, errorCode: errorCode(made), errorMessage: made.detail };
+        const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
+        const told = configs.map(describedConfig);
+        return { name, topicId, errorCode: 0, numPartitions, replicationFactor, configs: told };
+      }),
     };
   },
 });

@@ -26,24 +26,22 @@ export const deleteTopics = api({
   handle: async ({ topics, topicNames }, call) => {
     const asked = [...topics, ...topicNames.map((name) => ({ name, topicId: noUuid }))];
     return {
-      responses: await Promise.all(
-        asked.map(async ({ name: given, topicId }) => {
-          const name = given ?? call.services.topicName(topicId);
-          if (name === null)
-            return {
-              name,
-              topicId,
-              errorCode: errorCodes.unknownTopicId,
-              errorMessage: "No topic has this id",
-            };
-          const id = call.services.broker.topics.named(name)?.topicId ?? topicId;
-          if (!call.may("delete", { type: "topic", name }))
-            return { name, topicId: id, errorCode: errorCodes.topicAuthorizationFailed };
-          const gone = await call.services.broker.topics.delete(name);
-          if (gone.ok) return { name, topicId: id, errorCode: 0 };
-          return { name, topicId: id, errorCode: errorCode(gone), errorMessage: gone.detail };
-        }),
-      ),
+      responses: await call.each(asked, async ({ name: given, topicId }) => {
+        const name = given ?? call.services.topicName(topicId);
+        if (name === null)
+          return {
+            name,
+            topicId,
+            errorCode: errorCodes.unknownTopicId,
+            errorMessage: "No topic has this id",
+          };
+        const id = call.services.broker.topics.named(name)?.topicId ?? topicId;
+        if (!call.may("delete", { type: "topic", name }))
+          return { name, topicId: id, errorCode: errorCodes.topicAuthorizationFailed };
+        const gone = await call.services.broker.topics.delete(name);
+        if (gone.ok) return { name, topicId: id, errorCode: 0 };
+        return { name, topicId: id, errorCode: errorCode(gone), errorMessage: gone.detail };
+      }),
     };
   },
 });

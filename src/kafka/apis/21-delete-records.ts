@@ -24,26 +24,22 @@ export const deleteRecords = api({
     }),
   },
   handle: async ({ topics }, call) => ({
-    topics: await Promise.all(
-      topics.map(async ({ name, partitions }) => {
-        const mayDelete = call.may("delete", { type: "topic", name });
-        return {
-          name,
-          partitions: await Promise.all(
-            partitions.map(async ({ partitionIndex, offset }) => {
-              const none = { partitionIndex, lowWatermark: -1 };
-              if (!mayDelete) return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
-              const moved = await call.services.broker.records.deleteRecords(
-                name,
-                partitionIndex,
-                offset,
-              );
-              if (!moved.ok) return { ...none, errorCode: errorCode(moved) };
-              return { partitionIndex, lowWatermark: moved.logStartOffset, errorCode: 0 };
-            }),
-          ),
-        };
-      }),
-    ),
+    topics: await call.each(topics, async ({ name, partitions }) => {
+      const mayDelete = call.may("delete", { type: "topic", name });
+      return {
+        name,
+        partitions: await call.each(partitions, async ({ partitionIndex, offset }) => {
+          const none = { partitionIndex, lowWatermark: -1 };
+          if (!mayDelete) return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
+          const moved = await call.services.broker.records.deleteRecords(
+            name,
+            partitionIndex,
+            offset,
+          );
+          if (!moved.ok) return { ...none, errorCode: errorCode(moved) };
+          return { partitionIndex, lowWatermark: moved.logStartOffset, errorCode: 0 };
+        }),
+      };
+    }),
   }),
 });

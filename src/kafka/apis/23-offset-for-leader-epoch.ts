@@ -36,24 +36,21 @@ export const offsetForLeaderEpoch = api({
     }),
   },
   handle: async ({ topics }, call) => ({
-    topics: await Promise.all(
-      topics.map(async ({ topic, partitions }) => {
-        const mayRead = call.may("describe", { type: "topic", name: topic });
-        return {
-          topic,
-          partitions: await Promise.all(
-            partitions.map(async ({ partition, leaderEpoch }) => {
-              if (!mayRead) return { partition, errorCode: errorCodes.topicAuthorizationFailed };
-              const wanted = [{ topic, partition, at: "latest" as const }];
-              const [found] = await call.services.records.listOffsets(wanted);
-              if (!found.ok) return { partition, errorCode: errorCode(found) };
-              if (leaderEpoch > found.leaderEpoch)
-                return { partition, errorCode: errorCodes.unknownLeaderEpoch };
-              return { partition, errorCode: 0, leaderEpoch, endOffset: found.offset };
-            }),
-          ),
-        };
-      }),
-    ),
+    topics: await call.each(topics, async ({ topic, partitions }) => {
+      const mayRead = call.may("describe", { type: "topic", name: topic });
+      return {
+        topic,
+        partitions: await call.each(partitions, async ({ partition, leaderEpoch }) => {
+          if (!mayRead) return { partition, errorCode: errorCodes.topicAuthorizationFailed };
+          const wanted = [{ topic, partition, at: "latest" as const }];
+          const [found] = await call.services.records.listOffsets(wanted);
+          if (!found.ok) return { partition, errorCode: errorCode(found) };
+          // A gateway tells no epochs, but clients find them in batches and committed offsets.
+          if (!call.services.addresses.isGateway && leaderEpoch > found.leaderEpoch)
+            return { partition, errorCode: errorCodes.unknownLeaderEpoch };
+          return { partition, errorCode: 0, leaderEpoch, endOffset: found.offset };
+        }),
+      };
+    }),
   }),
 });

@@ -4,6 +4,7 @@ import { theCluster } from "../../authorize.ts";
 import { brokerConfigs } from "../broker-configs.ts";
 import { describedConfig, resourceType, type DescribedConfig } from "../configs.ts";
 import type { Call } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { groupConfigs } from "../group-configs.ts";
@@ -43,8 +44,9 @@ export const describeConfigs = api({
     }),
   },
   handle: async ({ resources }, call) => ({
-    results: await Promise.all(
-      resources.map(async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
+    results: await call.each(
+      distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`),
+      async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
         const found = await (type === resourceType.group
           ? groupConfigs(name, call)
           : configsOf(type, name, call));
@@ -56,7 +58,7 @@ export const describeConfigs = api({
             ? found
             : found.filter((config) => keys.includes(config.name));
         return { ...resource, errorCode: 0, configs };
-      }),
+      },
     ),
   }),
 });

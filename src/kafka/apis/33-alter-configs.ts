@@ -27,20 +27,18 @@ export const alterConfigs = api({
     }),
   },
   handle: async ({ resources, validateOnly }, call) => ({
-    responses: await Promise.all(
-      resources.map(async ({ resourceType, resourceName, configs }) => {
-        const before = call.services.broker.topics.describe(resourceName);
-        const own = "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
-        const changes = {
-          ...Object.fromEntries(own.map(({ name }) => [name, null])),
-          ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
-        };
-        const resource = { resourceType, resourceName };
-        return {
-          ...resource,
-          ...(await alterTopicConfigs(resource, changes, { validateOnly, call })),
-        };
-      }),
-    ),
+    responses: await call.each(resources, async ({ resourceType, resourceName, configs }) => {
+      const before = call.services.broker.topics.describe(resourceName);
+      const own = "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
+      const changes = {
+        ...Object.fromEntries(own.map(({ name }) => [name, null])),
+        ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
+      };
+      const resource = { resourceType, resourceName };
+      return {
+        ...resource,
+        ...(await alterTopicConfigs(resource, changes, { validateOnly, call })),
+      };
+    }),
   }),
 });

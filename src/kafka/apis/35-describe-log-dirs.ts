@@ -4,6 +4,7 @@ import { theCluster } from "../../authorize.ts";
 import { errorCodes } from "../errors.ts";
 import type { Services } from "../services.ts";
 import { api } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { array, bool, int16, int32, int64, list, string } from "../../schema/field.ts";
 
 export const describeLogDirs = api({
@@ -35,25 +36,32 @@ export const describeLogDirs = api({
   handle: async ({ topics }, { services, ...call }) => {
     if (!call.may("describe", theCluster))
       return { errorCode: errorCodes.clusterAuthorizationFailed, results: [] };
-    const asked = topics ?? services.topicNames().map((topic) => ({ topic, partitions: null }));
-    const told = await Promise.all(asked.map((one) => sizesOf(one, services)));
+    const asked =
+      topics === null
+        ? services.topicNames().map((topic) => ({ topic, partitions: null }))
+        : distinct(topics, ({ topic }) => topic);
+    const told = await call.each(asked, (one: Asked) => sizesOf(one, services));
     const shown = told.filter(({ partitions }) => partitions.length > 0);
     return { errorCode: 0, results: [{ errorCode: 0, logDir: services.logDir, topics: shown }] };
   },
 });
 
-async function sizesOf(
-  { topic, partitions }: { readonly topic: string; readonly partitions: readonly number[] | null },
-  { broker, addresses }: Services,
-) {
+interface Asked {
+  readonly topic: string;
+  /** null: all. */
+  readonly partitions: readonly number[] | null;
+}
+
+async function sizesOf({ topic, partitions }: Asked, { broker, addresses }: Services) {
   const isHere = (replicas: readonly number[]): boolean =>
     addresses.isGateway || replicas.includes(addresses.nodeId);
+  const wanted = partitions && new Set(partitions);
   const found = await broker.topics.describePartitions(topic);
   const here = "ok" in found ? [] : found.filter(({ replicas }) => isHere(replicas));
   return {
     name: topic,
     partitions: here
-      .filter(({ partition }) => partitions === null || partitions.includes(partition))
+      .filter(({ partition }) => wanted?.has(partition) ?? true)
       .map(({ partition, bytes }) => ({
         partitionIndex: partition,
         partitionSize: bytes,

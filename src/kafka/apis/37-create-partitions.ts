@@ -27,19 +27,17 @@ export const createPartitions = api({
     }),
   },
   handle: async ({ topics, validateOnly }, call) => ({
-    results: await Promise.all(
-      topics.map(async ({ name, count, assignments }) => {
-        if (!call.may("alter", { type: "topic", name }))
-          return { name, errorCode: errorCodes.topicAuthorizationFailed };
-        const raised = await call.services.broker.topics.addPartitions(name, count, {
-          validateOnly,
-          ...(assignments === null
-            ? {}
-            : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
-        });
-        if (!("ok" in raised)) return { name, errorCode: 0 };
-        return { name, errorCode: errorCode(raised), errorMessage: raised.detail };
-      }),
-    ),
+    results: await call.each(topics, async ({ name, count, assignments }) => {
+      if (!call.may("alter", { type: "topic", name }))
+        return { name, errorCode: errorCodes.topicAuthorizationFailed };
+      const raised = await call.services.broker.topics.addPartitions(name, count, {
+        validateOnly,
+        ...(assignments === null
+          ? {}
+          : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
+      });
+      if (!("ok" in raised)) return { name, errorCode: 0 };
+      return { name, errorCode: errorCode(raised), errorMessage: raised.detail };
+    }),
   }),
 });

@@ -19,14 +19,12 @@ export const deleteGroups = api({
     }),
   },
   handle: async ({ groupsNames }, call) => ({
-    results: await Promise.all(
-      groupsNames.map(async (groupId) => {
-        if (!call.may("delete", { type: "group", name: groupId }))
-          return { groupId, errorCode: errorCodes.groupAuthorizationFailed };
-        const gone = await call.services.groups.ask({ kind: "deleteGroup", groupId });
-        if (gone.ok) return { groupId, errorCode: 0 };
-        return { groupId, errorCode: groupErrorCode(gone), errorMessage: gone.detail };
-      }),
-    ),
+    results: await call.each(groupsNames, async (groupId) => {
+      if (!call.may("delete", { type: "group", name: groupId }))
+        return { groupId, errorCode: errorCodes.groupAuthorizationFailed };
+      const gone = await call.services.groups.ask({ kind: "deleteGroup", groupId });
+      if (gone.ok) return { groupId, errorCode: 0 };
+      return { groupId, errorCode: groupErrorCode(gone), errorMessage: gone.detail };
+    }),
   }),
 });

@@ -2,8 +2,9 @@
 
 import { theCluster } from "../../authorize.ts";
 import { errorCode, errorCodes } from "../errors.ts";
-import type { Services } from "../services.ts";
+import type { Services, ShownLeadership } from "../services.ts";
 import { api } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
 
 export const electLeaders = api({
@@ -31,20 +32,21 @@ export const electLeaders = api({
   handle: async ({ electionType, topicPartitions }, { services, ...call }) => {
     if (!call.may("alter", theCluster))
       return { errorCode: errorCodes.clusterAuthorizationFailed, replicaElectionResults: [] };
-    const asked =
-      topicPartitions ?? services.topicNames().map((topic) => ({ topic, partitions: null }));
-    const replicaElectionResults = await Promise.all(
-      asked.map(async ({ topic, partitions }) => {
+    const asked: readonly {
+      readonly topic: string;
+      readonly partitions: readonly number[] | null;
+    }[] = topicPartitions ?? services.topicNames().map((topic) => ({ topic, partitions: null }));
+    const replicaElectionResults = await call.each(
+      distinct(asked, ({ topic }) => topic),
+      async ({ topic, partitions }) => {
         const known = services.leaders(topic);
         const wanted = partitions ?? known.map(({ partition }) => partition);
-        const partitionResult = await Promise.all(
-          wanted.map(async (partitionId) => ({
-            partitionId,
-            ...(await elect({ topic, partition: partitionId }, electionType, services)),
-          })),
-        );
+        const partitionResult = await call.each(wanted, async (partitionId) => ({
+          partitionId,
+          ...(await elect({ topic, known: known[partitionId] }, electionType, services)),
+        }));
         return { topic, partitionResult };
-      }),
+      },
     );
     return { errorCode: 0, replicaElectionResults };
   },
@@ -53,11 +55,10 @@ export const electLeaders = api({
 const preferred = 0;
 
 async function elect(
-  of: { readonly topic: string; readonly partition: number },
+  { topic, known }: { readonly topic: string; readonly known: ShownLeadership | undefined },
   electionType: number,
   services: Services,
 ) {
-  const known = services.leaders(of.topic).find(({ partition }) => partition === of.partition);
   if (known === undefined) return { errorCode: errorCodes.unknownTopicOrPartition };
   if (electionType !== preferred) {
     const errorMessage = "A majority elects; a replica that lacks records never leads";
@@ -66,7 +67,10 @@ async function elect(
   const [first] = known.replicas;
   if (known.leader === first)
     return { errorCode: errorCodes.electionNotNeeded, errorMessage: "The preferred replica leads" };
-  const moved = await services.broker.cluster.transferLeadership(of, first);
+  const moved = await services.broker.cluster.transferLeadership(
+    { topic, partition: known.partition },
+    first,
+  );
   if (moved.ok) return { errorCode: 0 };
   return { errorCode: errorCode(moved), errorMessage: moved.detail };
 }

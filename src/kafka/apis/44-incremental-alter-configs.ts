@@ -28,20 +28,18 @@ export const incrementalAlterConfigs = api({
     }),
   },
   handle: async ({ resources, validateOnly }, call) => ({
-    responses: await Promise.all(
-      resources.map(async ({ resourceType, resourceName, configs }) => {
-        const resource = { resourceType, resourceName };
-        if (resourceType === types.group) {
-          const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
-          return { ...resource, ...outcome };
-        }
-        const changes = changesOf(configs, call.services.broker.topics.describe(resourceName));
-        if ("errorCode" in changes) return { ...resource, ...changes };
-        return {
-          ...resource,
-          ...(await alterTopicConfigs(resource, changes.changes, { validateOnly, call })),
-        };
-      }),
-    ),
+    responses: await call.each(resources, async ({ resourceType, resourceName, configs }) => {
+      const resource = { resourceType, resourceName };
+      if (resourceType === types.group) {
+        const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
+        return { ...resource, ...outcome };
+      }
+      const changes = changesOf(configs, call.services.broker.topics.describe(resourceName));
+      if ("errorCode" in changes) return { ...resource, ...changes };
+      return {
+        ...resource,
+        ...(await alterTopicConfigs(resource, changes.changes, { validateOnly, call })),
+      };
+    }),
   }),
 });

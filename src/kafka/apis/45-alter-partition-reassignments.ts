@@ -47,8 +47,10 @@ export const alterPartitionReassignments = api({
         nodes,
       })),
     );
+    const names = new Set(topics.map(({ name }) => name));
+    const before = new Map(Array.from(names, (name) => [name, services.leaders(name)]));
     const isResized = ({ topic, partition, nodes }: (typeof wanted)[number]): boolean => {
-      const known = services.leaders(topic)[partition]?.replicas.length ?? nodes?.length;
+      const known = before.get(topic)?.[partition]?.replicas.length ?? nodes?.length;
       return !allowReplicationFactorChange && nodes !== null && nodes.length !== known;
     };
     const moved = await services.broker.cluster.reassign(wanted.filter((one) => !isResized(one)));

@@ -2,6 +2,8 @@
 
 import { errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
+import { theCluster } from "../../authorize.ts";
+import { authorizedOperations } from "../authorized-operations.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
 
 export const describeCluster = api({
@@ -30,7 +32,8 @@ export const describeCluster = api({
     }),
     clusterAuthorizedOperations: int32({ default: -2147483648 }),
   },
-  handle: async ({ endpointType }, { services, reachedAt }) => {
+  handle: async ({ endpointType, includeClusterAuthorizedOperations }, call) => {
+    const { services, reachedAt } = call;
     const { clusterId } = services.broker.status();
     // 2 asks for the controllers, which have no port of their own.
     if (endpointType !== 1)
@@ -39,6 +42,9 @@ export const describeCluster = api({
     return {
       errorCode: 0,
       clusterId,
+      ...(includeClusterAuthorizedOperations && {
+        clusterAuthorizedOperations: authorizedOperations(theCluster, call),
+      }),
       controllerId: services.addresses.nodeId,
       brokers: brokers.map(({ nodeId: brokerId, ...address }) => ({
         brokerId,

@@ -2,6 +2,7 @@
 
 import { errorCode, errorCodes } from "../errors.ts";
 import { api, type Call } from "../api.ts";
+import { distinctPartitions } from "../request-lists.ts";
 import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
 
 export const describeProducers = api({
@@ -30,16 +31,15 @@ export const describeProducers = api({
     }),
   },
   handle: async ({ topics: asked }, call) => {
-    const topics = await Promise.all(
-      asked.map(async ({ name, partitionIndexes }) => ({
+    const topics = await call.each(
+      distinctPartitions(asked),
+      async ({ name, partitionIndexes }) => ({
         name,
-        partitions: await Promise.all(
-          partitionIndexes.map(async (partitionIndex) => ({
-            partitionIndex,
-            ...(await producersOf(name, partitionIndex, call)),
-          })),
-        ),
-      })),
+        partitions: await call.each(partitionIndexes, async (partitionIndex) => ({
+          partitionIndex,
+          ...(await producersOf(name, partitionIndex, call)),
+        })),
+      }),
     );
     return { topics };
   },

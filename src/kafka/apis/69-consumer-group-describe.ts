@@ -3,6 +3,7 @@
 import type { OfTopic } from "../../broker/groups.ts";
 import { codes } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
+import { authorizedOperations } from "../authorized-operations.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, bool, int16, int32, int8, list, string, struct, uuid } from "../../schema/field.ts";
 
@@ -43,8 +44,13 @@ export const consumerGroupDescribe = api({
       authorizedOperations: int32({ default: -2147483648 }),
     }),
   },
-  handle: async ({ groupIds }, call) => ({
-    groups: await Promise.all(groupIds.map((groupId) => described(groupId, call))),
+  handle: async ({ groupIds, includeAuthorizedOperations }, call) => ({
+    groups: await call.each([...new Set(groupIds)], async (name) => ({
+      ...(await described(name, call)),
+      ...(includeAuthorizedOperations && {
+        authorizedOperations: authorizedOperations({ type: "group", name }, call),
+      }),
+    })),
   }),
 });
 

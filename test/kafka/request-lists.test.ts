@@ -1,0 +1,49 @@
+import { afterAll, expect, test } from "bun:test";
+import { Turns } from "../../src/kafka/request-lists.ts";
+import { limits } from "../../src/limits.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { systemWorld } from "../../src/world.ts";
+import { requestBytes, WireClient } from "./wire-client.ts";
+
+const broker = await startBroker();
+await broker.createTopic("t");
+afterAll(() => broker[Symbol.asyncDispose]());
+
+const times = <T>(length: number, item: T): T[] => Array.from({ length }, () => item);
+const partitions = (n: number) => times(n, { name: "t", partitionIndexes: times(n, 0) });
+
+test.each<[string, number, (n: number) => Record<string, unknown>]>([
+  ["Metadata", 12, (n) => ({ topics: times(n, { name: "t" }) })],
+  ["OffsetFetch", 8, (n) => ({ groups: times(n, { groupId: "g", topics: partitions(n) }) })],
+  ["DescribeGroups", 5, (n) => ({ groups: times(n, "g") })],
+  ["ConsumerGroupDescribe", 0, (n) => ({ groupIds: times(n, "g") })],
+  ["DescribeConfigs", 4, (n) => ({ resources: times(n, { resourceType: 2, resourceName: "t" }) })],
+  ["DescribeLogDirs", 4, (n) => ({ topics: times(n, { topic: "t", partitions: [0] }) })],
+  ["DescribeProducers", 0, (n) => ({ topics: partitions(n) })],
+])("%s describes once what is named three times", async (name, version, bodyOf) => {
+  await using client = await WireClient.connect(broker.kafka);
+  const ask = (n: number) => client.ask({ name, version, body: bodyOf(n) });
+  // The first request may elect a leader.
+  await ask(1);
+  expect(await ask(3)).toEqual(await ask(1));
+});
+
+test("a request with too many elements ends its connection", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  const body = { groups: times(limits.kafkaRequestElementsMax + 1, "") };
+  await client.send(requestBytes({ name: "DescribeGroups", version: 5, body }));
+  expect(await client.frame()).toBeNull();
+});
+
+test("lists within lists are answered in order, and leave the thread to others", async () => {
+  const turns = new Turns(systemWorld);
+  const rows = times(50, [...times(50, 0).keys()]);
+  let [begun, begunInFirstTurn] = [0, Infinity];
+  systemWorld.defer(() => void (begunInFirstTurn = begun));
+  const answer = (n: number): Promise<number> => {
+    begun += 1;
+    return Promise.resolve(n);
+  };
+  expect(await turns.each(rows, (row) => turns.each(row, answer))).toEqual(rows);
+  expect(begunInFirstTurn).toBeLessThanOrEqual(128);
+});
