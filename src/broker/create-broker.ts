@@ -102,7 +102,7 @@ interface Needs {
   readonly options: BrokerOptions;
 }
 
-/** The broker over an open journal and host, both of which it closes at the end. Without a access this node is alone: a
+/** The broker over an open journal and host, both of which it closes at the end. Without `access` this node is alone: a
  *  cluster of one without a peer port. Throws Fault invalid_config for a wrong setting, and what the journal and the
  *  controller throw. */
 export async function createBroker(

@@ -99,7 +99,7 @@ export class Controller implements StateMachine {
   }
 
   /** Recovers the controller, or creates it at the first start. Alone it waits until it leads: the state then holds
-   *  every command that was ever acknowledged. With a access among others it waits until a leader has brought it up to
+   *  every command that was ever acknowledged. Among others it waits until a leader has brought it up to
    *  date, or for followMsMax; a node that has just joined until the state holds the node itself. A damaged replica is
    *  replaced. Rejects with request_timed_out when it has joined in vain, unsupported_version when the cluster works in
    *  a level that this program cannot do, and with what lead() rejects. */
@@ -399,7 +399,7 @@ export class Controller implements StateMachine {
 
   /** The state is behind by what was committed while this node was away; of a new replica it is empty. */
   async #catchUp(access: ControllerAccess | null, replica: "known" | "new"): Promise<void> {
-    assert(access !== null, "A controller with several voters needs a access among them");
+    assert(access !== null, "A controller with several voters needs access to them");
     const { world, nodeId } = access;
     const waitMs = replica === "known" ? followMsMax : joinMsMax;
     const deadline = world.monotonic() + waitMs;

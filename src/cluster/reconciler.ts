@@ -368,7 +368,7 @@ export class Reconciler {
     if (rank < 0 || !elder) return;
     const since = this.#leaderless.get(logId) ?? world.monotonic();
     this.#leaderless.set(logId, since);
-    // Replicas that were there at the initialMembers come first: those added later wait to be told who the voters are.
+    // Replicas that the log began with come first: those added later wait to be told who the voters are.
     const elders = replicas.filter((r) => move.born.some((born) => born.nodeId === r.nodeId));
     const turn = Math.max(
       0,

@@ -115,8 +115,7 @@ function makeRoom(view: ReconfigurationView): ReconfigurationStep | null {
 }
 
 /** These voters, of whom most are heard of: else without those that are silent and not wanted, and if that does not
- *  help null. Beside a voter that is lost for good, one that makes room could be one too many (cluster simulator, seed
- *  8144). */
+ *  help null. Beside a voter that is lost for good, one that makes room could be one too many. */
 function withMajority(
   voters: Replicas,
   { progress, target }: ReconfigurationView,

@@ -51,7 +51,7 @@ export class AppendQuota {
   #storage(): Refusal | null {
     const state = this.#journal.healthState;
     if (state !== "full" && state !== "failed") return null;
-    // Asked for its words only here: they cost 0.5 us, more than the rest of an quota.
+    // Asked for its words only here: they cost 0.5 us, more than the rest of admit().
     const { detail } = this.#journal.health();
     if (state === "full") return refuse("storage_full", detail, { retryAfterMs: storageRetryMs });
     return refuse("storage_failed", detail);

@@ -157,7 +157,7 @@ export class CatchUpReads {
 
   async #fetch(wanted: EntriesWanted): Promise<void> {
     if (this.#ended) return;
-    const page = await this.#read(wanted);
+    const page = await readForFollower(this.#journal, wanted, this.#isSoleVoter);
     if (this.#ended) {
       page?.release();
       return;
@@ -172,24 +172,19 @@ export class CatchUpReads {
     this.#fetched.set(wanted.to, { lo: wanted.lo, page });
     this.#onFetched(wanted.to);
   }
-
-  /** Null: damaged, trimmed or dropped meanwhile. The core asks again and meets it there. */
-  async #read(wanted: EntriesWanted): Promise<ReadResult | null> {
-    try {
-      return await this.#journal.read(requestOf(wanted));
-    } catch {
-      if (this.#ended || !this.#isSoleVoter()) return null;
-    }
-    return await inPlaceOfLost(this.#journal, wanted.replica, wanted).catch(() => null);
-  }
 }
 
-function requestOf({ replica, lo, end, maxBytes }: EntriesWanted) {
-  return {
-    replica,
-    from: { index: logIndex(lo) },
-    endIndex: logIndex(end),
-    maxBytes,
-    dataOnly: false,
-  };
+/** A page for a follower; a sole voter fills in for what it has lost. Null: damaged, trimmed or dropped meanwhile. */
+export async function readForFollower(
+  journal: Journal,
+  { replica, lo, end, maxBytes }: Omit<EntriesWanted, "to">,
+  isSoleVoter: () => boolean,
+): Promise<ReadResult | null> {
+  const range = { from: { index: logIndex(lo) }, endIndex: logIndex(end) };
+  try {
+    return await journal.read({ replica, ...range, maxBytes, dataOnly: false });
+  } catch {
+    if (!isSoleVoter()) return null;
+  }
+  return await inPlaceOfLost(journal, replica, { lo, end }).catch(() => null);
 }

@@ -93,7 +93,7 @@ export class DurableLog {
       machine,
       committed,
       onLogStart: (start, index) => this.starts.applied(start, index),
-      alone: () => this.configurations.isSoleVoter(parts.raftId),
+      alone: () => this.isSoleVoter,
     });
     this.states = new StateStore({
       context,
@@ -115,6 +115,11 @@ export class DurableLog {
   get nextOffset(): Offset {
     const newest = this.#newest;
     return newest === null ? this.#stored.nextOffset : endOf(newest);
+  }
+
+  /** Nobody else has to have what is lost here. */
+  get isSoleVoter(): boolean {
+    return this.configurations.isSoleVoter(this.#parts.raftId);
   }
 
   /** The time of the next entry, ms. */

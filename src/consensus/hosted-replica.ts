@@ -258,8 +258,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const draft = starts.draft(start, this);
     if (draft === null) return starts.settled();
     const proposed = this.propose(draft, this.#role.term);
-    if (!proposed.ok) return proposed;
-    return starts.waitFor(proposed.index);
+    return proposed.ok ? starts.waitFor(proposed.index) : proposed;
   }
 
   /** A message of a peer, decoded; its batches are held for this call's owner, which is the replica from now on. */
@@ -548,6 +547,9 @@ export class HostedReplica implements Replica, LivenessListener {
     } catch (error) {
       if (this.#ended === null) this.#waiters.failed(error);
       if (!(error instanceof Fault)) throw error;
+      // A damaged state is in no list of the journal. Elected, this replica would never become ready.
+      if (error.code === "storage_damaged" && !this.#log.isSoleVoter)
+        this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
       return;
     }
     this.#log.starts.cut();
@@ -577,15 +579,13 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   #halt(fault: Fault): void {
-    if (this.#log.configurations.isSoleVoter(this.raftId) || fault.code !== "storage_damaged")
-      this.end(fault);
+    if (this.#log.isSoleVoter || fault.code !== "storage_damaged") this.end(fault);
     else this.#stepAside({ fault, votes: false });
   }
 
   /** Of a sole voter none: what is whole here is all there is, and learners get it from nobody else. */
   #findDamage(): FoundDamage | null {
-    const isSole = this.#log.configurations.isSoleVoter(this.raftId);
-    return isSole ? null : damageOf(this.#context, this.number);
+    return this.#log.isSoleVoter ? null : damageOf(this.#context, this.number);
   }
 
   /** Others have what is not whole here: until this replica is replaced it does not lead, and votes only if it may. */

@@ -66,13 +66,13 @@ export class LeadWaiters {
   /** This replica, on node `nodeId`, leads and is ready. */
   ready(term: Term, nodeId: number): void {
     for (const { resolve } of this.#ready.splice(0)) resolve(term);
-    this.#setTermHeader(nodeId);
+    this.#tellLeader(nodeId);
   }
 
   /** Another replica leads. */
   ledBy(nodeId: number): void {
     this.confirmed();
-    this.#setTermHeader(nodeId);
+    this.#tellLeader(nodeId);
     for (const { reject } of this.#ready.splice(0)) reject(ledElsewhere(this.#logId, nodeId));
   }
 
@@ -84,7 +84,7 @@ export class LeadWaiters {
     for (const { reject } of waiting) reject(reason);
   }
 
-  #setTermHeader(nodeId: number): void {
+  #tellLeader(nodeId: number): void {
     const waiting = [...this.#leader];
     this.#leader.clear();
     for (const { resolve } of waiting) resolve(nodeId);

@@ -3,7 +3,7 @@
 //   msgpackr [version, state's index, configuration's index, offset at the log start, its first readable offset,
 //             transfer, number of the last part, its bytes]
 //
-// The state's state is that of a later index than the log start: the follower's machine takes it over and passes over
+// The state is that of a later index than the log start: the follower's machine takes it over and passes over
 // the entries up to there, while its log, its commit index and its readers start at the log start.
 // The same holds for the configuration: changes up to its index are history. The log start itself may lie inside an
 // entry, which is why the entry's own offset is told too. Promise: open(encode(x)) equals x. Left to others: the parts
@@ -20,7 +20,7 @@ const version = 2;
 const numbersInIt = 7;
 
 export interface SnapshotFacts {
-  readonly foldIndex: LogIndex;
+  readonly stateIndex: LogIndex;
   readonly configurationIndex: number;
   /** Base offset of the entry at the log start, at most the first readable one. */
   readonly baseOffset: Offset;
@@ -44,8 +44,8 @@ export interface InstalledSnapshot extends SnapshotFacts {
 }
 
 export function encodeSnapshotData(of: SnapshotFacts & LastPart): Uint8Array {
-  const { foldIndex, configurationIndex, baseOffset, logStartOffset } = of;
-  const facts = [foldIndex, configurationIndex, baseOffset, logStartOffset];
+  const { stateIndex, configurationIndex, baseOffset, logStartOffset } = of;
+  const facts = [stateIndex, configurationIndex, baseOffset, logStartOffset];
   return pack([version, ...facts, of.transfer, of.number, of.bytes]);
 }
 
@@ -53,16 +53,16 @@ export function encodeSnapshotData(of: SnapshotFacts & LastPart): Uint8Array {
 export function openSnapshot({ index, term: at, data }: Snapshot): InstalledSnapshot | null {
   const values = valuesIn(data);
   if (values === null) return null;
-  const [, foldIndex, configurationIndex, baseOffset, logStartOffset, transfer, number] = values;
-  if (foldIndex < index || logStartOffset < baseOffset) return null;
+  const [, stateIndex, configurationIndex, baseOffset, logStartOffset, transfer, number] = values;
+  if (stateIndex < index || logStartOffset < baseOffset) return null;
   return {
-    foldIndex: logIndex(foldIndex),
+    stateIndex: logIndex(stateIndex),
     configurationIndex,
     baseOffset: offset(baseOffset),
     logStartOffset: offset(logStartOffset),
     reset: { index: logIndex(index + 1), prevTerm: term(at), offset: offset(baseOffset) },
     transfer,
-    part: { index: logIndex(foldIndex), number, last: true, bytes: values[numbersInIt] },
+    part: { index: logIndex(stateIndex), number, last: true, bytes: values[numbersInIt] },
   };
 }
 

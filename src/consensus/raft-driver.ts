@@ -216,7 +216,7 @@ export class RaftDriver {
       reads: new CatchUpReads(
         context,
         (to) => this.inTurn((node) => node.entriesFetched(to)),
-        () => log.configurations.isSoleVoter(raftId),
+        () => log.isSoleVoter,
       ),
       snapshot: () => this.#takeSnapshot(),
     });

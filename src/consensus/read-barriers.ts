@@ -1,7 +1,7 @@
 // Who waits until everything that was committed before is applied here (ReadIndex, thesis 6.4).
 //
 //   ask() ... ask() --(end of turn)--> one request --> index --> applied --> told
-//                                       | no answer within retryMs: asked again
+//                                       | no answer within retryMs: asked again; the first answer counts
 //
 // Promise: a barrier is answered by a request that was made after it was asked, never by an earlier one; all that were
 // asked in one turn share a request; each ends with its time. Left to others: the answer itself (raft/reads.ts).
@@ -32,7 +32,10 @@ export class ReadBarriers {
   /** The replica shall call ask() in its next turn. */
   readonly #wanted: () => void;
   readonly #asking = new Set<Barrier>();
+  /** Oldest first; the oldest has a barrier. */
   #asked: Asked[] = [];
+  /** An answer is overdue. */
+  #asksAgain = false;
   /** A timer runs. */
   #retries = false;
 
@@ -58,7 +61,9 @@ export class ReadBarriers {
   /** Makes one request for all that wait for one. `request` returns null when nobody can be asked now: no leader is
    *  known, or no configuration (the core takes no answer of a node that it does not know). */
   ask(request: () => number | null): void {
-    if (this.#asking.size === 0) return;
+    const again = this.#asksAgain && this.#unanswered;
+    this.#asksAgain = false;
+    if (this.#asking.size === 0 && !again) return;
     const made = request();
     this.#retryLater();
     if (made === null) return;
@@ -66,8 +71,10 @@ export class ReadBarriers {
     this.#asking.clear();
   }
 
+  /** The answer serves all who asked before that request was made. */
   answered(request: number, index: number): void {
-    for (const asked of this.#asked) if (asked.request === request) asked.index = index;
+    const at = this.#asked.findLastIndex((asked) => asked.request === request);
+    for (const asked of this.#asked.slice(0, at + 1)) asked.index ??= index;
   }
 
   /** Everything up to `index` is applied. */
@@ -76,6 +83,7 @@ export class ReadBarriers {
     const done = this.#asked.filter((asked) => asked.index !== null && asked.index <= index);
     if (done.length === 0) return;
     this.#asked = this.#asked.filter((asked) => !done.includes(asked));
+    this.#dropUnwanted();
     for (const { barriers } of done) for (const barrier of barriers) settle(barrier, { ok: true });
   }
 
@@ -89,21 +97,27 @@ export class ReadBarriers {
   #expire(barrier: Barrier, timeoutMs: number): void {
     this.#asking.delete(barrier);
     for (const { barriers } of this.#asked) barriers.delete(barrier);
-    this.#asked = this.#asked.filter(({ barriers }) => barriers.size > 0);
+    this.#dropUnwanted();
     const detail = `Cannot read ${this.#logId}: no leader confirmed within ${timeoutMs} ms what is committed`;
     settle(barrier, refuse("request_timed_out", detail));
   }
 
-  /** What was not answered by then is asked anew; an answer that comes after all is of a request nobody waits for. */
+  get #unanswered(): boolean {
+    return this.#asked.at(-1)?.index === null;
+  }
+
+  #dropUnwanted(): void {
+    while (this.#asked[0]?.barriers.size === 0) this.#asked.shift();
+  }
+
+  /** Earlier requests stay open: between regions every answer takes longer than this. */
   #retryLater(): void {
     if (this.#retries) return;
     this.#retries = true;
     this.#world.setTimer(retryMs, () => {
       this.#retries = false;
-      const lost = this.#asked.filter(({ index }) => index === null);
-      this.#asked = this.#asked.filter(({ index }) => index !== null);
-      for (const { barriers } of lost) for (const barrier of barriers) this.#asking.add(barrier);
-      if (this.#asking.size > 0) this.#wanted();
+      this.#asksAgain = this.#unanswered;
+      if (this.#asking.size > 0 || this.#asksAgain) this.#wanted();
     });
   }
 }

@@ -5,9 +5,10 @@
 
 import type { Snapshot } from "../../raft/types.ts";
 import type { Journal } from "../journal/journal.ts";
-import { logIndex, offset, type Offset, type LocalReplicaId } from "../quantities.ts";
+import { offset, type Offset, type LocalReplicaId } from "../quantities.ts";
 import type { DurableLog } from "./durable-log.ts";
 import type { OutgoingState } from "./state-sending.ts";
+import { readForFollower } from "./catch-up.ts";
 
 export class SnapshotSource {
   readonly #journal: Journal;
@@ -33,7 +34,7 @@ export class SnapshotSource {
     const baseOffset = this.#baseOffset(logStart.index);
     if (baseOffset === null) return "unavailable";
     const data: OutgoingState = {
-      foldIndex: feed.applied,
+      stateIndex: feed.applied,
       configurationIndex: configurations.index,
       baseOffset,
       logStartOffset: offset(Math.max(baseOffset, starts.current.offset)),
@@ -53,21 +54,11 @@ export class SnapshotSource {
 
   async #read(index: number): Promise<void> {
     this.#reading = true;
-    try {
-      const page = await this.#journal.read({
-        replica: this.#replica,
-        from: { index: logIndex(index) },
-        endIndex: logIndex(index + 1),
-        maxBytes: 1,
-        dataOnly: false,
-      });
-      const [entry] = page.entries;
-      if (entry !== undefined) this.#first = { index, baseOffset: entry.baseOffset };
-      page.release();
-    } catch {
-      // Trimmed or damaged meanwhile: asked again with the follower's next sign of life.
-    } finally {
-      this.#reading = false;
-    }
+    const wanted = { replica: this.#replica, lo: index, end: index + 1, maxBytes: 1 };
+    const page = await readForFollower(this.#journal, wanted, () => this.#log.isSoleVoter);
+    this.#reading = false;
+    const entry = page?.entries[0];
+    if (entry !== undefined) this.#first = { index, baseOffset: entry.baseOffset };
+    page?.release();
   }
 }

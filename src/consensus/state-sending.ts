@@ -98,7 +98,7 @@ export class StateSendings {
     sending.timer?.cancel();
     while (!sending.next.last && sending.next.number < taken + windowParts) {
       const { number, bytes } = sending.next;
-      const mark = { logId, from, to, transfer, index: state.foldIndex, number };
+      const mark = { logId, from, to, transfer, index: state.stateIndex, number };
       if (!context.sender.sendState(to, encodeStatePacket(mark, bytes))) {
         this.#end(sending, "failed");
         return;

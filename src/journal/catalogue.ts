@@ -296,7 +296,7 @@ export class Catalogue {
       for (const name of work()) this.#count(name);
       this.#db.exec("COMMIT");
     } catch (error) {
-      this.#db.exec("ROLLBACK");
+      this.#db.rollBack();
       throw error;
     }
   }

@@ -226,9 +226,7 @@ export class Compactor {
       return wanted;
     }
     if (this.#dead.size > 0) {
-      const dead = [...this.#dead.values()].map(deadOf);
-      this.#dead.clear();
-      this.#follow(await segments.drop(dead));
+      await this.#dropDead();
       return true;
     }
     const [file] = files.full();
@@ -238,6 +236,18 @@ export class Compactor {
     const sealed = job.logs.length === 0 ? nothing : await segments.write(job, () => this.#turn());
     if (!this.#closed) await files.leave(file, job, sealed);
     return true;
+  }
+
+  async #dropDead(): Promise<void> {
+    const logs = [...this.#dead.values()];
+    this.#dead.clear();
+    try {
+      this.#follow(await this.#parts.segments.drop(logs.map(deadOf)));
+    } catch (error) {
+      // Nobody tells of a deleted log a second time.
+      for (const log of logs) this.#dead.set(log.replica, log);
+      throw error;
+    }
   }
 
   #isDue(): boolean {

@@ -29,7 +29,7 @@ export interface FoundFile {
 }
 
 export interface Disk {
-  /** The files, by name. */
+  /** Files and folders, by name. */
   list(): Promise<readonly FoundFile[]>;
   /** Makes the file, or cuts it to nothing; durable when settled. */
   create(name: string): Promise<void>;
@@ -40,7 +40,8 @@ export interface Disk {
   read(file: string, position: number, length: number): Promise<Uint8Array<ArrayBuffer>>;
   /** Deletes files; unknown names are ignored. Reads that are under way end as if they were there. */
   remove(names: readonly string[]): Promise<void>;
-  /** Free bytes on the volume, and bytes of all that lies in the journal's folder, sealed data included. */
+  /** Free bytes on the volume, and bytes of all that lies in the journal's folder, sealed data included: an
+   *  estimate where there are many files. */
   space(): Promise<{ readonly freeBytes: number; readonly usedBytes: number }>;
   /** Ends Workers and closes files, after what is under way. */
   close(): Promise<void>;

@@ -48,8 +48,7 @@ export class FileDisk implements Disk {
   async list(): Promise<readonly FoundFile[]> {
     const { dir } = this.#options;
     await fs.promises.mkdir(dir, { recursive: true });
-    const entries = await readdir(dir, { withFileTypes: true });
-    const names = entries.flatMap((entry) => (entry.isFile() ? [entry.name] : [])).sort();
+    const names = (await readdir(dir)).sort();
     const sizes = await Promise.all(names.map((name) => sizeOf(join(dir, name))));
     return names.map((name, i) => ({ name, bytes: sizes[i] }));
   }
@@ -128,7 +127,12 @@ export class FileDisk implements Disk {
 
   async space(): Promise<{ readonly freeBytes: number; readonly usedBytes: number }> {
     const { dir } = this.#options;
-    const [volume, usedBytes] = await Promise.all([statfs(dir), bytesBelow(dir)]);
+    const [volume, flat, sealed] = await Promise.all([
+      statfs(dir),
+      bytesIn(dir),
+      bytesIn(join(dir, "segments")),
+    ]);
+    const usedBytes = flat + sealed;
     const freeBytes = volume.bavail * volume.bsize;
     const ballastBytes = limits.fileBytesMax / 4;
     if (Math.min(freeBytes, usedBytes) > ballast.worthwhile * ballastBytes)
@@ -166,7 +170,7 @@ function openIfThere(path: string): number | null {
     return fs.openSync(path, "r");
   } catch (error) {
     if ((error as { code?: unknown }).code === "ENOENT") return null;
-    throw error;
+    throw new Fault("storage_failed", `Cannot open ${path}: ${String(error)}`, { cause: error });
   }
 }
 
@@ -174,8 +178,13 @@ function openIfThere(path: string): number | null {
 const sizeOf = async (path: string): Promise<number> =>
   (await stat(path).catch(() => null))?.size ?? 0;
 
-async function bytesBelow(dir: string): Promise<number> {
-  const names = await readdir(dir, { recursive: true }).catch(() => []);
-  const sizes = await Promise.all(names.map((name) => sizeOf(join(dir, name))));
-  return sizes.reduce((sum, bytes) => sum + bytes, 0);
+/** Of more files in a folder a sample is measured: this is asked at each start, and every few seconds. */
+const measuredFilesMax = 500;
+
+async function bytesIn(dir: string): Promise<number> {
+  const names = await readdir(dir).catch(() => []);
+  const step = Math.ceil(names.length / measuredFilesMax);
+  const sample = names.filter((_, i) => i % step === 0);
+  const sizes = await Promise.all(sample.map((name) => sizeOf(join(dir, name))));
+  return step * sizes.reduce((sum, bytes) => sum + bytes, 0);
 }

@@ -36,8 +36,7 @@ export class FullFiles {
   }
 
   /** Oldest first. Never the newest, also when it was given up on a full disk: the checkpoint of the next one is not
-   *  written yet, so what it says of votes and log starts stands nowhere else (cluster simulator: vote uniqueness, seed
-   *  150). */
+   *  written yet, so what it says of votes and log starts stands nowhere else. */
   full(): readonly WalFile[] {
     return this.#parts.wal.files.slice(0, -1);
   }

@@ -126,7 +126,8 @@ export class LibsqlSegments implements Segments {
   async #removeDead(): Promise<void> {
     const names = await this.#compactor.call("deadFiles");
     if (names.length === 0) return;
-    await Promise.all(this.#readers.map((reader) => reader.call("forget", names)));
+    const living = this.#readers.filter(({ dead }) => !dead);
+    await Promise.all(living.map((reader) => reader.call("forget", names)));
     await this.#compactor.call("remove", names);
   }
 

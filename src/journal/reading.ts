@@ -191,8 +191,7 @@ export class Reading {
   }
 
   /** The first entry that must stay so that bytesMax are left; null when there are no more. Counted from the log's end,
-   *  for what a moved log start has let go of is in sealedBytes until the compactor comes (cluster simulator, seed
-   *  60225). */
+   *  for what a moved log start has let go of is in sealedBytes until the compactor comes. */
   async #surplusPlace(log: ReplicaLog, bytesMax: number): Promise<Place | null> {
     if (log.liveBytes <= bytesMax) return null;
     let surplus: number | null = null;

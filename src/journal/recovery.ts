@@ -58,6 +58,8 @@ class Recovery {
   /** Of the newest file: read, and not followed yet. */
   #last: { readonly frame: Frame; readonly file: FlatFile } | null = null;
   #relaxed = false;
+  /** The folder of segments is there, which is made after the first frame. */
+  #wasUsed = false;
 
   constructor(disk: Disk, now: number) {
     this.#disk = disk;
@@ -99,6 +101,7 @@ class Recovery {
     const files: FlatFile[] = [];
     for (const { name, bytes } of await this.#disk.list()) {
       if (/^(?:journal|sealed)-.*\.db$/.test(name)) throw formerFormat(name);
+      this.#wasUsed ||= name === "segments";
       const number = walNumber(name);
       if (number !== null) files.push({ name, bytes, number });
     }
@@ -122,7 +125,7 @@ class Recovery {
     }
     // Before the first answer there are two files at most, and the second one is empty.
     const used = newest?.number ?? (spare?.number ?? 1) - 1;
-    if (used > 1) throw newestLost(walName(used));
+    if (used > 1 || this.#wasUsed) throw newestLost(used > 0 ? walName(used) : "wal-*");
     const nothing = { rows: [], files: [], unsynced: false, notes: this.#notes };
     const first = { lastFrame: 0, nextFrame: 1, nextFile: 1, spareReady: false };
     return { table: this.#table, ...nothing, ...first };
@@ -130,7 +133,10 @@ class Recovery {
 
   /** Follows every frame but the last. Returns the number of the next one; null: no frame counts. */
   async #followNewest(file: FlatFile): Promise<number | null> {
-    if (isOtherFormat(await this.#disk.read(file.name, 0, 4))) throw otherFormat(file.name);
+    const isOther = isOtherFormat(await this.#disk.read(file.name, 0, 4));
+    // No sum covers those bytes: the second copy tells a flipped bit from another format.
+    if (isOther && (await this.#read(file.name, firstFrameNumber(file.bytes))) === null)
+      throw otherFormat(file.name);
     let items = 0;
     const { nextNumber } = await this.#scan(file, Infinity, (item) => {
       items += 1;

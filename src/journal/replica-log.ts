@@ -79,9 +79,9 @@ export class ReplicaLog implements ReplicaState {
   nextOffset: Offset = offset(0);
   lastTime = 0;
   epochs: EpochStart[] = [];
-  readonly damage: ReplicaDamage[] = [];
+  damage: ReplicaDamage[] = [];
   /** The same, as the checkpoint keeps it. */
-  readonly damagedRanges: DamagedRange[] = [];
+  damagedRanges: DamagedRange[] = [];
 
   /** Up to here the log lies in segments, with so many bytes of batches. */
   sealedIndex = 0;
@@ -123,11 +123,16 @@ export class ReplicaLog implements ReplicaState {
     const known = this.damagedRanges.some(
       (one) => one.firstIndex <= range.firstIndex && one.lastIndex >= range.lastIndex,
     );
-    if (known) return false;
+    if (known || this.#isPassed(range)) return false;
     this.damagedRanges.push(range);
     this.damage.push(damageOf(this, range));
     this.packed = null;
     return true;
+  }
+
+  /** The log starts behind the range: nobody misses it. */
+  #isPassed({ firstIndex, lastIndex }: DamagedRange): boolean {
+    return firstIndex > 0 && lastIndex < this.logStart.index;
   }
 
   /** Offset of the first entry that is not sealed. */
@@ -227,6 +232,8 @@ export class ReplicaLog implements ReplicaState {
     this.tail.trimBelow(start.index);
     this.rows.trimBelow(start.index);
     while (this.epochs.length > 1 && this.epochs[1].index <= start.index) this.epochs.shift();
+    this.damagedRanges = this.damagedRanges.filter((range) => !this.#isPassed(range));
+    this.damage = this.damagedRanges.map((range) => damageOf(this, range));
   }
 
   /** Up to `index` segments hold the log. */

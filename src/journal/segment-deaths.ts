@@ -7,7 +7,7 @@
 
 import { Fault } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
-import type { SegmentFiles, SegmentHead, Span } from "./segment-file.ts";
+import { CannotOpen, type SegmentFiles, type SegmentHead, type Span } from "./segment-file.ts";
 import type { Dead } from "./segments.ts";
 
 export class SegmentDeaths {
@@ -57,7 +57,7 @@ export class SegmentDeaths {
     try {
       return this.#files.open(name)?.head() ?? null;
     } catch (error) {
-      if (!(error instanceof Fault)) throw error;
+      if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
       return null;
     }
   }

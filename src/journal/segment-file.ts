@@ -103,7 +103,7 @@ export interface SegmentReader {
 export interface SegmentFiles {
   list(): string[];
   create(name: string): SegmentWriter;
-  /** Null when there is no such file. */
+  /** Null when there is no such file. Throws CannotOpen, as the reader's first block() may. */
   open(name: string): SegmentReader | null;
   /** Handles of these files are let go. */
   forget(names: readonly string[]): void;
@@ -111,6 +111,18 @@ export interface SegmentFiles {
   remove(names: readonly string[]): void;
   /** Makes what was created and deleted durable. */
   sync(): void;
+}
+
+/** No descriptor, no memory or no right to open a segment: that says nothing about what it holds. */
+export class CannotOpen extends Fault {}
+
+function opening<T>(path: string, open: () => T): T {
+  try {
+    return open();
+  } catch (cause) {
+    if (cause instanceof Fault && cause.code === "storage_damaged") throw cause;
+    throw new CannotOpen("storage_failed", `Cannot open ${path}: ${String(cause)}`, { cause });
+  }
 }
 
 const suffix = ".db";
@@ -290,7 +302,7 @@ class LibsqlReader implements SegmentReader {
 
   constructor(path: string, name: string) {
     // Not mapped into memory, though it reads a tenth faster: a page that the disk cannot give would end the process.
-    this.#db = openSqlite(path, "immutable");
+    this.#db = opening(path, () => openSqlite(path, "immutable"));
     this.#path = path;
     this.#name = name;
   }
@@ -328,10 +340,10 @@ class LibsqlReader implements SegmentReader {
   }
 
   block(id: number): StoredBlock | null {
-    this.#pages ??= new PageReader(
-      this.#path,
-      this.#number("SELECT rootpage FROM sqlite_schema WHERE name = 'block'", []) ?? 1,
-    );
+    if (this.#pages === null) {
+      const root = this.#number("SELECT rootpage FROM sqlite_schema WHERE name = 'block'", []) ?? 1;
+      this.#pages = opening(this.#path, () => new PageReader(this.#path, root));
+    }
     return this.#pages.block(id) ?? this.#askForBlock(id);
   }
 

@@ -12,7 +12,7 @@ import { Fault } from "../errors.ts";
 import type { Catalogue, FileState } from "./catalogue.ts";
 import { flatSources, type FlatFile } from "./flat-source.ts";
 import { mergeSources } from "./merge-source.ts";
-import type { SegmentFiles, SegmentHead } from "./segment-file.ts";
+import { CannotOpen, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
 import { SegmentDeaths } from "./segment-deaths.ts";
 import { isShared, jobOf, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
@@ -92,7 +92,7 @@ export class SegmentKeeper {
         const head = this.#files.open(name)?.head();
         if (head !== undefined) heads.push(head);
       } catch (error) {
-        if (!(error instanceof Fault)) throw error;
+        if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
         broken.push(name);
       }
     }

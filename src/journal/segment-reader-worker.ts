@@ -9,16 +9,21 @@ import { SegmentReading, type BlockPage } from "./segment-reading.ts";
 import type { LogName, PartPlace, SegmentRead, Wanted } from "./segments.ts";
 
 let files: LibsqlFiles;
-let reading: SegmentReading;
+let cataloguePath: string;
+let opened: SegmentReading | null = null;
+
+/** A catalogue that cannot be opened now is tried again with the next question. */
+const reading = (): SegmentReading =>
+  (opened ??= new SegmentReading(files, new Catalogue(openSqlite(cataloguePath, "ro"))));
 
 const verbs = {
   open({ segments, catalogue }: SegmentFolders): void {
     files = new LibsqlFiles(segments);
-    reading = new SegmentReading(files, new Catalogue(openSqlite(catalogue, "ro")));
+    cataloguePath = catalogue;
   },
-  read: (read: SegmentRead) => moved(reading.read(read)),
-  part: ({ name, place }: { name: LogName; place: PartPlace }) => reading.part(name, place),
-  find: ({ name, wanted }: { name: LogName; wanted: Wanted }) => reading.find(name, wanted),
+  read: (read: SegmentRead) => moved(reading().read(read)),
+  part: ({ name, place }: { name: LogName; place: PartPlace }) => reading().part(name, place),
+  find: ({ name, wanted }: { name: LogName; wanted: Wanted }) => reading().find(name, wanted),
   /** The files will be deleted. */
   forget: (names: readonly string[]): void => files.forget(names),
 };

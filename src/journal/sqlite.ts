@@ -46,6 +46,11 @@ export class Connection {
     guarded(`run ${sql} on ${this.path}`, () => this.#db.exec(sql));
   }
 
+  /** Ends the transaction, unless SQLite has done so by itself, as it does on a full disk. */
+  rollBack(): void {
+    if (this.#db.inTransaction) this.exec("ROLLBACK");
+  }
+
   /** Prepares once a connection; the same text gives the same statement. */
   prepare(sql: string): Statement {
     const known = this.#statements.get(sql);

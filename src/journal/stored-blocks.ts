@@ -13,7 +13,13 @@ import { BlockBuilder, blockSum, entriesOf, hasWholeHeads, seedOf } from "./bloc
 import type { Block, Run } from "./block.ts";
 import type { PlacedSpan } from "./catalogue.ts";
 import { batchFault } from "./frame.ts";
-import type { BlockPlace, SegmentFiles, SegmentReader, StoredBlock } from "./segment-file.ts";
+import {
+  CannotOpen,
+  type BlockPlace,
+  type SegmentFiles,
+  type SegmentReader,
+  type StoredBlock,
+} from "./segment-file.ts";
 import type { LogName, SegmentDamage } from "./segments.ts";
 
 /** A run and the id of its log. */
@@ -162,7 +168,7 @@ function attempt<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
-    if (error instanceof Bug) throw error;
+    if (error instanceof Bug || error instanceof CannotOpen) throw error;
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-// The write queue: one FIFO a replica, flushed round-robin (log commit).
+// The write queue: one FIFO a replica, flushed round-robin (group commit).
 //
 //   r0  [w][w][w][w]...        a flush takes one write of each replica in turn until it is full,
 //   r3  [w]                    so that a hot replica does not starve the others

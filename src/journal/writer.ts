@@ -3,7 +3,7 @@
 //   enqueue ---> queue --(end of turn)--> flush n ---------> settled
 //                             gathers     flush n + 1 ----------------> settled
 //
-// Promise: one flush is under way at a time and the next gathers meanwhile (log commit); state follows a flush before
+// Promise: one flush is under way at a time and the next gathers meanwhile (group commit); state follows a flush before
 // anyone hears of it; after a failed one nothing of the same replica is written behind it. Storage states:
 //
 //   running --no room--> stopped --(once a second: the next file's checkpoint stands)--> running

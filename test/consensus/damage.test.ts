@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import type { ReplicaIdentity } from "../../src/consensus/identity.ts";
 import type { StoredEntry } from "../journal/simulated-store.ts";
 import { TestCluster, record, type TestNode } from "./cluster.ts";
+import { logIndex, offset } from "../../src/quantities.ts";
 
 const words = (from: number, count: number) =>
   Array.from({ length: count }, (_, i) => `w${from + i}`);
@@ -461,4 +462,47 @@ describe("a bit that flips in the rows", () => {
     await replace(cluster, 2, 1);
     await cluster.heard(words(0, 40));
   });
+});
+
+/** Node 1, which leads in the log's first term, lets so many records go; every replica saves its state for that. */
+async function deleteFirst(cluster: TestCluster, records: number): Promise<void> {
+  const { replica } = cluster.on(1);
+  const start = {
+    index: logIndex(records + 2),
+    prevTerm: replica.role.term,
+    offset: offset(records),
+  };
+  expect(await cluster.until(replica.advanceLogStart(start))).toEqual({ ok: true });
+}
+
+test("a replica whose saved state is damaged leaves the lead to the others, and is replaced", async () => {
+  const cluster = await threeWith(20);
+  await deleteFirst(cluster, 5);
+  await write(cluster, 20, 5);
+  await cluster.heard(words(0, 25));
+  for (const node of cluster.nodes) node.crash();
+  expect(cluster.node(1).store.flipStates()).toBe(true);
+  for (const node of cluster.nodes) await node.start();
+  await cluster.world.run(2_000);
+  cluster.wake();
+  const { nodeId } = await cluster.leader();
+  expect(cluster.node(1).damage).toEqual([expect.stringContaining("Cannot read the state of g")]);
+  await replace(cluster, nodeId, 1);
+  await cluster.heard(words(0, 25));
+});
+
+test("a log that begins with a damaged record, where retention stops, can get a second copy", async () => {
+  const cluster = new TestCluster();
+  cluster.journal.cacheBytesMax = 0;
+  await cluster.add(2);
+  const [a, b] = cluster.nodes;
+  cluster.group("g", [a]);
+  void cluster.on(1).replica.lead();
+  await write(cluster, 0, 20);
+  await deleteFirst(cluster, 5);
+  expect(a.store.flip({ log: 0, index: 7 })).toBe(true);
+  b.create("g", { incarnation: 1, voters: [] });
+  await cluster.until(cluster.on(1).replica.changeMembers({ voters: [a.id], learners: [b.id] }));
+  await write(cluster, 20, 3);
+  await cluster.heard(words(0, 23));
 });

@@ -33,6 +33,16 @@ describe("readBarrier()", () => {
     expect(machine.said).toEqual(words(0, 5));
   });
 
+  test("passes where nodes are 150 ms apart", async () => {
+    const cluster = await three();
+    const ids = [1, 2, 3];
+    for (const from of ids)
+      for (const to of ids)
+        if (from !== to) cluster.network.delay(from, to, { minMs: 150, maxMs: 150 });
+    for (const id of ids)
+      expect(await cluster.until(cluster.on(id).replica.readBarrier(1_000))).toEqual({ ok: true });
+  });
+
   test("on a leader that was replaced does not resolve until it follows the new one", async () => {
     const cluster = await three();
     const first = await cluster.leader();

@@ -95,7 +95,7 @@ function arrives(number: number, transfer = 1): void {
 }
 
 const facts = {
-  foldIndex: leaders,
+  stateIndex: leaders,
   configurationIndex: 0,
   baseOffset: offset(0),
   logStartOffset: offset(0),

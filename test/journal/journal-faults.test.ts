@@ -406,3 +406,22 @@ test("entries that are sealed while segments are asked for an age are not passed
   expect((await asked)?.index).toBe(logIndex(4));
   await one.journal.close();
 });
+
+test("segments of a deleted log go, also when the first try finds the disk full", async () => {
+  const one = await rig(null, { fileRowsMax: 3 });
+  const { journal, store, world } = one;
+  const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
+  const segmentsLater = async (): Promise<number> => {
+    await settle();
+    world.advance(5_000);
+    await settle();
+    return store.segments.files.list().length;
+  };
+  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
+  await journal.enqueue({ replica, hardState: { term: term(1), vote: 1, commit: logIndex(3) } });
+  expect(await segmentsLater()).toBe(1);
+  store.segments.failNext("drop", "storage_full");
+  await journal.drop(replica);
+  expect(await segmentsLater()).toBe(0);
+  await journal.close();
+});

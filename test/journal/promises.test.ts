@@ -1,10 +1,10 @@
 // What any journal promises on real files that were damaged: seen through its contract alone (journal.ts).
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { logIndex, type LocalReplicaId } from "../../src/quantities.ts";
+import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantities.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 import { readState, writeState, type SavedState } from "./states.ts";
 
@@ -67,6 +67,45 @@ test("files beside a damaged entry are cleaned of what is dead", async () => {
   await rig.journal.trim(b, start);
   await until(() => rig.usedBytes() < 3_000_000);
   expect(await rig.read(a, 4)).toEqual(all(4, 176));
+});
+
+test("damage ends when the log's start has passed it", async () => {
+  await using rig = new FolderJournal();
+  await rig.open();
+  const log = rig.create("a/0");
+  for (const count of [10, 1]) await rig.append(log, { count });
+  for (const index of [3, 6]) await rig.damage("a/0", index);
+  for (const index of [3, 6]) expect(await rig.read(log, index)).toEqual(["storage_damaged"]);
+  await rig.journal.trim(log, { index: logIndex(6), prevTerm: term(1), offset: offset(5) });
+  for (let start = 0; start < 2; start++) {
+    expect(rig.journal.state(log).damage.map(({ index }) => index)).toEqual([logIndex(6)]);
+    await rig.restart();
+  }
+});
+
+test("segments without any flat file are not taken for an empty journal", async () => {
+  await using rig = new FolderJournal({ fileRowsMax: 20 });
+  await rig.open();
+  await rig.append(rig.create("a/0"), { count: 30 });
+  await rig.sealed();
+  await rig.journal.close();
+  for (const name of readdirSync(rig.dir)) if (name !== "segments") rmSync(join(rig.dir, name));
+  expect(
+    await rig.open().then(
+      () => "opens",
+      (error: unknown) => error,
+    ),
+  ).toMatchObject({ code: "storage_damaged" });
+});
+
+test("a segment that cannot be opened for want of descriptors is not damaged", async () => {
+  const child = join(import.meta.dir, "no-descriptors-child.ts");
+  const run = Bun.spawn(["sh", "-c", 'ulimit -n 256; exec "$0" "$1"', process.execPath, child]);
+  expect(await new Response(run.stdout).json()).toEqual({
+    without: ["storage_failed"],
+    afterwards: 30,
+    damage: [],
+  });
 });
 
 describe("retention", () => {

@@ -223,6 +223,12 @@ const cases: readonly Case[] = [
     told: "One copy of heads",
   },
   {
+    found: "one copy of heads names another format: the other counts",
+    harm: (ground, files) => harm(ground, files.at(-1)!, (bytes) => void (bytes[0] ^= 2)),
+    outcome: { a: all, b: all, lost: [[], []] },
+    told: "One copy of heads",
+  },
+  {
     found: "a batch fails its sum: reads there fail, all else is served",
     harm: (ground, files) =>
       harm(ground, files[0], (bytes, frames) =>

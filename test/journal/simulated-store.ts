@@ -5,7 +5,7 @@
 
 import { readNow } from "../../src/journal/frame-reader.ts";
 import { entriesOf } from "../../src/journal/block.ts";
-import { entryKindOf } from "../../src/journal/control-rows.ts";
+import { entryKindOf, rowKinds } from "../../src/journal/control-rows.ts";
 import type { RowHead } from "../../src/journal/frame.ts";
 import { MemoryFile } from "../../src/journal/memory-disk.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
@@ -85,6 +85,17 @@ export class SimulatedStore implements Store {
     const copies = this.#copies().filter((copy) => copy.log === log && copy.index === index);
     for (const copy of copies) copy.flip();
     return copies.length > 0;
+  }
+
+  /** Flips a bit in every part of a state that flat files hold; false when there is none. */
+  flipStates(): boolean {
+    const parts = [...this.disk.files.keys()].flatMap((name) =>
+      this.#frames(name)
+        .flatMap(({ heads }) => heads.filter(({ kind }) => kind === rowKinds.part))
+        .map(({ batchPosition }) => ({ name, batchPosition })),
+    );
+    for (const { name, batchPosition } of parts) this.disk.flip(name, batchPosition);
+    return parts.length > 0;
   }
 
   /** The flush that brought the entry, and all behind it, as if they had never been: a disk that lied about a sync. */

@@ -142,7 +142,7 @@ function records(): Readonly<Record<string, Uint8Array>> {
   const logStart = { offset: offset(1), index: logIndex(2), prevTerm: term(3) };
   const [{ bytes }] = partsToStore(logStart, [hash]);
   const offsets = { baseOffset: offset(1), logStartOffset: offset(2) };
-  const facts = { foldIndex: logIndex(9), configurationIndex: 4, ...offsets };
+  const facts = { stateIndex: logIndex(9), configurationIndex: 4, ...offsets };
   const levels = { range: firstRange, committed: level };
   const who = { levels, clusterId: "c", bootId: "b", nonce: hash, certificate: "" };
   const receipts = encodeReceipts([{ keyHash: hash, bodyHash: hash, ...counts }], 5)!;

@@ -80,4 +80,32 @@ export const journalMutants: readonly Mutant[] = [
     replace: "if (state !== undefined && !followsState(log, state) && log.dropped) throw",
     test: "test/journal/journal-faults.test.ts",
   },
+  {
+    id: "a segment that cannot be opened counts as damaged",
+    file: "src/journal/stored-blocks.ts",
+    find: " || error instanceof CannotOpen",
+    replace: "",
+    test: "test/journal/promises.test.ts",
+  },
+  {
+    id: "segments without flat files are an empty journal",
+    file: "src/journal/recovery.ts",
+    find: " || this.#wasUsed)",
+    replace: ")",
+    test: "test/journal/promises.test.ts",
+  },
+  {
+    id: "damage outlives its entries",
+    file: "src/journal/replica-log.ts",
+    find: "firstIndex > 0 && lastIndex <",
+    replace: "firstIndex < 0 && lastIndex <",
+    test: "test/journal/promises.test.ts",
+  },
+  {
+    id: "a deletion that failed is forgotten",
+    file: "src/journal/compactor.ts",
+    find: "for (const log of logs) this.#dead.set(log.replica, log);",
+    replace: "",
+    test: "test/journal/journal-faults.test.ts",
+  },
 ];

@@ -376,8 +376,8 @@ export const hostMutants: readonly Mutant[] = [
   {
     id: "a partition snapshot names too low an index",
     file: "src/consensus/snapshot-source.ts",
-    find: "      foldIndex: feed.applied,",
-    replace: "      foldIndex: logIndex(logStart.index - 1),",
+    find: "      stateIndex: feed.applied,",
+    replace: "      stateIndex: logIndex(logStart.index - 1),",
   },
   {
     id: "a fold keeps its producers when it is restored",

@@ -85,8 +85,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "the only voter steps aside for its learners",
     file: "src/consensus/hosted-replica.ts",
-    find: "    const isSole = this.#log.configurations.isSoleVoter(this.raftId);",
-    replace: "    const isSole = this.#alone;",
+    find: "return this.#log.isSoleVoter ? null",
+    replace: "return this.#alone ? null",
     test: "test/consensus/damage.test.ts",
   },
   {
@@ -229,5 +229,33 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     find: "    if (this.#driver.node !== null) this.#followRole(this.#driver.node);\n",
     replace: "",
     test: "test/consensus/three-hosts.test.ts",
+  },
+  {
+    id: "a replica with a damaged state may lead",
+    file: "src/consensus/hosted-replica.ts",
+    find: "this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });",
+    replace: "this.lookForDamage();",
+    test: "test/consensus/damage.test.ts",
+  },
+  {
+    id: "no state is sent of a log that begins with damage",
+    file: "src/consensus/snapshot-source.ts",
+    find: "() => this.#log.isSoleVoter",
+    replace: "() => false",
+    test: "test/consensus/damage.test.ts",
+  },
+  {
+    id: "a late answer passes no read barrier",
+    file: "src/consensus/read-barriers.ts",
+    find: "(asked) => asked.request === request",
+    replace: "(asked) => asked.request === request && asked === this.#asked.at(-1)",
+    test: "test/consensus/reads-and-votes.test.ts",
+  },
+  {
+    id: "one slow clock stamps the records of two nodes",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "isSteady ? this.#world.now() : this.now()",
+    replace: "this.now()",
+    test: "test/consensus/liveness/agreed-clock.test.ts",
   },
 ];

@@ -220,7 +220,7 @@ export function words({ text }: SourceFile): string[] {
 
 /** A seed's meaning shifts with the code; its story stands in the simulator's list of known seeds. */
 export function seeds(file: SourceFile): string[] {
-  const found = isSource(file) ? /(?:\/\/|\*).*\b(seeds? \d+)/.exec(file.text) : null;
+  const found = isSource(file) ? /(?:\/\/|\*).*\b(seeds?(?: |\n[ */]+)\d+)/.exec(file.text) : null;
   return found === null ? [] : [`names ${found[1]} in a comment: say what happens instead`];
 }
 

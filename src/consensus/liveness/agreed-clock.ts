@@ -43,6 +43,8 @@ export class AgreedClock {
   #own: number;
   /** ... and the one that was found right. */
   #agreed: number;
+  /** The own offset when it was last found right, or at the start. */
+  #steady: number;
   /** Time that the machine has slept, as far as it was counted, ms. */
   #slept: number;
   /** Since when the clock has been where it leapt to, monotonic; null: it did not leap. */
@@ -55,7 +57,7 @@ export class AgreedClock {
   constructor({ world, newest = 0, onFault = () => undefined }: AgreedClockOptions) {
     this.#world = world;
     this.#onFault = onFault;
-    this.#own = this.#agreed = this.#offset();
+    this.#own = this.#agreed = this.#steady = this.#offset();
     this.#slept = this.#asleep();
     const now = world.monotonic();
     this.#greetedAt = newest === 0 ? -Infinity : now + greetingMsMax;
@@ -75,9 +77,11 @@ export class AgreedClock {
   }
 
   /** For what people read, such as the timestamps of records that came without: the own wall clock, unless others say
-   *  that it is off. */
+   *  that it is off. One peer does not outvote a clock that has run evenly: records stamped too early expire too early. */
   wall(): number {
-    return this.#peers.size > 0 ? this.now() : this.#world.now();
+    if (this.#peers.size !== 1) return this.#peers.size === 0 ? this.#world.now() : this.now();
+    const isSteady = Math.abs(this.#offset() - this.#steady) <= limits.clockMsMax;
+    return isSteady ? this.#world.now() : this.now();
   }
 
   /** Why nothing may expire by this node's clock, for a person; null: it may. */
@@ -116,6 +120,7 @@ export class AgreedClock {
     const isOff = Math.abs(own - agreed) > limits.clockMsMax;
     // A clock that is right is followed: it is nearer to the truth than a median of times that travelled.
     this.#agreed = isOff ? agreed : own;
+    if (!isOff) this.#steady = own;
     const others = this.#peers.size > 0 ? "the other nodes' clocks" : "where it was until it leapt";
     this.#tell(isOff ? `this node's clock is ${distanceText(own - agreed)} ${others}` : null);
   }

@@ -11,7 +11,7 @@
 //
 // Promise: pure, told the time; O(peers) a tick. A live node is never declared silent because of a pause of up to
 // silentMs - 2 heartbeats, on either side. Left to others: sending (node-heartbeats.ts), sums of leaderships
-// (leaderships.ts), what the replicas do about it (host).
+// (leader-table.ts), what the replicas do about it (host).
 
 import type { Heartbeat, LedSum } from "./heartbeat.ts";
 

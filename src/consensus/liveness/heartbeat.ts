@@ -3,7 +3,7 @@
 //   head   | packet kind | flags | boot | sequence | echo's boot | echo's sequence | led: count, sum a, sum b | flush age | stall |
 //   body   | time |                                  left out by a former version, which passes over it when it comes
 //
-// It stands for the heartbeats of all replicas that the sender leads and the receiver hosts (leaderships.ts: the sums),
+// It stands for the heartbeats of all replicas that the sender leads and the receiver hosts (leader-table.ts: the sums),
 // echoes the receiver's own last heartbeat, so that each side knows whether it is heard, and tells the time
 // (agreed-clock.ts).
 // Promise: under 80 bytes, however

@@ -1,4 +1,4 @@
-// The packets by which two nodes find out where their knowledge of leaders differs (leaderships.ts).
+// The packets by which two nodes find out where their knowledge of leaders differs (leader-table.ts).
 //
 //   question   head | packet kind | as of |          body | 256 parts: sum a u32, sum b u32 |            2 KiB
 //   page       head | packet kind | as of |          body | parts: count, numbers | rows: count, rows |

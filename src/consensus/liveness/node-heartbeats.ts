@@ -3,7 +3,7 @@
 //
 //   every 150 ms        journal, lanes --> health --> heartbeat to each peer            (node-health.ts, heartbeat.ts)
 //   heartbeat of a peer      --> liveness --> sums differ for a while: question         (failure-detector.ts)
-//   question of a peer  --> the logs led here, where the sums differ: pages      (leaderships.ts, leader-lists.ts)
+//   question of a peer  --> the logs led here, where the sums differ: pages      (leader-table.ts, leader-lists.ts)
 //   page of a peer      --> leaders that replicas here do not know; leaders that are none
 //   peer is silent      --> every log that it led has no leader
 //

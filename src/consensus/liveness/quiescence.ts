@@ -81,7 +81,7 @@ export function tickCore(
   node.tick();
 }
 
-/** The heartbeat for which a heartbeat stands. It tells no commit index: that comes with the next append. */
+/** Raft's heartbeat, for which a node's stands. It tells no commit index: that comes with the next append. */
 export function heartbeatOf({ leader, member, term }: Leadership): Message<Payload> {
   return { ...newMessage<Payload>("MsgHeartbeat", member, leader), term };
 }

@@ -137,3 +137,15 @@ describe("a node alone", () => {
     }
   });
 });
+
+test("of two nodes the one whose clock is right gives records no timestamps by the other's", () => {
+  const [right, days40] = [1_800_000_000_000, 40 * 86_400_000];
+  let now = right;
+  const clock = new AgreedClock({ world: { now: () => now, monotonic: () => 0, uptime: () => 0 } });
+  clock.hear(2, right - days40);
+  expect(clock.wall()).toBe(right);
+  expect(clock.fault).not.toBeNull();
+  clock.hear(2, right);
+  now += days40;
+  expect(clock.wall()).toBe(right);
+});
