@@ -6,6 +6,8 @@
 // passed over. Bytes are given out as views of what came in.
 
 const lineBytesMax = 4_096;
+/** Size lines and line ends that one call reads: about a millisecond. */
+const framingBytesMax = 8_192;
 
 type Stage = "size" | "data" | "data end" | "trailers" | "over";
 
@@ -19,11 +21,12 @@ export class ChunkedDecoder {
     return this.#stage === "over";
   }
 
-  /** Gives the data within `bytes` to `give`. Returns how many bytes belong to the body: all, until it is over; -1: they
-   *  are no chunks. */
+  /** Gives the data within `bytes` to `give`. Returns how many bytes it has read, -1 if they are malformed. It stops at
+   *  the end of the body, and after `framingBytesMax`: call it again with the rest. */
   take(bytes: Uint8Array, give: (data: Uint8Array) => void): number {
     let at = 0;
-    while (at < bytes.length && this.#stage !== "over") {
+    let framingBytes = 0;
+    while (at < bytes.length && framingBytes < framingBytesMax && this.#stage !== "over") {
       if (this.#stage === "data") {
         const data = bytes.subarray(at, at + this.#left);
         at += data.length;
@@ -36,6 +39,7 @@ export class ChunkedDecoder {
       const stop = end < 0 ? bytes.length : end + 1;
       if (this.#line.length + stop - at > lineBytesMax) return -1;
       this.#line += String.fromCharCode(...bytes.subarray(at, stop));
+      framingBytes += stop - at;
       at = stop;
       if (end < 0) break;
       if (!this.#line.endsWith("\r\n") || !this.#understand(this.#line.slice(0, -2))) return -1;

@@ -6,7 +6,8 @@
 //
 // Promise: requests that are sent ahead (pipelined) are answered in their order; a caller that has closed its sending side
 // gets its answer; a body that nobody reads holds nobody up; an answer is taken from its stream no faster than the caller
-// reads. What is unsent is counted (src/sockets/crowd.ts). Left to others: when a silent connection ends (server.ts).
+// reads, and no request is begun while an answer is unsent. Requests sent ahead are begun one per turn of the event loop.
+// What is unsent is counted (src/sockets/crowd.ts). Left to others: when a silent connection ends (server.ts).
 
 import { Buffer } from "node:buffer";
 import { limits } from "../../src/limits.ts";
@@ -23,7 +24,7 @@ import type {
   LiveBody,
   LiveSource,
 } from "./message.ts";
-import { parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
+import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
 
 /** What the connections of a server share. */
 export interface ConnectionParts {
@@ -33,6 +34,8 @@ export interface ConnectionParts {
   readonly held: Crowd;
   /** Monotonic ms. */
   readonly now: () => number;
+  /** Calls back in the next turn of the event loop. */
+  readonly defer: (work: () => void) => void;
   readonly date: DateText;
   readonly isStopping: () => boolean;
 }
@@ -56,14 +59,17 @@ const drainBytesMax = 65_536;
 /** A chunk is sent in one piece with its frame up to here; beyond it the copy costs more than two writes. */
 const joinedBytesMax = 16_384;
 const crlf = Buffer.from("\r\n");
-const headEnd = Buffer.from("\r\n\r\n");
 
 export class Connection implements Member {
   readonly #parts: ConnectionParts;
   readonly #wire: Wire;
   readonly address: string;
-  /** What came behind the last request. */
+  /** Received and not yet parsed. */
   #input: Buffer | null = null;
+  /** The input waits for the next turn of the event loop. */
+  #isDeferred = false;
+  /** The socket is not read. */
+  #isPaused = false;
   #body: IncomingBody | null = null;
   #exchange: Exchange | null = null;
   /** Where the answer under way comes from. */
@@ -101,43 +107,33 @@ export class Connection implements Member {
 
   /** The socket brings bytes, which are the connection's from now on. */
   data(bytes: Buffer): void {
-    if (this.#state !== "open") return;
-    this.#take(bytes);
-    this.counted();
+    if (this.#state !== "open" || this.#isHalfClosed) return;
+    this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
+    this.#advance();
   }
 
-  /** What waits here for the caller, or because of it, has changed. */
+  /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */
   counted(): void {
+    if (this.#state === "closed") return;
     const input = this.#input?.length ?? 0;
     const bytes = this.#unsentBytes + input + this.#headBytes + (this.#body?.heldBytes ?? 0);
-    if (bytes > 0 && this.#state !== "closed") this.#parts.held.take(this, bytes);
+    if (bytes > 0) this.#parts.held.take(this, bytes);
     else if (this.#isHolding) this.#parts.held.leave(this);
     this.#isHolding = bytes > 0;
-  }
-
-  #take(bytes: Buffer): void {
-    let rest = bytes;
-    if (this.#body !== null && !this.#body.isWhole) {
-      const taken = this.#body.fill(rest);
-      if (taken < 0) return this.#breakOff();
-      if (taken === rest.length) return this.#exchange === null ? this.#next() : undefined;
-      rest = rest.subarray(taken);
-    }
-    // A copy of little is better than all that came with it.
-    const own = rest.length < bytes.length ? Buffer.from(rest) : rest;
-    this.#input = this.#input === null ? own : Buffer.concat([this.#input, own]);
-    if (this.#exchange === null) this.#next();
-    else if (this.#input.length > headBytesMax) this.#wire.pause();
+    const isFull = this.#state === "open" && (input > headBytesMax || this.#body?.isFull === true);
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (isFull) this.#wire.pause();
+    else this.#wire.resume();
   }
 
   /** The caller sends no more; it may still read. */
   end(): void {
     this.#isHalfClosed = true;
-    if (this.#body !== null && !this.#body.isWhole) this.#body.breakOff();
-    if (this.#exchange === null) return this.close();
-    // Most who do this have left, and nothing that follows tells: whoever waits for them looks up.
-    if (this.#isEndless) this.#wire.terminate();
-    else this.#exchange.leave();
+    if (this.#exchange !== null && this.#isEndless) return this.#wire.terminate();
+    // Most callers that do this have left, and no later event says so: a long poll should end now.
+    this.#exchange?.leave();
+    this.#advance();
   }
 
   /** The socket takes bytes again. */
@@ -150,6 +146,7 @@ export class Connection implements Member {
     // Whoever has taken all may be silent again.
     if (this.#exchange !== null) this.dueAt = Infinity;
     this.#drained();
+    this.#advance();
   }
 
   /** The socket is gone. */
@@ -168,6 +165,8 @@ export class Connection implements Member {
   /** Others need the room: for connections, or for bytes that wait. */
   drop(): void {
     this.#wire.terminate();
+    // node:net reports the close later; until then its bytes must not be counted again, or others are dropped for them.
+    this.closed();
   }
 
   /** The node stops: what is under way is answered first. */
@@ -177,7 +176,8 @@ export class Connection implements Member {
 
   /** `dueAt` has passed. */
   expire(): void {
-    if (this.#state === "open" && this.#input !== null && this.#exchange === null)
+    const waitsForHead = this.#input !== null && this.#exchange === null && this.#unsentBytes === 0;
+    if (this.#state === "open" && waitsForHead)
       return this.#refuse({ status: 408, detail: "The head did not come in time" });
     this.#wire.terminate();
   }
@@ -192,35 +192,62 @@ export class Connection implements Member {
 
   #finish(): void {
     if (this.#state === "closed") return;
-    this.#wire.resume();
+    this.counted();
     this.dueAt = this.#parts.now() + waits.lingerMs;
     if (this.#isHalfClosed || (this.#body?.left ?? 0) === 0) this.#wire.end();
     else this.#wire.shutdown();
   }
 
-  /** Begins the requests that are here, one at a time. */
-  #next(): void {
-    while (this.#exchange === null && this.#state === "open") {
-      if (this.#body !== null && !this.#body.isWhole) return;
-      this.#body = null;
-      const head = this.#takeHead();
-      if (head === null) return;
-      if ("status" in head) return this.#refuse(head);
-      this.#begin(head);
+  /** Parses as much of the input as one turn of the event loop allows: a part of a body, and at most one request. */
+  #advance(): void {
+    if (this.#state === "open" && !this.#isDeferred) {
+      if (this.#body?.isWhole === false) this.#fill(this.#body);
+      if (this.#exchange === null && this.#unsentBytes === 0 && !this.#isDeferred) this.#next();
     }
+    this.counted();
+  }
+
+  /** One read of a socket can hold ten thousand requests or chunks: other connections go first. */
+  #advanceLater(): void {
+    if (this.#isDeferred) return;
+    this.#isDeferred = true;
+    this.#parts.defer(() => {
+      this.#isDeferred = false;
+      this.#advance();
+    });
+  }
+
+  /** Moves input into the body. false: its chunks are malformed, so nothing that follows can be understood. */
+  #fill(body: IncomingBody): boolean {
+    const input = this.#input;
+    const taken = input === null ? 0 : body.fill(input);
+    this.#input = input === null || taken < 0 ? null : rest(input, taken);
+    if (taken < 0) this.#isHalfClosed = true;
+    if (body.isWhole) return true;
+    if (this.#input !== null) this.#advanceLater();
+    else if (this.#isHalfClosed) body.breakOff();
+    return taken >= 0;
+  }
+
+  /** Begins the next request, if its head is here. */
+  #next(): void {
+    if (this.#body?.isWhole === true) this.#body = null;
+    const head = this.#body === null ? this.#takeHead() : null;
+    if (head === null) return this.#isHalfClosed ? this.close() : undefined;
+    if ("status" in head) this.#refuse(head);
+    else this.#begin(head);
   }
 
   /** null: it is not whole yet. */
   #takeHead(): RequestHead | HeadFault | null {
-    let input = this.#input;
-    // An empty line before a request is passed over (RFC 9112 section 2.2).
-    while (input !== null && input[0] === 0x0d && input[1] === 0x0a) input = rest(input, 2);
+    const input = this.#input === null ? null : withoutEmptyLines(this.#input);
     this.#input = input;
     if (input !== null && isHttp2(input)) return this.#refuseHttp2(input);
     if (input === null) {
       this.dueAt = this.#parts.now() + waits.idleMs;
       return null;
     }
+    const headEnd = headEndOf(input);
     const end = input.indexOf(headEnd);
     if (end < 0 || end > headBytesMax) return this.#waitForHead(input);
     const text = input.toString("latin1", 0, end);
@@ -238,7 +265,7 @@ export class Connection implements Member {
       return { status: 431, detail: `A head may have ${headBytesMax} bytes` };
     const start = input.toString("latin1", 0, 16);
     // TLS and what else knocks: nothing that follows would make it HTTP/1.1.
-    if (!/^[A-Z\r]/i.test(start)) return { status: 400, detail: onlyHttp11 };
+    if (!/^[A-Z]/i.test(start)) return { status: 400, detail: onlyHttp11 };
     this.dueAt = Math.min(this.dueAt, this.#parts.now() + waits.headMs);
     return null;
   }
@@ -259,42 +286,21 @@ export class Connection implements Member {
   #begin(head: RequestHead): void {
     this.#parts.crowd.take(this);
     this.dueAt = Infinity;
-    let body: IncomingBody | null = null;
-    if (head.bodyBytes !== 0) {
-      body = new IncomingBody(head.bodyBytes, this);
-      const input = this.#input;
-      const taken = input === null ? 0 : body.fill(input);
-      if (input !== null) this.#input = taken < 0 ? null : rest(input, taken);
-      if (taken < 0)
-        return this.#refuse({ status: 400, detail: "The chunks of the body are none" });
-      if (this.#isHalfClosed && !body.isWhole) body.breakOff();
-    }
+    const body = head.bodyBytes === 0 ? null : new IncomingBody(head.bodyBytes, this);
+    if (body !== null && !this.#fill(body))
+      return this.#refuse({ status: 400, detail: "The chunked encoding of the body is malformed" });
     this.#body = body;
     const exchange = new Exchange(head, body, this.address);
     this.#exchange = exchange;
     const answering = this.#parts.answer(exchange);
     if (!(answering instanceof Promise)) return this.#send(exchange, answering);
-    void this.#sendLater(exchange, answering);
-  }
-
-  async #sendLater(exchange: Exchange, answering: Promise<HttpAnswer>): Promise<void> {
-    this.#send(exchange, await answering);
-    this.#next();
+    void answering.then((answer) => this.#send(exchange, answer));
   }
 
   /** IncomingBody asks for its first byte. */
   wanted(): void {
     if (this.#exchange?.head.expectsContinue === true && this.#body?.isWhole === false)
       this.#writeText("HTTP/1.1 100 Continue\r\n\r\n");
-  }
-
-  /** IncomingBody has enough for now. */
-  hold(): void {
-    this.#wire.pause();
-  }
-
-  release(): void {
-    this.#wire.resume();
   }
 
   #send(exchange: Exchange, answer: HttpAnswer): void {
@@ -353,7 +359,6 @@ export class Connection implements Member {
     if (exchange.method === "HEAD") void body.cancel().catch(() => undefined);
     else if (!(await this.#pump(body, framing))) return this.#wire.terminate();
     this.#answered(keep);
-    this.#next();
   }
 
   /** false: the answer could not be sent whole. */
@@ -398,21 +403,12 @@ export class Connection implements Member {
   #answered(keep: boolean): void {
     this.#exchange = null;
     this.#headBytes = 0;
-    if (!keep || this.#isHalfClosed) {
-      // What was sent ahead of an answer that ends the connection is not begun.
-      if (!keep || this.#input === null) return this.close();
-    }
+    // What was sent ahead of an answer that ends the connection is not begun.
+    if (!keep) return this.close();
     this.#body?.cancel();
     this.counted();
-    this.#wire.resume();
     this.dueAt = this.#parts.now() + waits.idleMs;
-  }
-
-  /** The body is none: what was sent of it is the handler's to refuse, what follows cannot be understood. */
-  #breakOff(): void {
-    this.#body?.breakOff();
-    this.#isHalfClosed = true;
-    this.#input = null;
+    if (this.#input !== null || this.#isHalfClosed) this.#advanceLater();
   }
 
   #refuse({ status, detail }: HeadFault): void {
@@ -453,9 +449,18 @@ function problemText({ status, detail }: HeadFault): string {
   return `${JSON.stringify({ status, detail, code: "invalid_request" })}\n`;
 }
 
-/** What is behind the first bytes; null for nothing. */
+/** The bytes from `from` on; null for none. A small rest of a large read is copied, so that the read can be freed. */
 function rest(input: Buffer, from: number): Buffer | null {
-  return from >= input.length ? null : input.subarray(from);
+  if (from >= input.length) return null;
+  const view = input.subarray(from);
+  return view.byteOffset > Math.max(view.length, joinedBytesMax) ? Buffer.from(view) : view;
+}
+
+/** Empty lines before a request are ignored (RFC 9112 section 2.2). */
+function withoutEmptyLines(input: Buffer): Buffer | null {
+  let at = 0;
+  while (input[at] === 0x0d || input[at] === 0x0a) at += 1;
+  return at === 0 ? input : rest(input, at);
 }
 
 /** A request under way. */

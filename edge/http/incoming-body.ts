@@ -7,6 +7,7 @@
 // and how long it may be (the handler knows).
 
 import { Buffer } from "node:buffer";
+import { appendPiece, joinBytes } from "../../src/bytes/join.ts";
 import { ChunkedDecoder } from "./chunked.ts";
 import type { HttpBody } from "./message.ts";
 
@@ -21,8 +22,6 @@ export class BodyBrokenOff extends Error {
 interface Sender {
   /** The first read: a caller that asked whether to go on is told so. */
   wanted(): void;
-  hold(): void;
-  release(): void;
   /** `heldBytes` has changed. */
   counted(): void;
 }
@@ -38,7 +37,6 @@ export class IncomingBody implements HttpBody {
   #state: "open" | "whole" | "broken" = "open";
   #isRead = false;
   #isUnwanted = false;
-  #isHeld = false;
   #arrived: () => void = () => undefined;
   #gone: () => void = () => undefined;
 
@@ -59,6 +57,11 @@ export class IncomingBody implements HttpBody {
     return this.#state === "whole";
   }
 
+  /** Enough waits for the handler: the sender should be held back. */
+  get isFull(): boolean {
+    return this.#waitingBytes >= aheadBytesMax;
+  }
+
   /** Bytes that are here for this caller, those that its reader keeps among them. */
   get heldBytes(): number {
     return this.#waitingBytes + this.#keptBytes;
@@ -71,16 +74,10 @@ export class IncomingBody implements HttpBody {
     return this.#chunks === null ? this.#left : Infinity;
   }
 
-  /** Takes what came. Returns how many of the bytes are its own; -1: they are no body. */
+  /** Returns how many of the bytes it took; -1: malformed chunks. Of many small chunks it takes only a part in one call. */
   fill(bytes: Uint8Array): number {
     const taken =
-      this.#chunks === null
-        ? Math.min(this.#left, bytes.length)
-        : this.#chunks.take(bytes, (data) => this.#add(data));
-    if (this.#chunks === null) {
-      this.#add(taken === bytes.length ? bytes : bytes.subarray(0, taken));
-      this.#left -= taken;
-    }
+      this.#chunks === null ? this.#addPlain(bytes) : this.#addChunks(this.#chunks, bytes);
     if (taken >= 0 && (this.#chunks?.isOver ?? this.#left === 0)) this.#state = "whole";
     this.#arrived();
     return taken;
@@ -120,7 +117,6 @@ export class IncomingBody implements HttpBody {
       if (next !== undefined) {
         this.#waitingBytes -= next.length;
         this.#sender.counted();
-        if (this.#isHeld && this.#waitingBytes < aheadBytesMax) this.#letGo();
         return next;
       }
       if (this.#state === "whole") return null;
@@ -143,20 +139,27 @@ export class IncomingBody implements HttpBody {
     this.#keptBytes = 0;
     this.#sender.counted();
     this.#arrived();
-    if (this.#isHeld) this.#letGo();
+  }
+
+  #addPlain(bytes: Uint8Array): number {
+    const taken = Math.min(this.#left, bytes.length);
+    this.#left -= taken;
+    this.#add(taken === bytes.length ? bytes : bytes.subarray(0, taken));
+    return taken;
+  }
+
+  #addChunks(chunks: ChunkedDecoder, bytes: Uint8Array): number {
+    const parts: Uint8Array[] = [];
+    const taken = chunks.take(bytes, (data) => parts.push(data));
+    // A view of a few bytes would keep the whole read alive, uncounted.
+    const isMost = parts.length === 1 && parts[0].length > bytes.length / 2;
+    this.#add(isMost ? parts[0] : joinBytes(parts));
+    return taken;
   }
 
   #add(data: Uint8Array): void {
     if (data.length === 0 || this.#isUnwanted) return;
-    this.#waiting.push(data);
+    appendPiece(this.#waiting, data);
     this.#waitingBytes += data.length;
-    if (this.#isHeld || this.#waitingBytes < aheadBytesMax) return;
-    this.#isHeld = true;
-    this.#sender.hold();
-  }
-
-  #letGo(): void {
-    this.#isHeld = false;
-    this.#sender.release();
   }
 }

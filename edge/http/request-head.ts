@@ -2,9 +2,11 @@
 //
 //   POST /v1/topics/t/records HTTP/1.1 CRLF  name: value CRLF ...      without the empty line behind it
 //
-// Promise: what two parsers could understand differently is refused: a bare CR or LF, folded lines, white space before the
-// colon, two lengths, a length beside chunks. That is what request smuggling is made of.
+// Promise: what two parsers could understand differently is refused: mixed line ends, folded lines, white space before the
+// colon, two different lengths, a length beside chunks. That is what request smuggling is made of. A head whose lines all end
+// in a bare LF (netcat, small devices) is accepted as the last of its connection, so nothing can hide behind it.
 
+import { Buffer } from "node:buffer";
 import type { HeaderTable } from "./message.ts";
 
 export interface RequestHead {
@@ -32,10 +34,21 @@ const token = /^[!#$%&'*+.^_`|~\w-]+$/;
 // oxlint-disable-next-line no-control-regex
 const control = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/;
 
+const headEnds = { crlf: Buffer.from("\r\n\r\n"), lf: Buffer.from("\n\n") };
+
+/** The bytes that end the head with which `input` begins: its first line decides. */
+export function headEndOf(input: Buffer): Buffer {
+  return input[input.indexOf(0x0a) - 1] === 0x0d ? headEnds.crlf : headEnds.lf;
+}
+
 /** `text`: one character a byte. Cost: about 150 ns a line. */
 export function parseHead(text: string): RequestHead | HeadFault {
   if (control.test(text)) return bad("A head may hold no control characters");
   let end = text.indexOf("\r\n");
+  if (end < 0 && text.includes("\n")) {
+    const head = parseHead(text.replaceAll("\n", "\r\n"));
+    return "status" in head ? head : { ...head, keepAlive: false };
+  }
   const first = requestLine.exec(end < 0 ? text : text.slice(0, end));
   if (first === null) return bad("The first line must be METHOD TARGET HTTP/1.1");
   const [, method, target, major, minor] = first;
@@ -47,14 +60,14 @@ export function parseHead(text: string): RequestHead | HeadFault {
     const fault = takeField(headers, end < 0 ? text.slice(start) : text.slice(start, end));
     if (fault !== null) return fault;
   }
-  return understand({ method, target: originForm(target), headers, minor });
+  return understand({ method, target: originForm(percentEncoded(target)), headers, minor });
 }
 
 function bad(detail: string): HeadFault {
   return { status: 400, detail };
 }
 
-/** Of these a second one would be another message to whoever takes the other. */
+/** With two different values of these, a proxy and this server could each believe another one. */
 const single = new Set([
   "host",
   "content-length",
@@ -67,13 +80,27 @@ function takeField(headers: Record<string, string>, line: string): HeadFault | n
   const colon = line.indexOf(":");
   const name = line.slice(0, colon).toLowerCase();
   if (colon < 1 || !token.test(name)) return bad("A header line must be NAME: VALUE");
-  const value = line.slice(colon + 1).trim();
+  const value = trimmed(line, colon + 1);
   if (value.includes("\r") || value.includes("\n")) return bad("Lines must end in CR LF");
   const before = Object.hasOwn(headers, name) ? headers[name] : undefined;
   if (before === undefined) headers[name] = value;
-  else if (single.has(name)) return bad(`${name} comes twice`);
-  else headers[name] = `${before}${name === "cookie" ? "; " : ", "}${value}`;
+  else if (!single.has(name)) headers[name] = `${before}${name === "cookie" ? "; " : ", "}${value}`;
+  // Devices repeat the same length or type (RFC 9110 section 8.6 allows it); a repeated coding would be applied twice.
+  else if (before !== value || !name.startsWith("content-")) return bad(`${name} comes twice`);
   return null;
+}
+
+/** Without spaces and tabs around it. trim() would also drop line ends, and 0xA0, the last byte of "à" in UTF-8. */
+function trimmed(line: string, from: number): string {
+  let [start, end] = [from, line.length];
+  while (line[start] === " " || line[start] === "\t") start += 1;
+  while (end > start && (line[end - 1] === " " || line[end - 1] === "\t")) end -= 1;
+  return line.slice(start, end);
+}
+
+/** curl sends the UTF-8 of `?key=münchen` unencoded. */
+function percentEncoded(target: string): string {
+  return target.replaceAll(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
 }
 
 /** A proxy's form, http://host/path, as the path alone (RFC 9112 section 3.2.2). */
@@ -94,11 +121,13 @@ function understand(read: {
   const length = headers["content-length"];
   if (minor !== "0" && headers["host"] === undefined) return bad("Host is missing");
   if (coding !== undefined) {
-    if (length !== undefined || minor === "0") return bad("A body in chunks has no other length");
+    if (length !== undefined || minor === "0")
+      return bad("Transfer-Encoding needs HTTP/1.1 and excludes Content-Length");
     if (coding.toLowerCase() !== "chunked")
       return { status: 501, detail: "Transfer-Encoding must be chunked" };
   }
-  if (length !== undefined && !/^\d{1,15}$/.test(length)) return bad("Content-Length is no number");
+  if (length !== undefined && !/^\d{1,15}$/.test(length))
+    return bad("Content-Length must be a number");
   const expect = headers["expect"]?.toLowerCase();
   if (expect !== undefined && expect !== "100-continue")
     return { status: 417, detail: "Expect must be 100-continue" };
@@ -115,6 +144,9 @@ function understand(read: {
 
 function keepsAlive(connection: string | undefined, minor: string): boolean {
   if (connection === undefined) return minor !== "0";
-  const wishes = connection.toLowerCase().split(/\s*,\s*/);
+  const wishes = connection
+    .toLowerCase()
+    .split(",")
+    .map((wish) => wish.trim());
   return minor === "0" ? wishes.includes("keep-alive") : !wishes.includes("close");
 }

@@ -42,6 +42,7 @@ export class HttpServer {
       crowd: table.crowd,
       held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),
+      defer: (work) => world.defer(work),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,
     };

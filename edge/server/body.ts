@@ -4,7 +4,7 @@
 // its time, but one that sends nothing for limits.bodyMsMax is refused; a body that breaks off is refused, so that
 // nothing of it is applied.
 
-import { joinBytes } from "../../src/bytes/join.ts";
+import { appendPiece, joinBytes } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -122,7 +122,7 @@ async function readChunks(services: Services, body: HttpBody): Promise<Uint8Arra
         body.cancel();
         return tooLarge("more");
       }
-      chunks.push(chunk);
+      appendPiece(chunks, chunk);
       body.keep(bytes);
     }
   } catch {

@@ -8,6 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import process from "node:process";
+import { appendPiece } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpBody, HttpRequest } from "../http/message.ts";
@@ -87,7 +88,7 @@ export class LineIntake {
       this.#listen();
       for await (const chunk of this.#chunks) {
         deadlines.remove(this.#silence);
-        this.#ahead.push(chunk);
+        appendPiece(this.#ahead, chunk);
         this.#aheadBytes += chunk.length;
         this.#tellKept();
         this.#arrived();
@@ -138,7 +139,7 @@ export class LineIntake {
     if (at >= 0) [this.#rest, this.#restBytes] = [[], 0];
     for (const [i, chunk] of came.slice(from).entries()) {
       const piece = i === 0 ? chunk.subarray(end) : chunk;
-      if (piece.length > 0) this.#rest.push(piece);
+      if (piece.length > 0) appendPiece(this.#rest, piece);
       this.#restBytes += piece.length;
     }
     this.#tellKept();

@@ -32,7 +32,7 @@ export interface Wire {
 
 /** What a connection hears of its socket. */
 export interface Listener {
-  /** The bytes are the socket's again after the call. */
+  /** The bytes are the listener's from now on: both runtimes allocate for each read. */
   data(bytes: Uint8Array): void;
   /** The socket takes bytes again. */
   drain(): void;

@@ -135,6 +135,14 @@ export const memoryAttacks: readonly Attack[] = [
       }
     },
   },
+  standing("requests sent ahead whose answers nobody reads", { count: 10, reads: false }, () =>
+    head("GET /v1/openapi.json", "").repeat(10_000),
+  ),
+  standing(
+    "chunks of one byte",
+    { count: 2 },
+    () => head(write, `${json}Transfer-Encoding: chunked\r\n`) + "1\r\n \r\n".repeat(500_000),
+  ),
   standing("idle tails", { count: 3_000 }, () => head("GET /v1/topics/small/tail", "")),
 ];
 

@@ -112,6 +112,11 @@ export const dearReads: readonly Dear[] = [
   { name: "metrics", path: "/metrics" },
   { name: "OpenAPI", path: "/v1/openapi.json" },
   { name: "the docs page", path: "/docs" },
+  ...["connection", "accept", "accept-encoding", "rivulet-session"].map((name) => ({
+    name: `spaces in ${name}`,
+    path: "/v1/topics/small/records",
+    headers: { [name]: `a${" ".repeat(60_000)}b` },
+  })),
   { name: "a name of 15 KB", path: `${toWide}?${"q".repeat(15_000)}=1` },
   { name: "a thousand names", path: `${toWide}?${many("partition=1&", 15_000)}from=latest` },
 ];

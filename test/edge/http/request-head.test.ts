@@ -18,6 +18,9 @@ describe("parseHead()", () => {
   });
 
   test.each([
+    ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 7\r\nContent-Length: 7", { bodyBytes: 7 }],
+    ["GET /?key=m\xc3\xbcnchen HTTP/1.0", { target: "/?key=m%c3%bcnchen" }],
+    ["GET / HTTP/1.0\r\nX: voil\xc3\xa0", { headers: { x: "voil\xc3\xa0" } }],
     ["GET / HTTP/1.0", { keepAlive: false }],
     ["GET / HTTP/1.0\r\nConnection: Keep-Alive", { keepAlive: true }],
     ["GET / HTTP/1.1\r\nHost: x\r\nConnection: foo, Close", { keepAlive: false }],
@@ -45,7 +48,12 @@ describe("parseHead()", () => {
     ["GET / HTTP/1.1\r\nHost: x\r\nX: a\u0000b", 400],
     ["GET / HTTP/1.1\r\nHost: x\r\nX: a\rb", 400],
     ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: +1", 400],
-    ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nContent-Length: 1", 400],
+    ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nContent-Length: 2", 400],
+    ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1\xa0", 400],
+    ["POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding:\nchunked", 400],
+    ["POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding: chunked", 400],
+    ["GET / HTTP/1.1\r\nHost: x\n\r\nX: y", 400],
+    ["GET / HTTP/1.1\nHost: x\r\nX: y", 400],
     ["POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nTransfer-Encoding: chunked", 400],
     ["POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: gzip, chunked", 501],
     ["POST / HTTP/1.0\r\nTransfer-Encoding: chunked", 400],

@@ -84,6 +84,53 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(said(client)).toEqual(["POST /a 1;", "POST /b 2;"]);
     });
 
+    test("begins one request per turn, and none while an answer lies unread", async () => {
+      let [begun, inTurn, inTurnMax] = [0, 0, 0];
+      const large = new Uint8Array(1_000_000);
+      listen(({ target }) => {
+        if (target === "/other") return { status: 200, headers: {}, body: "GET other;" };
+        if (inTurn === 0) setImmediate(() => (inTurn = 0));
+        inTurnMax = Math.max(inTurnMax, ++inTurn);
+        return { status: 200, headers: {}, body: ++begun > 10 && begun < 50 ? large : "" };
+      });
+      const [greedy, other] = [line(), line()];
+      greedy.socket.pause();
+      greedy.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n".repeat(60));
+      await until(() => begun > 10, "the first large answer");
+      other.send("GET /other HTTP/1.1\r\nHost: x\r\n\r\n".repeat(100));
+      await other.until(() => said(other).length === 100);
+      expect(begun).toBeLessThan(50);
+      greedy.socket.resume();
+      await until(() => begun === 60, "all requests to be begun");
+      expect(inTurnMax).toBe(1);
+    });
+
+    test("hands on a body of one-byte chunks in few pieces, and serves others meanwhile", async () => {
+      const sizes: number[] = [];
+      listen(async (request) => {
+        const { body } = request;
+        for (let piece = await body?.read(); piece; piece = await body?.read())
+          sizes.push(piece.length);
+        return echo(request);
+      });
+      const client = line();
+      const head = "POST /a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
+      client.socket.end(`${head}${"1\r\nx\r\n".repeat(50_000)}0\r\n\r\n${post("/b", "")}`);
+      await client.until(() => client.closed);
+      expect(said(client)).toEqual(["POST /a ;", "POST /b ;"]);
+      expect(sizes.reduce((sum, size) => sum + size)).toBe(50_000);
+      expect(sizes.length).toBeLessThan(100);
+      expect(Math.max(...sizes)).toBeLessThan(2_000);
+    });
+
+    test("answers a request whose lines end in a bare LF, and nothing behind it", async () => {
+      listen(echo);
+      const client = line();
+      client.send(`${post("/a", "1")}\n${post("/b", "2").replaceAll("\r", "")}${post("/c", "3")}`);
+      await client.until(() => client.closed);
+      expect(said(client)).toEqual(["POST /a 1;", "POST /b 2;"]);
+    });
+
     test("tells a handler that its caller left", async () => {
       const left = Promise.withResolvers<void>();
       listen(({ signal }) => {
