@@ -85,13 +85,20 @@ function readSent(
   services: Services,
   { headers, request: { body } }: RequestContext,
 ): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
-  if (body === null) return empty;
   const length = headers["content-length"];
+  if (body === null)
+    return length === undefined && headers["content-type"] !== undefined ? withoutLength : empty;
   if (length !== undefined && Number(length) > limits.requestBodyBytesMax) {
     return tooLarge(`${length} bytes`);
   }
   return body.whole() ?? readChunks(services, body);
 }
+
+/** Some devices forget the length. Their body is never read, so a receipt for an empty record would be a lie. */
+const withoutLength = refuse(
+  "invalid_request",
+  "The request has a Content-Type but no body: send Content-Length (0 for an empty one) or Transfer-Encoding: chunked",
+);
 
 function tooLarge(found: string): Refusal {
   const detail = `A body may have ${limits.requestBodyBytesMax} bytes, got ${found}; lines (${mediaTypes.lines}) are taken as they come, however many`;

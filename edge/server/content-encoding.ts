@@ -1,4 +1,4 @@
-// gzip and zstd, both ways: bodies of requests are decoded within a limit, answers are encoded for those who ask.
+// Request bodies in gzip, zstd or deflate are decoded within a limit; answers are encoded in gzip or zstd on request.
 //
 // Promise: no more of a body is decoded than its reader has room for; answers below `encodedBytesMin` and server-sent
 // events go out as they are (a tail's bytes are shared by all its readers). Decoding and large answers are the
@@ -13,10 +13,11 @@ import { zstdFrames } from "../../src/records/zstd-frames.ts";
 import { clipped } from "./validate.ts";
 
 export type Encoding = "gzip" | "zstd";
+export type BodyEncoding = Encoding | "deflate";
 
 /** In order of preference: zstd costs a quarter of the time. */
 const encodings: readonly Encoding[] = ["zstd", "gzip"];
-export const acceptedEncodings = encodings.join(", ");
+export const acceptedEncodings = [...encodings, "deflate"].join(", ");
 
 /** A smaller answer fits into one packet anyhow. */
 const encodedBytesMin = 1_024;
@@ -30,12 +31,13 @@ const gzipOptions = { level: 1 } as const;
 const zstdOptions = () => ({ params: { [zlib().constants.ZSTD_c_compressionLevel]: 1 } });
 
 /** The coding of a request's body; null: as it is. */
-export function bodyEncoding(header: string | undefined): Encoding | null | Refusal {
+export function bodyEncoding(header: string | undefined): BodyEncoding | null | Refusal {
   const name = (header ?? "identity").trim().toLowerCase();
-  if (name === "identity") return null;
+  // Java clients often put the charset here.
+  if (["identity", "", "none", "utf-8", "utf8"].includes(name)) return null;
   if (name === "gzip" || name === "x-gzip") return "gzip";
-  if (name === "zstd") return "zstd";
-  const detail = `Content-Encoding must be identity, gzip or zstd, got ${clipped(name)}`;
+  if (name === "zstd" || name === "deflate") return name;
+  const detail = `Content-Encoding must be identity, gzip, zstd or deflate, got ${clipped(name)}`;
   return refuse("unsupported_media_type", detail);
 }
 
@@ -43,21 +45,16 @@ export function bodyEncoding(header: string | undefined): Encoding | null | Refu
  *  coding. */
 export async function decode(
   bytes: Uint8Array,
-  { encoding, bytesMax }: { readonly encoding: Encoding; readonly bytesMax: number },
+  { encoding, bytesMax }: { readonly encoding: BodyEncoding; readonly bytesMax: number },
 ): Promise<Uint8Array | "more" | Refusal> {
   try {
-    return encoding === "gzip"
-      ? await decodeGzip(bytes, bytesMax)
-      : await decodeZstd(bytes, bytesMax);
+    if (encoding === "zstd") return await decodeZstd(bytes, bytesMax);
+    const inflate = promisify(encoding === "gzip" ? zlib().gunzip : zlib().inflate);
+    return plain(await inflate(bytes, { maxOutputLength: bytesMax }));
   } catch (thrown) {
     const code = thrown instanceof Error && "code" in thrown ? thrown.code : undefined;
     return code === "ERR_BUFFER_TOO_LARGE" ? "more" : undecodable(encoding);
   }
-}
-
-async function decodeGzip(bytes: Uint8Array, bytesMax: number): Promise<Uint8Array> {
-  const gunzip = promisify(zlib().gunzip);
-  return plain(await gunzip(bytes, { maxOutputLength: bytesMax }));
 }
 
 /** The runtimes pass over a frame that is cut off: frames are measured first, then each is decoded alone. */
@@ -85,7 +82,7 @@ function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
-function undecodable(encoding: Encoding): Refusal {
+function undecodable(encoding: BodyEncoding): Refusal {
   return refuse("invalid_request", `The body is not whole ${encoding} data; nothing was applied`);
 }
 

@@ -13,7 +13,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpBody, HttpRequest } from "../http/message.ts";
 import type { Deadline } from "./deadlines.ts";
-import { zlib, type Encoding } from "./content-encoding.ts";
+import { zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
@@ -36,7 +36,12 @@ export class LineIntake {
   readonly #silence: Deadline;
   readonly #body: HttpBody | null;
   readonly #chunks: AsyncIterable<Uint8Array>;
-  readonly #progress: Progress = { sent: 0, decoded: 0, windowBytes: 0 };
+  readonly #progress: Progress = {
+    sent: 0,
+    decoded: 0,
+    windowBytes: 0,
+    received: () => this.#postponeSilence(),
+  };
   #ahead: Uint8Array[] = [];
   #aheadBytes = 0;
   /** The begun line, in pieces. */
@@ -49,7 +54,7 @@ export class LineIntake {
   constructor(
     services: Services,
     { address, body }: Pick<HttpRequest, "address" | "body">,
-    encoding: Encoding | null,
+    encoding: BodyEncoding | null,
   ) {
     this.#services = services;
     this.#address = address;
@@ -81,7 +86,7 @@ export class LineIntake {
     this.#body?.cancel();
   }
 
-  async #run(encoding: Encoding | null): Promise<void> {
+  async #run(encoding: BodyEncoding | null): Promise<void> {
     const { deadlines, steps } = this.#services;
     let inStep = 0;
     try {
@@ -113,9 +118,12 @@ export class LineIntake {
   }
 
   #listen(): void {
-    const { deadlines, world } = this.#services;
-    this.#silence.dueAt = world.monotonic() + limits.bodyMsMax;
-    deadlines.add(this.#silence);
+    this.#postponeSilence();
+    this.#services.deadlines.add(this.#silence);
+  }
+
+  #postponeSilence(): void {
+    this.#silence.dueAt = this.#services.world.monotonic() + limits.bodyMsMax;
   }
 
   #end(over: "end" | Refusal): void {
@@ -179,7 +187,7 @@ const windowTooLarge = `A zstd stream may look back ${2 ** (windowLogMax - 20)} 
 /** More came out of few bytes than any log holds. */
 class Bomb extends Error {}
 
-function whyBroken(thrown: unknown, encoding: Encoding | null): Refusal {
+function whyBroken(thrown: unknown, encoding: BodyEncoding | null): Refusal {
   if (thrown instanceof Bomb) return refuse("body_too_large", thrown.message);
   if (encoding !== null && thrown instanceof NotWhole) return notWhole(encoding);
   const code = thrown instanceof Error && "code" in thrown ? String(thrown.code) : "";
@@ -190,7 +198,7 @@ function whyBroken(thrown: unknown, encoding: Encoding | null): Refusal {
 
 const brokenOff = refuse("invalid_request", "The body broke off");
 
-function notWhole(encoding: Encoding): Refusal {
+function notWhole(encoding: BodyEncoding): Refusal {
   const detail = `From here on the body is not whole ${encoding} data; what was receipted is appended`;
   return refuse("invalid_request", detail);
 }
@@ -208,18 +216,20 @@ interface Progress {
   decoded: number;
   /** What the decoder remembers of what it decoded. */
   windowBytes: number;
+  /** Bytes came. On a slow uplink minutes can pass before a zstd block is whole and any of it is decoded. */
+  readonly received: () => void;
 }
 
 async function* decoded(
   body: HttpBody | null,
-  encoding: Encoding,
+  encoding: BodyEncoding,
   read: Progress,
 ): AsyncGenerator<Uint8Array> {
   const { pipeline, Readable } = process.getBuiltinModule("node:stream");
-  const decoder = encoding === "gzip" ? zlib().createGunzip() : zstdDecoder();
+  const decoder = encoding === "zstd" ? zstdDecoder() : zlib().createUnzip();
   // What goes wrong on either side ends the iteration below.
   const source = counting(body, read);
-  const pieces = encoding === "gzip" ? source : framesOf(source, read);
+  const pieces = encoding === "zstd" ? framesOf(source, read) : source;
   pipeline(Readable.from(pieces), decoder, () => undefined);
   for await (const chunk of decoder as AsyncIterable<Buffer>) {
     read.decoded += chunk.length;
@@ -255,6 +265,7 @@ async function* framesOf(
 async function* counting(body: HttpBody | null, read: Progress): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunksOf(body)) {
     read.sent += chunk.length;
+    read.received();
     yield chunk;
   }
 }

@@ -109,7 +109,11 @@ export class LineRecords {
   }
 
   #parsed(text: string | null, recordBytesMax: number): ReturnType<ParseLine> {
-    if (text === null) return refuse("invalid_request", "The line is not valid UTF-8");
+    if (text === null)
+      return refuse(
+        "invalid_request",
+        "The line is not valid UTF-8; convert a file in UTF-16 or a Windows code page first",
+      );
     return this.#parse(text, recordBytesMax);
   }
 

@@ -176,7 +176,7 @@ async function offsetsAt(
   return positions;
 }
 
-const rfc3339 = /^\d{4}-\d{2}-\d{2}[Tt ]\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:[Zz]|[+-]\d{2}:\d{2})$/;
+const rfc3339 = /^\d{4}-\d{2}-\d{2}[Tt ]\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:[Zz]|[ +-]\d{2}:\d{2})$/;
 
 /** ms since the epoch, or null. */
 export function parseTime(text: string): number | null {
@@ -185,7 +185,10 @@ export function parseTime(text: string): number | null {
     return Number.isSafeInteger(value) ? value : null;
   }
   if (!rfc3339.test(text)) return null;
-  const value = Date.parse(text.replace(" ", "T").toUpperCase());
+  // The "+" of a time zone arrives as a space where it was not percent-encoded.
+  const value = Date.parse(
+    `${text.slice(0, 10)}T${text.slice(11).replace(" ", "+").toUpperCase()}`,
+  );
   return Number.isNaN(value) || value < 0 ? null : value;
 }
 

@@ -7,7 +7,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import { sessionSchema } from "../contract/session.ts";
 import { headerNames, ownHeaderPrefix } from "../contract/names.ts";
-import type { Field, Fields } from "./route.ts";
+import type { Field, Fields, Route } from "./route.ts";
 import { clipped, faultsOf, unknownName } from "./validate.ts";
 import type { HeaderTable } from "../http/message.ts";
 
@@ -44,11 +44,13 @@ export const commonHeaders = {
   },
 } as const satisfies Fields;
 
-export function parseQuery(search: string, declared: Fields): Outcome {
+export function parseQuery(search: string, { query: declared, takesAnyQuery }: Route): Outcome {
   if (search === "") return missingOf(declared, "query parameter", {}) ?? nothing;
   const values: Record<string, Value | Value[]> = Object.create(null);
   for (const part of search.split("&")) {
-    if (part === "") continue;
+    // jQuery and others add `_=TIME` to get past caches.
+    if (part === "" || part.startsWith("_=")) continue;
+    if (takesAnyQuery === true && fieldOf(declared, part.split("=", 1)[0]) === undefined) continue;
     const pair = decodePair(part);
     if (pair === null) return bad(`Query "${clipped(part)}" is not percent-encoded UTF-8`);
     const fault = keep(values, declared, pair);
@@ -132,7 +134,9 @@ function valueOf(schema: Schema, text: string, name: string): Value | { readonly
 /** The text as the declared type; left as it is when it is not of it, so that the check names it. */
 function convert(schema: Schema, text: string): Value {
   if (schema.type === "integer" && /^-?(?:0|[1-9]\d{0,15})$/.test(text)) return Number(text);
-  if (schema.type === "boolean" && (text === "true" || text === "false")) return text === "true";
+  // Python and .NET write True.
+  if (schema.type === "boolean" && /^(?:true|false)$/i.test(text))
+    return text.toLowerCase() === "true";
   return text;
 }
 

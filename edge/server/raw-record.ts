@@ -23,7 +23,7 @@ export function rawRecord(call: RawCall, value: Uint8Array): RecordsInput {
   const meant = call.mediaType === "" ? meantOtherwise(value) : null;
   if (meant !== null) return refuse("unsupported_media_type", meant);
   if (call.mediaType === mediaTypes.text && decodeUtf8(value) === null) {
-    const detail = `The body is not valid UTF-8; send bytes as ${mediaTypes.bytes}`;
+    const detail = `The body is not valid UTF-8; name its charset in Content-Type (up to 2 MiB), or send bytes as ${mediaTypes.bytes}`;
     return refuse("invalid_request", detail);
   }
   const key = keyOf(call);
@@ -51,7 +51,8 @@ function meantOtherwise(value: Uint8Array): string | null {
 export function keyOf({ query }: RawCall): Uint8Array | Refusal | null {
   if (query.key !== undefined) return encodeUtf8(query.key);
   if (query.keyBase64 === undefined) return null;
-  const key = decodeBase64(query.keyBase64);
+  // A "+" that was not percent-encoded arrives as a space.
+  const key = decodeBase64(query.keyBase64.replaceAll(" ", "+"));
   return (
     key ??
     refuse("invalid_request", "keyBase64 is not base64 (RFC 4648, standard alphabet, padded)")

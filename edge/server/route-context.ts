@@ -19,6 +19,7 @@ import type { Schema } from "../contract/json-schema.ts";
 import { nodeIdSchema, partitionSchema, shapes, type BodyTypes } from "../contract/schemas.ts";
 import { respond } from "./response-headers.ts";
 import { readBody } from "./body.ts";
+import { asUtf8 } from "./charset.ts";
 import { parseHeaders, parseQuery, type Values } from "./query-and-headers.ts";
 import { JsonFault, parseStrictJson } from "./json-reader.ts";
 import { problemResponse } from "./problem.ts";
@@ -37,6 +38,9 @@ interface PathValues {
 }
 
 const noPath: PathValues = { topic: "", group: "", partition: -1, node: -1 };
+
+/** NDJSON has no registered media type, so tools use all of these. */
+const namesOfLines = /^application\/(?:x-)?(?:ndjson|jsonl|json-?lines)$/;
 
 export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> {
   readonly services: Services;
@@ -114,7 +118,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     const type = this.context.headers[headerNames.contentType] ?? "";
     if (type === mediaTypes.json) return type;
     const end = type.indexOf(";");
-    return (end < 0 ? type : type.slice(0, end)).trim().toLowerCase();
+    const name = (end < 0 ? type : type.slice(0, end)).trim().toLowerCase();
+    return namesOfLines.test(name) ? mediaTypes.lines : name;
   }
 
   /** Long work goes on when others have had their turn (steps.ts). */
@@ -140,7 +145,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
       const detail = `A body of this route may have ${limits.adminBodyBytesMax} bytes, got ${bytes.length}`;
       return refuse("body_too_large", detail);
     }
-    const parsed = parseJsonBody(bytes);
+    const parsed = parseJsonBody(asUtf8(bytes, this.context.headers[headerNames.contentType]));
     if (!parsed.ok) return parsed;
     const faults = faultsOf(shapes[shape], parsed.value, "body");
     if (faults.length === 0) return { ok: true, value: parsed.value as BodyTypes[S] };
@@ -157,7 +162,7 @@ export function openRoute(
 ): RouteContext | Refusal {
   const path = parsePath(services, context, route);
   if ("ok" in path) return path;
-  const query = parseQuery(context.search, route.query);
+  const query = parseQuery(context.search, route);
   if (!query.ok) return query;
   const header = parseHeaders(context.headers, route.headers);
   if (!header.ok) return header;

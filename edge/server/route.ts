@@ -59,6 +59,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   /** What it asks for is a leader's to do: a caller may want to be sent there (forwarding.ts). */
   readonly redirects?: true;
   readonly query: Q;
+  /** Query parameters that are not declared are ignored instead of refused. */
+  readonly takesAnyQuery?: true;
   readonly headers: H;
   /** Media types taken, each with its shape; null: bytes as they are. */
   readonly bodies?: Readonly<Record<string, ShapeName | null>>;

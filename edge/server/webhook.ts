@@ -4,7 +4,8 @@
 //   POST /v1/topics/{topic}/webhook      GitHub, Stripe, CloudEvents (both modes), alert managers; log shippers with ?each=line
 //
 // Why a route of its own: such senders let nobody choose their Content-Type, wrap their body or add a header.
-// Promise: whoever checks a signature later finds the bytes and the headers that were signed; no credential is stored.
+// Promise: whoever checks a signature later finds the bytes and the headers that were signed; well-known credentials are
+// not stored. Query parameters of the sender's own are kept in the record header `query`.
 
 import { Buffer } from "node:buffer";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
@@ -14,12 +15,25 @@ import { headerNames, ownHeaderPrefix } from "../contract/names.ts";
 import { keyOf, type RawCall } from "./raw-record.ts";
 import type { ParseLine } from "./ndjson-records.ts";
 import type { RecordInput, RecordsInput } from "./record-json.ts";
+import { parseJsonBody } from "./route-context.ts";
 import type { HeaderTable } from "../http/message.ts";
 import type { RequestContext } from "./request-context.ts";
 
 interface WebhookCall extends RawCall {
-  readonly context: Pick<RequestContext, "headers">;
+  readonly context: Pick<RequestContext, "headers" | "search">;
 }
+
+/** Slack and Microsoft Graph send events only to a URL that has echoed a challenge. Returns it; null for an event. */
+export function challengeOf({ context }: WebhookCall, body: Uint8Array): string | null {
+  if (body.length === 0) return new URLSearchParams(context.search).get("validationToken");
+  if (body.length > challengeBytesMax || !Buffer.from(body).includes("url_verification"))
+    return null;
+  const parsed = parseJsonBody(body);
+  const { type, challenge } = Object(parsed.ok ? parsed.value : null) as Record<string, unknown>;
+  return type === "url_verification" && typeof challenge === "string" ? challenge : null;
+}
+
+const challengeBytesMax = 1_024;
 
 export function webhookRecord(call: WebhookCall, value: Uint8Array): RecordsInput {
   const frame = frameOf(call);
@@ -32,7 +46,7 @@ export function webhookLine(call: WebhookCall): ParseLine | Refusal {
   if ("ok" in frame) return frame;
   return (text) => ({
     ok: true,
-    record: { ...frame, value: encodeUtf8(text.endsWith("\r") ? text.slice(0, -1) : text) },
+    record: { ...frame, value: encodeUtf8(text.replaceAll(/^\uFEFF|\r$/g, "")) },
   });
 }
 
@@ -40,10 +54,20 @@ export function webhookLine(call: WebhookCall): ParseLine | Refusal {
 function frameOf(call: WebhookCall): Omit<RecordInput, "value"> | Refusal {
   const key = keyOf(call);
   if (key !== null && "ok" in key) return key;
-  const { timestamp = -1 } = call.query;
   const headers = sendersHeaders(call.context.headers);
+  const parameters = call.context.search
+    .split("&")
+    .filter((part) => !notStoredParameter.test(part));
+  const isSenders = parameters.some((part) => !part.startsWith("timestamp="));
+  if (isSenders) headers.push(["query", encodeUtf8(parameters.join("&"))]);
+  // Beside a sender's parameters `timestamp` is the sender's too, often in seconds: retention would delete the record.
+  const timestamp = isSenders ? -1 : (call.query.timestamp ?? -1);
   return { partition: -1, dated: timestamp >= 0, key, headers, timestamp };
 }
+
+/** Empty, this route's own, or a credential. */
+const notStoredParameter =
+  /^$|^(?:acks|each|key|keyBase64|ticket|token|access_token|api_?key|secret|password)=/i;
 
 /** Of the connection, the way here, or this node; and what must not lie in a log. */
 const notStored = new Set<string>([
@@ -63,10 +87,14 @@ const notStored = new Set<string>([
   "trailer",
   "transfer-encoding",
   "upgrade",
+  "x-api-key",
+  "x-auth-token",
+  "x-gitlab-token",
+  "x-telegram-bot-api-secret-token",
   headerNames.idempotencyKey,
 ]);
 
-function sendersHeaders(headers: HeaderTable): readonly RecordHeader[] {
+function sendersHeaders(headers: HeaderTable): RecordHeader[] {
   return (
     Object.entries(headers)
       .filter(([name]) => !notStored.has(name) && !name.startsWith(ownHeaderPrefix))

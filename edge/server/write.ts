@@ -24,14 +24,16 @@ import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/ba
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
 import { wrongMediaType, type RouteContext } from "./route-context.ts";
+import { asUtf8 } from "./charset.ts";
 import { writeLines, type LinePlan } from "./ndjson-write.ts";
 import { placeRecords, placementOfFirstAttempt, type Placed } from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { rawRecord } from "./raw-record.ts";
 import { countExpired, receiptText, timestampOf } from "./receipts.ts";
+import { respond } from "./response-headers.ts";
 import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
-import { webhookLine, webhookRecord } from "./webhook.ts";
+import { challengeOf, webhookLine, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { stepBytesMin } from "./steps.ts";
 import { reachedAt } from "./request-context.ts";
@@ -185,10 +187,14 @@ export const writeRoutes: readonly Route[] = [
     action: "write",
     resource: "topic",
     query: webhookQuery,
+    takesAnyQuery: true,
     headers: { [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey] },
     redirects: true,
     bodies: { "*/*": null },
-    answers,
+    answers: {
+      ...answers,
+      200: { ...answers[200], also: { ...answers[200].also, [mediaTypes.text]: null } },
+    },
     handle: (call) => handleWebhook(call as unknown as WriteCall, call.query.each === "line"),
   }),
 ];
@@ -198,14 +204,19 @@ async function handleWrite(call: WriteCall): Promise<HttpAnswer> {
   if (refused !== null) return call.refuse(refused);
   if (call.mediaType === mediaTypes.batches) return writeBatches(call, batchesPlanOf(call));
   if (call.mediaType === mediaTypes.lines) return writeLines(call, planOf(call));
-  return writeWhole(call, parseBody);
+  return writeWhole(call, parseBody, await call.body());
 }
 
 /** A webhook's sender chooses neither the form of its body nor its Content-Type: whatever comes is one record. */
 async function handleWebhook(call: WriteCall, eachLine: boolean): Promise<HttpAnswer> {
   const refused = refusedOptions(call) ?? (eachLine ? notOfLines(call) : null);
   if (refused !== null) return call.refuse(refused);
-  if (!eachLine) return writeWhole(call, webhookRecord);
+  if (!eachLine) {
+    const body = await call.body();
+    const challenge = body instanceof Uint8Array ? challengeOf(call, body) : null;
+    if (challenge === null) return writeWhole(call, webhookRecord, body);
+    return respond(call.context, { status: 200, type: mediaTypes.text }, challenge);
+  }
   const parse = webhookLine(call);
   if ("ok" in parse) return call.refuse(parse);
   return writeLines(call, { ...planOf(call), receipts: "summary", parse, atEnd: true });
@@ -214,8 +225,11 @@ async function handleWebhook(call: WriteCall, eachLine: boolean): Promise<HttpAn
 type Parse = (call: WriteCall, bytes: Uint8Array) => RecordsInput | Promise<RecordsInput>;
 
 /** One body, written as one request to the broker. */
-async function writeWhole(call: WriteCall, parse: Parse): Promise<HttpAnswer> {
-  const bytes = await call.body();
+async function writeWhole(
+  call: WriteCall,
+  parse: Parse,
+  bytes: Uint8Array | Refusal,
+): Promise<HttpAnswer> {
   if (!(bytes instanceof Uint8Array)) return call.refuse(bytes);
   let tries = 0;
   for (;;) {
@@ -378,7 +392,9 @@ function correctedCommand(call: WriteCall): string {
 const notUtf8 =
   "The body is not valid UTF-8 (PowerShell sends it with -ContentType 'application/json; charset=utf-8')";
 
-function parseBody(call: WriteCall, bytes: Uint8Array): RecordsInput | Promise<RecordsInput> {
+function parseBody(call: WriteCall, sent: Uint8Array): RecordsInput | Promise<RecordsInput> {
+  const isText = call.mediaType === mediaTypes.json || call.mediaType === mediaTypes.text;
+  const bytes = isText ? asUtf8(sent, call.context.headers[headerNames.contentType]) : sent;
   if (call.mediaType !== mediaTypes.json) return rawRecord(call, bytes);
   const text = decodeUtf8(bytes);
   if (text === null) return refuse("invalid_request", notUtf8);

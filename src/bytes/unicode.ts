@@ -27,6 +27,12 @@ export function decodeUtf8Lenient(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
+/** The kind of UTF-16 whose byte order mark begins the bytes, or null. */
+export function utf16Of(bytes: Uint8Array): "utf-16le" | "utf-16be" | null {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return "utf-16le";
+  return bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : null;
+}
+
 /** Bytes that the text takes in UTF-8. A lone surrogate counts three, as its replacement does. */
 export function utf8Length(text: string): number {
   return Buffer.byteLength(text, "utf8");

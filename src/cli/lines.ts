@@ -2,8 +2,10 @@
 //
 // Promise: a line's bytes are as they came (no decoding), without the line end, which is LF or, as Windows has it, CR LF;
 // the last line needs none; a byte order mark before the first line is no part of it; memory is bounded by `lineBytesMax`,
-// beyond which the line is refused by its number.
+// beyond which the line is refused by its number. Input that begins with the byte order mark of UTF-16 is converted to UTF-8.
 
+import { joinBytes } from "../bytes/join.ts";
+import { encodeUtf8, utf16Of } from "../bytes/unicode.ts";
 import { Failure } from "./failure.ts";
 
 const lineFeed = 0x0a;
@@ -16,7 +18,7 @@ export async function* lineGroups(
   let rest: Uint8Array[] = [];
   let restBytes = 0;
   let count = 0;
-  for await (const chunk of input) {
+  for await (const chunk of fromUtf16(input)) {
     const lines: Uint8Array[] = [];
     let from = 0;
     for (let end = chunk.indexOf(lineFeed); end >= 0; end = chunk.indexOf(lineFeed, from)) {
@@ -39,17 +41,19 @@ const carriageReturn = 0x0d;
 const byteOrderMark = [0xef, 0xbb, 0xbf] as const;
 
 function lineOf(parts: readonly Uint8Array[], isFirst: boolean): Uint8Array {
-  const line = join(parts);
+  const line = joinBytes(parts);
   const start = isFirst && byteOrderMark.every((byte, i) => line[i] === byte) ? 3 : 0;
   return line.subarray(start, line.at(-1) === carriageReturn ? -1 : undefined);
 }
 
-function join(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
+/** Windows PowerShell's `>` and Excel's "Unicode text" write UTF-16. Other input passes unchanged. */
+async function* fromUtf16(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let decoder: TextDecoder | null = null;
+  let isFirst = true;
+  for await (const chunk of input) {
+    const charset = isFirst ? utf16Of(chunk) : null;
+    if (charset !== null) decoder = new TextDecoder(charset);
+    isFirst = false;
+    yield decoder === null ? chunk : encodeUtf8(decoder.decode(chunk, { stream: true }));
   }
-  return bytes;
 }

@@ -81,7 +81,7 @@ function copyOf(record: Readonly<Record<string, unknown>>): Record<string, unkno
 /** The same copied records for a topic of fewer partitions: what lay together stays together. */
 export function wrapped(records: readonly string[], partitions: number): readonly string[] {
   return records.map((text) => {
-    const record = JSON.parse(text) as { readonly partition?: number };
+    const record = parseExactly(text) as { readonly partition?: number };
     const { partition = 0 } = record;
     if (partition < partitions) return text;
     return JSON.stringify({ ...record, partition: partition % partitions });
@@ -90,12 +90,22 @@ export function wrapped(records: readonly string[], partitions: number): readonl
 
 function parseObject(text: string): Record<string, unknown> | undefined {
   try {
-    const value: unknown = JSON.parse(text);
-    const object = typeof value === "object" && value !== null && !Array.isArray(value);
+    const value = parseExactly(text);
+    const object = typeof value === "object" && value !== null && text.startsWith("{");
     return object ? (value as Record<string, unknown>) : undefined;
   } catch {
     return undefined;
   }
+}
+
+const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
+
+/** As JSON.parse, but JSON.stringify gives every number its digits back: a 64-bit id does not fit into a double. */
+function parseExactly(text: string): unknown {
+  if (!/"(?:key|value)Json"/.test(text)) return JSON.parse(text);
+  return JSON.parse(text, (_, value: unknown, { source = "" }: { source?: string } = {}) =>
+    typeof value === "number" && String(value) !== source ? rawJSON(source) : value,
+  );
 }
 
 function field(name: "key" | "value", bytes: Uint8Array): Record<string, string> {

@@ -54,7 +54,10 @@ describe("a request's body", () => {
 
   test("in another coding is 415 and says which there are", async () => {
     const refused = await node.ask(write, body, { "content-encoding": "br" });
-    expect([refused.status, refused.headers.get("accept-encoding")]).toEqual([415, "zstd, gzip"]);
+    expect([refused.status, refused.headers.get("accept-encoding")]).toEqual([
+      415,
+      "zstd, gzip, deflate",
+    ]);
   });
 
   test("under an Idempotency-Key is the same in every coding", async () => {

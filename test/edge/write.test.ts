@@ -199,7 +199,7 @@ describe("one raw record", () => {
     expect((await node.ask("POST /v1/topics", topic, { "content-type": "" })).status).toBe(201);
   });
 
-  test.each(["application/ndjson", "application/vnd.rivulet.record-batch", "text/html"])(
+  test.each(["application/yaml", "application/vnd.rivulet.record-batch", "text/html"])(
     "content type %p is 415 and names what is taken",
     async (type) => {
       const { status, json } = await node.ask("POST /v1/topics/t/records", new Uint8Array(1), {

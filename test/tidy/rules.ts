@@ -61,7 +61,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "edge/contract": ["."],
   "edge/client": ["edge/contract"],
-  "edge/http": ["src/sockets", "."],
+  "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/server": [
     "edge/contract",
     "edge/http",
@@ -90,6 +90,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/testing", "edge/client", "."],
   "src/cli": [
+    "src/bytes",
     "src/demo",
     "src/node",
     "src/cluster",

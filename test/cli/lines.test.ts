@@ -1,0 +1,23 @@
+// Lines of standard input reach the node as their author meant them.
+
+import { expect, test } from "bun:test";
+import { Readable } from "node:stream";
+import { lineGroups } from "../../src/cli/lines.ts";
+import { recordOfLine, wrapped } from "../../src/cli/record-line.ts";
+
+test("UTF-16 with a byte order mark becomes UTF-8, also when a chunk ends within a character", async () => {
+  const file = Buffer.from("\uFEFFcafé\r\n上\r\n", "utf16le");
+  for (const bytes of [file, Buffer.from(file).swap16()]) {
+    const groups = await Array.fromAsync(
+      lineGroups(Readable.from([bytes.subarray(0, 5), bytes.subarray(5)]), 100),
+    );
+    expect(groups.flat().map((line) => Buffer.from(line).toString())).toEqual(["café", "上"]);
+  }
+});
+
+test.each([null, 5])("numbers in valueJson keep their digits with --partition %p", (partition) => {
+  const value = '"valueJson":{"id":12345678901234567891,"price":1.10}';
+  const line = Buffer.from(`{"partition":3,"offset":0,${value}}`);
+  const { text } = recordOfLine(line, 1, { as: "json", keySeparator: null, partition })!;
+  expect(wrapped([text], 2)[0]).toContain(value);
+});

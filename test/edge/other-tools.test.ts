@@ -1,0 +1,82 @@
+// What common tools and webhook senders send by default is stored as they meant it, or refused with the reason.
+
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { deflateSync, zstdCompressSync } from "node:zlib";
+import { limits } from "../../src/limits.ts";
+import { openDoor, type DoorUnderTest } from "./harness.ts";
+
+let node: DoorUnderTest;
+beforeEach(async () => {
+  node = await openDoor();
+  await node.ask("POST /v1/topics", { name: "t", partitions: 1 });
+});
+afterEach(() => node.close());
+
+const write = "POST /v1/topics/t/records";
+const webhook = "POST /v1/topics/t/webhook";
+const stored = async (query = "") =>
+  (await node.ask(`GET /v1/topics/t/records${query}`)).json.records;
+const line = '{"value":"café"}\n';
+const json = `{"records":[${line}]}`;
+
+test.each([
+  ["text/plain; charset=ISO-8859-1", "identity", Buffer.from("café", "latin1")],
+  ["text/plain; charset=ISO-8859-1", "UTF-8", Buffer.from("café")],
+  ["text/plain", "", Buffer.from("\uFEFFcafé", "utf16le").swap16()],
+  ['application/json;charset="windows-1252"', "identity", Buffer.from(json, "latin1")],
+  ["application/json", "identity", Buffer.from(`\uFEFF${json}`, "utf16le")],
+  ["application/json", "deflate", deflateSync(json)],
+  ["application/ndjson", "deflate", deflateSync(line)],
+  ["application/jsonl", "identity", Buffer.from(line)],
+])("%s with Content-Encoding %j is written", async (type, encoding, body) => {
+  await node.ask(write, body, { "content-type": type, "content-encoding": encoding });
+  expect(await stored()).toMatchObject([{ value: "café" }]);
+});
+
+test("a request that forgot its Content-Length gets no receipt for an empty record", async () => {
+  const { status, json } = await node.ask(write, undefined, { "content-type": "text/plain" });
+  expect([status, json.detail.includes("Content-Length"), await stored()]).toEqual([400, true, []]);
+});
+
+test("a query may hold an unencoded plus, Python's True and a cache buster", async () => {
+  await node.ask(`${write}?keyBase64=++8=`, "x", { "content-type": "text/plain" });
+  expect(await stored("?timestamp=1970-01-01T02:00:00+02:00&_=17")).toMatchObject([
+    { keyBase64: "++8=" },
+  ]);
+  expect((await node.ask("GET /v1/topics?internal=True")).status).toBe(200);
+});
+
+test("compressed lines on a slow uplink are not taken for silence", async () => {
+  const bytes = [...zstdCompressSync(line.repeat(100))];
+  const body = new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        await new Promise((resolve) => setImmediate(resolve));
+        node.world.advance(limits.bodyMsMax / 3);
+        controller.enqueue(Uint8Array.from(bytes.splice(0, 8)));
+        if (bytes.length === 0) controller.close();
+      },
+    },
+    { highWaterMark: 0 },
+  );
+  const headers = { "content-type": "application/x-ndjson", "content-encoding": "zstd" };
+  expect(await (await node.send(write, { headers, body })).text()).toContain('"count":100');
+});
+
+test("a webhook answers the challenges of Slack and Microsoft Graph, and writes neither", async () => {
+  const slack = await node.ask(webhook, { type: "url_verification", challenge: "3eZ", token: "t" });
+  const graph = await node.ask(`${webhook}?validationToken=Validation%3a+Testing`);
+  expect([slack.text, graph.text, await stored()]).toEqual(["3eZ", "Validation: Testing", []]);
+});
+
+test("a webhook keeps the sender's query, without credentials", async () => {
+  await node.ask(`${webhook}?key=k&data.id=7&timestamp=17&token=s`, "{}", {
+    "x-gitlab-token": "s",
+  });
+  const [{ key, headers, timestamp }] = await stored();
+  expect([key, timestamp === 17]).toEqual(["k", false]);
+  expect(headers).toEqual([
+    ["content-type", "application/json"],
+    ["query", "data.id=7&timestamp=17"],
+  ]);
+});
