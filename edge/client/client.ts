@@ -75,7 +75,8 @@ export interface SendOptions {
   readonly signal?: AbortSignal;
 }
 
-/** A client of one node, or of several that stand for each other. Throws TypeError for what is no http(s) URL. */
+/** A client of one node, or of several with failover: a list, or URLs separated by commas as in RIVULET_URL. Throws TypeError
+ *  for anything but http(s) URLs. */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   return new Client(urls, options);
 }
@@ -94,7 +95,7 @@ export class Client {
     this.#transport = new Transport(
       { ...environment, fetch },
       {
-        urls: [urls].flat().map(baseUrl),
+        urls: [urls].flat().flatMap(eachUrl).map(baseUrl),
         headers,
         token,
         signal,
@@ -170,8 +171,7 @@ export interface FetchOptions {
 }
 
 /** Without the slash at its end: paths begin with one. */
-function baseUrl(given: unknown): string {
-  const text = String(given);
+function baseUrl(text: string): string {
   if (!/^https?:\/\/[^/@]+(?:\/|$)/i.test(text)) {
     const found = text.replace(/.*@/, "...@");
     throw new TypeError(`Cannot connect to ${found}: wanted http(s)://HOST:PORT`);
@@ -179,3 +179,5 @@ function baseUrl(given: unknown): string {
   const { origin, pathname } = new URL(text);
   return origin + pathname.replace(/\/+$/, "");
 }
+
+const eachUrl = (given: unknown): string[] => String(given).split(/, *(?=https?:)/i);

@@ -125,10 +125,21 @@ function optionOf(command: Command, flag: string): Option | null {
   return command.options.map((name) => optionTable[name]).find((one) => one.flag === flag) ?? null;
 }
 
+/** Flags of Kafka's tools, and how they are written here. */
+const kafkaFlags = new Map([
+  ["bootstrap-server", "url http://HOST:7480"],
+  ["from-beginning", "from earliest"],
+  ["max-messages", "max"],
+  ["to-earliest", "to earliest"],
+  ["to-latest", "to latest"],
+  ["add-config", "set"],
+  ["delete-config", "reset"],
+]);
+
 function unknownFlag(command: Command, flag: string): Parsed {
   const shown = flag.startsWith("-") ? flag : `--${flag}`;
   const flags = command.options.map((name) => optionTable[name].flag);
-  const nearest = nearestName(flag, flags);
+  const nearest = kafkaFlags.get(flag) ?? nearestName(flag, flags);
   const elsewhere = Object.values<Option>(optionTable).some((option) => option.flag === flag);
   if (elsewhere) return wrong(`"rivulet ${command.name}" does not take ${shown}`, command.name);
   const hint = nearest === null ? "" : `. Did you mean --${nearest}?`;

@@ -177,6 +177,15 @@ describe("admin", () => {
 });
 
 describe("connect()", () => {
+  test("URLs separated by commas are tried in turn", async () => {
+    const fetch = (url: string) =>
+      url.startsWith("http://b:2/")
+        ? Promise.resolve(new Response("b"))
+        : Promise.reject(new Error("down"));
+    const answer = await connect("http://a:1, http://b:2", { fetch }).fetch("/livez");
+    expect(await answer.text()).toBe("b");
+  });
+
   test("what is no http URL is refused at once", () => {
     for (const url of ["nonsense", "ftp://host", "http://name:secret@host"]) {
       expect(() => connect(url)).toThrow(TypeError);
