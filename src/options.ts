@@ -60,7 +60,7 @@ export const optionTable = {
     default: "127.0.0.1:9092",
     form: "addressOrOff",
     unit: "HOST:PORT",
-    why: "Where Kafka's clients connect; when the default is taken at the first start, the next free port, from then on; off: nowhere",
+    why: "Where Kafka clients connect, or off. If the default port is taken at the first start, the next free one is used and kept",
   },
   kafkaAdvertise: {
     flag: "kafka-advertise",
@@ -69,7 +69,7 @@ export const optionTable = {
     default: null,
     form: "address",
     unit: "HOST:PORT",
-    why: "Where Kafka's clients are told to find this node; the default is the address at which each came in",
+    why: "Where Kafka's clients are told to find this node; the default is the address that the client connected to",
   },
   kafkaGateway: {
     flag: "kafka-gateway",
@@ -94,7 +94,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "NAME",
-    why: "A name under which the HTTP door is called, as behind a proxy; may be given more than once",
+    why: "A Host header to accept, e.g. behind a reverse proxy; may be given more than once",
   },
   corsOrigins: {
     flag: "cors-origin",
@@ -102,7 +102,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "ORIGIN",
-    why: "An origin whose web pages may ask; may be given more than once",
+    why: "An origin whose web pages may call this node; may be given more than once",
   },
   peer: {
     flag: "peer",
@@ -146,7 +146,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "NAME",
-    why: "Where the node stands, e.g. eu-west",
+    why: "The node's region, e.g. eu-west",
   },
   clusterSecret: {
     flag: "cluster-secret",
@@ -155,7 +155,7 @@ export const optionTable = {
     default: null,
     secret: true,
     unit: "TEXT",
-    why: "What every node of the cluster knows and nobody else, 16 characters or more; better in a file",
+    why: "The secret that all nodes share, 16 characters or more; prefer --cluster-secret-file",
   },
   clusterSecretFile: {
     flag: "cluster-secret-file",
@@ -171,7 +171,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "FILE",
-    why: "TLS between nodes: this node's certificate (PEM), shown to those that it calls as well",
+    why: "TLS between nodes: this node's certificate (PEM), used as server and as client",
   },
   peerTlsKey: {
     flag: "peer-tls-key",
@@ -196,7 +196,7 @@ export const optionTable = {
     choices: ["full", "os"],
     default: "full",
     unit: "full|os",
-    why: "full: on the disk before an answer. os: in the system's hands, lost with the machine's power; not with --peer",
+    why: "full: fsync before acknowledging. os: no fsync, so a power failure can lose writes; not with --peer",
   },
   config: {
     flag: "config",
@@ -249,7 +249,7 @@ export const optionTable = {
     kind: "text",
     default: "http://127.0.0.1:7480",
     unit: "URL",
-    why: "The node to ask; of several, parted by commas, one that does not answer is passed over",
+    why: "The node's URL, or several separated by commas for failover",
   },
   partitions: {
     flag: "partitions",
@@ -293,7 +293,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "TEXT",
-    why: "Only those whose name begins so",
+    why: "Only names with this prefix",
   },
   internal: {
     flag: "internal",
@@ -355,7 +355,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "TEXT",
-    why: "What parts key and value in a line; \\t is a tab",
+    why: "What separates key and value in a line; \\t is a tab",
   },
   topic: {
     flag: "topic",
@@ -363,7 +363,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "TOPIC",
-    why: "Use this topic, not one of its own. One that is there is written to only with --yes, and stays",
+    why: "Use this topic instead of a temporary one. An existing topic is written to only with --yes, and is kept",
   },
   ofTopic: {
     flag: "topic",
@@ -371,7 +371,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "TOPIC",
-    why: "The topic that is meant",
+    why: "The topic to act on",
   },
   controller: {
     flag: "controller",
@@ -379,7 +379,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "The controller is meant: the group that knows nodes and topics",
+    why: "Act on the controller, which holds the metadata of nodes and topics",
   },
   force: {
     flag: "force",
@@ -387,7 +387,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "At once, with whatever that node alone has: those records are lost",
+    why: "Remove it now, and lose the records that only this node has",
   },
   acceptLoss: {
     flag: "accept-loss",
@@ -395,7 +395,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Give up what only lost nodes have, answered writes among it",
+    why: "Give up the records that only lost nodes have, including acknowledged ones",
   },
   clusterId: {
     flag: "cluster-id",
@@ -419,7 +419,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Raise the level now: no node can go back to the version before",
+    why: "Enable the new version's features now; after that no node can be rolled back",
   },
   hold: {
     flag: "hold",
@@ -427,7 +427,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Keep the level until --finish",
+    why: "Keep rollback possible until --finish",
   },
   without: {
     flag: "without",
@@ -443,7 +443,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Go on until Ctrl-C: a live table of nodes, leaders, lags and gaps; a line an event elsewhere than on a terminal",
+    why: "Go on until Ctrl-C: a live table of nodes, leaders, lags and gaps; one line per event when piped",
   },
   durationMs: {
     flag: "duration",
@@ -473,7 +473,7 @@ export const optionTable = {
     min: 1,
     max: 10_000,
     unit: "N",
-    why: "Records a write request",
+    why: "Records per write request",
   },
   inFlight: {
     flag: "in-flight",
@@ -500,7 +500,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Confirm that what is named is meant: another machine, a topic that is there, a node that is up",
+    why: "Confirm acting on another machine, an existing topic or a running node",
   },
   json: {
     flag: "json",

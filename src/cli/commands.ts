@@ -187,12 +187,12 @@ export const commands: readonly Command[] = [
     positionals: ["TOPIC"],
     summary: "Write records, a line each, from standard input",
     about:
-      "Reads lines from standard input and writes each as a record. Lines that are there together travel together;\n" +
+      "Reads lines from standard input and writes each as a record. Lines are sent in batches;\n" +
       "order is kept, and a line is written once even when an answer was lost and the request was sent again.\n" +
       "With --json each record's receipt (partition, offset, timestamp) is printed. A line of --format json is an object\n" +
       "with value, valueJson or valueBase64, and may have key, headers, timestamp, partition. What consume printed is copied:\n" +
-      "keys place it, and what has none keeps its partition, or wraps around where the topic has fewer.\n" +
-      "A line that is longer than the topic takes is left out and told, and the exit code is 1.\n" +
+      "records are partitioned by key; those without a key keep their partition, modulo the partition count.\n" +
+      "A line that exceeds max.message.bytes is skipped and reported, and the exit code is 1.\n" +
       "A node that goes away is waited for, about half a minute. After Ctrl-C or SIGTERM the whole lines that are there are\n" +
       "still written; the exit code is then 130 or 143.",
     options: ["url", "configFile", "partition", "keySeparator", "readAs", "json"],
@@ -250,8 +250,7 @@ export const commands: readonly Command[] = [
     name: "groups list",
     positionals: [],
     summary: "List the consumer groups",
-    about:
-      "Lists the consumer groups in the order of their names, whichever way their members came.",
+    about: "Lists the consumer groups by name, of HTTP and Kafka clients alike.",
     options: ["url", "configFile", "prefix", "json"],
     examples: [["rivulet groups list", "name, type, state"]],
     load: async () => (await import("./groups.ts")).listGroups,
@@ -259,7 +258,7 @@ export const commands: readonly Command[] = [
   {
     name: "groups describe",
     positionals: ["GROUP"],
-    summary: "Show who is in a group, how far it is and what waits",
+    summary: "Show a group's members, offsets and lag",
     about:
       "Shows the members with what they read, the offsets that are committed, the lag in records and in time, and why the\n" +
       "group rebalanced last.",
@@ -273,27 +272,27 @@ export const commands: readonly Command[] = [
   {
     name: "groups reset",
     positionals: ["GROUP"],
-    summary: "Move a group within a topic",
+    summary: "Reset a group's offsets in a topic",
     about:
-      "Sets where a group goes on, in all partitions of a topic or in one. The group must have no members: stop them first.",
+      "Sets where a group resumes, in all partitions of a topic or in one. The group must have no members: stop them first.",
     options: ["url", "configFile", "ofTopic", "partition", "to", "dryRun", "json"],
     examples: [
       ["rivulet groups reset billing --topic orders --to earliest --dry-run", "see it first"],
       ["rivulet groups reset billing --topic orders --to 2026-01-31T12:00:00Z", "since that time"],
-      ["rivulet groups reset billing --topic orders --partition 0 --to +1", "pass over a record"],
+      ["rivulet groups reset billing --topic orders --partition 0 --to +1", "skip a record"],
     ],
     load: async () => (await import("./groups.ts")).resetGroup,
   },
   {
     name: "groups delete",
     positionals: ["GROUP"],
-    summary: "Delete a group, or what it knows of a topic",
+    summary: "Delete a group, or its offsets in one topic",
     about:
       "Deletes a group that has no members, with its offsets. With --topic only the offsets of that topic go.",
     options: ["url", "configFile", "ofTopic", "json"],
     examples: [
       ["rivulet groups delete billing", "the group"],
-      ["rivulet groups delete billing --topic orders", "it begins anew there"],
+      ["rivulet groups delete billing --topic orders", "only its offsets in orders"],
     ],
     load: async () => (await import("./groups.ts")).deleteGroup,
   },
@@ -319,7 +318,7 @@ export const commands: readonly Command[] = [
       "Measures a running node as its clients see it: writes, then reads what was written, then the time from sending\n" +
       "a record to seeing it in a tail. It uses a topic of its own and deletes it at the end, also after Ctrl-C; then the\n" +
       "figures so far are printed. It writes at most 1 GB, and asks another machine only with --yes.\n" +
-      "Beside each part stands how the bench itself fared: a tail as long as its own longest gap is not the node's.",
+      "Each part also shows the bench's own longest pause: latencies up to that may not be caused by the node.",
     options: [
       "url",
       "configFile",
@@ -344,12 +343,12 @@ export const commands: readonly Command[] = [
   {
     name: "status",
     positionals: [],
-    summary: "Ask a node how it is",
+    summary: "Show whether a node is ready",
     about:
       "Asks a node whether it is ready, and what it holds. The exit code is 1 when it is not ready.\n" +
       "With --watch it goes on, and shows the whole cluster: which nodes are down since when, who leads what, how far the\n" +
-      "others are behind, and how long nobody led when a leader was lost. It asks every node that it hears of, and\n" +
-      "outlives each of them.",
+      "others are behind, and how long nobody led when a leader was lost. It asks every node of the cluster, and\n" +
+      "keeps running when one fails.",
     options: ["url", "configFile", "watch", "json"],
     examples: [
       ["rivulet status", "the node on this machine"],
@@ -415,11 +414,11 @@ export const commands: readonly Command[] = [
   {
     name: "cluster recover",
     positionals: [],
-    summary: "Go on when a majority is lost for good, of the nodes or of a partition's replicas",
+    summary: "Recover after losing a majority of the nodes or of a partition's replicas",
     about:
       "Asks a node that is left, and shows the best copy of each partition, how old it is, and from when on answered writes\n" +
       "may be missing. With --accept-loss, and the cluster's id typed or given, the cluster goes on with these copies. Offsets\n" +
-      "go on 1,000,000 higher, so that none means two records. A lost node that comes back after all joins anew; what it had\n" +
+      "jump by 1,000,000, so that none is used twice. A lost node that comes back after all joins anew; what it had\n" +
       "is kept in its data folder under set-aside/, for rivulet verify. While the cluster has a leader it shows the partitions\n" +
       "that can have none any more, because too many of their replicas are damaged or were removed, and goes on with those.",
     options: ["url", "configFile", "acceptLoss", "clusterId", "json"],
@@ -434,9 +433,9 @@ export const commands: readonly Command[] = [
     positionals: [],
     summary: "Show how far an upgrade is, finish it or hold it",
     about:
-      "Nodes of two versions work together in what the older one can do. A day after the last node can do more, the cluster\n" +
-      "does: until then every node can go back to the version before. A node that is left behind by --without, or that goes\n" +
-      "back later, takes no part until it runs the new version.",
+      "During a rolling upgrade the cluster uses only the older version's features, so any node can be rolled back. New\n" +
+      "features are enabled one day after the last node was upgraded. A node that is skipped with --without, or rolled back\n" +
+      "after that, is shut out until it runs the new version.",
     options: ["url", "configFile", "plan", "finish", "hold", "without", "json"],
     examples: [
       ["rivulet cluster upgrade --plan", "which node to restart next"],

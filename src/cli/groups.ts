@@ -140,7 +140,7 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
     String(one.new),
   ]);
   await terminal.out(`${tableLines([["partition", "old", "new"], ...rows]).join("\n")}\n`);
-  terminal.say(dryRun ? "Nothing was changed" : `${name} goes on there`);
+  terminal.say(dryRun ? "Nothing was changed" : `${name} resumes at the new offsets`);
   return 0;
 }
 
@@ -163,6 +163,7 @@ export async function deleteGroup({ options, positionals, terminal }: Invocation
   const query = topic === null ? "" : `/offsets?topic=${segment(topic)}`;
   const { json } = await new Client(options.url).ask(path + query, { method: "DELETE" });
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
-  else terminal.say(topic === null ? `Deleted ${name}` : `${name} has forgotten ${topic}`);
+  else
+    terminal.say(topic === null ? `Deleted ${name}` : `Deleted the offsets of ${name} in ${topic}`);
   return 0;
 }

@@ -1,4 +1,4 @@
-// A Worker that bills orders each minute. However many copies run, and whoever else is in the group, each order is one's.
+// A Worker that bills orders each minute. All copies share the orders with the other members of the group.
 import { connect } from "@rivulet/client";
 
 export default {

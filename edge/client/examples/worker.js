@@ -1,4 +1,4 @@
-// A Worker that writes each visit. It answers at once: what it sent is flushed behind the answer.
+// A Worker that writes each visit. It responds at once and flushes the record afterwards.
 import { connect } from "@rivulet/client";
 
 export default {

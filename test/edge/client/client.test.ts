@@ -178,11 +178,10 @@ describe("admin", () => {
 
 describe("connect()", () => {
   test("URLs separated by commas are tried in turn", async () => {
+    const up = "http://b:2";
     const fetch = (url: string) =>
-      url.startsWith("http://b:2/")
-        ? Promise.resolve(new Response("b"))
-        : Promise.reject(new Error("down"));
-    const answer = await connect("http://a:1, http://b:2", { fetch }).fetch("/livez");
+      url.startsWith(up) ? Promise.resolve(new Response("b")) : Promise.reject(new Error("down"));
+    const answer = await connect(`http://a:1, ${up}`, { fetch }).fetch("/livez");
     expect(await answer.text()).toBe("b");
   });
 
