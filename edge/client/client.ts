@@ -95,7 +95,9 @@ export class Client {
     this.#transport = new Transport(
       { ...environment, fetch },
       {
-        urls: [urls].flat().flatMap(eachUrl).map(baseUrl),
+        urls: String(urls)
+          .split(/, *(?=http)/)
+          .map(baseUrl),
         headers,
         token,
         signal,
@@ -104,7 +106,6 @@ export class Client {
         retryMsMax,
       },
     );
-    if (urls.length === 0) throw new TypeError("At least one URL is wanted");
     this.admin = new Admin(this.#transport);
   }
 
@@ -174,10 +175,8 @@ export interface FetchOptions {
 function baseUrl(text: string): string {
   if (!/^https?:\/\/[^/@]+(?:\/|$)/i.test(text)) {
     const found = text.replace(/.*@/, "...@");
-    throw new TypeError(`Cannot connect to ${found}: wanted http(s)://HOST:PORT`);
+    throw new TypeError(`Cannot connect to "${found}": wanted http(s)://HOST:PORT`);
   }
   const { origin, pathname } = new URL(text);
   return origin + pathname.replace(/\/+$/, "");
 }
-
-const eachUrl = (given: unknown): string[] => String(given).split(/, *(?=https?:)/i);

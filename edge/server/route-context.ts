@@ -26,7 +26,7 @@ import { problemResponse } from "./problem.ts";
 import type { Fields, Parsed, Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
-import type { RequestContext } from "./request-context.ts";
+import { endTurn, type RequestContext } from "./request-context.ts";
 import { clipped } from "./validate.ts";
 
 /** Parameters of the path; "" and -1 where the route has none. */
@@ -146,6 +146,9 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
       return refuse("body_too_large", detail);
     }
     const parsed = parseJsonBody(asUtf8(bytes, this.context.headers[headerNames.contentType]));
+    // A poll may wait for half a minute. It must not keep large writes waiting, and what it holds meanwhile is counted.
+    endTurn(this.context);
+    this.context.request.body?.keep(bytes.length);
     if (!parsed.ok) return parsed;
     const faults = faultsOf(shapes[shape], parsed.value, "body");
     if (faults.length === 0) return { ok: true, value: parsed.value as BodyTypes[S] };

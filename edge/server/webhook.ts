@@ -9,7 +9,8 @@
 
 import { Buffer } from "node:buffer";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
-import type { Refusal } from "../../src/errors.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
 import type { RecordHeader } from "../../src/records/batch-builder.ts";
 import { headerNames, ownHeaderPrefix } from "../contract/names.ts";
 import { keyOf, type RawCall } from "./raw-record.ts";
@@ -44,11 +45,21 @@ export function webhookRecord(call: WebhookCall, value: Uint8Array): RecordsInpu
 export function webhookLine(call: WebhookCall): ParseLine | Refusal {
   const frame = frameOf(call);
   if ("ok" in frame) return frame;
+  const bytes = frame.headers.reduce(
+    (sum, [name, value]) => sum + name.length + (value?.length ?? 0),
+    frame.key?.length ?? 0,
+  );
+  if (bytes > repeatedBytesMax) {
+    const detail = `With each=line every record repeats the key and headers: they may have ${repeatedBytesMax} bytes, got ${bytes}`;
+    return refuse("header_fields_too_large", detail);
+  }
   return (text) => ({
     ok: true,
     record: { ...frame, value: encodeUtf8(text.replaceAll(/^\uFEFF|\r$/g, "")) },
   });
 }
+
+const repeatedBytesMax = 4_096;
 
 /** All of a record but its value. */
 function frameOf(call: WebhookCall): Omit<RecordInput, "value"> | Refusal {
@@ -60,6 +71,10 @@ function frameOf(call: WebhookCall): Omit<RecordInput, "value"> | Refusal {
     .filter((part) => !notStoredParameter.test(part));
   const isSenders = parameters.some((part) => !part.startsWith("timestamp="));
   if (isSenders) headers.push(["query", encodeUtf8(parameters.join("&"))]);
+  if (headers.length > limits.headersPerRecordMax) {
+    const detail = `A record may have ${limits.headersPerRecordMax} headers, got ${headers.length}`;
+    return refuse("header_fields_too_large", detail);
+  }
   // Beside a sender's parameters `timestamp` is the sender's too, often in seconds: retention would delete the record.
   const timestamp = isSenders ? -1 : (call.query.timestamp ?? -1);
   return { partition: -1, dated: timestamp >= 0, key, headers, timestamp };

@@ -80,3 +80,22 @@ test("a webhook keeps the sender's query, without credentials", async () => {
     ["query", "data.id=7&timestamp=17"],
   ]);
 });
+
+test("polls with large bodies give their room back, so that large writes go on", async () => {
+  const large = { records: [{ value: "x".repeat(100_000) }] };
+  await node.ask(write, large);
+  const padded = '{"topics":["t"],"waitMs":30000}'.padEnd(limits.adminBodyBytesMax);
+  const polls = Array.from({ length: 17 }, (_, i) =>
+    node.ask(`POST /v1/groups/g${i}/poll`, padded),
+  );
+  for (const { json } of await Promise.all(polls)) expect(json.records).toHaveLength(1);
+  expect((await node.ask(write, large)).status).toBe(200);
+}, 20_000);
+
+test("a webhook's headers are bounded, most of all where each line repeats them", async () => {
+  const many = Object.fromEntries(Array.from({ length: 1_001 }, (_, i) => [`h${i}`, "v"]));
+  expect((await node.ask(webhook, "a", many)).status).toBe(431);
+  const long = { long: "x".repeat(10_000) };
+  expect((await node.ask(`${webhook}?each=line`, "a\nb\n", long)).status).toBe(431);
+  expect((await node.ask(webhook, "a", long)).status).toBe(200);
+});
