@@ -81,6 +81,7 @@ export const codes = {
   invalid_regular_expression: row(128, 400, false, "Invalid regular expression"),
   // Codes that Kafka does not have.
   no_committed_offset: row(-1, 409, false, "The group has committed no offset"),
+  record_not_found: row(-1, 404, false, "No record at that offset"),
   not_found: row(-1, 404, false, "No such route"),
   method_not_allowed: row(-1, 405, false, "Method not allowed"),
   request_body_timeout: row(-1, 408, true, "The body came too slowly"),

@@ -1,9 +1,12 @@
 // Topics and what is known of them. Thin: one request each, the node's own words.
 
 import { headerNames } from "../contract/names.ts";
+import type { ClusterView } from "./cluster-view.ts";
 import { RivuletError } from "./errors.ts";
-import type { GroupLag, GroupView } from "./group-view.ts";
-import type { Stats, StatsOptions } from "./stats.ts";
+import type { GroupLag, GroupView, LagHistory } from "./group-view.ts";
+import { queryOf } from "./query.ts";
+import type { Histogram, HistogramOptions, LiveStats, Stats, StatsOptions } from "./stats.ts";
+import { TailConnection } from "./tail-connection.ts";
 import { segment, type Ask, type Transport } from "./transport.ts";
 import { fenceToken } from "./writing.ts";
 
@@ -143,26 +146,60 @@ export class Admin {
     at: string | number | Date,
     { signal }: CallOptions = {},
   ): Promise<readonly PartitionOffset[]> {
-    const query = new URLSearchParams({ at: String(at instanceof Date ? at.getTime() : at) });
-    return this.#items(asked(`${topicPath(name)}/offsets`, signal, query));
+    return this.#items(asked(`${topicPath(name)}/offsets`, signal, queryOf({ at })));
   }
 
   /** How far topics reach, and how much was written to them lately: the first 100 by name, or those named. */
   stats({ topics = [], step = "second", after, signal }: StatsOptions = {}): Promise<Stats> {
-    const query = new URLSearchParams({ step });
-    for (const topic of topics) query.append("topic", topic);
-    if (after !== undefined) query.set("after", after);
-    return this.#ask(asked("/v1/stats", signal, query));
+    return this.#ask(asked("/v1/stats", signal, queryOf({ step, topic: topics, after })));
   }
 
-  /** Consumer groups by name, each with how far it is behind. */
-  listGroups({ prefix = "", signal }: ListOptions = {}): AsyncGenerator<GroupLag, void> {
-    const query = new URLSearchParams({ lag: "true", prefix });
+  /** How far topics reach, once a second: the first 1,000 by name, or those named. Rejects with `connection_failed` when the
+   *  stream ends; a new one begins with all topics. */
+  async *followStats({
+    topics,
+    signal,
+  }: Pick<StatsOptions, "topics" | "signal"> = {}): AsyncGenerator<LiveStats, void> {
+    const ask = asked("/v1/stats/live", signal, queryOf({ topic: topics }));
+    const connection = await TailConnection.open(this.#transport, ask);
+    try {
+      for (;;)
+        for (const { data } of await connection.events()) yield JSON.parse(data) as LiveStats;
+    } finally {
+      connection.close();
+    }
+  }
+
+  /** How much was written to a topic when, as far back as its log reaches. */
+  histogram(name: string, { signal, ...wanted }: HistogramOptions = {}): Promise<Histogram> {
+    return this.#ask(asked(`${topicPath(name)}/histogram`, signal, queryOf(wanted)));
+  }
+
+  /** Nodes and controller, as the node that answers sees them. */
+  describeCluster({ signal }: CallOptions = {}): Promise<ClusterView> {
+    return this.#ask(asked("/v1/cluster", signal));
+  }
+
+  /** Consumer groups by name, each with how far it is behind. `topic`: only those with offsets there. */
+  listGroups({
+    prefix,
+    topic,
+    signal,
+  }: Omit<ListOptions, "internal"> & { readonly topic?: string } = {}): AsyncGenerator<
+    GroupLag,
+    void
+  > {
+    const query = queryOf({ lag: true, prefix, topic });
     return this.#pages(asked("/v1/groups", signal, query));
   }
 
   describeGroup(name: string, { signal }: CallOptions = {}): Promise<GroupView> {
     return this.#ask(asked(`/v1/groups/${segment(name)}`, signal));
+  }
+
+  /** A group's lag over the last ten minutes. */
+  lagHistory(name: string, { signal }: CallOptions = {}): Promise<LagHistory> {
+    return this.#ask(asked(`/v1/groups/${segment(name)}/lag`, signal));
   }
 
   /** Deletes the records before an offset; resolves to where the log starts now. */

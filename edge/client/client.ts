@@ -7,14 +7,21 @@
 //
 // Promise: no dependency, nothing of a runtime but what the web platform has; connect() itself asks nothing.
 
-import { Admin } from "./admin.ts";
+import { Admin, type CallOptions } from "./admin.ts";
 import { Consumer } from "./consumer.ts";
 import { Group } from "./group.ts";
 import { defaultEnvironment, type Environment, type Fetch } from "./environment.ts";
 import { RivuletError, type Receipt } from "./errors.ts";
 import { recordText, type NewRecord } from "./new-record.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
-import { pageOf, readAsk, type Page, type ReadOptions } from "./reading.ts";
+import {
+  pageOf,
+  readAsk,
+  type BackwardOptions,
+  type BackwardPage,
+  type Page,
+  type ReadOptions,
+} from "./reading.ts";
 import type { ConsumeOptions } from "./tail-follower.ts";
 import { Transport } from "./transport.ts";
 import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk } from "./writing.ts";
@@ -29,6 +36,7 @@ export type {
   TopicConfig,
   TopicOptions,
 } from "./admin.ts";
+export type { ClusterView } from "./cluster-view.ts";
 export type { Consumer } from "./consumer.ts";
 export type { ConsumeOptions, Gap } from "./tail-follower.ts";
 export type { Fetch } from "./environment.ts";
@@ -37,12 +45,20 @@ export type { Problem, Receipt, SideEffects } from "./errors.ts";
 export type { Group } from "./group.ts";
 export type { GroupConsumer, GroupOptions, GroupTopics } from "./group-consumer.ts";
 export type { GroupRecord } from "./group-record.ts";
-export type { GroupLag, GroupView } from "./group-view.ts";
+export type { GroupLag, GroupView, LagHistory } from "./group-view.ts";
 export type { HeaderValue, NewRecord } from "./new-record.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";
 export type { ReadRecord } from "./read-record.ts";
-export type { Page, ReadOptions, Start } from "./reading.ts";
-export type { Stats, StatsOptions, TopicStats, Written } from "./stats.ts";
+export type { BackwardOptions, BackwardPage, Page, ReadOptions, Start } from "./reading.ts";
+export type {
+  Histogram,
+  HistogramOptions,
+  LiveStats,
+  Stats,
+  StatsOptions,
+  TopicStats,
+  Written,
+} from "./stats.ts";
 
 export interface ConnectOptions {
   /** Sent as `Authorization: Bearer`; a function is asked for each attempt. */
@@ -152,6 +168,28 @@ export class Client {
   /** One page, from the earliest on unless told otherwise; go on at its cursor. */
   async read(topic: string, options: ReadOptions = {}): Promise<Page> {
     return pageOf((await this.#transport.request(readAsk(topic, options))).json);
+  }
+
+  /** One page of the newest records, of all partitions by timestamp, at most 1 MiB; go on before its cursor. */
+  async readBackwards(
+    topic: string,
+    { before = "latest", ...options }: BackwardOptions = {},
+  ): Promise<BackwardPage> {
+    const from = { before: before instanceof Date ? before.toISOString() : before };
+    const { json } = await this.#transport.request(readAsk(topic, { ...options, from }));
+    return pageOf(json) as BackwardPage;
+  }
+
+  /** One record's value as it is stored; null: a tombstone. One attempt; rejects with `record_not_found` or `offset_out_of_range`. */
+  async readValue(
+    topic: string,
+    { partition, offset, ...options }: Pick<Receipt, "partition" | "offset"> & CallOptions,
+  ): Promise<Uint8Array | null> {
+    const ask = readAsk(topic, { ...options, from: { offset }, partitions: [partition] });
+    ask.query?.set("as", "raw");
+    const answer = await this.#transport.open(ask);
+    const bytes = await answer.response.arrayBuffer().finally(() => answer.close());
+    return answer.response.status === 204 ? null : new Uint8Array(bytes);
   }
 
   /** What has no method here (GET /v1/openapi.json lists all that a node does): one request, and the answer as it comes,

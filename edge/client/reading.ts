@@ -1,6 +1,7 @@
 // Reading a page: where it starts, and what comes back.
 
 import { RivuletError } from "./errors.ts";
+import { queryOf } from "./query.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
 import { segment, type Ask } from "./transport.ts";
 
@@ -42,27 +43,38 @@ export interface Page {
   }[];
 }
 
+export interface BackwardOptions extends Omit<ReadOptions, "from" | "waitMs"> {
+  /** "latest" (default), a cursor, a Date, or an offset of one partition. */
+  readonly before?: string | number | Date;
+}
+
+/** Newest first. Its cursor is the next `before`. */
+export interface BackwardPage extends Page {
+  /** false: the log start is reached. */
+  readonly more: boolean;
+  /** Where the page began: `from: {cursor}` gives what is newer. */
+  readonly endCursor: string;
+}
+
+type Place = Start | { readonly before: string | number };
+
 /** The query of a start, shared by read and tail. Throws RivuletError `invalid_option` for an empty list of partitions,
  *  which the node would take for all. */
 export function startQuery(
-  from: Start,
+  from: Place,
   { partitions, where }: Pick<ReadOptions, "partitions" | "where">,
 ): URLSearchParams {
-  const query = new URLSearchParams(where === undefined ? {} : { where });
   if (partitions?.length === 0) {
     const message = "Cannot read: partitions is an empty list; leave it out for all";
     throw new RivuletError(message, { code: "invalid_option" });
   }
-  if (typeof from === "string") query.set("from", from);
-  else
-    for (const [name, value] of Object.entries(from)) {
-      query.set(name, String(value instanceof Date ? value.getTime() : value));
-    }
-  for (const partition of partitions ?? []) query.append("partition", String(partition));
-  return query;
+  return queryOf({ ...(typeof from === "string" ? { from } : from), partition: partitions, where });
 }
 
-export function readAsk(topic: string, options: ReadOptions): Ask {
+export function readAsk(
+  topic: string,
+  options: Omit<ReadOptions, "from"> & { readonly from?: Place },
+): Ask {
   const { from = "earliest", signal, maxRecords, maxBytes, waitMs = 0 } = options;
   const query = startQuery(from, options);
   if (maxRecords !== undefined) query.set("maxRecords", String(maxRecords));
@@ -79,5 +91,5 @@ export function pageOf(json: unknown): Page {
     throw new RivuletError("The answer to a read holds no records", { code: "bad_answer" });
   }
   const records = page.records.map((record) => new ReadRecord(record));
-  return { records, cursor: page.cursor, partitions: page.partitions };
+  return { ...page, records };
 }

@@ -39,3 +39,30 @@ export interface StatsOptions extends CallOptions {
   readonly step?: "second" | "minute";
   readonly after?: string;
 }
+
+/** One second of the live stream. */
+export interface LiveStats {
+  readonly at: number;
+  /** true: these are all topics. false: those that have changed. */
+  readonly all: boolean;
+  readonly items: readonly Omit<TopicStats, "written">[];
+}
+
+export interface HistogramOptions extends CallOptions {
+  /** 1 to 1,000; default 120. A topic of many partitions gets fewer. */
+  readonly buckets?: number;
+  /** ms since the epoch, a Date, or RFC 3339. Default: the first record. */
+  readonly from?: number | Date | string;
+  /** Exclusive. Default: now. */
+  readonly to?: number | Date | string;
+  /** Default: all. */
+  readonly partition?: number;
+}
+
+export interface Histogram {
+  /** ms since the epoch. */
+  readonly from: number;
+  readonly to: number;
+  /** Offsets written in buckets of equal length, oldest first. */
+  readonly counts: readonly number[];
+}

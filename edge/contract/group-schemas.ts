@@ -204,7 +204,11 @@ export const groupShapes = {
   OffsetsDeleted: answer({ deleted: count }),
   GroupList: answer({
     items: listOf(
-      answer({ ...groupRow, members: count, ...behind }, ["members", ...Object.keys(behind)]),
+      answer({ ...groupRow, members: count, topics: listOf(text), ...behind }, [
+        "members",
+        "topics",
+        ...Object.keys(behind),
+      ]),
     ),
     next: textOrNull,
   }),

@@ -66,9 +66,10 @@ const recordRead = answer(
     value: { ...textOrNull, description: "null is a tombstone" },
     valueBase64: base64OrNull,
     valueJson: { description: "as=json: the stored text itself" },
+    valueBytes: { type: "integer", description: "as=preview: the value is cut; its whole size" },
     headers: listOf(headerSchema),
   },
-  ["topic", "timestampType", "key", "keyBase64", "value", "valueBase64", "valueJson"],
+  ["topic", "timestampType", "key", "keyBase64", "value", "valueBase64", "valueJson", "valueBytes"],
 );
 
 const problemMembers = answer(
@@ -276,11 +277,19 @@ export const shapes = {
   },
   AcceptedAnswer: answer({ accepted: { type: "integer", minimum: 1 } }),
   RecordRead: recordRead,
-  ReadAnswer: answer({
-    records: listOf(ref("RecordRead")),
-    cursor: text,
-    partitions: listOf(partitionRead),
-  }),
+  ReadAnswer: answer(
+    {
+      records: listOf(ref("RecordRead")),
+      cursor: text,
+      more: { type: "boolean", description: "With before: false when the log start is reached" },
+      endCursor: {
+        ...text,
+        description: "With before: where this page began, for a tail of what is newer",
+      },
+      partitions: listOf(partitionRead),
+    },
+    ["more", "endCursor"],
+  ),
   ReadLine: {
     description:
       "One line: a record; or the last line. done: this is all up to where the log ended at the beginning. error: why it ended before. cursor: where to go on",

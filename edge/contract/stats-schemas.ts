@@ -1,6 +1,6 @@
 // JSON shapes of what is counted: rows of components/schemas (schemas.ts).
 
-import { offsetSchema, timestampSchema } from "./basic-schemas.ts";
+import { offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 import { answer, listOf, type Schema } from "./json-schema.ts";
 
 const count: Schema = { type: "integer", minimum: 0 };
@@ -42,6 +42,32 @@ export const statsShapes = {
       ),
     ),
     next: { type: ["string", "null"] },
+  }),
+  Histogram: answer({
+    from: timestampSchema,
+    to: timestampSchema,
+    counts: {
+      ...listOf(count),
+      description:
+        "Offsets written in each bucket, oldest first: more than the records that are left, where a topic is compacted or has transactions",
+    },
+  }),
+  LagHistory: answer({
+    stepMs: { ...count, description: "10,000; more for a group of over 41 partitions" },
+    partitions: listOf(answer({ topic: { type: "string" }, partition: partitionSchema })),
+    samples: {
+      ...listOf(
+        answer({
+          at: timestampSchema,
+          lag: count,
+          lagMs: { type: ["integer", "null"] },
+          committed: listOf({ type: ["integer", "null"] }),
+          highWatermarks: listOf(offsetSchema),
+        }),
+      ),
+      description:
+        "Oldest first, the last is now; offsets in the order of partitions. Times that are not known are left out",
+    },
   }),
   LiveStats: {
     ...answer({

@@ -28,6 +28,7 @@ import { redirectOf } from "./forwarding.ts";
 import { answerOptions, refusedAtGate } from "./gate.ts";
 import { groupRoutes } from "./groups.ts";
 import { DoorMetrics } from "./metrics.ts";
+import { histogramRoute } from "./histogram.ts";
 import { nodeRoutes } from "./node-routes.ts";
 import { problemResponse } from "./problem.ts";
 import { producerRoutes } from "./producers.ts";
@@ -78,7 +79,14 @@ export const routes: readonly Route[] = [
   ...producerRoutes,
   ...groupRoutes,
   ...statsRoutes,
-  ...withTopicIds([...writeRoutes, ...readRoutes, ...tailRoutes, ...topicRoutes, ...fenceRoutes]),
+  ...withTopicIds([
+    ...writeRoutes,
+    ...readRoutes,
+    ...tailRoutes,
+    ...topicRoutes,
+    histogramRoute,
+    ...fenceRoutes,
+  ]),
 ];
 
 export function createDoor({ broker, slabs, world, options = {} }: DoorParts): Door {

@@ -14,6 +14,7 @@ import {
 } from "./group-offsets.ts";
 import { handlePoll } from "./group-poll.ts";
 import { askGroup } from "./group-requests.ts";
+import { handleLagHistory } from "./lag-history.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
@@ -28,6 +29,7 @@ const lagsMax = 100;
 const groupListFields = {
   ...listFields,
   prefix: { schema: { type: "string" } },
+  topic: { schema: { type: "string", description: "Only groups with offsets in this topic" } },
   state: { schema: { type: "string", description: "Stable, Empty, ..., as Kafka names them" } },
   type: { schema: { type: "string", enum: ["classic", "consumer"] } },
   lag: {
@@ -151,6 +153,17 @@ export const groupRoutes: readonly Route[] = [
   }),
   route({
     ...none,
+    id: "getLagHistory",
+    method: "GET",
+    path: "/v1/groups/{group}/lag",
+    summary: "Lag in records and in time over the last ten minutes",
+    action: "describe",
+    resource: "group",
+    answers: { 200: { description: "A sample every ten seconds", shape: "LagHistory" } },
+    handle: handleLagHistory,
+  }),
+  route({
+    ...none,
     id: "deleteGroup",
     method: "DELETE",
     path: "/v1/groups/{group}",
@@ -168,15 +181,21 @@ export const groupRoutes: readonly Route[] = [
 ];
 
 async function listGroups(call: RouteContext<typeof groupListFields>): Promise<HttpAnswer> {
-  const { prefix = "", after = "", limit = 100, state, type, lag = false } = call.query;
+  const {
+    prefix = "",
+    after = "",
+    limit = 100,
+    state = "",
+    type = "",
+    topic = "",
+    lag = false,
+  } = call.query;
   const room = lag ? Math.min(limit, lagsMax) : limit;
-  const groups = await call.services.broker.groups.list({ where: "anywhere" });
+  // One more tells whether there is a next page.
+  const query = { prefix, after, state, type, topic, limit: room + 1 };
+  const groups = await call.services.broker.groups.list({ where: "anywhere", query });
   if ("ok" in groups) return call.refuse(groups);
-  const found = groups
-    .filter((one) => one.groupId.startsWith(prefix) && one.groupId > after)
-    .filter((one) => (type ?? one.type) === one.type)
-    .filter((one) => (state ?? one.state).toLowerCase() === one.state.toLowerCase())
-    .sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
+  const found = groups.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1));
   const page = found.slice(0, room).map(({ groupId: name, ...one }) => ({ name, ...one }));
   const items = lag ? await Promise.all(page.map((one) => withLag(call, one))) : page;
   return call.json(200, { items, next: found.length > room ? page.at(-1)?.name : null });
@@ -186,8 +205,9 @@ async function withLag<T extends { readonly name: string }>({ services }: RouteC
   const overview = await groupOverview(services, one.name);
   // Deleted a moment ago, or its coordinator is away.
   if ("ok" in overview) return one;
-  const { members, lag, lagMs } = overview;
-  return { ...one, members: members.length, lag, lagMs };
+  const { members, lag, lagMs, partitions } = overview;
+  const topics = [...new Set(partitions.map(({ topic }) => topic))];
+  return { ...one, members: members.length, topics, lag, lagMs };
 }
 
 function groupJson({ group, members, partitions, lag, lagMs }: GroupOverview): unknown {

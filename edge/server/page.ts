@@ -4,7 +4,12 @@
 // the positions go on behind what was taken or passed over. Left to others: waiting for more (read.ts), streams of
 // pages (read-answer.ts).
 
-import type { FetchResponse, ReadConsistency, TopicView } from "../../src/broker/broker.ts";
+import type {
+  FetchedPartition,
+  FetchResponse,
+  ReadConsistency,
+  TopicView,
+} from "../../src/broker/broker.ts";
 import { utf8Length } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { Position } from "./cursor.ts";
@@ -12,7 +17,8 @@ import { RecordReader } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { recordText, type ShownAs } from "./record-text.ts";
-import type { RequestContext } from "./request-context.ts";
+import { endTurn, type RequestContext } from "./request-context.ts";
+import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
 
@@ -73,6 +79,31 @@ export async function readPage(services: Services, request: PageRequest): Promis
   return "ok" in fetched ? fetched : pageOf(services, request, fetched);
 }
 
+/** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn
+ *  first, so it may be called in a loop. */
+export async function withFetched<T>(
+  { services, context, consistency }: RouteContext,
+  {
+    view,
+    position,
+    fetchBytes,
+  }: Pick<PageRequest, "view" | "fetchBytes"> & { readonly position: Position },
+  use: (part: FetchedPartition) => T,
+): Promise<T | Refusal> {
+  endTurn(context);
+  await services.steps.next(context.request.address);
+  const atOnce = { minBytes: 0, waitMs: 0, signal: services.closing };
+  const request = { view, positions: [position], fetchBytes, consistency, ...atOnce };
+  const fetched = await fetchInTurn(services, context, () => fetchRecords(services, request));
+  if ("ok" in fetched) return fetched;
+  try {
+    const [part] = fetched.partitions;
+    return part.ok ? use(part) : refusedPart(services, view, { refusal: part, position });
+  } finally {
+    fetched.release();
+  }
+}
+
 /** What `fetch` brings, once it may be read: what is large has its turn first, which the request keeps. */
 export async function fetchInTurn(
   { steps, pageTurns }: Services,
@@ -99,7 +130,7 @@ const left = refuse("overloaded", "The caller left before its turn came");
 
 function fetchRecords(
   { broker }: Services,
-  request: PageRequest,
+  request: Omit<PageRequest, keyof PageRoom | "context" | "isLeft">,
 ): Promise<FetchResponse | Refusal> {
   const { view, positions, fetchBytes, minBytes, waitMs, consistency, signal } = request;
   return broker.records.fetch({
@@ -140,7 +171,7 @@ export function positionsOf({ parts }: Page): readonly Position[] {
   return parts.map(({ partition, nextOffset }) => ({ partition, offset: nextOffset }));
 }
 
-export function partText(part: PagePart): string {
+export function partText(part: Omit<PagePart, "leaderEpoch">): string {
   const { partition, nextOffset, highWatermark, logStartOffset } = part;
   return `{"partition":${partition},"nextOffset":${nextOffset},"highWatermark":${highWatermark},"logStartOffset":${logStartOffset}}`;
 }

@@ -26,7 +26,7 @@ const startFields = {
   },
   offset: { schema: { ...offsetSchema, description: "Next offset wanted; one partition only" } },
   last: {
-    schema: { ...offsetSchema, description: "This many records before the end, in each partition" },
+    schema: { ...offsetSchema, description: "This many offsets before the end, in each partition" },
   },
   timestamp: {
     schema: {
@@ -42,10 +42,10 @@ export const readFields = {
   as: {
     schema: {
       type: "string",
-      enum: ["auto", "base64", "json"],
+      enum: ["auto", "base64", "json", "preview"],
       default: "auto",
       description:
-        "auto: UTF-8 as text, else base64; json: the stored text as valueJson if it is JSON",
+        "auto: UTF-8 as text, else base64; json: the stored text as valueJson if it is JSON; preview: as auto, but values are cut at 200,000 bytes",
     },
   },
   partition: { schema: partitionSchema, repeated: true },
@@ -78,7 +78,7 @@ export async function resolveStart(
   services: Services,
   request: StartRequest,
 ): Promise<Start | Refusal> {
-  const { view, query, partitions, consistency } = request;
+  const { view, query, partitions } = request;
   const given = Object.keys(startFields).filter(
     (name) => query[name as keyof StartQuery] !== undefined,
   );
@@ -86,15 +86,21 @@ export async function resolveStart(
   const beyond = partitions.find((partition) => partition >= view.partitions);
   if (beyond !== undefined) return unknownPartition(view.name, beyond, view);
   if (query.cursor !== undefined) return startAtCursor(request, query.cursor);
-  const { broker } = services;
-  const bounds =
-    consistency === "local"
-      ? broker.records.bounds(view.name, partitions)
-      : broker.records.currentBounds(view.name, partitions, consistency);
+  const bounds = boundsOf(services, request);
   const chosen = bounds instanceof Promise ? await bounds : bounds;
   if ("ok" in chosen) return chosen;
   const positions = await startOffsets(services, request, chosen);
   return "ok" in positions ? positions : { ok: true, all: partitions.length === 0, positions };
+}
+
+/** In order of partition, as fresh as the caller wants them. */
+export function boundsOf(
+  { broker }: Services,
+  { view, partitions, consistency }: Pick<StartRequest, "view" | "partitions" | "consistency">,
+) {
+  return consistency === "local"
+    ? broker.records.bounds(view.name, partitions)
+    : broker.records.currentBounds(view.name, partitions, consistency);
 }
 
 function invalid(detail: string): Refusal {

@@ -7,13 +7,21 @@
 
 import type { HttpAnswer } from "../http/message.ts";
 import { encodeUtf8All } from "../../src/bytes/unicode.ts";
-import { refuse } from "../../src/errors.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { RouteContext } from "./route-context.ts";
-import { ReadAnswer } from "./read-answer.ts";
+import { ReadAnswer, type ReadRequest } from "./read-answer.ts";
+import { placeOfBefore, readBackwards } from "./read-backwards.ts";
+import { readRawValue } from "./raw-value.ts";
 import { readBatches, wantsBatches } from "./record-batches.ts";
-import { askedPartitions, readFields, resolveStart, unknownTopic } from "./positions.ts";
+import {
+  askedPartitions,
+  readFields,
+  resolveStart,
+  unknownTopic,
+  type Start,
+} from "./positions.ts";
 import { filterOf } from "./record-filter.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
@@ -21,6 +29,20 @@ import { streamed } from "./streamed.ts";
 
 const pageFields = {
   ...readFields,
+  before: {
+    schema: {
+      type: "string",
+      description:
+        "Reads backwards, newest first, from: latest, a cursor, a time as RFC 3339, or an offset of one partition. `last` is then the number of records of all partitions together, within 1 MiB",
+    },
+  },
+  as: {
+    schema: {
+      ...readFields.as.schema,
+      enum: [...readFields.as.schema.enum, "raw"],
+      description: `${readFields.as.schema.description}; raw: nothing but the value at \`offset\`, as a download`,
+    },
+  },
   maxRecords: {
     schema: { type: "integer", minimum: 1, maximum: limits.recordsPerRequestMax, default: 500 },
   },
@@ -61,9 +83,10 @@ const answers: Readonly<Record<number, Answer>> = {
   200: {
     description: `Records, and where to go on. To Accept: ${mediaTypes.lines}: one record a line up to where the log ends now (as many as there are unless maxRecords or maxBytes is given), the last line says where to go on. To Accept: ${mediaTypes.batches}: one partition's record batches as they lie in the log, one behind the other; the first may begin before the offset; the headers say where to go on`,
     shape: "ReadAnswer",
-    also: { [mediaTypes.lines]: "ReadLine", [mediaTypes.batches]: null },
+    also: { [mediaTypes.lines]: "ReadLine", [mediaTypes.batches]: null, [mediaTypes.bytes]: null },
     headers: [headerNames.nextOffset, headerNames.highWatermark, headerNames.logStartOffset],
   },
+  204: { description: "as=raw: the record is a tombstone", shape: null },
 };
 
 export const readRoutes: readonly Route[] = [
@@ -99,15 +122,35 @@ async function handleRead(call: ReadCall): Promise<HttpAnswer> {
   const { services, query } = call;
   const view = services.broker.topics.named(call.topic);
   if (view === null) return call.refuse(unknownTopic(call));
+  const conflict = conflictIn(call);
+  if (conflict !== null) return call.refuse(conflict);
   const filter = filterOf(query);
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const partitions = askedPartitions(call.partition, query.partition);
   const otherwise = "earliest";
   const { consistency } = call;
-  const asked = { view, query, partitions, otherwise, filter, consistency } as const;
+  const place = query.before === undefined ? query : placeOfBefore(query.before);
+  const asked = { view, query: place, partitions, otherwise, filter, consistency } as const;
   const start = await resolveStart(services, asked);
   if (!start.ok) return call.refuse(start);
-  const { waitMs, minBytes, as = "auto" } = query;
+  const { as = "auto" } = query;
+  if (as === "raw") return readRawValue(call, view, start.positions[0]);
+  if (query.before !== undefined) {
+    const { last = Infinity, maxBytes = Infinity } = query;
+    const { maximum, default: usual } = pageFields.maxRecords.schema;
+    const maxRecords = Math.min(last, query.maxRecords ?? (last === Infinity ? usual : maximum));
+    return readBackwards(call, { view, end: start, as, filter, maxRecords, maxBytes });
+  }
+  return readForwards(call, start, { view, as, filter });
+}
+
+function readForwards(
+  call: ReadCall,
+  start: Start,
+  { view, as, filter }: Pick<ReadRequest, "view" | "as" | "filter">,
+): Promise<HttpAnswer> | HttpAnswer {
+  const { query, consistency } = call;
+  const { waitMs, minBytes } = query;
   if (wantsBatches(call)) {
     const { positions } = start;
     const { maxBytes = pageFields.maxBytes.schema.default } = query;
@@ -135,6 +178,26 @@ async function handleRead(call: ReadCall): Promise<HttpAnswer> {
     form,
   });
   return answer.wait.during(() => respondWith(call, answer, form));
+}
+
+const ofRaw = new Set(["as", "offset", "partition"]);
+const ofForwards = new Set(["from", "offset", "timestamp", "cursor", "waitMs", "minBytes"]);
+
+/** What as=raw and before would pass over in silence. */
+function conflictIn(call: ReadCall): Refusal | null {
+  const { query } = call;
+  const isRaw = query.as === "raw";
+  if (!isRaw && query.before === undefined) return null;
+  if (isRaw && query.offset === undefined)
+    return refuse("invalid_request", "as=raw gives one record: name its offset");
+  const other =
+    wantsLines(call) || wantsBatches(call)
+      ? "An answer in lines or batches"
+      : Object.keys(pageFields)
+          .filter((name) => query[name as keyof typeof query] !== undefined)
+          .find((name) => (isRaw ? !ofRaw.has(name) : ofForwards.has(name)));
+  if (other === undefined) return null;
+  return refuse("invalid_request", `${other} does not go with ${isRaw ? "as=raw" : "before"}`);
 }
 
 const notOfLines = refuse(

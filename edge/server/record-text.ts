@@ -9,7 +9,10 @@ import { limits } from "../../src/limits.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { isJson } from "./json-reader.ts";
 
-export type ShownAs = "auto" | "base64" | "json";
+export type ShownAs = "auto" | "base64" | "json" | "preview";
+
+/** Of a value with as=preview: more would stall a page that shows it. */
+const previewBytesMax = 200_000;
 
 /** The record that the cursor stands on; with its topic's name, unless that is null. */
 export function recordText(
@@ -28,6 +31,12 @@ export function recordText(
 }
 
 function valueMember(bytes: Uint8Array | null, as: ShownAs): string {
+  if (as === "preview" && bytes !== null && bytes.length > previewBytesMax) {
+    let end = previewBytesMax;
+    // Not inside a character, or text would come as base64.
+    while (end > previewBytesMax - 3 && (bytes[end] & 0xc0) === 0x80) end -= 1;
+    return `${bytesMember("value", bytes.subarray(0, end), as)},"valueBytes":${bytes.length}`;
+  }
   if (as === "json" && bytes !== null && bytes.length <= limits.jsonValueCharsMax) {
     const text = decodeUtf8(bytes);
     if (text !== null && isJson(text)) return `"valueJson":${text}`;

@@ -29,6 +29,7 @@ const questions: ReadonlySet<RequestKind> = new Set([
   "describeConfigs",
   "describeGroup",
   "listGroups",
+  "commitHistory",
 ]);
 /** How long a coordinator is waited for where a client only asks who it is, ms. */
 const findMs = 3_000;
@@ -67,8 +68,8 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
       if ("ok" in log) return log;
       return await askInPortions(request, (portion) => ask(log, portion, where));
     },
-    list: ({ where }) => listAll(parts, where, ({ groups }) => groups),
-    configured: ({ where }) => listAll(parts, where, ({ configured }) => configured),
+    list: (how) => listAll(parts, how, ({ groups }) => groups),
+    configured: (how) => listAll(parts, how, ({ configured }) => configured),
     async coordinatorOf(groupId) {
       const log = await logOf(parts, offsetsTopic, groupId);
       if ("ok" in log) return log;
@@ -105,11 +106,11 @@ type Listed = Extract<AnswerOf<"listGroups">, { readonly ok: true }>;
 /** Of all partitions. With "here" one that another node leads has none. */
 async function listAll<T>(
   { topics }: CoordinatorsParts,
-  where: Where,
+  { where, ...wanted }: Parameters<GroupVerbs["list"]>[0],
   pick: (listed: Listed) => readonly T[],
 ): Promise<readonly T[] | Refusal> {
   const topic = topics.byName(offsetsTopic);
-  const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "" };
+  const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "", ...wanted };
   const told = await Promise.all(
     Array.from({ length: topic?.partitions ?? 0 }, async (_, partition) => {
       const log = topic?.log(partition);

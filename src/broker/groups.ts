@@ -1,7 +1,13 @@
 // Consumer groups as the doors call them: any node takes any request and finds who coordinates the group.
 
 import type { Refusal } from "../errors.ts";
-import type { AnswerOf, ListedGroup, RequestKind, RequestOf } from "../groups/requests.ts";
+import type {
+  AnswerOf,
+  GroupQuery,
+  ListedGroup,
+  RequestKind,
+  RequestOf,
+} from "../groups/requests.ts";
 import type { Where } from "./broker.ts";
 
 export type {
@@ -20,8 +26,11 @@ export interface GroupVerbs {
     request: RequestOf<K>,
     how: { readonly where: Where },
   ): Promise<AnswerOf<K>>;
-  /** "here": those that this node coordinates. */
-  list(how: { readonly where: Where }): Promise<readonly ListedGroup[] | Refusal>;
+  /** "here": those that this node coordinates. With a query: a page of each coordinator, one behind the other. */
+  list(how: {
+    readonly where: Where;
+    readonly query?: GroupQuery;
+  }): Promise<readonly ListedGroup[] | Refusal>;
   /** Names with configs of their own, where `list` would find the groups. */
   configured(how: { readonly where: Where }): Promise<readonly string[] | Refusal>;
   /** The node that coordinates the group; its partition's leader is elected when there is none. */

@@ -22,25 +22,48 @@ import type {
   DescribedClassicMember,
   DescribedConsumerMember,
   DescribedGroup,
+  GroupQuery,
   ListedGroup,
   OfTopic,
   RequestOf,
 } from "./requests.ts";
 import { classicGroupOf, type Turn } from "./turn.ts";
 
-export function listGroups(turn: Turn): AnswerOf<"listGroups"> {
+export function listGroups(turn: Turn, query?: GroupQuery): AnswerOf<"listGroups"> {
   const ids = groupIds(turn.states);
   for (const id of turn.memory.classic.keys()) ids.add(id);
-  const groups = Array.from(ids, (groupId): ListedGroup => {
-    const state = groupState(turn.states, groupId);
-    if (state?.type === "consumer") {
-      const protocolType = consumerProtocolType;
-      return { groupId, protocolType, state: phaseOf(state), type: "consumer" };
-    }
-    const { phase = "Empty", protocolType = "" } = classicGroupOf(turn, groupId) ?? {};
-    return { groupId, protocolType, state: phase, type: "classic" };
-  });
+  if (query !== undefined) return { ok: true, groups: pageOf(turn, ids, query), configured: [] };
+  const groups = Array.from(ids, (groupId) => listed(turn, groupId));
   return { ok: true, groups, configured: configuredGroups(turn.states) };
+}
+
+/** Cost: a look at each name; only those that may be on the page are described and sorted. */
+function pageOf(turn: Turn, ids: Iterable<string>, query: GroupQuery): readonly ListedGroup[] {
+  const { prefix, after, type, topic, limit } = query;
+  const state = query.state.toLowerCase();
+  const page: ListedGroup[] = [];
+  const cut = (): void => void page.sort((a, b) => (a.groupId < b.groupId ? -1 : 1)).splice(limit);
+  let last: string | null = null;
+  for (const id of ids) {
+    if (id <= after || (last !== null && id > last) || !id.startsWith(prefix)) continue;
+    if (topic !== "" && offsetsState(turn.states, id)?.topics.has(topic) !== true) continue;
+    const one = listed(turn, id);
+    if ((type !== "" && one.type !== type) || (state !== "" && one.state.toLowerCase() !== state))
+      continue;
+    if (page.push(one) < 2 * limit) continue;
+    cut();
+    last = page[limit - 1].groupId;
+  }
+  cut();
+  return page;
+}
+
+function listed(turn: Turn, groupId: string): ListedGroup {
+  const state = groupState(turn.states, groupId);
+  if (state?.type === "consumer")
+    return { groupId, protocolType: consumerProtocolType, state: phaseOf(state), type: "consumer" };
+  const { phase = "Empty", protocolType = "" } = classicGroupOf(turn, groupId) ?? {};
+  return { groupId, protocolType, state: phase, type: "classic" };
 }
 
 /** As Kafka names it. */

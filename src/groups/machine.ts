@@ -17,6 +17,7 @@ import {
   syncTimeIsUp,
 } from "./classic/rebalance.ts";
 import { heartbeatOfClassic, leaveClassicGroup, syncClassicGroup } from "./classic/sync-group.ts";
+import { CommitHistory } from "./commit-history.ts";
 import { assignWhenDue, consumerState } from "./consumer/assignment.ts";
 import {
   heartbeatAsClassic,
@@ -32,7 +33,7 @@ import { search } from "./consumer/patterns.ts";
 import { epochsOf, memberStates } from "./consumer/reconciliation.ts";
 import { alterConfigs, describeConfigs } from "./group-configs.ts";
 import { applyRecords, blankConsumer, groupIds, groupState, recordsOf } from "./group-state.ts";
-import { commitOffsets, fetchOffsets } from "./offset-requests.ts";
+import { commitHistory, commitOffsets, fetchOffsets } from "./offset-requests.ts";
 import { decodeRecord, encodeRecord } from "./record-codec.ts";
 import type { AnswerOf, GroupRequest, RequestOf } from "./requests.ts";
 import { groupDefaults, type GroupSettings } from "./settings.ts";
@@ -66,6 +67,7 @@ export function groupMachine(given: {
     takeOver(at) {
       const memory: GroupMemory = {
         classic: new Map(),
+        commits: new CommitHistory(),
         seen: new Map(),
         searches: new Map(),
         heard: new Map(),
@@ -141,7 +143,9 @@ function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
     case "deleteGroup":
       return turn.answer(ticket, deleteGroup(turn, request));
     case "listGroups":
-      return turn.answer(ticket, listGroups(turn));
+      return turn.answer(ticket, listGroups(turn, request.query));
+    case "commitHistory":
+      return turn.answer(ticket, commitHistory(turn, request));
   }
 }
 

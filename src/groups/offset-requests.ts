@@ -24,6 +24,7 @@ const repeatMsMax = 3_600_000;
 export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffsets"> {
   const refusal = refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request));
   if (refusal !== null) return refusal;
+  turn.memory.commits.keep(request.groupId, presentOf(turn, request.groupId));
   const records: GroupRecord[] = [];
   const topics = request.topics.map((ofTopic) => {
     const { topic, partitions } = ofTopic;
@@ -51,6 +52,18 @@ function growthOf({ states }: Turn, { groupId, topics }: Commit): number {
     }),
   );
 }
+
+export function commitHistory(
+  turn: Turn,
+  request: RequestOf<"commitHistory">,
+): AnswerOf<"commitHistory"> {
+  return turn.memory.commits.read(request, presentOf(turn, request.groupId));
+}
+
+const presentOf = ({ states, time }: Turn, groupId: string) => ({
+  offsets: offsetsState(states, groupId),
+  time,
+});
 
 function faultOf({ settings }: Turn, partitions: number, committed: PartitionOffset): Code | null {
   const { partition, metadata } = committed;

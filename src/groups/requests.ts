@@ -42,6 +42,17 @@ export interface PartitionOutcome {
   readonly code: Code | null;
 }
 
+/** The first `limit` groups by name behind `after`. An empty text asks for nothing. */
+export interface GroupQuery {
+  readonly prefix: string;
+  readonly after: string;
+  readonly state: string;
+  readonly type: string;
+  /** One in which the group has offsets. */
+  readonly topic: string;
+  readonly limit: number;
+}
+
 export interface ListedGroup {
   readonly groupId: string;
   readonly protocolType: string;
@@ -246,8 +257,23 @@ interface Exchanges {
   };
   deleteGroup: { request: object; answer: object };
   /** Of one partition of the log: all that it coordinates. */
+  commitHistory: {
+    request: {
+      readonly partitions: readonly { readonly topic: string; readonly partition: number }[];
+      readonly samplesMax: number;
+    };
+    answer: {
+      readonly stepMs: number;
+      /** Oldest first; offsets in the order of the partitions, null where none was committed. */
+      readonly samples: readonly {
+        readonly at: number;
+        readonly offsets: readonly (number | null)[];
+      }[];
+    };
+  };
   listGroups: {
-    request: object;
+    /** Without a query: all groups, and `configured`. */
+    request: { readonly query?: GroupQuery };
     answer: {
       readonly groups: readonly ListedGroup[];
       /** Names with configs of their own, also where there is no group yet. */

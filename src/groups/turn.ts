@@ -6,6 +6,7 @@ import type { Decision, Moment, States, Ticket } from "../coordinator/machine.ts
 import type { Refusal } from "../errors.ts";
 import type { Usage } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
+import type { CommitHistory } from "./commit-history.ts";
 import type { Search } from "./consumer/patterns.ts";
 import { applyRecords, groupState, type GroupState } from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
@@ -18,6 +19,7 @@ export interface GroupMemory {
   readonly classic: Map<string, ClassicGroup>;
   /** An upper bound; null: it has to be counted. */
   usage: Usage | null;
+  readonly commits: CommitHistory;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;
   /** Searches for topics by pattern that are under way. */

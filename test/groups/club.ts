@@ -80,6 +80,7 @@ const usual: { readonly [K in RequestKind]: object } = {
   describeConfigs: {},
   alterConfigs: { validateOnly: false },
   deleteGroup: {},
+  commitHistory: {},
   listGroups: {},
 };
 

@@ -1,0 +1,22 @@
+// The cluster as a node tells of it (GET /v1/cluster).
+
+export interface ClusterView {
+  readonly clusterId: string;
+  /** The node that answered. */
+  readonly nodeId: number;
+  readonly nodes: readonly {
+    readonly nodeId: number;
+    readonly version: string;
+    /** "up": the node that answered hears it. */
+    readonly state: "up" | "down";
+    readonly http: string | null;
+    readonly kafka: string | null;
+    readonly region: string | null;
+    /** Partitions of which it has a replica, and that it leads. */
+    readonly replicas: number;
+    readonly leads: number;
+  }[];
+  readonly controller: { readonly leader: number | null; readonly term: number };
+  /** Of all topics. */
+  readonly partitions: number;
+}

@@ -1,0 +1,15 @@
+// Options as the query of a request.
+
+type QueryValue = string | number | boolean | Date | undefined;
+
+/** What is undefined is left out, a list repeats its name, a Date is ms since the epoch. */
+export function queryOf(
+  values: Readonly<Record<string, QueryValue | readonly QueryValue[]>>,
+): URLSearchParams {
+  const query = new URLSearchParams();
+  for (const [name, given] of Object.entries(values))
+    for (const value of [given].flat())
+      if (value !== undefined)
+        query.append(name, String(value instanceof Date ? value.getTime() : value));
+  return query;
+}

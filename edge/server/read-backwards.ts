@@ -1,0 +1,140 @@
+// Reading backwards: GET .../records?before=latest&last=50 gives the newest records of all partitions, merged by timestamp.
+//
+// Promise: following the cursor gives each wanted record once, each partition's by falling offset, and every page moves
+// on. A page reads one window of each partition and at most limits.scannedBytesMax more. Left to others: one partition's
+// windows (backward-reader.ts).
+
+import type { TopicView } from "../../src/broker/broker.ts";
+import type { Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import { BackwardReader } from "./backward-reader.ts";
+import { CursorWriter } from "./cursor.ts";
+import { partText, withFetched, type PageRoom } from "./page.ts";
+import { boundsOf, outOfRange, parseTime, type Start, type StartQuery } from "./positions.ts";
+import type { RouteContext } from "./route-context.ts";
+
+/** Of a page's records, and of those that wait for their turn: the answer is made in one piece. */
+const pageBytesMax = 1_048_576;
+const fetchBytes = 131_072;
+/** What a fetch counts for, however little it brings. */
+const fetchBytesMin = 4_096;
+
+export interface BackwardRequest extends PageRoom {
+  readonly view: TopicView;
+  /** Records before these positions are wanted. */
+  readonly end: Start;
+}
+
+/** `before` as the start of a read forwards, which is the same place. */
+export function placeOfBefore(before: string): StartQuery {
+  const none = {
+    from: undefined,
+    offset: undefined,
+    last: undefined,
+    timestamp: undefined,
+    cursor: undefined,
+  };
+  if (before === "latest") return { ...none, from: before };
+  if (/^\d{1,16}$/.test(before)) return { ...none, offset: Number(before) };
+  return parseTime(before) === null ? { ...none, cursor: before } : { ...none, timestamp: before };
+}
+
+export async function readBackwards(
+  call: RouteContext,
+  request: BackwardRequest,
+): Promise<HttpAnswer> {
+  const { view, end, filter, maxRecords } = request;
+  const { services, consistency } = call;
+  const partitions = end.positions.map(({ partition }) => partition);
+  const bounds = await boundsOf(services, { view, partitions, consistency });
+  if ("ok" in bounds) return call.refuse(bounds);
+  const beyond = end.positions.findIndex(({ offset }, i) => offset > bounds[i].highWatermark);
+  if (beyond >= 0)
+    return call.refuse(
+      outOfRange(services, view.name, end.positions[beyond], { ...bounds[beyond] }),
+    );
+  const width = Math.ceil(maxRecords / partitions.length);
+  const readers = end.positions.map(
+    ({ offset }, i) => new BackwardReader(bounds[i], { end: offset, width }),
+  );
+  const records = await merge(call, request, readers);
+  if ("ok" in records) return call.refuse(records);
+  services.metrics.recordsRead += records.length;
+  call.setSessionHeader(view.topicId, end.positions);
+  const cursors = new CursorWriter(view.topicId, end.all ? "all" : "some", filter?.sum);
+  const cursor = cursors.write(
+    readers.map((one) => ({ partition: one.partition, offset: one.position })),
+  );
+  const parts = readers.map(({ position: nextOffset, logStartOffset }, i) =>
+    partText({ ...bounds[i], logStartOffset, nextOffset }),
+  );
+  const more = readers.some(({ hasMore }) => hasMore);
+  return call.text(
+    200,
+    `{"records":[${records.join(",")}],"cursor":"${cursor}","more":${more},"endCursor":"${cursors.write(end.positions)}","partitions":[${parts.join(",")}]}\n`,
+  );
+}
+
+/** JSON texts, newest first. The reader whose next record may be the newest hands it out, or reads its next window. */
+async function merge(
+  call: RouteContext,
+  request: BackwardRequest,
+  readers: readonly BackwardReader[],
+): Promise<readonly string[] | Refusal> {
+  const maxBytes = Math.min(request.maxBytes, pageBytesMax);
+  const queue = readers.filter(({ hasMore }) => hasMore);
+  const records: string[] = [];
+  let [bytes, heldBytes, scannedBytes, hasMoved] = [0, 0, 0, false];
+  while (queue.length > 0 && records.length < request.maxRecords) {
+    const reader = queue.pop()!;
+    const { newest, position, hasBegun } = reader;
+    heldBytes -= reader.heldBytes;
+    if (newest === undefined) {
+      if (hasMoved && scannedBytes >= limits.scannedBytesMax) break;
+      const read = await readWindow(call, request, reader);
+      if (typeof read !== "number") return read;
+      if (hasBegun) scannedBytes += Math.max(read, fetchBytesMin);
+    } else {
+      bytes += newest.bytes;
+      if (records.length > 0 && bytes > maxBytes) break;
+      records.push(newest.text);
+      reader.take();
+    }
+    hasMoved ||= reader.position < position;
+    if (reader.hasMore) enqueue(queue, reader);
+    if (queue.at(-1) !== reader && heldBytes + reader.heldBytes > pageBytesMax) reader.release();
+    heldBytes += reader.heldBytes;
+  }
+  return records;
+}
+
+/** Resolves to the stored bytes that were fetched. */
+async function readWindow(
+  call: RouteContext,
+  request: BackwardRequest,
+  reader: BackwardReader,
+): Promise<number | Refusal> {
+  const position = { partition: reader.partition, offset: reader.windowStart };
+  const read = await withFetched(call, { view: request.view, position, fetchBytes }, (part) => {
+    reader.read(part, request);
+    return part.batches.reduce((sum, batch) => sum + batch.length, 0);
+  });
+  if (typeof read === "number" || read.code !== "offset_out_of_range") return read;
+  const logStartOffset = Number(read.members?.["logStartOffset"]);
+  if (!(logStartOffset > position.offset)) return read;
+  // Retention has moved the log start meanwhile.
+  reader.logStartOffset = logStartOffset;
+  return 0;
+}
+
+/** By rising timestamp, behind its equals. */
+function enqueue(queue: BackwardReader[], reader: BackwardReader): void {
+  let [low, high] = [0, queue.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (queue[middle].timestamp <= reader.timestamp) low = middle + 1;
+    else high = middle;
+  }
+  queue.splice(low, 0, reader);
+}
