@@ -213,7 +213,7 @@ export interface FetchOptions {
 function baseUrl(text: string): string {
   if (!/^https?:\/\/[^/@]+(?:\/|$)/i.test(text)) {
     const found = text.replace(/.*@/, "...@");
-    throw new TypeError(`Cannot connect to "${found}": wanted http(s)://HOST:PORT`);
+    throw new TypeError(`Cannot connect to ${found}: wanted http(s)://HOST:PORT`);
   }
   const { origin, pathname } = new URL(text);
   return origin + pathname.replace(/\/+$/, "");
