@@ -36,6 +36,10 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_fetch_waiters: gauge("Fetches that wait now"),
   rivulet_retention_rounds_total: counter("Rounds of retention over all partitions"),
   rivulet_retention_failures_total: counter("Partitions at which a round of retention failed"),
+  rivulet_compaction_passes_total: counter("Passes of log compaction that were finished"),
+  rivulet_compaction_read_bytes_total: counter("Batch bytes that those passes found"),
+  rivulet_compaction_written_bytes_total: counter("Batch bytes that those passes left"),
+  rivulet_compaction_failures_total: counter("Partitions at which a round of compaction failed"),
   rivulet_read_model_failed: gauge(
     "1 when state.db no longer follows; the next start fills it anew",
   ),

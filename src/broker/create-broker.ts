@@ -5,7 +5,7 @@
 //   node        the cluster gets its id at its very first start; every start registers the node
 //   leftovers   replicas of deleted topics that a crash left behind are dropped, behind the first answers
 //   read model  is filled in a Worker, and nobody waits for it
-//   retention   begins its rounds
+//   retention   and compaction begin their rounds
 //   rebalancers      what brings about the level and, in a cluster, the placement that the metadata wants
 //   calls       last: other nodes are answered (until then: that this node leads nothing)
 //
@@ -49,6 +49,7 @@ import { Offsets } from "./offsets.ts";
 import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
+import { Compaction } from "./compaction.ts";
 import { Retention } from "./retention.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { Sessions } from "./sessions.ts";
@@ -210,9 +211,6 @@ async function build(needs: BuildNeeds): Promise<{
   const readModel = openReadModel(options.readModelPath, world, controller);
   listen((change) => readModel?.changed(change));
 
-  const retention = new Retention({ ...needs, topics, nodeId });
-  retention.start();
-
   const reachable = (other: number): boolean =>
     other === nodeId || (access !== null && access.reachable(other));
   const lagMsMax = settings.replicaLagMsMax;
@@ -229,7 +227,7 @@ async function build(needs: BuildNeeds): Promise<{
     shutdown,
     topics,
     admin: new TopicAdmin({ ...needs, ...services, topics, reachable }),
-    retention,
+    ...startCleanup(needs, topics),
     cluster,
     stats,
     ...membersOf(needs, reachable),
@@ -241,6 +239,15 @@ async function build(needs: BuildNeeds): Promise<{
     version,
   });
   return { broker, controller, cluster };
+}
+
+/** The rounds of both cleanup policies. */
+function startCleanup(needs: BuildNeeds, topics: Topics) {
+  const retention = new Retention({ ...needs, topics, nodeId: needs.options.nodeId });
+  const compaction = new Compaction({ ...needs, topics });
+  retention.start();
+  compaction.start();
+  return { retention, compaction };
 }
 
 /** Who takes nodes in and lets them go, and who goes on without those that are lost. */

@@ -27,6 +27,7 @@ import type { PartitionLogs } from "./partition-logs.ts";
 import type { PartitionServer } from "./partition-server.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Stats, StatsVerbs } from "./stats.ts";
+import type { Compaction } from "./compaction.ts";
 import type { Retention } from "./retention.ts";
 import type { TopicAdmin } from "./topic-admin.ts";
 import type { Topics } from "./topics.ts";
@@ -51,6 +52,7 @@ export interface BrokerParts {
   readonly fences: Fences;
   readonly keyCounts: IdempotentPlacement;
   readonly retention: Retention;
+  readonly compaction: Compaction;
   readonly cluster: ClusterView;
   readonly stats: Stats;
   readonly members: MemberService;
@@ -148,6 +150,7 @@ export class LocalBroker implements Broker {
       fetch_waiters: room.count,
       retention_rounds_total: retention.rounds,
       retention_failures_total: retention.failures,
+      compaction_failures_total: this.#parts.compaction.failures,
       read_model_failed: readModel === null || readModel.failure === null ? 0 : 1,
       ...renamed(journal.metrics(), journalMetricNames),
       ...renamed(host.metrics(), { ...hostMetricNames, ...livenessMetricNames }),
@@ -177,6 +180,7 @@ export class LocalBroker implements Broker {
     room.close();
     this.#parts.stats.close();
     for (const mover of rebalancers) mover.close();
+    this.#parts.compaction.stop();
     await retention.stop();
     await logs.close();
     await shutdown.idle();

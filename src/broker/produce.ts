@@ -244,13 +244,13 @@ function rulesOf({ settings }: Topic, now: number): BatchRules {
     now,
     timestampBeforeMaxMs: settings.timestampBeforeMaxMs,
     timestampAfterMaxMs: settings.timestampAfterMaxMs,
-    compacted: false,
+    compacted: settings.compaction !== null,
   };
 }
 
-/** Whether a batch of our own builder needs no walk: it fits, and no record can be too old or too young. */
+/** Whether a batch of our own builder needs no walk: it fits, needs no keys, and no record can be too old or too young. */
 function withinRules(bytes: Uint8Array, { settings: rules }: Topic, now: number): boolean {
-  if (bytes.length > rules.maxMessageBytes) return false;
+  if (bytes.length > rules.maxMessageBytes || rules.compaction !== null) return false;
   if (rules.timestampType === "LogAppendTime") return true;
   const tooYoung = maxTimestampAt(bytes, 0) > now + rules.timestampAfterMaxMs;
   return !tooYoung && rules.timestampBeforeMaxMs >= now;

@@ -96,6 +96,22 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "The shortest session that a classic member may ask for",
   },
   {
+    name: "log.cleaner.backoff.ms",
+    type: "long",
+    default: "15000",
+    min: 1,
+    max: 2_147_483_647,
+    why: "The pause between two rounds of log compaction",
+  },
+  {
+    name: "log.cleaner.dedupe.buffer.size",
+    type: "long",
+    default: "67108864",
+    min: 1024,
+    max: 536_870_912,
+    why: "Memory for the keys of one pass of compaction, taken as needed: each costs its length and 40 bytes",
+  },
+  {
     name: "log.retention.check.interval.ms",
     type: "long",
     default: "300000",
@@ -158,6 +174,8 @@ export interface BrokerSettings {
   /** null: min(3, nodes). */
   readonly replicationFactor: number | null;
   readonly retentionCheckMs: number;
+  readonly cleanerBackoffMs: number;
+  readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
   readonly groups: GroupNumbers;
   /** Defaults of topic configs that a synonym sets, canonical. */
@@ -224,6 +242,8 @@ function typed(values: ConfigValues): BrokerSettings {
     deleteTopics: value("delete.topic.enable") === "true",
     numPartitions: numberOf(value("num.partitions")),
     replicationFactor: factor < 1 ? null : factor,
+    cleanerBackoffMs: numberOf(value("log.cleaner.backoff.ms")),
+    cleanerKeyBytesMax: numberOf(value("log.cleaner.dedupe.buffer.size")),
     retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
     groups: groupNumbers((name) => numberOf(value(name))),

@@ -15,7 +15,7 @@ export interface Synonym {
 }
 
 export type Effect =
-  | { readonly kind: "works"; readonly unbuilt?: Readonly<Record<string, string>> }
+  | { readonly kind: "works" }
   | { readonly kind: "refused"; readonly why: string }
   | { readonly kind: "no_effect"; readonly why: string };
 
@@ -31,11 +31,6 @@ export interface TopicConfig extends ValueRule {
 const works: Effect = { kind: "works" };
 const noEffect = (why: string): Effect => ({ kind: "no_effect", why });
 const refused = (why: string): Effect => ({ kind: "refused", why });
-/** Works, but for these items, each with its reason. */
-const worksExcept = (unbuilt: Readonly<Record<string, string>>): Effect => ({
-  kind: "works",
-  unbuilt,
-});
 const from = (...names: readonly string[]): readonly Synonym[] =>
   names.map((name) => ({ name, scale: 1 }));
 const timed = (ms: string, minutes: string | null, hours: string): readonly Synonym[] => [
@@ -44,7 +39,6 @@ const timed = (ms: string, minutes: string | null, hours: string): readonly Syno
   { name: hours, scale: 3_600_000 },
 ];
 
-const compaction = "log compaction is not built yet";
 const tiering = "tiered storage is not built yet";
 const throttling = "replication has no throttle yet";
 const segments = "partitions have no segment files of their own: all share the journal's files";
@@ -63,7 +57,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     values: ["compact", "delete"],
     synonyms: from("log.cleanup.policy"),
     // The empty list keeps everything for ever, as in Kafka 4.3.
-    effect: worksExcept({ compact: compaction }),
+    effect: works,
   },
   {
     name: "compression.gzip.level",
@@ -106,7 +100,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: "86400000",
     min: 0,
     synonyms: from("log.cleaner.delete.retention.ms"),
-    effect: refused(compaction),
+    effect: works,
   },
   {
     name: "errors.deadletterqueue.group.enable",
@@ -183,7 +177,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: long,
     min: 1,
     synonyms: from("log.cleaner.max.compaction.lag.ms"),
-    effect: refused(compaction),
+    effect: works,
   },
   {
     name: "max.decompressed.message.bytes",
@@ -234,7 +228,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     min: 0,
     max: 1,
     synonyms: from("log.cleaner.min.cleanable.ratio"),
-    effect: refused(compaction),
+    effect: works,
   },
   {
     name: "min.compaction.lag.ms",
@@ -242,7 +236,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: "0",
     min: 0,
     synonyms: from("log.cleaner.min.compaction.lag.ms"),
-    effect: refused(compaction),
+    effect: works,
   },
   {
     name: "min.insync.replicas",

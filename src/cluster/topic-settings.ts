@@ -9,6 +9,7 @@ import type { Codec } from "../records/batch-layout.ts";
 import { numberOf, parseValue } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
 import { topicConfigByName, topicConfigs, type TopicConfig } from "./topic-configs.ts";
+import type { CleaningPolicy } from "../journal/journal.ts";
 
 /** Config values by name, canonical. */
 export type ConfigValues = Readonly<Record<string, string>>;
@@ -25,8 +26,13 @@ export interface DescribedConfig {
 
 /** The configs that work, typed. Times in ms, sizes in bytes. */
 export interface TopicSettings {
-  /** False: nothing is deleted by time or size (an empty cleanup.policy). */
+  /** False: nothing is deleted by time or size (cleanup.policy lacks delete). */
   readonly deletes: boolean;
+  /** null: cleanup.policy lacks compact. */
+  readonly compaction: Pick<
+    CleaningPolicy,
+    "dirtyRatioMin" | "lagMsMin" | "lagMsMax" | "tombstoneMs"
+  > | null;
   /** null: for ever. */
   readonly retentionMs: number | null;
   /** null: without bound. */
@@ -64,11 +70,6 @@ export function checkValue(config: TopicConfig, text: string): ReturnType<typeof
   const { effect } = config;
   if (effect.kind === "refused" && parsed.value !== config.default)
     return { ok: false, fault: `must be ${JSON.stringify(config.default)}: ${effect.why}` };
-  if (effect.kind !== "works" || effect.unbuilt === undefined) return parsed;
-  for (const item of parsed.value.split(",")) {
-    const why = Object.hasOwn(effect.unbuilt, item) ? effect.unbuilt[item] : undefined;
-    if (why !== undefined) return { ok: false, fault: `cannot be ${JSON.stringify(item)}: ${why}` };
-  }
   return parsed;
 }
 
@@ -97,8 +98,16 @@ export function settingsOf(overrides: ConfigValues, brokerDefaults: ConfigValues
   const value = (name: string): string => effective(name, overrides, brokerDefaults);
   const number = (name: string): number => numberOf(value(name));
   const bounded = (name: string): number | null => (number(name) < 0 ? null : number(name));
+  const policies = value("cleanup.policy").split(",");
+  const compaction = {
+    dirtyRatioMin: number("min.cleanable.dirty.ratio"),
+    lagMsMin: number("min.compaction.lag.ms"),
+    lagMsMax: number("max.compaction.lag.ms"),
+    tombstoneMs: number("delete.retention.ms"),
+  };
   return {
-    deletes: value("cleanup.policy").split(",").includes("delete"),
+    deletes: policies.includes("delete"),
+    compaction: policies.includes("compact") ? compaction : null,
     retentionMs: bounded("retention.ms"),
     retentionBytes: bounded("retention.bytes"),
     maxMessageBytes: number("max.message.bytes"),

@@ -10,6 +10,8 @@ import { assert } from "../assert.ts";
 import { Fault } from "../errors.ts";
 import {
   entryKinds,
+  firstWholeIndex,
+  isCleaned,
   type Journal,
   type LogEntry,
   type LogStart,
@@ -120,7 +122,7 @@ export class Applier {
       await this.#restoreState();
     } catch (error) {
       const { journal, replica, alone } = this.#parts;
-      const whole = this.#applied === 0 && journal.state(replica).logStart.index === 1;
+      const whole = this.#applied === 0 && firstWholeIndex(journal.state(replica)) === 1;
       const damaged = error instanceof Fault && error.code === "storage_damaged";
       if (!damaged || !whole || !alone()) throw error;
       this.#restoredTo(logIndex(0));
@@ -161,6 +163,8 @@ export class Applier {
     try {
       if (this.#stopped !== null) throw this.#stopped;
       if (generation !== this.#generation) return;
+      // A leader's copy became durable a moment ago: its state takes the place of these.
+      if (page.entries.some(isCleaned)) return this.restart();
       assert(page.entries.length > 0, () => `Replay found no entry at ${this.#applied + 1}`);
       // What committed meanwhile may have been fed already.
       const fresh = this.#unseen(page.entries);

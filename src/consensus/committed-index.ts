@@ -1,15 +1,15 @@
 // The commit index that a journal proves.
 
-import type { ReplicaState } from "../journal/journal.ts";
+import { firstWholeIndex, type ReplicaState } from "../journal/journal.ts";
 import { logIndex, type LogIndex } from "../quantities.ts";
 
-/** Recorded, or covered by a durable snapshot, or below the log start. A snapshot that the recorded commit does not
+/** Recorded, or covered by a durable snapshot, or deleted, or cleaned. A snapshot that the recorded commit does not
  *  reach came from a leader, ahead of the entries that it speaks of (a snapshot of the own state machine is written with
  *  its commit index): they follow as ordinary appends, and prove nothing before. */
 export function committedIn(
-  state: Pick<ReplicaState, "hardState" | "snapshotIndex" | "lastIndex" | "logStart">,
+  state: Pick<ReplicaState, "hardState" | "snapshotIndex" | "lastIndex" | "logStart" | "cleaned">,
 ): LogIndex {
-  const { hardState, snapshotIndex, lastIndex, logStart } = state;
+  const { hardState, snapshotIndex, lastIndex } = state;
   const covered = snapshotIndex <= lastIndex ? snapshotIndex : 0;
-  return logIndex(Math.max(hardState.commit, covered, logStart.index - 1));
+  return logIndex(Math.max(hardState.commit, covered, firstWholeIndex(state) - 1));
 }

@@ -42,6 +42,7 @@ import { toLogEntry, type Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { StateMachine } from "./replica.ts";
 import { StateStore } from "./state-store.ts";
+import { firstWholeIndex } from "../journal/journal.ts";
 
 export interface DurableLogParts {
   readonly context: ReplicaContext;
@@ -145,6 +146,7 @@ export class DurableLog {
     try {
       await this.#parts.context.journal.enqueue(write);
     } finally {
+      void write.copy?.close();
       this.#writes -= 1;
       if (this.#writes === 0) this.#idle();
     }
@@ -193,8 +195,9 @@ export class DurableLog {
 
   /** A leader's snapshot is durable: the machine and the readers go on from there. */
   installed(snapshot: Snapshot): void {
-    const { reset, logStartOffset } = openSnapshot(snapshot)!;
-    this.#beginAt({ ...reset, offset: logStartOffset });
+    const { reset, logStartOffset, hasCopy } = openSnapshot(snapshot)!;
+    const start = hasCopy === true ? this.#stored.logStart : { ...reset, offset: logStartOffset };
+    this.#beginAt(start, snapshot);
   }
 
   /** The core is gone, and with it what it believed beyond what is durable. */
@@ -218,11 +221,11 @@ export class DurableLog {
     this.highWatermark = offset(Math.max(this.highWatermark, end));
   }
 
-  /** The log begins there: what it had before is all committed. */
-  #beginAt(start: LogStart): void {
+  /** The log begins there, and is committed up to the snapshot's entry. */
+  #beginAt(start: LogStart, snapshot: Pick<Snapshot, "index" | "term">): void {
     this.feed.restart();
     this.starts.found(start);
-    this.#commitTo(start.index - 1, start.prevTerm);
+    this.#commitTo(snapshot.index, snapshot.term);
     this.highWatermark = offset(Math.max(this.highWatermark, start.offset));
   }
 
@@ -240,7 +243,12 @@ export class DurableLog {
     this.configurations.fellBack(configuration, lastIndex);
     this.#parts.context.journal.applied(this.#parts.number, lastIndex);
     // A leader's snapshot became durable when the core that wanted it was gone already.
-    if (logStart.index > this.commitIndex + 1) this.#beginAt(logStart);
+    const index = logIndex(firstWholeIndex(this.#stored) - 1);
+    if (index <= this.commitIndex) return;
+    this.#beginAt(logStart, {
+      index,
+      term: this.#parts.context.journal.term(this.#parts.number, index)!,
+    });
   }
 
   /** The commit index and the configuration, with the last part of the machine's state. */
@@ -287,12 +295,13 @@ export class DurableLog {
     return new Fault("storage_damaged", detail, { members: { logId, index, offset: end } });
   }
 
-  #install(snapshot: Snapshot): Pick<ReplicaWrite, "reset" | "state"> {
+  #install(snapshot: Snapshot): Pick<ReplicaWrite, "reset" | "copy" | "state"> {
     const installs = openSnapshot(snapshot);
     assert(installs !== null, "A snapshot was opened before the core had it");
     this.configurations.told(installs.configurationIndex, snapshot.confState);
     this.states.installing();
-    return { reset: installs.reset, state: installs.part };
+    const copy = installs.hasCopy === true ? this.states.copies.detach() : undefined;
+    return { reset: installs.reset, state: installs.part, ...(copy && { copy }) };
   }
 
   /** False: a snapshot overtakes the entry. A change whose outcome was told before is passed over. */

@@ -30,8 +30,8 @@ import { releaseBatches, type Payload } from "./payload.ts";
 import { AgreedClock } from "./liveness/agreed-clock.ts";
 import { unfitWords } from "./liveness/node-health.ts";
 import { MessageSender } from "./wire/message-sender.ts";
-import { inLevel, packetKinds, type PacketWay } from "./wire/packet-kinds.ts";
-import { decodeStatePacket, isStatePacket } from "./wire/state-packets.ts";
+import { inLevel, type PacketWay } from "./wire/packet-kinds.ts";
+import { decodeStatePacket, isStatePacket, partIn } from "./wire/state-packets.ts";
 import { committedIn } from "./committed-index.ts";
 import { damageOf, lostTail } from "./replica-faults.ts";
 import { Recollection } from "./recollection.ts";
@@ -248,8 +248,7 @@ export class Host implements ReplicaHost {
     const { nodeId } = this.#context;
     if (isStatePacket(packet)) {
       const mark = decodeStatePacket(packet, nodeId);
-      const part = packet.head[0] === packetKinds.statePart ? packet.body : null;
-      if (mark.ok) this.#addressee(mark.logId, mark.to)?.onState(mark, part);
+      if (mark.ok) this.#addressee(mark.logId, mark.to)?.onState(mark, partIn(packet, mark));
       else this.#counters.packetsRefused += 1;
       return;
     }

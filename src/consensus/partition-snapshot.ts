@@ -16,7 +16,8 @@ import type { Snapshot } from "../../raft/types.ts";
 import type { LogStart, StatePart } from "../journal/journal.ts";
 import { logIndex, offset, term, type LogIndex, type Offset } from "../quantities.ts";
 
-const version = 2;
+/** Of a snapshot that follows a copy of the compacted log, and stands at its end, the version is another. */
+const versions = { plain: 2, behindCopy: 3 } as const;
 const numbersInIt = 7;
 
 export interface SnapshotFacts {
@@ -25,6 +26,8 @@ export interface SnapshotFacts {
   /** Base offset of the entry at the log start, at most the first readable one. */
   readonly baseOffset: Offset;
   readonly logStartOffset: Offset;
+  /** The entries up to the snapshot came ahead as a copy, whose head tells the log start. */
+  readonly hasCopy?: boolean;
 }
 
 export interface LastPart {
@@ -46,6 +49,7 @@ export interface InstalledSnapshot extends SnapshotFacts {
 export function encodeSnapshotData(of: SnapshotFacts & LastPart): Uint8Array {
   const { stateIndex, configurationIndex, baseOffset, logStartOffset } = of;
   const facts = [stateIndex, configurationIndex, baseOffset, logStartOffset];
+  const version = of.hasCopy === true ? versions.behindCopy : versions.plain;
   return pack([version, ...facts, of.transfer, of.number, of.bytes]);
 }
 
@@ -61,6 +65,7 @@ export function openSnapshot({ index, term: at, data }: Snapshot): InstalledSnap
     baseOffset: offset(baseOffset),
     logStartOffset: offset(logStartOffset),
     reset: { index: logIndex(index + 1), prevTerm: term(at), offset: offset(baseOffset) },
+    hasCopy: values[0] === versions.behindCopy,
     transfer,
     part: { index: logIndex(stateIndex), number, last: true, bytes: values[numbersInIt] },
   };
@@ -82,7 +87,7 @@ function isValues(values: unknown): values is Values {
   return (
     Array.isArray(values) &&
     values.length === numbersInIt + 1 &&
-    values[0] === version &&
+    (values[0] === versions.plain || values[0] === versions.behindCopy) &&
     values.slice(0, numbersInIt).every((value) => Number.isSafeInteger(value) && value >= 0) &&
     values[numbersInIt] instanceof Uint8Array
   );

@@ -83,6 +83,8 @@ export class RaftDriver {
     this.#snapshots = new SnapshotSource(context.journal, number, log);
     this.sendings = new StateSendings({
       context,
+      replica: number,
+      isSoleVoter: () => log.isSoleVoter,
       logId,
       onEnd: (to, outcome) => this.inTurn((node) => node.reportSnapshot(to, outcome)),
     });

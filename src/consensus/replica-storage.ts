@@ -19,7 +19,7 @@ import type {
   Storage,
 } from "../../raft/types.ts";
 import { assert } from "../assert.ts";
-import { entryKinds, type Journal, type LogEntry } from "../journal/journal.ts";
+import { entryKinds, firstWholeIndex, type Journal, type LogEntry } from "../journal/journal.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { CatchUpReads, EntriesWanted } from "./catch-up.ts";
 import { decodeChange } from "./membership-change.ts";
@@ -57,7 +57,7 @@ export class ReplicaStorage implements Storage<Payload> {
   }
 
   firstIndex(): number {
-    return this.#parts.journal.state(this.#parts.replica).logStart.index;
+    return firstWholeIndex(this.#parts.journal.state(this.#parts.replica));
   }
 
   lastIndex(): number {

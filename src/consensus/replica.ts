@@ -143,6 +143,8 @@ export interface Replica {
   readonly nextOffset: Offset;
   /** The newest applied log start; the journal's own may lag behind it. */
   readonly logStart: LogStart;
+  /** save() makes the state machine's state durable, loading it if need be. Rejects with a Fault. */
+  readonly states: { save(): Promise<void> };
 
   /** The time that an entry proposed now would carry: max(own clock, previous entry's time), ms. */
   clock(): number;

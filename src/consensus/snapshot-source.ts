@@ -1,11 +1,11 @@
 // Where a leader takes the snapshot from that a follower needs whose entries are gone (partition-snapshot.ts).
 //
-// Promise: synchronous; "unavailable" while the state is not loaded or the first entry's offset is being read, which
+// Promise: synchronous; "unavailable" while the state is not loaded, the log is being cleaned or the first entry's offset is being read, which
 // the core asks for again at the follower's next sign of life. Left to others: sending it, reporting how that went.
 
 import type { Snapshot } from "../../raft/types.ts";
-import type { Journal } from "../journal/journal.ts";
-import { offset, type Offset, type LocalReplicaId } from "../quantities.ts";
+import { firstWholeIndex, type Journal } from "../journal/journal.ts";
+import { logIndex, offset, type Offset, type LocalReplicaId } from "../quantities.ts";
 import type { DurableLog } from "./durable-log.ts";
 import type { OutgoingState } from "./state-sending.ts";
 import { readForFollower } from "./catch-up.ts";
@@ -26,22 +26,26 @@ export class SnapshotSource {
 
   take(): Snapshot | "unavailable" {
     const { feed, configurations, starts } = this.#log;
-    const { logStart } = this.#journal.state(this.#replica);
+    const state = this.#journal.state(this.#replica);
+    if (state.isBeingCleaned) return "unavailable";
     if (!feed.loaded) {
       feed.load().catch(() => undefined);
       return "unavailable";
     }
-    const baseOffset = this.#baseOffset(logStart.index);
+    const index = logIndex(firstWholeIndex(state) - 1);
+    const hasCopy = index >= state.logStart.index;
+    const baseOffset = hasCopy ? offset(state.cleaned.offset) : this.#baseOffset(index + 1);
     if (baseOffset === null) return "unavailable";
     const data: OutgoingState = {
       stateIndex: feed.applied,
       configurationIndex: configurations.index,
       baseOffset,
       logStartOffset: offset(Math.max(baseOffset, starts.current.offset)),
+      hasCopy,
       parts: feed.snapshot(starts.current),
     };
     const { state: confState } = configurations;
-    return { index: logStart.index - 1, term: logStart.prevTerm, confState, data };
+    return { index, term: this.#journal.term(this.#replica, index)!, confState, data };
   }
 
   #baseOffset(index: number): Offset | null {

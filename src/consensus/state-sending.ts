@@ -3,6 +3,8 @@
 //   leader    part 0, part 1 ------------> part 2 -> ... ------> MsgSnap with the last part
 //   follower  each is durable: "1 next", "2 next" ...            one write: the log begins anew, the state counts
 //
+// Of a compacted log a copy goes first, a page at a time, as the follower asks for them (copy-store.ts).
+//
 // Promise: at most windowParts parts of a state are under way, so neither the lane nor the follower's memory grow with
 // it; the core hears once how it went: the last part has left, or the follower lost what it had, was silent for long,
 // or cannot be reached. Left to others: the frozen state (snapshot-source.ts), the other end (state-store.ts).
@@ -14,6 +16,11 @@ import type { Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { NumberedPart } from "./state-parts.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
+import { Fault } from "../errors.ts";
+import { packCopy } from "../journal/control-rows.ts";
+import type { OutgoingCopy } from "../journal/journal.ts";
+import type { LocalReplicaId } from "../quantities.ts";
+import { encodeBlocks } from "./wire/block-pages.ts";
 
 /** Two: one is written while the other travels. */
 const windowParts = 2;
@@ -30,6 +37,8 @@ interface Sending {
   readonly snapshot: Snapshot;
   readonly state: OutgoingState;
   readonly transfer: number;
+  /** Held to the end, so that the entries behind it are still there; null: the log is not compacted. */
+  readonly copy: OutgoingCopy | null;
   next: NumberedPart;
   /** The follower has all parts below. */
   taken: number;
@@ -39,6 +48,9 @@ interface Sending {
 export interface StateSendingsParts {
   readonly context: ReplicaContext;
   readonly logId: string;
+  readonly replica: LocalReplicaId;
+  /** Nobody else has what is lost here. */
+  readonly isSoleVoter: () => boolean;
   readonly onEnd: (to: number, outcome: "finished" | "failed") => void;
 }
 
@@ -53,7 +65,7 @@ export class StateSendings {
 
   /** The core wants this MsgSnap sent. */
   begin(message: Message<Payload>): void {
-    const { counters } = this.#parts.context;
+    const { counters, journal } = this.#parts.context;
     const snapshot = message.snapshot!;
     const state = snapshot.data as OutgoingState;
     // The core has given up the one before by itself; a word of its end would be taken for this one's.
@@ -63,15 +75,20 @@ export class StateSendings {
     counters.snapshotsUnderWay += 1;
     const transfer = counters.snapshotsSent;
     const next = state.parts.next().value!;
-    const sending = { message, snapshot, state, transfer, next, taken: 0, timer: null };
+    const copy = state.hasCopy === true ? journal.copies.send(this.#parts.replica) : null;
+    const sending = { message, snapshot, state, transfer, copy, next, taken: 0, timer: null };
     this.#underWay.set(message.to, sending);
-    this.#goOn(sending);
+    if (state.hasCopy !== true) this.#goOn(sending);
+    else if (copy?.head.cleaned.index !== snapshot.index) this.#end(sending, "failed");
+    else this.#sendPage(sending, 0, packCopy(copy.version, copy.head));
   }
 
   /** A follower says which part it wants next; 0 when it has lost what it had. */
-  wanted({ from, transfer, number }: StateMark): void {
+  wanted(mark: StateMark): void {
+    const { of, from, transfer, number } = mark;
     const sending = this.#underWay.get(from);
     if (sending?.transfer !== transfer) return;
+    if (of === "copy" && number > 0) return void this.#copyOn(sending, mark);
     if (number <= sending.taken) {
       this.#end(sending, "failed");
       return;
@@ -91,6 +108,38 @@ export class StateSendings {
     for (const sending of this.#underWay.values()) this.#forget(sending);
   }
 
+  async #copyOn(sending: Sending, { index, number }: StateMark): Promise<void> {
+    const { logId, isSoleVoter } = this.#parts;
+    const { copy, snapshot, message } = sending;
+    if (copy === null) return;
+    if (index > snapshot.index) return this.#goOn(sending);
+    try {
+      const blocks = await copy.read(index, { lost: isSoleVoter() ? "skip" : "fail" });
+      if (this.#underWay.get(message.to) === sending)
+        this.#sendPage(sending, number, encodeBlocks(logId, blocks));
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      this.#end(sending, "failed");
+    }
+  }
+
+  #sendPage(sending: Sending, number: number, bytes: Uint8Array): void {
+    const { context, logId } = this.#parts;
+    const { from, to } = sending.message;
+    const mark = {
+      of: "copy",
+      logId,
+      from,
+      to,
+      transfer: sending.transfer,
+      index: 0,
+      number,
+    } as const;
+    sending.timer?.cancel();
+    sending.timer = context.world.setTimer(silenceMsMax, () => this.#end(sending, "failed"));
+    if (!context.sender.sendState(to, encodeStatePacket(mark, bytes))) this.#end(sending, "failed");
+  }
+
   #goOn(sending: Sending): void {
     const { context, logId } = this.#parts;
     const { message, state, transfer, taken } = sending;
@@ -98,7 +147,15 @@ export class StateSendings {
     sending.timer?.cancel();
     while (!sending.next.last && sending.next.number < taken + windowParts) {
       const { number, bytes } = sending.next;
-      const mark = { logId, from, to, transfer, index: state.stateIndex, number };
+      const mark: StateMark = {
+        of: "state",
+        logId,
+        from,
+        to,
+        transfer,
+        index: state.stateIndex,
+        number,
+      };
       if (!context.sender.sendState(to, encodeStatePacket(mark, bytes))) {
         this.#end(sending, "failed");
         return;
@@ -130,6 +187,7 @@ export class StateSendings {
     const { to } = sending.message;
     if (this.#underWay.get(to) !== sending) return false;
     this.#underWay.delete(to);
+    sending.copy?.release();
     sending.timer?.cancel();
     this.#parts.context.counters.snapshotsUnderWay -= 1;
     return true;

@@ -17,6 +17,7 @@ import { openSnapshot } from "./partition-snapshot.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { NumberedPart } from "./state-parts.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
+import { CopyStore } from "./copy-store.ts";
 
 export interface StateStoreParts {
   readonly context: ReplicaContext;
@@ -45,6 +46,8 @@ interface Arriving {
 const nobody: Arriving = { from: 0, transfer: 0, next: 0, durable: 0 };
 
 export class StateStore {
+  /** What goes ahead of the state of a compacted log. */
+  readonly copies: CopyStore;
   readonly #parts: StateStoreParts;
   /** States and parts one after the other. */
   #jobs: Promise<unknown> = Promise.resolve();
@@ -54,6 +57,7 @@ export class StateStore {
 
   constructor(parts: StateStoreParts) {
     this.#parts = parts;
+    this.copies = new CopyStore(parts);
   }
 
   /** The machine has seen everything and its state is newer than the saved one. */
@@ -68,8 +72,10 @@ export class StateStore {
     return this.#after(() => this.#save());
   }
 
-  /** A part of a leader's state; the bytes are borrowed. */
+  /** A part of a leader's state, or of its copy; the bytes are borrowed. */
   take(mark: StateMark, bytes: Uint8Array): void {
+    if (mark.of === "copy") return void this.copies.take(mark, bytes);
+    this.copies.heard();
     const { received } = this.#parts.context;
     const { from, transfer, number } = mark;
     if (number === 0 && !this.#parts.installs())
@@ -97,7 +103,8 @@ export class StateStore {
   holds(from: number, snapshot: Snapshot): boolean {
     const opened = openSnapshot(snapshot);
     if (opened === null) return false;
-    const { part, transfer } = opened;
+    const { part, transfer, hasCopy } = opened;
+    if (hasCopy === true && !this.copies.holds({ from, index: snapshot.index })) return false;
     if (part.number === 0) return true;
     const { from: sender, transfer: its, durable } = this.#arriving ?? nobody;
     return sender === from && its === transfer && durable === part.number;
@@ -122,6 +129,7 @@ export class StateStore {
   async #save(): Promise<void> {
     const { context, replica, feed, freeze } = this.#parts;
     await this.#settled();
+    if (feed.stopped !== null) throw feed.stopped;
     while (!feed.loaded) await feed.load();
     const index = feed.applied;
     if (index <= this.#storedIndex) {

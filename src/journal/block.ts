@@ -2,8 +2,10 @@
 //
 //   entries   | sum of the numbers and heads u32 | head | head ...
 //   head      | flags | term + | records | time + | max timestamp | meta: length, bytes | batch length |
-//   flags     | 7 max timestamp | 6 batch | 5 meta | 2..0 kind |
+//   flags     | 7 max timestamp | 6 batch | 5 meta | 4 cleaned | 2..0 kind |
 //   batches   Kafka's record batches, back to back: as they came, as they are served
+//
+// A cleaned block has one head, of the kind gap, for its whole range of indexes and offsets.
 //
 // "+": the difference to the entry before; max timestamp: to the entry's time. Index and offset follow from the block's
 // own. Promise: entries come back as they were added; the block's sum covers the log's id, the numbers and every byte, so
@@ -15,7 +17,8 @@ import { putInt32, uint32At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { VarintReader, writeVarlong } from "../bytes/varint.ts";
-import type { EntryKind, LogEntry } from "./journal.ts";
+import { joinBytes } from "../bytes/join.ts";
+import { entryKinds, isCleaned, type EntryKind, type LogEntry } from "./journal.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 
 /** A run of a log's entries, without a hole. */
@@ -36,13 +39,13 @@ export interface Block extends Run {
 }
 
 /** What a block keeps of an entry beside its batch. */
-export type EntryHead = Omit<LogEntry, "batch" | "kind"> & { readonly kind: number };
+export type EntryHead = Omit<LogEntry, "batch" | "kind" | "firstIndex"> & { readonly kind: number };
 
 /** Entries that were read one by one cost 22 CPU s a GB of small records, blocks of this size 2.2; larger ones gain
  *  nothing, and a small read pays for all of it. */
 export const blockBytesMax = 64 * 1024;
 
-const flag = { kind: 0x07, meta: 0x20, batch: 0x40, maxTimestamp: 0x80 } as const;
+const flag = { kind: 0x07, cleaned: 0x10, meta: 0x20, batch: 0x40, maxTimestamp: 0x80 } as const;
 /** Flags and five numbers, without meta. */
 const headBytesMax = 51;
 /** Before the first head. */
@@ -50,8 +53,8 @@ const sumBytes = 4;
 
 /** Gathers entries into blocks. What finish() gives is borrowed until the next add(). */
 export class BlockBuilder {
-  #entries = new Uint8Array(4 * 1024);
-  #batches = new Uint8Array(blockBytesMax);
+  #entries = new Uint8Array(64);
+  #batches = new Uint8Array(0);
   #headBytes = sumBytes;
   #batchBytes = 0;
   #first: EntryHead | null = null;
@@ -142,6 +145,64 @@ export class BlockBuilder {
   }
 }
 
+/** A run with term and time of its last entry. */
+type CleanedRun = Run & Pick<LogEntry, "term" | "time">;
+
+/** From the first entry to the last, with the last one's largest timestamp. */
+export const runOf = ([first, last]: readonly [LogEntry, LogEntry]): CleanedRun => ({
+  firstIndex: first.firstIndex ?? first.index,
+  lastIndex: last.index,
+  firstOffset: first.baseOffset,
+  nextOffset: last.baseOffset + last.offsetCount,
+  maxTimestamp: last.maxTimestamp,
+  term: last.term,
+  time: last.time,
+});
+
+/** The block of the batches that compaction has left of a run; owned by the caller. */
+export function cleanedBlock(run: CleanedRun, left: readonly Uint8Array[]): Block {
+  const { firstIndex, lastIndex, firstOffset, nextOffset } = run;
+  const batches = joinBytes(left);
+  const builder = new BlockBuilder();
+  const place = { index: logIndex(lastIndex), baseOffset: offset(firstOffset) };
+  const head = { kind: entryKinds.gap | flag.cleaned, offsetCount: nextOffset - firstOffset };
+  builder.add({ ...run, ...place, ...head, meta: null }, batches.length);
+  const block = { ...builder.finish(), firstIndex, batches };
+  putInt32(block.entries, 0, headsSum(block));
+  return block;
+}
+
+export const isCleanedBlock = ({ entries }: Block): boolean =>
+  (entries[sumBytes] & flag.cleaned) !== 0;
+
+/** Consecutive entries as blocks, which the caller owns. */
+export function blocksOfEntries(entries: readonly LogEntry[]): Block[] {
+  const blocks: Block[] = [];
+  let builder = new BlockBuilder();
+  for (const entry of entries) {
+    const bytes = entry.batch?.bytes ?? new Uint8Array(0);
+    if (!builder.empty && (isCleaned(entry) || !builder.takes(entry, bytes.length))) {
+      blocks.push(builder.finish());
+      builder = new BlockBuilder();
+    }
+    if (isCleaned(entry)) blocks.push(cleanedBlock(runOf([entry, entry]), [bytes]));
+    else {
+      builder.room(bytes.length).set(bytes);
+      builder.add(entry, bytes.length);
+    }
+  }
+  return builder.empty ? blocks : [...blocks, builder.finish()];
+}
+
+/** The entries of a block that lie within the indexes, both inclusive. */
+export function blocksWithin(block: Block, range: Pick<Run, "firstIndex" | "lastIndex">): Block[] {
+  const { firstIndex, lastIndex } = range;
+  if (block.firstIndex >= firstIndex && block.lastIndex <= lastIndex) return [block];
+  if (block.lastIndex < firstIndex || block.firstIndex > lastIndex) return [];
+  const entries = [...entriesOf(block)];
+  return blocksOfEntries(entries.filter(({ index }) => index >= firstIndex && index <= lastIndex));
+}
+
 function grown(bytes: Uint8Array, used: number, wanted: number): Uint8Array<ArrayBuffer> {
   const larger = new Uint8Array(Math.max(2 * bytes.length, wanted));
   larger.set(bytes.subarray(0, used));
@@ -162,7 +223,7 @@ export function* entriesOf(block: Block): Generator<LogEntry, void, undefined> {
     const meta = (flags & flag.meta) === 0 ? null : readMeta(reader);
     const batchBytes = (flags & flag.batch) === 0 ? 0 : reader.varlong();
     assert(!reader.failed, () => `Cannot read entry ${index}: its head passes the block's end`);
-    yield {
+    const entry = {
       index: logIndex(index),
       term: term(epoch),
       kind: (flags & flag.kind) as EntryKind,
@@ -173,6 +234,11 @@ export function* entriesOf(block: Block): Generator<LogEntry, void, undefined> {
       meta,
       batch: batchBytes === 0 ? null : privateSlice(batches.subarray(at, at + batchBytes)),
     };
+    if ((flags & flag.cleaned) !== 0) {
+      yield { ...entry, firstIndex: entry.index, index: logIndex(block.lastIndex) };
+      return;
+    }
+    yield entry;
     next += offsetCount;
     at += batchBytes;
   }
@@ -196,7 +262,7 @@ export function blockSum(seed: number, block: Block): number {
 const headsSum = (block: Block): number =>
   crc32c(block.entries.subarray(sumBytes), numbersSum(0, numbersOf(block)));
 
-const numbersOf = (run: Run): number[] => [
+export const numbersOf = (run: Run): number[] => [
   run.firstIndex,
   run.lastIndex,
   run.firstOffset,

@@ -196,9 +196,13 @@ export class Catalogue {
   drop(dead: readonly Dead[]): void {
     this.#change(() => {
       const touched = new Set<string>();
-      for (const { log, firstIndex, stateIndex } of dead) {
+      for (const { log, firstIndex, stateIndex, rewritten } of dead) {
         const below = Math.min(firstIndex, Number.MAX_SAFE_INTEGER);
         this.#delete("segment", "log = ? AND last_idx < ?", [log, below], touched);
+        if (rewritten !== undefined && rewritten.index >= firstIndex) {
+          const older = "log = ? AND first_idx <= ? AND CAST(file AS INTEGER) < ?";
+          this.#delete("segment", older, [log, rewritten.index, rewritten.job], touched);
+        }
         const state = firstIndex === Infinity ? below : stateIndex;
         this.#delete("state", "log = ? AND idx < ?", [log, state], touched);
       }

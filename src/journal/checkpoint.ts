@@ -5,7 +5,7 @@
 //
 //   log     [number, id, incarnation], [term, vote, commit], [start index, term before it, start offset],
 //           [last index, last term, next offset, last time], [sealed up to, bytes], configuration, epochs, state, unfinished
-//           state, damage                                                           about 120 bytes, packed with msgpackr
+//           state, damage, compaction                                               about 120 bytes, packed with msgpackr
 //
 // Promise: the newest checkpoint and the rows behind it are all that a start needs to know of older files. A log keeps
 // its packed bytes until it changes: 10,000 logs take 2.5 ms instead of 46. Left to others: that it is written twice, a
@@ -13,9 +13,9 @@
 
 import { pack } from "msgpackr/pack";
 import { unpackMultiple } from "msgpackr/unpack";
-import type { EpochStart } from "./journal.ts";
+import { cleanedNumbers, cleanedOf, neverCleaned } from "./cleaning/cleaned.ts";
 import { logIndex, offset, localReplicaId, term } from "../quantities.ts";
-import { bytesOrNull, controlRow } from "./control-rows.ts";
+import { bytesOrNull, controlRow, epochNumbers, epochsOf } from "./control-rows.ts";
 import type { LogRow } from "./frame.ts";
 import { keepHole, type LogTable, type RowFacts } from "./log-table.ts";
 import { ReplicaLog, type DamagedRange, type StoredState } from "./replica-log.ts";
@@ -43,6 +43,7 @@ export function followCheckpoint(table: LogTable, { baseOffset, meta }: RowFacts
     const log = unpackLog(image as PackedLog);
     log.packed = meta.subarray(start, end);
     table.logs.set(log.replica, log);
+    if (log.sealedAs !== log.replica) table.copied.set(log.sealedAs, log);
   });
 }
 
@@ -59,6 +60,8 @@ type PackedLog = readonly [
   state: PackedState,
   partial: PackedState,
   damage: readonly DamagedRange[],
+  /** Of a log that was ever cleaned. */
+  compaction?: readonly [sealedAs: number, ...cleaned: number[]],
 ];
 
 function packLog(log: ReplicaLog): Uint8Array {
@@ -70,12 +73,13 @@ function packLog(log: ReplicaLog): Uint8Array {
     [log.lastIndex, log.lastTerm, log.nextOffset, log.lastTime],
     [log.sealedIndex, log.sealedBytes, log.flatOffset],
     log.configuration,
-    log.epochs.flatMap((epoch) => [epoch.term, epoch.index, epoch.offset]),
+    epochNumbers(log.epochs),
     packState(log.state),
     packState(log.partial),
     log.damagedRanges,
   ];
-  return pack(packed);
+  if (log.cleaned === neverCleaned) return pack(packed);
+  return pack([...packed, [log.sealedAs, ...cleanedNumbers(log.cleaned)]]);
 }
 
 const packState = (state: StoredState | null): PackedState =>
@@ -95,20 +99,17 @@ function unpackLog(image: PackedLog): ReplicaLog {
   log.lastIndex = logIndex(last[0]);
   log.lastTerm = term(last[1]);
   log.lastTime = last[3];
-  log.epochs = unpackEpochs(image[6]);
+  log.epochs = epochsOf(image[6]);
   log.state = unpackState(image[7]);
   log.partial = unpackState(image[8]);
+  if (image[10] !== undefined) {
+    const [sealedAs, ...cleaned] = image[10];
+    log.sealedAs = sealedAs;
+    log.cleaned = cleanedOf(cleaned);
+  }
   for (const range of image[9]) log.noteDamage(range);
   return log;
 }
 
 const unpackState = (packed: PackedState): StoredState | null =>
   packed && { index: packed[0], parts: Array.from({ length: packed[1] }, () => null) };
-
-function unpackEpochs(flat: readonly number[]): EpochStart[] {
-  return Array.from({ length: flat.length / 3 }, (_, i) => ({
-    term: term(flat[i * 3]),
-    index: logIndex(flat[i * 3 + 1]),
-    offset: offset(flat[i * 3 + 2]),
-  }));
-}

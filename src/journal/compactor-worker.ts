@@ -11,9 +11,12 @@ import type { FlatFile } from "./flat-source.ts";
 import { LibsqlFiles } from "./segment-file.ts";
 import { SegmentKeeper } from "./segment-keeper.ts";
 import type { Dead, LivingLog, SealJob, Sealed } from "./segments.ts";
+import type { CleanResult, LogName } from "./segments.ts";
+import type { Block } from "./block.ts";
+import type { CleanEnd, CleanJob, CleanSteps } from "./cleaning/clean-pass.ts";
 
-/** What a step came to: null while there is more to do. */
-export type StepAnswer<T> = { readonly value: T } | null;
+/** What a step came to. Only a pass of compaction tells something before it is done. */
+export type StepAnswer<T> = IteratorResult<CleanEnd | void, T>;
 
 export interface SegmentFolders {
   /** Where the flat files lie. */
@@ -25,6 +28,7 @@ export interface SegmentFolders {
 let keeper: SegmentKeeper | null = null;
 let writing: Iterator<void, Sealed> | null = null;
 let merging: Iterator<void, boolean> | null = null;
+let cleaning: CleanSteps<CleanResult> | null = null;
 
 const verbs = {
   open: ({ folders, logs }: { folders: SegmentFolders; logs: readonly LivingLog[] }) =>
@@ -40,6 +44,10 @@ const verbs = {
   write: (job: SealJob | null) => step((writing = job === null ? writing : opened().write(job))),
   merge: (roomBytes: number | null) =>
     step((merging = roomBytes === null ? merging : opened().merge(roomBytes))),
+  clean: (job: CleanJob | null) => step((cleaning = job === null ? cleaning : opened().clean(job))),
+  /** In one step: a peer waits for it. */
+  adopt: ({ name, blocks }: { name: LogName; blocks: readonly Block[] }): void =>
+    storageFaults(() => void Array.from(opened().adopt(name, blocks))),
   drop: (dead: readonly Dead[]) => storageFaults(() => opened().drop(dead)),
   deadFiles: () => opened().deadFiles(),
   remove: (names: readonly string[]): void => storageFaults(() => opened().remove(names)),
@@ -52,10 +60,9 @@ function opened(): SegmentKeeper {
   return keeper;
 }
 
-function step<T>(job: Iterator<void, T> | null): StepAnswer<T> {
+function step<T>(job: Iterator<CleanEnd | void, T> | null): StepAnswer<T> {
   assert(job !== null, "Cannot go on with a job: none is under way");
-  const { done, value } = storageFaults(() => job.next());
-  return done === true ? { value } : null;
+  return storageFaults(() => job.next());
 }
 
 function openFlat(path: string): FlatFile {

@@ -2,7 +2,7 @@
 //
 //   a file is full --> segments.write() --> rows `sealed` and `moved` are durable --> the file is deleted
 //   a log start moved, a log ended --> its row is durable --> segments.drop()
-//   neither --> segments.merge(), which stops for both
+//   neither --> segments.merge(), or a pass of compaction, which stop for both
 //
 // Promise: it pauses while the flush queue is long, unless the writer waits for it (two full files at most). What
 // cannot be done now is tried again and named in troubles(), and the writer does not wait for that. Left to others: the copy (segments.ts), what lives
@@ -13,7 +13,8 @@ import type { World } from "../world.ts";
 import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
-import type { Dead, LivingLog, LogBytes, Segments } from "./segments.ts";
+import type { Dead, LivingLog, LogBytes, LogName, Segments } from "./segments.ts";
+import type { Block } from "./block.ts";
 
 /** Full files that may wait before the writer does. */
 const fullFilesMax = 2;
@@ -114,6 +115,29 @@ export class Compactor {
     });
   }
 
+  /** Runs a long job between merges. It awaits `turn` between its steps, which gives way to sealing and to flushes. */
+  inBackground(job: (turn: () => Promise<void>) => Promise<void>): Promise<void> {
+    const turn = async (): Promise<void> => {
+      await new Promise<void>((resolve) => this.#parts.world.defer(resolve));
+      await this.#backgroundTurn();
+      await this.#ready();
+    };
+    const done = this.#merging.then(turn).then(() => job(turn));
+    this.#merging = done.catch(() => undefined);
+    return done;
+  }
+
+  /** Segments.adopt(), with the segments open. */
+  async adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
+    await this.#ready();
+    await this.#parts.segments.adopt(name, blocks);
+  }
+
+  async #ready(): Promise<void> {
+    if (!this.#opened && !this.#closed) await this.#open();
+    if (this.#closed) throw new Fault("shutting_down", "Cannot write segments: closing");
+  }
+
   /** What it could not do, for people. */
   troubles(): readonly string[] {
     return this.#trouble === null ? [] : [this.#trouble.message];
@@ -178,12 +202,12 @@ export class Compactor {
 
   /** First index behind sealedIndex that segments do not have whole either. */
   async #sealedEnd(log: ReplicaLog): Promise<number> {
-    const { replica, logId } = log;
+    const { sealedAs, logId } = log;
     const endIndex = unplacedEnd(log);
     let index = log.rows.first;
     while (index < endIndex) {
       const from = { index };
-      const read = { log: replica, logId, from, endIndex, maxBytes: pageBytes, dataOnly: false };
+      const read = { log: sealedAs, logId, from, endIndex, maxBytes: pageBytes, dataOnly: false };
       const { nextIndex, damage } = await this.#parts.segments.read(read);
       if (damage !== null || nextIndex <= index) return nextIndex;
       index = nextIndex;
@@ -201,11 +225,13 @@ export class Compactor {
 
   async #openSegments(): Promise<void> {
     const { segments, table, onDamage } = this.#parts;
-    const logs = [...table.logs.values()].map(livingLog);
+    const logs = [...table.logs.values()].flatMap(livingLogs);
+    for (const log of table.reserved)
+      logs.push({ log, logId: "", firstIndex: 1, stateIndex: 0, sealedIndex: 0 });
     const { bytes, damage } = await segments.open(logs);
     this.#follow(bytes);
     for (const range of damage) {
-      const log = table.logs.get(range.log);
+      const log = table.sealedAs(range.log);
       if (log?.noteDamage(range) === true) onDamage(log, range);
     }
     this.#opened = true;
@@ -241,8 +267,10 @@ export class Compactor {
   async #dropDead(): Promise<void> {
     const logs = [...this.#dead.values()];
     this.#dead.clear();
+    const replaced = logs.map((log) => log.replaced.length);
     try {
-      this.#follow(await this.#parts.segments.drop(logs.map(deadOf)));
+      this.#follow(await this.#parts.segments.drop(logs.flatMap(deadOf)));
+      logs.forEach((log, i) => log.replaced.splice(0, replaced[i]));
     } catch (error) {
       // Nobody tells of a deleted log a second time.
       for (const log of logs) this.#dead.set(log.replica, log);
@@ -274,14 +302,15 @@ export class Compactor {
     if (this.#opened && !this.#closed) this.#merging = this.#merging.then(() => this.#mergeAll());
   }
 
+  async #backgroundTurn(): Promise<void> {
+    while (this.#running !== null) await this.#running;
+    await this.#turn();
+  }
+
   async #mergeAll(): Promise<void> {
     const { segments, freeBytes } = this.#parts;
-    const turn = async (): Promise<void> => {
-      while (this.#running !== null) await this.#running;
-      await this.#turn();
-    };
     try {
-      while (await segments.merge(freeBytes() / 2, turn));
+      while (await segments.merge(freeBytes() / 2, () => this.#backgroundTurn()));
     } catch (error) {
       // No room, or the node stops: it is asked for again when the next file is sealed.
       if (!(error instanceof Fault)) throw error;
@@ -290,16 +319,35 @@ export class Compactor {
 
   #follow(logs: readonly LogBytes[]): void {
     for (const { log, bytes } of logs) {
-      const found = this.#parts.table.logs.get(log);
+      const found = this.#parts.table.sealedAs(log);
       if (found !== undefined) found.sealedBytes = bytes;
     }
   }
 }
 
 /** A trim never passes the newest state, so what lies below the log's start is dead. */
-function deadOf(log: ReplicaLog): Dead {
+function livingLogs(log: ReplicaLog): LivingLog[] {
+  const { replica, logId, sealedAs, sealedIndex, snapshotIndex: stateIndex } = log;
   const firstIndex = log.dropped ? Infinity : log.durableStart.index;
-  return { log: log.replica, firstIndex, stateIndex: log.snapshotIndex };
+  const entries = {
+    log: sealedAs,
+    logId,
+    firstIndex,
+    stateIndex,
+    sealedIndex,
+    rewritten: log.cleaned.rewritten,
+  };
+  if (sealedAs === replica) return [entries];
+  const noEntries = Math.max(firstIndex, Number.MAX_SAFE_INTEGER);
+  return [entries, { log: replica, logId, firstIndex: noEntries, stateIndex, sealedIndex: 0 }];
+}
+
+function deadOf(log: ReplicaLog): Dead[] {
+  const copies = log.replaced.filter((number) => number !== log.replica);
+  return [
+    ...livingLogs(log),
+    ...copies.map((copy) => ({ log: copy, firstIndex: Infinity, stateIndex: 0 })),
+  ];
 }
 
 /** Behind the first rows that no flat file has. */
@@ -308,12 +356,6 @@ function unplacedEnd({ rows }: ReplicaLog): number {
   while (index < rows.end && rows.file(index) === 0) index++;
   return index;
 }
-
-const livingLog = (log: ReplicaLog): LivingLog => ({
-  ...deadOf(log),
-  logId: log.logId,
-  sealedIndex: log.sealedIndex,
-});
 
 /** Parts of a state may lie in segments too: those that have no place in flat files. */
 const hasSealed = ({ sealedIndex, state }: ReplicaLog): boolean =>

@@ -14,6 +14,9 @@
 //                records: 1 for the last
 //   damage       log, index, first offset, records         [last index, what was wrong]
 //   drop         log                                       the log ends
+//   cleaned      log, index: the number of its segments    how far it is compacted (cleaning/cleaned.ts)
+//   reserved     log                                       this number is taken, by a copy that is being received
+//   copied       log                                       behind a reset: the copy of this number, with this head, is the log before it
 //   moved        an entry again, its kind + 64             only its place is new
 //
 // Promise: decoding what was encoded gives it back; anything else is a Fault. Left to others: what follows from a row
@@ -24,8 +27,9 @@ import { unpack } from "msgpackr/unpack";
 import { VarintReader, writeVarlong } from "../bytes/varint.ts";
 import { Fault } from "../errors.ts";
 import { logIndex, offset, term } from "../quantities.ts";
-import type { HardState, LogStart } from "./journal.ts";
+import type { CopyHead, EpochStart, HardState, LogStart } from "./journal.ts";
 import type { Row } from "./frame.ts";
+import { cleanedNumbers, cleanedOf, type Cleaned } from "./cleaning/cleaned.ts";
 
 export const rowKinds = {
   checkpoint: 32,
@@ -38,6 +42,9 @@ export const rowKinds = {
   part: 39,
   damage: 40,
   drop: 41,
+  cleaned: 42,
+  reserved: 43,
+  copied: 44,
 } as const;
 
 /** Added to the kind of an entry that is written again. */
@@ -126,6 +133,36 @@ export const packSealed = (sealed: readonly SealedTo[]): Uint8Array => packNumbe
 
 export const unpackSealed = ({ meta }: Pick<Row, "meta">): SealedTo[] =>
   groups(unpackNumbers(meta), 3).map(([log, lastIndex, bytes]) => [log, lastIndex, bytes]);
+
+export const cleanedRow = (sealedAs: number, cleaned: Cleaned): Row =>
+  controlRow("cleaned", { index: logIndex(sealedAs), meta: packNumbers(cleanedNumbers(cleaned)) });
+
+/** A copy's head, behind a number: in a row that of its segments, between nodes its version. */
+export function packCopy(
+  number: number,
+  { start, lastTime, epochs, cleaned }: CopyHead,
+): Uint8Array {
+  const first = [number, start.index, start.prevTerm, start.offset, lastTime, epochs.length];
+  return packNumbers([...first, ...epochNumbers(epochs), ...cleanedNumbers(cleaned)]);
+}
+
+export function unpackCopy({ meta }: Pick<Row, "meta">): [number, CopyHead] {
+  const [number, index, prevTerm, at, lastTime, epochCount, ...rest] = unpackNumbers(meta);
+  const epochs = epochsOf(rest.splice(0, 3 * epochCount));
+  if (epochs.length === 0 || rest.length < 5) throw malformed("the head of a copy");
+  const start = { index: logIndex(index), prevTerm: term(prevTerm), offset: offset(at) };
+  return [number, { start, lastTime, epochs, cleaned: cleanedOf(rest) }];
+}
+
+export const epochNumbers = (epochs: readonly EpochStart[]): number[] =>
+  epochs.flatMap((epoch) => [epoch.term, epoch.index, epoch.offset]);
+
+export const epochsOf = (numbers: readonly number[]): EpochStart[] =>
+  groups(numbers, 3).map(([of, index, at]) => ({
+    term: term(of),
+    index: logIndex(index),
+    offset: offset(at),
+  }));
 
 /** Whole numbers as varints. */
 export function packNumbers(numbers: readonly number[]): Uint8Array {

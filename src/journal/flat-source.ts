@@ -43,19 +43,18 @@ export interface FlatSources {
 }
 
 export function flatSources(job: SealJob, open: (name: string) => FlatFile): FlatSources {
-  const ranges = new Map<number, Range>();
-  for (const range of job.logs) ranges.set(range.log, { ...range, entries: [], parts: [] });
+  const ranges = job.logs.map((range): Range => ({ ...range, entries: [], parts: [] }));
+  const byRows = Map.groupBy(ranges, ({ log, rowsOf = log }) => rowsOf);
   const files = job.files.map(({ name, endNumber }) => {
     const file = open(name);
     eachHead(file, endNumber, (head) => {
-      const range = ranges.get(head.log);
-      if (range !== undefined) takeRow(range, { file, head });
+      for (const range of byRows.get(head.log) ?? []) takeRow(range, { file, head });
     });
     return file;
   });
   const damage: SegmentDamage[] = [];
   const found = { files: job.files.map(({ name }) => name).join(", "), damage };
-  const logs = [...ranges.values()].map((range) => new FlatSource(range, found));
+  const logs = ranges.map((range) => new FlatSource(range, found));
   return { logs, damage, close: () => files.forEach((file) => file.close()) };
 }
 

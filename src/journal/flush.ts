@@ -1,6 +1,6 @@
 // One flush: the rows of one frame, and what follows from them once they are durable.
 //
-//   [notes][log][reset][truncate][entry][entry]...[part][drop]   each replica's writes, in queue order
+//   [notes][log][reset][copied][truncate][entry][entry]...[part][drop]   each replica's writes, in queue order
 //   [start] [hard state]                                         one packed row each, for all logs
 //
 // Promise: making the rows touches no state, so a failed write leaves everything as it was; apply() makes the logs
@@ -9,7 +9,7 @@
 import { privateSlice } from "../bytes/slab-pool.ts";
 import type { HardState, LogEntry, LogStart, StatePart, WriteCompletion } from "./journal.ts";
 import { offset } from "../quantities.ts";
-import { controlRow, packHardStates, packIdentity, packStarts } from "./control-rows.ts";
+import { controlRow, packCopy, packHardStates, packIdentity, packStarts } from "./control-rows.ts";
 import type { LogRow, Row } from "./frame.ts";
 import type { LogTable } from "./log-table.ts";
 import type { QueuedWrite } from "./queued-write.ts";
@@ -53,9 +53,11 @@ export class Flush {
   }
 
   #addWrite(write: QueuedWrite): void {
-    const { log, reset, entries, part, hardState, configuration } = write;
+    const { log, reset, copy, entries, part, hardState, configuration } = write;
     if (write.bytes > 0) this.#declare(log, configuration);
     if (reset !== null) this.#add(log, resetRow(reset));
+    if (copy !== null)
+      this.#add(log, controlRow("copied", { meta: packCopy(copy.number, copy.head) }));
     if (write.cuts) this.#add(log, truncateRow(entries[0]));
     for (const entry of entries) this.#add(log, entry);
     if (part !== null) this.#add(log, partRow(part));

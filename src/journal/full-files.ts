@@ -45,18 +45,19 @@ export class FullFiles {
    *  every log once. */
   living({ name, number, endNumber }: WalFile): SealJob {
     const logs = [...this.#parts.table.logs.values()];
-    const ranges = logs.flatMap((log) => rangeIn(log, number) ?? []);
+    const ranges = logs.flatMap((log) => rangesIn(log, number));
     return { files: [{ name, endNumber }], logs: ranges };
   }
 
   /** The ranges are sealed: everything else moves, and the file is deleted. */
   async leave(file: WalFile, { logs }: SealJob, sealed: Sealed): Promise<void> {
     const { table, wal } = this.#parts;
-    for (const range of sealed.damage) this.#lose(table.logs.get(range.log), range);
+    for (const range of sealed.damage) this.#lose(table.sealedAs(range.log), range);
     const bytes = new Map(sealed.logs.map((log) => [log.log, log.bytes]));
-    const ends = logs.flatMap(({ log, lastIndex }) =>
-      table.logs.has(log) ? [[log, lastIndex, bytes.get(log) ?? 0] as const] : [],
-    );
+    const ends = logs.flatMap(({ log, lastIndex }) => {
+      const owner = table.sealedAs(log);
+      return owner === undefined ? [] : [[owner.replica, lastIndex, bytes.get(log) ?? 0] as const];
+    });
     await this.noteSealed(ends);
     for (const log of table.logs.values()) {
       await this.#move(log, file);
@@ -108,7 +109,7 @@ export function damageRow(range: DamagedRange): Row {
   });
 }
 
-function rangeIn(log: ReplicaLog, file: number): SealRange | null {
+function rangesIn(log: ReplicaLog, file: number): SealRange[] {
   const { rows, replica, logId, hardState } = log;
   let end = rows.first;
   const last = Math.min(rows.end - 1, hardState.commit);
@@ -116,8 +117,13 @@ function rangeIn(log: ReplicaLog, file: number): SealRange | null {
   const states = [log.state, log.partial].flatMap((state) =>
     state?.parts.some((part) => part?.file === file) === true ? [state.index] : [],
   );
-  if (end === rows.first && states.length === 0) return null;
-  return { log: replica, logId, firstIndex: rows.first, lastIndex: end - 1, states };
+  if (end === rows.first && states.length === 0) return [];
+  const range = { log: replica, logId, firstIndex: rows.first, lastIndex: end - 1, states };
+  if (log.sealedAs === replica) return [range];
+  return [
+    { ...range, lastIndex: rows.first - 1 },
+    { ...range, log: log.sealedAs, rowsOf: replica, states: [] },
+  ];
 }
 
 /** A page of indexes whose entries lie in the file. */

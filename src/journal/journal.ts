@@ -9,6 +9,8 @@
 
 import type { Slice } from "../bytes/slab.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
+import type { Block } from "./block.ts";
+import type { Cleaned } from "./cleaning/cleaned.ts";
 
 /** Entry kinds as stored in the `kind` column. An unknown kind halts. Numbers are part of the format. */
 export const entryKinds = {
@@ -17,7 +19,7 @@ export const entryKinds = {
   config: 2, // Raft configuration change; meta holds it
   logStart: 3, // meta: offset, index, term of index - 1
   command: 4, // replicated command of a state machine (controller, fence, ...); takes no offset
-  gap: 5, // a committed run emptied by compaction; meta: last index and last term
+  gap: 5, // what compaction has left of a run of entries; only ever read, never appended
 } as const;
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 
@@ -43,7 +45,15 @@ export interface LogEntry {
   readonly meta: Uint8Array | null;
   /** One or more RecordBatch v2, back to back, or null. Held by whoever holds the entry (see ReadResult). */
   readonly batch: Slice | null;
+  /** Of a cleaned run alone. It stands for all entries from here to `index`; its batches leave offsets out. */
+  readonly firstIndex?: LogIndex;
 }
+
+export const isCleaned = ({ firstIndex }: LogEntry): boolean => firstIndex !== undefined;
+
+/** The first entry that is there as it was appended: where the log begins for Raft. Readers begin at the log start. */
+export const firstWholeIndex = (log: Pick<ReplicaState, "logStart" | "cleaned">): number =>
+  Math.max(log.logStart.index, log.cleaned.index + 1);
 
 /** Where a log begins or a snapshot stands: the entry before `index` had term `prevTerm`. */
 export interface LogStart {
@@ -108,6 +118,9 @@ export interface ReplicaState {
   readonly configuration: Uint8Array | null;
   /** Index of the newest durable snapshot, 0 for none. */
   readonly snapshotIndex: LogIndex;
+  readonly cleaned: Cleaned;
+  /** A pass of compaction is under way. */
+  readonly isBeingCleaned: boolean;
   /** Not empty: the replica never leads where it has peers, nor votes where a vote may be lost; alone, it serves what
    *  is whole. */
   readonly damage: readonly ReplicaDamage[];
@@ -132,6 +145,8 @@ export interface ReplicaWrite {
   readonly replica: LocalReplicaId;
   /** The log begins anew here (a snapshot from the leader was installed); entries follow from its index. */
   readonly reset?: LogStart;
+  /** With `reset`: a whole copy, which ends there, becomes the log before it. */
+  readonly copy?: IncomingCopy;
   /** Contiguous. entries[0].index <= last index replaces the tail: the cut is written in the same transaction. */
   readonly entries?: readonly LogEntry[];
   /** A changed term or vote makes the transaction FULL under any durability; a commit alone causes no row. */
@@ -185,7 +200,73 @@ export interface JournalHealth {
   readonly oldestFlushMs: number;
 }
 
+/** When a log is compacted, and how far. Times in ms. */
+export interface CleaningPolicy {
+  readonly now: number;
+  /** Nothing is cleaned from this offset on, nor from this index on. */
+  readonly stableOffset: number;
+  readonly endIndex: number;
+  /** min.cleanable.dirty.ratio */
+  readonly dirtyRatioMin: number;
+  /** min.compaction.lag.ms, by the records' timestamps; max.compaction.lag.ms, by the time of their append. */
+  readonly lagMsMin: number;
+  readonly lagMsMax: number;
+  /** delete.retention.ms */
+  readonly tombstoneMs: number;
+  /** How long less than a MiB of new records waits for more. */
+  readonly fewBytesWaitMs: number;
+  /** Memory for the keys of one pass. */
+  readonly keyBytesMax: number;
+}
+
+/** Log compaction. Both verbs reject with a Fault, and do nothing for a replica that was dropped. */
+export interface Cleaner {
+  /** The end index of the pass that is due; null: none is. Cost: a few reads; none where nothing is new. */
+  due(replica: LocalReplicaId, policy: CleaningPolicy): Promise<number | null>;
+  /** One pass below `policy.endIndex`, and never beyond the newest durable state. What lies in flat files is sealed first. */
+  clean(replica: LocalReplicaId, policy: CleaningPolicy): Promise<void>;
+}
+
+/** What a copy of the compacted part of a log needs beside its blocks. It ends with `cleaned.index`. */
+export interface CopyHead extends Pick<ReplicaState, "epochs" | "lastTime" | "cleaned"> {
+  readonly start: LogStart;
+}
+
+export interface OutgoingCopy {
+  readonly head: CopyHead;
+  /** Copies of one replica with the same version have the same blocks. */
+  readonly version: number;
+  /** About a MiB of blocks from the index on. Rejects as Journal.read(), but `lost: "skip"` leaves damaged records out. */
+  read(index: number, options: { readonly lost: "skip" | "fail" }): Promise<readonly Block[]>;
+  /** The log may be cleaned again. Called exactly once. */
+  release(): void;
+}
+
+export interface IncomingCopy {
+  readonly head: CopyHead;
+  /** Under which its segments lie. */
+  readonly number: number;
+  /** The first entry that it lacks. */
+  readonly nextIndex: number;
+  /** All blocks are durable. */
+  readonly isWhole: boolean;
+  /** Takes the next blocks and owns them; resolves with nextIndex. After a Fault it takes no more. */
+  add(blocks: readonly Block[]): Promise<number>;
+  /** Deletes it, unless it was installed. Never rejects. */
+  close(): Promise<void>;
+}
+
+/** Blocks from one node's journal into another's. */
+export interface Copies {
+  /** Null while the log is being cleaned. */
+  send(replica: LocalReplicaId): OutgoingCopy | null;
+  receive(replica: LocalReplicaId, head: CopyHead): IncomingCopy;
+}
+
 export interface Journal {
+  readonly cleaner: Cleaner;
+  readonly copies: Copies;
+
   /** The replicas found at open, and those created since, dropped ones excluded. */
   replicas(): IterableIterator<ReplicaState>;
   /** State of one replica; throws Bug for an unknown one. Cost: a map look-up. */
@@ -208,7 +289,8 @@ export interface Journal {
   trim(replica: LocalReplicaId, start: LogStart): Promise<void>;
 
   /** From the cache at once, else from a reader. Rejects with storage_damaged when a wanted row is damaged and
-   *  nothing whole comes before it. Rows below the log start are refused as offset_out_of_range (Fault). */
+   *  nothing whole comes before it. Rows below the log start are refused as offset_out_of_range (Fault).
+   *  The entries of one answer are all cleaned or none is; a read that begins in a hole goes on to the next batch. */
   read(request: ReadRequest): ReadResult | Promise<ReadResult>;
   /** The host has applied everything up to `index`. What becomes durable behind it stays in memory, however full the
    *  cache is: it is applied, and sent to peers, without asking the disk. Until the first call nothing has to stay. */

@@ -14,6 +14,7 @@ import type { CompactorVerbs, SegmentFolders, StepAnswer } from "./compactor-wor
 import { pageOf } from "./segment-reading.ts";
 import type { ReaderVerbs } from "./segment-reader-worker.ts";
 import type {
+  CleanResult,
   Dead,
   LivingLog,
   LogBytes,
@@ -26,9 +27,12 @@ import type {
   SegmentRead,
   Segments,
   SegmentsFound,
+  SizedRun,
   StatePart,
   Wanted,
 } from "./segments.ts";
+import type { Block } from "./block.ts";
+import type { CleanEnd, CleanJob } from "./cleaning/clean-pass.ts";
 
 export interface LibsqlSegmentsOptions {
   /** Folder of the journal: flat files lie in it, segments and catalogue below. */
@@ -78,6 +82,25 @@ export class LibsqlSegments implements Segments {
     return merged;
   }
 
+  clean(job: CleanJob, turn: (end?: CleanEnd) => Promise<void>): Promise<CleanResult | null> {
+    const compactor = this.#compactor;
+    const step = async (next: CleanJob | null) => {
+      const answer = await compactor.call("clean", next);
+      // As it goes, so that a pass needs little more room than one file.
+      await this.#removeDead();
+      return answer;
+    };
+    return this.#run(step, job, turn);
+  }
+
+  adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
+    return this.#compactor.call("adopt", { name, blocks });
+  }
+
+  async spans(log: number): Promise<readonly SizedRun[]> {
+    return (await this.#reader()).call("spans", log);
+  }
+
   async read(read: SegmentRead): Promise<SegmentPage> {
     return pageOf(read, await (await this.#reader()).call("read", read));
   }
@@ -113,27 +136,31 @@ export class LibsqlSegments implements Segments {
   async #run<B, T>(
     step: (next: B | null) => Promise<StepAnswer<T>>,
     job: B,
-    turn: () => Promise<void>,
+    turn: (end?: CleanEnd) => Promise<void>,
   ): Promise<T> {
+    let told: CleanEnd | undefined;
     for (let next: B | null = job; ; next = null) {
-      await turn();
+      await turn(told);
       if (this.#closed) throw new Fault("shutting_down", "Cannot go on with segments: closing");
       const answer = await step(next);
-      if (answer !== null) return answer.value;
+      if (answer.done === true) return answer.value;
+      told = answer.value ?? undefined;
     }
   }
 
   async #removeDead(): Promise<void> {
+    if (this.#closed) return;
     const names = await this.#compactor.call("deadFiles");
     if (names.length === 0) return;
     const living = this.#readers.filter(({ dead }) => !dead);
     await Promise.all(living.map((reader) => reader.call("forget", names)));
-    await this.#compactor.call("remove", names);
+    if (!this.#closed) await this.#compactor.call("remove", names);
   }
 
   /** A reader that is idle, a new one while there may be more, else the least busy one. */
   async #reader(): Promise<WorkerPort<ReaderVerbs>> {
     await this.#opened;
+    if (this.#closed) throw new Fault("shutting_down", "Cannot read segments: closing");
     this.#readers = this.#readers.filter(({ dead }) => !dead);
     const idle = this.#readers.find((reader) => reader.pending === 0);
     if (idle !== undefined) return idle;

@@ -12,7 +12,9 @@ import {
   entryKindOf,
   isMoved,
   rowKinds,
+  unpackCopy,
   unpackDamage,
+  unpackNumbers,
   unpackHardStates,
   unpackIdentity,
   unpackSealed,
@@ -20,6 +22,7 @@ import {
 } from "./control-rows.ts";
 import type { Row } from "./frame.ts";
 import { ReplicaLog, startsLater, type RowPlace } from "./replica-log.ts";
+import { cleanedOf } from "./cleaning/cleaned.ts";
 
 /** A row without its batch. */
 export type RowFacts = Omit<Row, "batch">;
@@ -37,6 +40,16 @@ export class LogTable {
   nextLog = 0;
   /** Frames behind the checkpoint are lost: rows may not continue their logs. */
   gapped = false;
+  /** Numbers of copies that are being received. */
+  readonly reserved = new Set<number>();
+  /** Logs whose entries are sealed under the number of a copy, by that number. */
+  readonly copied = new Map<number, ReplicaLog>();
+
+  /** The log whose entries lie in segments under the number. */
+  sealedAs(number: number): ReplicaLog | undefined {
+    const log = this.copied.get(number) ?? this.logs.get(number);
+    return log?.sealedAs === number ? log : undefined;
+  }
 
   follow(number: number, row: RowFacts, place: RowPlace): void {
     const kind = entryKindOf(row.kind);
@@ -59,7 +72,15 @@ export class LogTable {
         return log === undefined ? undefined : this.#part(log, row, place);
       case rowKinds.damage:
         return log === undefined ? undefined : this.#damage(log, row);
+      case rowKinds.cleaned:
+        // A pass may end after a copy has taken the place of what it cleaned.
+        return this.sealedAs(row.index)?.noteCleaned(cleanedOf(unpackNumbers(row.meta)));
+      case rowKinds.reserved:
+        return void (this.nextLog = Math.max(this.nextLog, number + 1));
+      case rowKinds.copied:
+        return log === undefined ? undefined : this.#copied(log, row);
       case rowKinds.drop:
+        this.copied.delete(log?.sealedAs ?? number);
         log?.end();
         return void this.logs.delete(number);
       default:
@@ -93,6 +114,13 @@ export class LogTable {
     log.configuration = identity.configuration;
     log.declared = true;
     log.packed = null;
+  }
+
+  #copied(log: ReplicaLog, row: RowFacts): void {
+    const [number, head] = unpackCopy(row);
+    this.copied.delete(log.sealedAs);
+    this.copied.set(number, log);
+    log.takeCopy(number, head);
   }
 
   #hardStates(row: RowFacts): void {

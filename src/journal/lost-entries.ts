@@ -19,6 +19,8 @@ import {
 import { logIndex, offset, type LocalReplicaId } from "../quantities.ts";
 import { writeEmptyBatch } from "../records/batch-builder.ts";
 import { batchHeaderBytes, stampBatch } from "../records/batch-layout.ts";
+import { cleanedBlock, type Block } from "./block.ts";
+import type { DamagedRange } from "./replica-log.ts";
 
 /** Entries that one page stands for. */
 const entriesMax = 1_000;
@@ -81,8 +83,21 @@ function standIn(
   const place = { index, term, baseOffset: offset(firstOffset), offsetCount };
   const nothing = { time, maxTimestamp: -1, meta: null };
   if (offsetCount === 0) return { ...place, ...nothing, kind: entryKinds.noop, batch: null };
+  return { ...place, ...nothing, kind: entryKinds.data, batch: privateSlice(emptyBatch(of, term)) };
+}
+
+/** The same for a lost range of a compacted log; `last` is of its last entry. */
+export function blockInPlaceOf(lost: DamagedRange, last: Pick<LogEntry, "term" | "time">): Block {
+  const batches = lost.nextOffset > lost.firstOffset ? [emptyBatch(lost, last.term)] : [];
+  return cleanedBlock({ ...lost, ...last, maxTimestamp: -1 }, batches);
+}
+
+function emptyBatch(
+  over: Pick<DamagedRange, "firstOffset" | "nextOffset">,
+  leaderEpoch: number,
+): Uint8Array {
   const bytes = new Uint8Array(batchHeaderBytes);
-  writeEmptyBatch(bytes, offsetCount);
-  stampBatch(bytes, 0, { baseOffset: firstOffset, leaderEpoch: term });
-  return { ...place, ...nothing, kind: entryKinds.data, batch: privateSlice(bytes) };
+  writeEmptyBatch(bytes, over.nextOffset - over.firstOffset);
+  stampBatch(bytes, 0, { baseOffset: over.firstOffset, leaderEpoch });
+  return bytes;
 }

@@ -3,13 +3,13 @@
 // Promise: what segments.ts says, as far as memory can break it. Left to others: what can go wrong on a disk; the tests'
 // simulated segments run the real code over files that are lost, torn and flipped.
 
-import { assert } from "../assert.ts";
-import { entriesOf, type Block } from "./block.ts";
+import { blocksWithin, entriesOf, type Block } from "./block.ts";
 import { flatSources, type FlatFile } from "./flat-source.ts";
 import type { LogSource } from "./segment-job.ts";
 import { takesOffsets } from "./journal.ts";
-import { firstKept, pageOf } from "./segment-reading.ts";
+import { firstKept, firstYoung, pageOf } from "./segment-reading.ts";
 import type {
+  CleanResult,
   Dead,
   LivingLog,
   LogBytes,
@@ -22,9 +22,17 @@ import type {
   SegmentRead,
   Segments,
   SegmentsFound,
+  SizedRun,
   StatePart,
   Wanted,
 } from "./segments.ts";
+import {
+  cleanPass,
+  type CleanEnd,
+  type CleanJob,
+  type SealedLog as Cleanable,
+} from "./cleaning/clean-pass.ts";
+import { noEntry } from "./replica-log.ts";
 
 interface SealedLog {
   blocks: Block[];
@@ -78,13 +86,50 @@ export class MemorySegments implements Segments {
     return Promise.resolve(false);
   }
 
+  async clean(job: CleanJob, turn: (end?: CleanEnd) => Promise<void>): Promise<CleanResult | null> {
+    const log: Cleanable = {
+      read: (read) => this.#read(read),
+      replace: (blocks) => [this.#replace(job.log, blocks)],
+    };
+    for (const steps = cleanPass(log, job); ;) {
+      const { done, value } = steps.next();
+      if (done === true) return value && { ...value, firstJob: 0 };
+      await turn(value ?? undefined);
+    }
+  }
+
+  async adopt({ log }: LogName, blocks: readonly Block[]): Promise<void> {
+    this.#replace(log, blocks);
+  }
+
+  #replace(log: number, blocks: readonly Block[]): void {
+    const known = this.#logs.get(log) ?? { blocks: [], parts: [] };
+    const [before, behind] = [
+      { firstIndex: 0, lastIndex: blocks[0].firstIndex - 1 },
+      { firstIndex: blocks.at(-1)!.lastIndex + 1, lastIndex: Infinity },
+    ].map((range) => known.blocks.flatMap((block) => blocksWithin(block, range)));
+    this.#logs.set(log, { ...known, blocks: [...before, ...blocks, ...behind] });
+  }
+
+  async spans(log: number): Promise<readonly SizedRun[]> {
+    const blocks = this.#logs.get(log)?.blocks ?? [];
+    return blocks.map((block) => ({ ...block, bytes: block.batches.length }));
+  }
+
   async read(read: SegmentRead): Promise<SegmentPage> {
-    const { log, from } = read;
+    return this.#read(read);
+  }
+
+  #read(read: SegmentRead): SegmentPage {
+    const { log, logId, from } = read;
     const blocks = this.#logs.get(log)?.blocks ?? [];
     const first = blocks.findIndex((block) =>
       "index" in from ? block.lastIndex >= from.index : block.nextOffset > from.offset,
     );
-    assert(first >= 0, () => `Segments of log ${log} must hold ${JSON.stringify(from)}`);
+    if (first < 0 || ("index" in from && blocks[first].firstIndex > from.index)) {
+      const damage = { log, logId, file: "", ...noEntry, detail: "they were deleted meanwhile" };
+      return { entries: [], nextIndex: 0, damage };
+    }
     const nextIndex = blocks.at(-1)!.lastIndex + 1;
     return pageOf(read, { blocks: blocks.slice(first), damage: null, nextIndex });
   }
@@ -104,7 +149,7 @@ export class MemorySegments implements Segments {
     const since = "timestamp" in wanted ? wanted.timestamp : wanted.youngerThan;
     for (const block of blocks) {
       if (block.maxTimestamp < since) continue;
-      if (!("timestamp" in wanted)) return { index: block.firstIndex, offset: block.firstOffset };
+      if (!("timestamp" in wanted)) return firstYoung(block, since);
       for (const entry of entriesOf(block)) {
         const { index, baseOffset, maxTimestamp } = entry;
         if (index < wanted.fromIndex || !takesOffsets(entry) || maxTimestamp < since) continue;

@@ -7,7 +7,14 @@
 // stays as it is, with all that can still be read of it. Left to others: which files (segment-keeper.ts).
 
 import { Fault } from "../errors.ts";
-import { BlockBuilder, blockBytesMax, entriesOf, seedOf, type Block } from "./block.ts";
+import {
+  BlockBuilder,
+  blockBytesMax,
+  entriesOf,
+  isCleanedBlock,
+  seedOf,
+  type Block,
+} from "./block.ts";
 import type { Catalogue, FileContents, PlacedSpan } from "./catalogue.ts";
 import { partSum, type Part, type SegmentFiles } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
@@ -56,15 +63,12 @@ class MergeSource implements LogSource {
     const builder = new BlockBuilder();
     for (const run of this.runs.toSorted((a, b) => a.firstIndex - b.firstIndex))
       for (const block of this.#living(run)) {
-        const { firstIndex, lastIndex, batches } = block;
-        const whole = firstIndex >= run.firstIndex && lastIndex <= run.lastIndex;
-        if (whole && batches.length >= largeBlockBytes) {
+        if (isCleanedBlock(block) || block.batches.length >= largeBlockBytes) {
           if (!builder.empty) yield builder.finish();
           yield block;
           continue;
         }
         for (const { batch, ...head } of entriesOf(block)) {
-          if (head.index < run.firstIndex || head.index > run.lastIndex) continue;
           const bytes = batch?.bytes ?? new Uint8Array(0);
           if (!builder.takes(head, bytes.length)) yield builder.finish();
           builder.room(bytes.length).set(bytes);

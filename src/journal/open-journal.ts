@@ -44,6 +44,8 @@ import type { Store } from "./store.ts";
 import { TailCache } from "./tail-cache.ts";
 import { Wal } from "./wal.ts";
 import { holdsData, Writer } from "./writer.ts";
+import { LogCleaner } from "./cleaning/log-cleaner.ts";
+import { LogCopies } from "./log-copies.ts";
 
 export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly world: World;
@@ -61,9 +63,15 @@ export async function openJournal(options: OpenJournalOptions): Promise<Journal>
   return journal;
 }
 
+/** How often, and how many times, it is looked whether entries that are wanted in segments have got there. */
+const sealing = { lookMs: 50, looksMax: 200 } as const;
+
 const stateOfSpace = { ok: "ok", low: "low_space", full: "full" } as const;
 
 class OpenJournal implements Journal {
+  readonly cleaner: LogCleaner;
+  readonly copies: LogCopies;
+  readonly #world: World;
   readonly #settings: JournalSettings;
   readonly #disk: Disk;
   readonly #slabs: SlabPool;
@@ -91,6 +99,7 @@ class OpenJournal implements Journal {
     const cache = new TailCache(slabs, settings.cacheBytesMax);
     const wal = new Wal({ world, disk, durability: settings.durability }, recovered);
     const onDamage = (log: ReplicaLog, range: DamagedRange) => this.#onDamage(log, range);
+    this.#world = world;
     this.#settings = settings;
     this.#disk = disk;
     this.#slabs = slabs;
@@ -121,7 +130,12 @@ class OpenJournal implements Journal {
     this.#files = files;
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
-    this.#compactor = new Compactor({ world, segments, files, table, busy, freeBytes, onDamage });
+    const compactor = new Compactor({ world, segments, files, table, busy, freeBytes, onDamage });
+    this.#compactor = compactor;
+    const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
+    const parts = { world, settings, table, writer, reading, segments, compactor, seal };
+    this.cleaner = new LogCleaner(parts);
+    this.copies = new LogCopies(parts);
   }
 
   async start({ rows, unsynced }: Recovered): Promise<void> {
@@ -146,6 +160,16 @@ class OpenJournal implements Journal {
     } catch (error) {
       if (!(error instanceof Fault) || error.code !== "storage_full") throw error;
       await this.#writer.begin(rows);
+    }
+  }
+
+  /** Settles when the committed entries up to the index lie in segments, or after ten seconds. */
+  async #seal(log: ReplicaLog, index: number): Promise<void> {
+    for (let looks = 0; looks < sealing.looksMax; looks++) {
+      if (log.rows.first > index || log.dropped || this.#closing !== null) return;
+      if (index > log.hardState.commit) return;
+      if (this.#files.full().length === 0) this.#writer.roll();
+      await new Promise<void>((resolve) => this.#world.setTimer(sealing.lookMs, resolve));
     }
   }
 
@@ -282,7 +306,7 @@ class OpenJournal implements Journal {
     timestamp: number,
     endIndex: LogIndex,
   ): Promise<FoundTimestamp | null> {
-    return this.#reading.findTimestamp(this.#log(replica), timestamp, endIndex);
+    return this.#reading.findTimestamp(this.#log(replica), { timestamp, fromIndex: 0, endIndex });
   }
 
   async retentionPoint(
@@ -346,6 +370,9 @@ class OpenJournal implements Journal {
       damaged_rows_met: this.#damageMet,
       files: this.#wal.files.length,
       files_sealed: this.#files.sealed,
+      compaction_passes: this.cleaner.counters.passes,
+      compaction_bytes_read: this.cleaner.counters.bytesRead,
+      compaction_bytes_written: this.cleaner.counters.bytesWritten,
       compactor_deaths: this.#compactor.deaths,
       free_bytes: this.#space.freeBytes,
       used_bytes: this.#space.usedBytes,

@@ -7,6 +7,7 @@
 import { assert } from "../assert.ts";
 import type {
   HardState,
+  IncomingCopy,
   LogEntry,
   LogStart,
   ReplicaWrite,
@@ -20,6 +21,7 @@ export interface QueuedWrite {
   /** The log ends; everything else is empty. */
   readonly drop: boolean;
   readonly reset: LogStart | null;
+  readonly copy: IncomingCopy | null;
   readonly entries: readonly LogEntry[];
   /** The first entry replaces the log's tail. */
   readonly cuts: boolean;
@@ -43,6 +45,7 @@ const rowBytes = 100;
 const nothing = {
   drop: false,
   reset: null,
+  copy: null,
   entries: [],
   cuts: false,
   hardState: null,
@@ -58,7 +61,7 @@ export function queuedWrite(
   settle: QueuedWrite["settle"],
 ): QueuedWrite {
   const { reset = null, entries = [], hardState = null, configuration = null } = write;
-  const { state: part = null } = write;
+  const { state: part = null, copy = null } = write;
   if (reset !== null) followReset(log, reset);
   const cuts = entries.length > 0 && followEntries(log, entries);
   const votes = hardState !== null && followHardState(log, hardState);
@@ -67,7 +70,7 @@ export function queuedWrite(
   const rowful =
     reset !== null || entries.length > 0 || votes || configuration !== null || part !== null;
   const bytes = rowful ? bytesOf(entries) + (part?.bytes.length ?? 0) : 0;
-  const facts = { reset, entries, cuts, hardState, votes, configuration, part };
+  const facts = { reset, copy, entries, cuts, hardState, votes, configuration, part };
   return { ...nothing, ...facts, log, bytes, settle };
 }
 

@@ -14,7 +14,7 @@ import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, type FileReading } from "./frame-reader.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
-import type { Place, Segments } from "./segments.ts";
+import type { Place, Segments, Wanted } from "./segments.ts";
 import { heldResult, type TailCache } from "./tail-cache.ts";
 import type { Wal, WalFile } from "./wal.ts";
 
@@ -78,10 +78,10 @@ export class Reading {
 
   async #sealedPage(log: ReplicaLog, from: From, request: ReadRequest): Promise<Page> {
     this.counters.sealedPages++;
-    const { replica, logId, sealedIndex } = log;
+    const { sealedAs, logId, sealedIndex } = log;
     const endIndex = Math.min(request.endIndex, sealedIndex + 1);
     const { maxBytes, dataOnly } = request;
-    const read = { log: replica, logId, from, endIndex, maxBytes, dataOnly };
+    const read = { log: sealedAs, logId, from, endIndex, maxBytes, dataOnly };
     return this.#parts.segments.read(read);
   }
 
@@ -125,12 +125,11 @@ export class Reading {
 
   async findTimestamp(
     log: ReplicaLog,
-    timestamp: number,
-    endIndex: number,
+    { timestamp, fromIndex, endIndex }: Extract<Wanted, { timestamp: number }>,
   ): Promise<FoundTimestamp | null> {
     const found = await this.#find(
       log,
-      () => ({ timestamp, fromIndex: log.logStart.index, endIndex }),
+      () => ({ timestamp, fromIndex: Math.max(fromIndex, log.logStart.index), endIndex }),
       (index) => log.rows.takesOffsets(index) && log.rows.maxTimestamp(index) >= timestamp,
     );
     if (found === null || found.index >= endIndex) return null;
@@ -140,16 +139,16 @@ export class Reading {
   /** A place in segments, or the first of the rows behind them that `matches`. */
   async #find(
     log: ReplicaLog,
-    wanted: () => Parameters<Segments["find"]>[1],
+    wanted: () => Wanted,
     matches: (index: number) => boolean,
   ): Promise<Place | null> {
     for (;;) {
-      const { rows, replica, logId, sealedIndex, logStart } = log;
+      const { rows, sealedIndex, logStart } = log;
       const { first } = rows;
       const sealed =
         sealedIndex < logStart.index
           ? null
-          : await this.#parts.segments.find({ log: replica, logId }, wanted());
+          : await this.#parts.segments.find(log.sealedName, wanted());
       if (sealed !== null) return sealed;
       // Rows that were sealed meanwhile are in neither answer.
       if (log.rows !== rows || rows.first !== first) continue;
@@ -168,7 +167,12 @@ export class Reading {
     const byAge = timestampMin === null ? null : await this.#youngPlace(log, timestampMin);
     const bySize = bytesMax === null ? null : await this.#surplusPlace(log, bytesMax);
     const later = (bySize?.index ?? 0) > (byAge?.index ?? 0) ? bySize : byAge;
-    if (later === null || later.index <= log.logStart.index) return null;
+    if (later === null) return null;
+    if (later.index <= log.logStart.index) {
+      // Within a cleaned block only the offset moves.
+      const moves = later.offset > log.logStart.offset;
+      return moves ? { ...log.logStart, offset: offset(later.offset) } : null;
+    }
     const place = later.index <= endIndex ? later : await this.#placeOf(log, endIndex);
     const prevTerm = place === null ? null : log.termAt(place.index - 1);
     if (place === null || prevTerm === null || place.index <= log.logStart.index) return null;

@@ -10,6 +10,7 @@ import { assert } from "../assert.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
 import type {
+  CopyHead,
   EpochStart,
   HardState,
   LogEntry,
@@ -20,6 +21,7 @@ import type {
 import type { LogIdentity } from "./control-rows.ts";
 import { RowTable } from "./row-table.ts";
 import { TailEntries } from "./tail-cache.ts";
+import { neverCleaned, type Cleaned } from "./cleaning/cleaned.ts";
 
 /** Where a row lies. */
 export interface RowPlace {
@@ -86,6 +88,15 @@ export class ReplicaLog implements ReplicaState {
   /** Up to here the log lies in segments, with so many bytes of batches. */
   sealedIndex = 0;
   sealedBytes = 0;
+  /** The number under which segments hold its entries: its own, or that of the last copy. States keep its own. */
+  sealedAs: number;
+  /** Numbers of copies whose segments are yet to be deleted. */
+  readonly replaced: number[] = [];
+  cleaned = neverCleaned;
+  isBeingCleaned = false;
+  /** Copies that are on their way to peers, and the version that they were told; null since the blocks changed. */
+  copiesSent = 0;
+  version: number | null = null;
   /** Everything behind sealedIndex. */
   rows = new RowTable(1);
   state: StoredState | null = null;
@@ -108,6 +119,7 @@ export class ReplicaLog implements ReplicaState {
 
   constructor(replica: LocalReplicaId, identity: LogIdentity) {
     this.replica = replica;
+    this.sealedAs = replica;
     this.logId = identity.logId;
     this.incarnation = identity.incarnation;
     this.configuration = identity.configuration;
@@ -116,6 +128,10 @@ export class ReplicaLog implements ReplicaState {
 
   get snapshotIndex(): LogIndex {
     return logIndex(this.state?.index ?? 0);
+  }
+
+  get sealedName(): { readonly log: number; readonly logId: string } {
+    return { log: this.sealedAs, logId: this.logId };
   }
 
   /** Remembers a loss once. Returns whether it is news. */
@@ -224,6 +240,24 @@ export class ReplicaLog implements ReplicaState {
     this.lastTerm = start.prevTerm;
     this.nextOffset = start.offset;
     this.generation++;
+  }
+
+  /** Right behind a reset: what lies before it is the copy of that number. */
+  takeCopy(number: number, { start, epochs, lastTime, cleaned }: CopyHead): void {
+    this.replaced.push(this.sealedAs);
+    this.sealedAs = number;
+    this.logStart = start;
+    this.durableStart = start;
+    this.epochs = [...epochs];
+    this.lastTime = Math.max(this.lastTime, lastTime);
+    this.noteCleaned(cleaned);
+  }
+
+  noteCleaned(cleaned: Cleaned): void {
+    this.cleaned = cleaned;
+    this.tail.trimBelow(cleaned.index + 1);
+    this.version = null;
+    this.packed = null;
   }
 
   /** Moves the log start forward. */

@@ -32,9 +32,9 @@ export class SegmentDeaths {
   }
 
   /** What lies below is dead; Infinity: all of it. */
-  died({ log, firstIndex, stateIndex }: Dead): void {
-    if (firstIndex === Infinity) this.#logs.delete(log);
-    else this.#logs.set(log, { log, firstIndex, stateIndex });
+  died(dead: Dead): void {
+    if (dead.firstIndex === Infinity) this.#logs.delete(dead.log);
+    else this.#logs.set(dead.log, dead);
   }
 
   /** The head of a file that must stay; null: nothing in it lives. */

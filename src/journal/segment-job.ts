@@ -50,11 +50,11 @@ export function* writeSegments(
       const name = `${String(job.number).padStart(10, "0")}-${i}`;
       written.push(yield* writeFile(files, { name, merges: job.merges, logs }));
     }
+    files.sync();
   } catch (error) {
     files.remove(written.map(({ name }) => name));
     throw error;
   }
-  files.sync();
   return written;
 }
 

@@ -2,6 +2,7 @@
 //
 //   seal    flat files -> new segments -> catalogue              (the journal's row `sealed`, then the flat files go)
 //   merge   16 shared segments, or hollow ones -> new ones -> catalogue -> the old ones go
+//   clean   one log's segments -> new ones, lowest index first -> catalogue -> the old ones go
 //   open    folder and catalogue compared; what neither a whole head nor a living entry has goes
 //
 // Promise: a file counts by itself, once its head is whole, so no step needs to be undone or repeated after a crash. A file
@@ -17,6 +18,15 @@ import { SegmentDeaths } from "./segment-deaths.ts";
 import { isShared, jobOf, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
 import type { SegmentDamage, SegmentsFound } from "./segments.ts";
+import type { CleanResult, LogName } from "./segments.ts";
+import type { Block } from "./block.ts";
+import {
+  cleanPass,
+  type CleanJob,
+  type CleanSteps,
+  type SealedLog,
+} from "./cleaning/clean-pass.ts";
+import { pageOf, SegmentReading } from "./segment-reading.ts";
 
 /** Shared files of one age that are merged: a byte of a small log among a thousand is written 3 times then. */
 const filesPerMerge = 16;
@@ -58,6 +68,7 @@ export class SegmentKeeper {
     const found = this.#files.list();
     const known = this.#catalogue.files().map(({ name }) => name);
     this.#nextJob = 1 + Math.max(jobOf(found.at(-1) ?? "0"), jobOf(known.at(-1) ?? "0"));
+    for (const { rewritten } of logs) this.#nextJob = Math.max(this.#nextJob, rewritten?.job ?? 0);
     const [inFolder, inCatalogue] = [new Set(found), new Set(known)];
     this.#catalogue.forget(known.filter((name) => !inFolder.has(name)));
     for (const log of logs) this.#deaths.died(log);
@@ -149,6 +160,34 @@ export class SegmentKeeper {
       this.#merging = [];
     }
     return true;
+  }
+
+  /** One pass of compaction, a few MB a step. */
+  *clean(job: CleanJob): CleanSteps<CleanResult> {
+    const reading = new SegmentReading(this.#files, this.#catalogue);
+    const log: SealedLog = {
+      read: (read) => pageOf(read, reading.read(read)),
+      replace: (blocks) => this.adopt(job, blocks),
+    };
+    const firstJob = this.#nextJob;
+    const outcome = yield* cleanPass(log, job);
+    return outcome && { ...outcome, firstJob };
+  }
+
+  /** Writes the blocks into one file, a few MB a step. */
+  *adopt({ log, logId }: LogName, blocks: readonly Block[]): Generator<void, void, undefined> {
+    this.#deaths.begins(log);
+    const bytes = blocks.reduce((sum, { batches }) => sum + batches.length, 0);
+    const logs = [{ log, logId, bytes, blocks: () => blocks, parts: () => [] }];
+    const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
+    try {
+      this.#catalogue.enter(heads);
+    } catch (error) {
+      // The next start would enter it below later jobs that knew nothing of it.
+      this.#files.remove(heads.map(({ name }) => name));
+      this.#files.sync();
+      throw error;
+    }
   }
 
   drop(dead: readonly Dead[]): LogBytes[] {

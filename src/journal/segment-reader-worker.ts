@@ -24,6 +24,7 @@ const verbs = {
   read: (read: SegmentRead) => moved(reading().read(read)),
   part: ({ name, place }: { name: LogName; place: PartPlace }) => reading().part(name, place),
   find: ({ name, wanted }: { name: LogName; wanted: Wanted }) => reading().find(name, wanted),
+  spans: (log: number) => reading().spans(log),
   /** The files will be deleted. */
   forget: (names: readonly string[]): void => files.forget(names),
 };

@@ -6,13 +6,14 @@
 // to others: blocks (stored-blocks.ts), whether the log has changed meanwhile (the journal).
 
 import { Fault } from "../errors.ts";
-import { takesOffsets, type LogEntry } from "./journal.ts";
-import { entriesOf, seedOf, type Block, type Run } from "./block.ts";
+import { isCleaned, takesOffsets, type LogEntry } from "./journal.ts";
+import { entriesOf, isCleanedBlock, seedOf, type Block, type Run } from "./block.ts";
 import type { Catalogue, PlacedSpan } from "./catalogue.ts";
 import { partSum, type BlockPlace, type SegmentFiles } from "./segment-file.ts";
 import type { LogName, PartPlace, Place, SegmentDamage } from "./segments.ts";
 import type { SegmentPage, SegmentRead, StatePart, Wanted } from "./segments.ts";
 import { blocksOf, isDamage, type BlockOrDamage } from "./stored-blocks.ts";
+import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
 
 /** Whole blocks: the first may begin before the wanted place, the last may pass the bounds. */
 export interface BlockPage {
@@ -75,8 +76,12 @@ export class SegmentReading {
       return found !== null && found.index < endIndex ? found : null;
     }
     for (const run of this.#blocks(name, { index, timestamp: wanted.youngerThan }))
-      return { index: run.firstIndex, offset: run.firstOffset };
+      return firstYoung(run, wanted.youngerThan);
     return null;
+  }
+
+  spans(log: number): PlacedSpan[] {
+    return this.#catalogue.spans(log, 0);
   }
 
   /** The first entry from the place on that matches, or the beginning of what cannot be read before it. */
@@ -138,6 +143,36 @@ export function firstKept(
   return null;
 }
 
+/** Where retention by age stops in the first block with a young record. A cleaned block may hold records of many days, so
+ *  there it is the first young batch. */
+export function firstYoung(item: BlockOrDamage, timestamp: number): Place {
+  const first = { index: item.firstIndex, offset: item.firstOffset };
+  if (isDamage(item) || !isCleanedBlock(item)) return first;
+  const { batches } = item;
+  let { offset } = first;
+  for (let at = 0; at < batches.length; at += batchBytesAt(batches, at)) {
+    const newest = maxTimestampAt(batches, at);
+    if (newest >= timestamp || newest < 0) break;
+    offset = nextOffsetAt(batches, at);
+  }
+  return { ...first, offset };
+}
+
+/** Whether a cleaned entry still has a batch at or behind the place. */
+function hasBatchFrom({ batch }: LogEntry, from: SegmentRead["from"]): boolean {
+  if (batch === null || "index" in from) return batch !== null;
+  for (let at = 0; at < batch.bytes.length; at += batchBytesAt(batch.bytes, at))
+    if (nextOffsetAt(batch.bytes, at) > from.offset) return true;
+  return false;
+}
+
+/** A page is of one version, though a pass may replace files while it is read: else it could have a record twice, or an aborted
+ *  batch and no longer its marker. So it ends where cleaned entries begin, end or overlap. */
+function continues(last: LogEntry | undefined, entry: LogEntry): boolean {
+  if (last === undefined) return true;
+  return isCleaned(last) === isCleaned(entry) && (entry.firstIndex ?? entry.index) > last.index;
+}
+
 const nextOffsetOf = ({ baseOffset, offsetCount }: LogEntry): number => baseOffset + offsetCount;
 
 /** The entries of the page that the read asked for; in the asking thread, whose memory they stay in. */
@@ -148,13 +183,15 @@ export function pageOf(read: SegmentRead, page: BlockPage): SegmentPage {
   let nextIndex = "index" in from ? from.index : 0;
   for (const block of page.blocks)
     for (const entry of entriesOf(block)) {
-      // Where two files hold the same entries, the end of one block may be the beginning of the next.
       if (entry.index < nextIndex) continue;
       const before = "offset" in from && nextOffsetOf(entry) <= from.offset;
-      const wanted = !before && (!dataOnly || takesOffsets(entry));
+      const hasData = isCleaned(entry) ? hasBatchFrom(entry, from) : takesOffsets(entry);
+      const wanted = !before && (!dataOnly || hasData);
       if (wanted) bytes += entry.batch?.bytes.length ?? 0;
       const full = entries.length > 0 && bytes > maxBytes;
-      if (full || entry.index >= endIndex) return { entries, nextIndex: entry.index, damage: null };
+      const first = Math.max(nextIndex, entry.firstIndex ?? entry.index);
+      if (full || first >= endIndex || !continues(entries.at(-1), entry))
+        return { entries, nextIndex: first, damage: null };
       if (wanted) entries.push(entry);
       nextIndex = entry.index + 1;
     }

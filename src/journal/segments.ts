@@ -3,6 +3,8 @@
 //   flat file  -- write() -->  segments/0000000123-1.db       a log with 8 MB or more in the job has a file of its own
 //                              segments/0000000123-2.db       all others share one
 //   segments   -- merge() -->  fewer, larger segments
+//   segments   -- clean() -->  segments without the records that compaction removes
+//   a peer     -- adopt() -->  a segment of its blocks
 //                              catalogue.db                   which file holds what: an index, made again in doubt
 //
 // Promise: what is sealed was committed, so it is never cut off; an entry comes back as it was written, or its range is
@@ -12,6 +14,9 @@
 
 import type { LogEntry } from "./journal.ts";
 import type { DamagedRange } from "./replica-log.ts";
+import type { Block, Run } from "./block.ts";
+import type { CleanEnd, CleanJob, CleanOutcome } from "./cleaning/clean-pass.ts";
+import type { Rewritten } from "./cleaning/cleaned.ts";
 
 /** A log of this node: its number is given once, its id is covered by every sum. */
 export interface LogName {
@@ -36,6 +41,16 @@ export interface Segments {
    *  `roomBytes` at most; false when nothing was due. Same faults. */
   merge(roomBytes: number, turn: () => Promise<void>): Promise<boolean>;
 
+  /** One pass of compaction; null when nothing could be done. Never beside a merge. `turn` hears once how far the pass will
+   *  write, before it does. Same faults, and storage_damaged; the files that were finished by then count. */
+  clean(job: CleanJob, turn: (end?: CleanEnd) => Promise<void>): Promise<CleanResult | null>;
+
+  /** Writes consecutive blocks of a peer in place of what lies at their indexes; durable when it settles. Same faults. */
+  adopt(name: LogName, blocks: readonly Block[]): Promise<void>;
+
+  /** The log's runs in order, each with its batch bytes. */
+  spans(log: number): Promise<readonly SizedRun[]>;
+
   /** A page of entries, in order and without holes. */
   read(read: SegmentRead): Promise<SegmentPage>;
 
@@ -52,6 +67,15 @@ export interface Segments {
   close(): Promise<void>;
 }
 
+export interface CleanResult extends CleanOutcome {
+  /** No file of the pass has a lower job number. */
+  readonly firstJob: number;
+}
+
+export interface SizedRun extends Run {
+  readonly bytes: number;
+}
+
 export interface LivingLog extends LogName, Dead {
   /** Up to here the log was sealed; 0: nothing was. */
   readonly sealedIndex: number;
@@ -64,6 +88,8 @@ export interface Dead {
   readonly firstIndex: number;
   /** States of a lower index: that of the newest whole one; 0: there is none. */
   readonly stateIndex: number;
+  /** What earlier jobs hold up to that index: it must not stand in for a cleaned file that is lost, or deleted keys come back. */
+  readonly rewritten?: Rewritten;
 }
 
 export interface SegmentsFound {
@@ -98,6 +124,8 @@ export interface FullFile {
 
 /** What lives in the files of one log, and is committed. */
 export interface SealRange extends LogName {
+  /** The number that its rows have in the files, where that is not `log`. */
+  readonly rowsOf?: number;
   readonly firstIndex: number;
   /** Inclusive; firstIndex - 1 when only parts of states are wanted. */
   readonly lastIndex: number;

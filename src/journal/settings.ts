@@ -16,6 +16,8 @@ export interface JournalSettings {
   readonly freeBytesMin: number;
   /** A file is full so long after its first frame, ms: a start stays short. */
   readonly fileMsMax: number;
+  /** Batch bytes that compaction, or a copy from a peer, gathers in memory for one segment. */
+  readonly cleanedFileBytes: number;
 }
 
 /** Defaults; each may be overridden. The free-space mark follows the file size: one file to write on, one to seal, one
@@ -33,6 +35,7 @@ export function journalSettings(given: Partial<JournalSettings>): JournalSetting
     fileRowsMax: limits.fileRowsMax,
     freeBytesMin: 3 * fileBytesMax,
     fileMsMax: 3_600_000,
+    cleanedFileBytes: 16 * 1024 * 1024,
     ...given,
     fileBytesMax,
   };

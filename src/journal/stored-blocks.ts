@@ -9,7 +9,15 @@
 // file (catalogue.ts).
 
 import { Bug } from "../assert.ts";
-import { BlockBuilder, blockSum, entriesOf, hasWholeHeads, seedOf } from "./block.ts";
+import {
+  BlockBuilder,
+  blockSum,
+  entriesOf,
+  hasWholeHeads,
+  isCleanedBlock,
+  blocksWithin,
+  seedOf,
+} from "./block.ts";
 import type { Block, Run } from "./block.ts";
 import type { PlacedSpan } from "./catalogue.ts";
 import { batchFault } from "./frame.ts";
@@ -29,8 +37,31 @@ export type BlockOrDamage = Block | SegmentDamage;
 
 export const isDamage = (item: BlockOrDamage): item is SegmentDamage => "detail" in item;
 
-/** Blocks of the run from the place on, which lies in it. The first may begin before it, the last may end behind the run. */
+/** Blocks of the run from the place on, which lies in it; the first may begin before the place. Where a later job has taken
+ *  over part of the span, nothing of that part comes. */
 export function* blocksOf(
+  files: SegmentFiles,
+  run: NamedRun,
+  place: BlockPlace,
+): Generator<BlockOrDamage, void, undefined> {
+  const { firstIndex, lastIndex } = run;
+  const from = "index" in place ? { ...place, index: Math.max(place.index, firstIndex) } : place;
+  for (const item of blocksOfSpan(files, run, from)) {
+    if (item.firstIndex >= firstIndex && item.lastIndex <= lastIndex) yield item;
+    else if (item.lastIndex < firstIndex || item.firstIndex > lastIndex) continue;
+    else if (isDamage(item)) yield { ...item, ...overlap(item, run) };
+    else yield* blocksWithin(item, run);
+  }
+}
+
+const overlap = (damage: SegmentDamage, run: Run): Omit<Run, "maxTimestamp"> => ({
+  firstIndex: Math.max(damage.firstIndex, run.firstIndex),
+  lastIndex: Math.min(damage.lastIndex, run.lastIndex),
+  firstOffset: Math.max(damage.firstOffset, run.firstOffset),
+  nextOffset: Math.min(damage.nextOffset, run.nextOffset),
+});
+
+function* blocksOfSpan(
   files: SegmentFiles,
   run: NamedRun,
   place: BlockPlace,
@@ -151,7 +182,8 @@ class RunReader {
     const found = attempt(() => this.#file?.block(id)) ?? null;
     if (found === null) return { id, problem: `block ${id} cannot be read` };
     const whole = found.sum === blockSum(this.#seed, found);
-    if (found.span === this.#run.id && (whole || hasWholeHeads(found))) return { ...found, whole };
+    const canSalvage = !whole && hasWholeHeads(found) && !isCleanedBlock(found);
+    if (found.span === this.#run.id && (whole || canSalvage)) return { ...found, whole };
     return { id, problem: `block ${id} fails its sum` };
   }
 }

@@ -64,6 +64,7 @@ export class Writer {
   #notes: Note[] = [];
   #scheduled = false;
   #running = false;
+  #rollWanted = false;
   /** What the active file got beside its checkpoint and notes. Those must not fill it: what is not committed is written
    *  again for every file that goes, and a node without a quorum would do nothing else. */
   #news = { bytes: 0, rows: 0 };
@@ -120,6 +121,12 @@ export class Writer {
     log.packed = null;
     log.commitMoved = true;
     this.#committed.add(log);
+  }
+
+  /** The active file counts as full, so that what it holds gets sealed. */
+  roll(): void {
+    this.#rollWanted = true;
+    this.#schedule();
   }
 
   /** Resolves when every log start that moved until now is durable. */
@@ -192,7 +199,7 @@ export class Writer {
   #mustRoll(): boolean {
     const { settings, wal, world } = this.#parts;
     const { bytes, rows } = this.#news;
-    if (wal.ended) return true;
+    if (wal.ended || this.#rollWanted) return true;
     const old = rows > 0 && world.monotonic() - wal.active.since > settings.fileMsMax;
     return bytes >= settings.fileBytesMax || rows >= settings.fileRowsMax || old;
   }
@@ -233,6 +240,7 @@ export class Writer {
     const checkpoint = checkpointRows(table);
     const places = await wal.begin([...checkpoint, ...rows]);
     this.#news = { bytes: 0, rows: 0 };
+    this.#rollWanted = false;
     rows.forEach(({ log, row }, i) => table.follow(log, row, places[checkpoint.length + i]));
     for (const [log, start] of starts) log.durableStart = start;
     for (const [log, told] of commits) if (log.hardState === told) log.commitMoved = false;

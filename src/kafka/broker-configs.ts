@@ -82,7 +82,7 @@ function factsOf(nodeId: number, reachedAt: HostPort): ReadonlyMap<string, strin
     ["advertised.listeners", listener],
     ["socket.request.max.bytes", String(limits.kafkaRequestBytesMax)],
     ["fetch.max.bytes", String(limits.responseBytesMax)],
-    ["log.cleaner.enable", "false"],
+    ["log.cleaner.enable", "true"],
     // By `client.rack` and --region (closest-replica.ts).
     ["replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"],
   ]);

@@ -92,8 +92,11 @@ export class Reader {
       const index = logIndex(replica.commitIndex + 1);
       return { ...at, index, prevTerm: replica.confirmedTerm };
     }
-    const read = await this.#read(at, 1);
-    const index = read.entries[0].index;
+    const bounds = { endIndex: logIndex(replica.commitIndex + 1), maxBytes: 1, dataOnly: false };
+    const read = await journal.read({ replica: replica.number, from: at, ...bounds });
+    const [entry] = read.entries;
+    // Other replicas may still have single entries where this one has a cleaned run: none of them may go.
+    const index = logIndex(Math.max(entry.firstIndex ?? entry.index, replica.logStart.index));
     read.release();
     const prevTerm = journal.term(replica.number, logIndex(index - 1)) ?? term(0);
     return { ...at, index, prevTerm };

@@ -175,7 +175,7 @@ export function baseOffsetAt(bytes: Uint8Array, at: number): number {
   return int64At(bytes, at + field.baseOffset);
 }
 
-/** Offset behind the batch's last one: base offset + last offset delta + 1 (compaction keeps it). */
+/** Offset behind the batch's last one: base offset + last offset delta + 1. */
 export function nextOffsetAt(bytes: Uint8Array, at: number): number {
   return baseOffsetAt(bytes, at) + int32At(bytes, at + field.lastOffsetDelta) + 1;
 }

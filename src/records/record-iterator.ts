@@ -81,6 +81,7 @@ export class RecordCursor {
   readonly #reader: VarintReader;
   readonly #fromOffset: number;
   #left: number;
+  #recordAt = 0;
   #keyAt = 0;
   #valueAt = 0;
   #headersAt = 0;
@@ -131,6 +132,16 @@ export class RecordCursor {
     return this.#view(this.#valueAt, this.valueLength);
   }
 
+  /** The whole record as it is stored, its length first; a view. */
+  get encoded(): Uint8Array {
+    return this.#reader.bytes.subarray(this.#recordAt, this.#reader.at);
+  }
+
+  /** Bytes of all records, decompressed. */
+  get plainBytes(): number {
+    return this.#reader.end;
+  }
+
   /** A control batch's records are markers: readers skip them. */
   get control(): boolean {
     return this.batch.control;
@@ -165,6 +176,7 @@ export class RecordCursor {
   /** What is wrong with the record, or null. Reads it whole: its parts must fill its length exactly. */
   #readRecord(): string | null {
     const reader = this.#reader;
+    this.#recordAt = reader.at;
     const length = reader.varint();
     const start = reader.at;
     if (reader.failed || length < 0 || length > reader.end - start) return this.#cutOff("length");

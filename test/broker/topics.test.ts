@@ -32,7 +32,7 @@ describe("createTopic()", () => {
     [{ name: "t", replicationFactor: 0 }, "invalid_replication_factor"],
     [{ name: "t", replicationFactor: 2 }, "invalid_replication_factor"],
     [{ name: "t", configs: { "retention.m": "1" } }, "invalid_config"],
-    [{ name: "t", configs: { "cleanup.policy": "compact" } }, "invalid_config"],
+    [{ name: "t", configs: { "remote.storage.enable": "true" } }, "invalid_config"],
   ])("refuses %p as %s, and changes nothing", async (wish, code) => {
     const { broker } = await start();
     must(await broker.topics.create({ name: "taken" }));

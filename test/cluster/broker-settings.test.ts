@@ -17,6 +17,8 @@ test("the defaults are Kafka's", () => {
     replicationFactor: null,
     replicaLagMsMax: 30_000,
     retentionCheckMs: 300_000,
+    cleanerBackoffMs: 15_000,
+    cleanerKeyBytesMax: 67_108_864,
     topicDefaults: {},
   });
 });
@@ -45,7 +47,7 @@ test("of several synonyms the finest unit wins, as in Kafka", () => {
 test.each<[Record<string, string>, string]>([
   [{ "auto.create.topic.enable": "true" }, "auto.create.topics.enable"],
   [{ "num.partitions": "0" }, "from 1"],
-  [{ "log.cleanup.policy": "compact" }, "compaction"],
+  [{ "log.local.retention.ms": "1" }, "tiered"],
   [{ "log.retention.hours": "1.5" }, "integer"],
   [{ "retention.ms": "1" }, "log.retention.ms"],
 ])("refuses %p", (given, part) => {

@@ -53,9 +53,7 @@ describe("checkTopicConfigs()", () => {
   });
 
   test.each([
-    ["cleanup.policy", "compact", "compaction"],
-    ["cleanup.policy", "compact,delete", "compaction"],
-    ["delete.retention.ms", "1", "compaction"],
+    ["local.retention.ms", "1", "tiered"],
     ["remote.storage.enable", "true", "tiered"],
     ["max.message.bytes", "2147483647", "16777216"],
     ["retention.ms", "-2", "-1"],
@@ -82,6 +80,7 @@ describe("settingsOf()", () => {
     expect(settingsOf({}, {})).toEqual({
       codec: null,
       deletes: true,
+      compaction: null,
       retentionMs: 604_800_000,
       retentionBytes: null,
       maxMessageBytes: 1_048_588,
@@ -114,5 +113,5 @@ test("describeConfigs() tells value, source and effect of every config", () => {
   expect(row("retention.ms")).toMatchObject({ value: "1", source: "topic", effect: "works" });
   expect(row("segment.ms")).toMatchObject({ value: "2", source: "broker", effect: "no_effect" });
   expect(row("flush.ms")?.note).toContain("already on the disk");
-  expect(row("delete.retention.ms")).toMatchObject({ source: "default", effect: "no_effect" });
+  expect(row("local.retention.ms")).toMatchObject({ source: "default", effect: "no_effect" });
 });

@@ -32,6 +32,7 @@ import {
 } from "../../src/quantities.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import type { World } from "../../src/world.ts";
+import { neverCleaned } from "../../src/journal/cleaning/cleaned.ts";
 
 interface Log {
   readonly replica: LocalReplicaId;
@@ -73,6 +74,14 @@ export class ArrayJournal implements Journal {
 
   constructor(world: World) {
     this.#world = world;
+  }
+
+  get cleaner(): never {
+    throw new Error("Logs in arrays are not compacted");
+  }
+
+  get copies(): never {
+    throw new Error("Logs in arrays have no blocks");
   }
 
   /** What a restart finds: everything that was flushed. The old journal answers nobody any more. */
@@ -140,6 +149,8 @@ export class ArrayJournal implements Journal {
         return log.state[0]?.index ?? logIndex(0);
       },
       damage: [],
+      cleaned: neverCleaned,
+      isBeingCleaned: false,
     };
   }
 

@@ -91,7 +91,7 @@ async function flushed(): Promise<void> {
 
 function arrives(number: number, transfer = 1): void {
   const mark = { logId: "g", from: there, to: here, transfer, index: leaders, number };
-  store.take(mark, new Uint8Array(10));
+  store.take({ ...mark, of: "state" }, new Uint8Array(10));
 }
 
 const facts = {
@@ -194,6 +194,8 @@ test("a follower that falls silent, or has lost what it had, is given up and tol
   const sendings = new StateSendings({
     context: { world, counters, sender } as unknown as ReplicaContext,
     logId: "g",
+    replica: localReplicaId(1),
+    isSoleVoter: () => false,
     onEnd: (to, outcome) => void ended.push(`${to} ${outcome}`),
   });
   const begin = (): void => {
@@ -202,7 +204,15 @@ test("a follower that falls silent, or has lost what it had, is given up and tol
     sendings.begin(message as unknown as Message<Payload>);
   };
   const wanted = (transfer: number, number: number): void =>
-    sendings.wanted({ logId: "g", from: there, to: here, transfer, index: leaders, number });
+    sendings.wanted({
+      of: "state",
+      logId: "g",
+      from: there,
+      to: here,
+      transfer,
+      index: leaders,
+      number,
+    });
   begin();
   wanted(1, 1);
   world.advance(9_000);

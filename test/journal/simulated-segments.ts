@@ -12,6 +12,7 @@ import { MemoryFiles } from "./memory-files.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
 import type {
+  CleanResult,
   Dead,
   LivingLog,
   LogBytes,
@@ -24,9 +25,12 @@ import type {
   SegmentRead,
   Segments,
   SegmentsFound,
+  SizedRun,
   StatePart,
   Wanted,
 } from "../../src/journal/segments.ts";
+import type { Block } from "../../src/journal/block.ts";
+import type { CleanEnd, CleanJob } from "../../src/journal/cleaning/clean-pass.ts";
 
 export type SegmentVerb = "open" | "write" | "merge" | "read" | "drop";
 
@@ -112,6 +116,24 @@ export class SimulatedSegments implements Segments {
     return merged;
   }
 
+  async clean(job: CleanJob, turn: (end?: CleanEnd) => Promise<void>): Promise<CleanResult | null> {
+    const result = await this.#run("merge", this.#keeper.clean(job), (end) => {
+      this.#removeDead();
+      return turn(end);
+    });
+    this.#removeDead();
+    return result;
+  }
+
+  adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
+    return this.#run("write", this.#keeper.adopt(name, blocks), () => Promise.resolve());
+  }
+
+  async spans(log: number): Promise<readonly SizedRun[]> {
+    await this.#turn("read");
+    return this.#reading.spans(log);
+  }
+
   async read(read: SegmentRead): Promise<SegmentPage> {
     await this.#turn("read");
     return pageOf(read, this.#reading.read(read));
@@ -138,19 +160,24 @@ export class SimulatedSegments implements Segments {
     this.#closed = true;
   }
 
-  async #run<T>(verb: SegmentVerb, job: Generator<void, T>, turn: () => Promise<void>): Promise<T> {
+  async #run<T>(
+    verb: SegmentVerb,
+    job: Generator<CleanEnd | void, T>,
+    turn: (end?: CleanEnd) => Promise<void>,
+  ): Promise<T> {
     const life = this.#life;
-    for (;;) {
-      await turn();
+    for (let told: CleanEnd | undefined; ;) {
+      await turn(told);
       await this.#turn(verb, job);
       if (life !== this.#life) await new Promise(() => undefined);
       if (this.#closed) throw new Fault("shutting_down", `Cannot ${verb} segments: closing`);
       const { done, value } = job.next();
       if (done === true) return value;
+      told = value ?? undefined;
     }
   }
 
-  async #turn(verb: SegmentVerb, job?: Generator<void, unknown>): Promise<void> {
+  async #turn(verb: SegmentVerb, job?: Generator<unknown, unknown>): Promise<void> {
     const life = this.#life;
     if (verb !== "open") await this.#opened;
     await (this.#options.delay?.(verb) ?? Promise.resolve());

@@ -28,6 +28,9 @@ import { logIndex, offset, term } from "../../src/quantities.ts";
 import { encodeHello, encodeHelloAnswer } from "../../src/transport/handshake.ts";
 import { id } from "../cluster/states.ts";
 import { batchOf } from "../partition/batches.ts";
+import { encodeBlocks } from "../../src/consensus/wire/block-pages.ts";
+import { cleanedBlock } from "../../src/journal/block.ts";
+import { packCopy } from "../../src/journal/control-rows.ts";
 
 /** With every field that may be left out, and nothing null. */
 type Whole<T> = T extends object
@@ -106,7 +109,24 @@ function wholeMessage(type: "MsgApp" | "MsgAppResp" | "MsgSnap") {
 const bytesOf = ({ head, body }: { head: Uint8Array; body: Uint8Array | readonly Uint8Array[] }) =>
   Buffer.concat([head, ...(body instanceof Uint8Array ? [body] : body)]);
 
-const statePart = { logId: "g", from, to, transfer: 6, index: 5, number: 4 };
+const statePart = { of: "state", logId: "g", from, to, transfer: 6, index: 5, number: 4 } as const;
+const copyPart = { ...statePart, of: "copy" } as const;
+const copyHead = packCopy(7, {
+  start: { index: logIndex(2), prevTerm: term(1), offset: offset(3) },
+  epochs: [{ term: term(1), index: logIndex(1), offset: offset(0) }],
+  lastTime: 9,
+  cleaned: {
+    index: 5,
+    offset: 8,
+    dirtyOffset: 7,
+    rewritten: { index: 4, job: 0 },
+    tombstones: [{ offset: 6, time: 9 }],
+  },
+});
+const cleanedRun = { firstIndex: 2, lastIndex: 5, firstOffset: 3, nextOffset: 8, maxTimestamp: 7 };
+const copyPage = encodeBlocks("g", [
+  cleanedBlock({ ...cleanedRun, term: term(1), time: 9 }, [Uint8Array.of(1, 2, 3)]),
+]);
 
 const packets: Readonly<Record<keyof typeof packetKinds, () => readonly Uint8Array[]>> = {
   message: () =>
@@ -129,6 +149,8 @@ const packets: Readonly<Record<keyof typeof packetKinds, () => readonly Uint8Arr
     return [encodeInitialConfiguration("g", { from, to, index: 5, state })];
   },
   statePart: () => [bytesOf(encodeStatePacket(statePart, Uint8Array.of(1, 2, 3)))],
+  copyPart: () => [copyHead, copyPage].map((part) => bytesOf(encodeStatePacket(copyPart, part))),
+  copyWanted: () => [bytesOf(encodeStatePacket(copyPart, null))],
   stateWanted: () => [bytesOf(encodeStatePacket(statePart, null))],
   reach: () => {
     const told = { bootId: 1, durable: 2, recalledBootId: 3, recalled: 4 };

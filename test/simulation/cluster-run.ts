@@ -1,4 +1,4 @@
-// bun run test/simulation/cluster-run.ts --seeds N [--from SEED] [--load-ms MS] [--faults a,b] [--members N] [--twice] [--trace]
+// bun run test/simulation/cluster-run.ts --seeds N [--from SEED] [--load-ms MS] [--faults a,b] [--members N] [--compacted] [--twice] [--trace]
 //
 // Runs seeds of the simulated cluster one by one; a failing one prints its command and ends with 1.
 
@@ -16,6 +16,8 @@ const { values } = parseArgs({
     faults: { type: "string" },
     /** Of each consumer group; left out: there are none. */
     members: { type: "string" },
+    /** With one more log, which is compacted. */
+    compacted: { type: "boolean", default: false },
     /** Every seed runs twice, and must give the same trace. */
     twice: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
@@ -33,6 +35,7 @@ const sums = {
   elections: 0,
   changes: 0,
   crashes: 0,
+  copies: 0,
 };
 const faultSums = new Map<FaultKind, number>();
 const healed: number[] = [];
@@ -48,7 +51,13 @@ function isFault(name: string): name is FaultKind {
 async function runSeed(seed: number): Promise<ClusterResult> {
   const onTrace = values.trace ? (line: string): void => console.log(line) : undefined;
   const members = values.members === undefined ? {} : { members: Number(values.members) };
-  const options = { seed, ...(loadMs && { loadMs }), ...(faults && { faults }), ...members };
+  const options = {
+    seed,
+    compacted: values.compacted,
+    ...(loadMs && { loadMs }),
+    ...(faults && { faults }),
+    ...members,
+  };
   const result = simulateCluster({ ...options, ...(onTrace && { onTrace }) });
   // What was rejected and caught by nobody shows up only now.
   await new Promise((resolve) => setImmediate(resolve));
@@ -101,7 +110,7 @@ healed.sort((a, b) => a - b);
 console.log(
   `${count} seeds from ${first}: ${failed} failed; ${(hours * 60).toFixed(1)} virtual minutes in ${(minutes * 60).toFixed(0)} s, ` +
     `${(hours / minutes).toFixed(2)} simulated hours a minute; ${sums.acknowledged} records acknowledged, ${sums.reads} reads, ` +
-    `${sums.elections} elections, ${sums.changes} changes of configuration, ${sums.crashes} crashes`,
+    `${sums.elections} elections, ${sums.changes} changes of configuration, ${sums.crashes} crashes, ${sums.copies} copies of compacted logs`,
 );
 console.log(
   `healed in ${((healed[healed.length >> 1] ?? 0) / 1000).toFixed(1)} s (median), ${((healed.at(-1) ?? 0) / 1000).toFixed(1)} s (longest); faults: ${byKind.join(", ") || "none"}`,

@@ -24,6 +24,9 @@ const rows = {
   stateWanted: { byte: 7, since: 2 },
   /** reach.ts: how much the sender's disk has, and had once. */
   reach: { byte: 8, since: 2 },
+  /** state-packets.ts: the head or a page of a copy of a compacted log, and the word for the next one. */
+  copyPart: { byte: 9, since: 2 },
+  copyWanted: { byte: 10, since: 2 },
 } as const;
 
 type Rows = typeof rows;

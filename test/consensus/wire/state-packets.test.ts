@@ -10,7 +10,15 @@ import {
 import { limits } from "../../../src/limits.ts";
 import { joinBytes } from "../../../src/transport/packet.ts";
 
-const mark: StateMark = { logId: "g/0", from: 7, to: 3, transfer: 9, index: 50, number: 2 };
+const mark: StateMark = {
+  of: "state",
+  logId: "g/0",
+  from: 7,
+  to: 3,
+  transfer: 9,
+  index: 50,
+  number: 2,
+};
 const arrived = (part: Uint8Array | null) => {
   const { head, body } = encodeStatePacket(mark, part);
   return { from: 7, head, body: joinBytes(body) };

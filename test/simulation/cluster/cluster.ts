@@ -10,8 +10,6 @@
 
 import type { ReplicaIdentity } from "../../../src/consensus/identity.ts";
 import { MemoryNetwork } from "../../../src/transport/memory-network.ts";
-import type { Partition } from "../../../src/partition/partition.ts";
-import { recordsIn } from "../../partition/batches.ts";
 import { Client } from "./client.ts";
 import type { Lost } from "./committed-log.ts";
 import { Consumers } from "./consumers.ts";
@@ -26,6 +24,8 @@ import { Stream } from "../../world/random.ts";
 import { scenarioOf, type FaultKind, type Scenario } from "./scenario.ts";
 import { epochMs, ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import { tellViolations, Violation } from "./violation.ts";
+import { Table } from "./table.ts";
+import { readAll } from "./whole-log.ts";
 
 /** The longest that a healed cluster may take to settle. */
 const healMsMax = 60_000;
@@ -45,6 +45,8 @@ export interface ClusterResult {
   readonly elections: number;
   readonly changes: number;
   readonly crashes: number;
+  /** Of compacted logs. */
+  readonly copies: number;
   readonly faults: ReadonlyMap<FaultKind, number>;
   /** From the end of the faults until everybody agreed, virtual ms. */
   readonly healedMs: number;
@@ -62,6 +64,8 @@ export interface ClusterOptions {
   readonly restMsMax?: number;
   /** Members of each consumer group; left out: there are no groups. */
   readonly members?: number;
+  /** One more log, which is compacted. */
+  readonly compacted?: boolean;
   readonly onTrace?: (line: string) => void;
 }
 
@@ -85,6 +89,7 @@ export class Cluster {
   readonly #clients: Client[] = [];
   readonly #nemesis: Nemesis;
   readonly #consumers: Consumers | null;
+  readonly #table: Table | null;
   readonly #onTrace: ((line: string) => void) | undefined;
   #hash = 0;
   #failure: { readonly error: unknown } | null = null;
@@ -112,6 +117,7 @@ export class Cluster {
     for (let i = 0; i < this.scenario.nodes; i += 1) this.#addNode();
     this.#addGroups();
     this.#consumers = members === undefined ? null : this.#addConsumers(members);
+    this.#table = options.compacted === true ? this.#addTable() : null;
     tellViolations((error) => this.#fail(error));
     this.time.afterStep = () => this.#check();
   }
@@ -264,6 +270,14 @@ export class Cluster {
     return consumers;
   }
 
+  #addTable(): Table {
+    const { time, nodes } = this;
+    const fail = (error: unknown): void => this.#fail(error);
+    const table = new Table({ time, nodes, random: this.#stream("table"), fail });
+    this.logs.set(table.logId, table.start());
+    return table;
+  }
+
   #onLost(history: History, lost: Lost): void {
     const { logId } = history;
     this.trace(`${logId} goes on from ${lost.index} without what was committed there`);
@@ -311,6 +325,7 @@ export class Cluster {
     this.#nemesis.end();
     for (const client of this.#clients) client.stop();
     this.#consumers?.heal();
+    this.#table?.heal();
     this.#startLastAppends();
     this.#settle();
     return this.time.now - began;
@@ -408,7 +423,7 @@ export class Cluster {
 
   /** Damage that shows when it is read makes a replica be replaced: once more, then. */
   #checkAllLogs(): void {
-    while (!this.#checkLogs() || !this.#checkStates()) this.#settle();
+    while (!this.#checkLogs() || !this.#checkStates() || !this.#checkTable()) this.#settle();
   }
 
   /** The log of every replica, whole, against what clients saw, and against each other's. False: one was found to be
@@ -440,6 +455,18 @@ export class Cluster {
       if (!this.#caughtUp(nodeId, logId)) return false;
       // Its watcher compares.
       this.nodes.get(nodeId)!.machine(logId)!.snapshot();
+    }
+    return true;
+  }
+
+  /** False: a replica was found to be damaged. */
+  #checkTable(): boolean {
+    if (this.#table === null) return true;
+    const { logId } = this.#table;
+    for (const identity of this.logs.get(logId)!.placement.target.voters) {
+      if (!this.#caughtUp(identity.nodeId, logId)) return false;
+      const isWhole = this.#wait(this.#table.finish(this.nodes.get(identity.nodeId)!));
+      if (!isWhole) return this.#damaged(logId, identity);
     }
     return true;
   }
@@ -526,35 +553,12 @@ export class Cluster {
       elections: sum(invariants.map((one) => one.elections)),
       changes: sum(invariants.map((one) => one.changes)),
       crashes: this.#crashes,
+      copies: sum([...this.nodes.values()].map((node) => node.copies)),
       faults: this.#nemesis.counts,
       healedMs,
       hash: this.#hash.toString(16),
     };
   }
-}
-
-/** Damaged, or replaced for that while it was read. */
-const lostCodes: ReadonlySet<string> = new Set(["storage_damaged", "unknown_topic_or_partition"]);
-
-async function readAll(
-  partition: Partition,
-  bounds: { readonly logStartOffset: number; readonly highWatermark: number },
-): Promise<string[] | "damaged"> {
-  const records: string[] = [];
-  for (let offset = bounds.logStartOffset; offset < bounds.highWatermark;) {
-    const found = await partition.fetch({ offset, maxBytes: 100_000 });
-    if (!found.ok && lostCodes.has(found.code)) return "damaged";
-    if (!found.ok) throw new Violation("unreadable", `offset ${offset}: ${found.detail}`);
-    const page = recordsIn(found.batches);
-    found.release();
-    if (page.length === 0) throw new Violation("holes", `nothing was read at ${offset}`);
-    for (const record of page) {
-      const at = Number(record.slice(0, record.indexOf(":")));
-      if (at >= offset && at < bounds.highWatermark) records.push(record);
-    }
-    offset = Number(page.at(-1)!.split(":", 1)[0]) + 1;
-  }
-  return records;
 }
 
 function sum(numbers: readonly number[]): number {

@@ -31,6 +31,8 @@ interface Content {
 
 export class CommittedLog {
   readonly logId: string;
+  /** Hears of each entry when the first replica applies it. */
+  onDecided: (entry: LogEntry) => void = () => undefined;
   /** By index. */
   readonly #terms: (number | undefined)[] = [];
   readonly #contents: (Content | undefined)[] = [];
@@ -131,6 +133,7 @@ export class CommittedLog {
       const days = Math.round((time - this.#now()) / 86_400_000);
       throw new Violation("entry time", `${who} stamps entry ${index} ${days} days ahead`);
     }
+    this.onDecided(entry);
     this.#contents[index] = { term, hash, time, nextOffset: baseOffset + offsetCount };
   }
 

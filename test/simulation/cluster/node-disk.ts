@@ -11,6 +11,7 @@ import type { Journal, ReplicaState } from "../../../src/journal/journal.ts";
 import { SimulatedStore, type StoreVerb } from "../../journal/simulated-store.ts";
 import type { Stream } from "../../world/random.ts";
 import type { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
+import type { ReplicaLog } from "../../../src/journal/replica-log.ts";
 
 const delayMsMax: Partial<Record<StoreVerb, number>> = { read: 2, write: 30, merge: 30, space: 1 };
 const otherDelayMsMax = 3;
@@ -97,6 +98,7 @@ export class NodeDisk {
       fileBytesMax: 200_000,
       fileRowsMax: this.#settings.fileRowsMax,
       cacheBytesMax: this.#settings.cacheBytesMax,
+      cleanedFileBytes: 500,
       freeBytesMin: 0,
     });
     const copy = this.#copies.at(-1);
@@ -169,7 +171,7 @@ export class NodeDisk {
   /** Flips a bit of some entry that its group `spares`; null when there is none, or the disk is not in use. */
   flip(spares: (logId: string, index: number) => boolean): Harm | null {
     const living = [...(this.#journal?.replicas() ?? [])];
-    const replicas = new Map(living.map((one) => [one.replica as number, one]));
+    const replicas = new Map(living.flatMap((one) => numbersOf(one).map((n) => [n, one] as const)));
     const entries = this.#store.entries().filter(({ log, index, batchBytes }) => {
       const replica = replicas.get(log);
       return batchBytes > 0 && replica !== undefined && spares(replica.logId, index);
@@ -211,3 +213,6 @@ export class NodeDisk {
 function copied({ logId, incarnation, hardState, lastIndex }: ReplicaState): CopiedReplica {
   return { logId, incarnation, hardState: { ...hardState }, lastIndex };
 }
+
+/** Under which its entries lie in flat files, and in segments. */
+const numbersOf = (one: ReplicaState): number[] => [one.replica, (one as ReplicaLog).sealedAs];

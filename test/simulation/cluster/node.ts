@@ -21,7 +21,8 @@ import type { HostedReplica } from "../../../src/consensus/hosted-replica.ts";
 import { raftIdOf, type ReplicaIdentity } from "../../../src/consensus/identity.ts";
 import type { SlabPool } from "../../../src/bytes/slab.ts";
 import { Fault } from "../../../src/errors.ts";
-import type { Journal } from "../../../src/journal/journal.ts";
+import { cleanReplica } from "../../../src/consensus/replica-cleaning.ts";
+import type { CleaningPolicy, Journal, ReplicaState } from "../../../src/journal/journal.ts";
 import {
   createPartition,
   openPartition,
@@ -95,6 +96,8 @@ export class SimulatedNode {
   /** Groups that are being opened, created or removed. */
   readonly #busy = new Set<string>();
   starts = 0;
+  /** Copies of compacted logs that its journal was asked to install. */
+  copies = 0;
 
   constructor(id: number, parts: NodeParts) {
     this.id = id;
@@ -212,6 +215,23 @@ export class SimulatedNode {
       if (replica.ready) void partition.applyRetention(keep);
   }
 
+  /** A pass of the broker's compaction over a partition of this process. */
+  async clean(
+    partition: Partition,
+    policy: Omit<CleaningPolicy, "now" | "stableOffset">,
+  ): Promise<void> {
+    const { host, journal, stopping } = this.#life!;
+    if (stopping || this.partition(partition.logId) !== partition) return;
+    const at = { now: host!.clock.now(), stableOffset: partition.bounds().lastStableOffset };
+    await cleanReplica(journal!, partition.replica, { ...policy, ...at });
+  }
+
+  /** Null: the partition is no longer this process's. */
+  stored(partition: Partition): ReplicaState | null {
+    const isHere = this.partition(partition.logId) === partition;
+    return isHere ? this.#life!.journal!.state(partition.number) : null;
+  }
+
   /** What must hold of everything that this process shows. */
   check(): void {
     for (const [logId, hosted] of this.#life?.hosted ?? []) {
@@ -240,7 +260,8 @@ export class SimulatedNode {
     const { time, logs, disk } = this.#parts;
     const journal = await disk.open(life.world);
     if (!life.world.alive) return;
-    const watched = watchJournal(journal, (replica) => {
+    const watched = watchJournal(journal, ({ replica, copy }) => {
+      if (copy !== undefined) this.copies += 1;
       const { logId, incarnation } = journal.state(replica);
       return this.#durable(logId, incarnation);
     });

@@ -4,16 +4,15 @@
 // what the notes must satisfy (durable-log.ts).
 
 import type { Journal, ReplicaWrite, WriteCompletion } from "../../../src/journal/journal.ts";
-import type { LocalReplicaId } from "../../../src/quantities.ts";
 import type { DurableLog } from "./durable-log.ts";
 
 /** `logOf`: the note of a replica; asked with each write. */
 export function watchJournal(
   journal: Journal,
-  logOf: (replica: LocalReplicaId) => DurableLog | null,
+  logOf: (write: ReplicaWrite) => DurableLog | null,
 ): Journal {
   const enqueue = async (write: ReplicaWrite): Promise<WriteCompletion> => {
-    const log = logOf(write.replica);
+    const log = logOf(write);
     const number = log?.begin(write) ?? 0;
     try {
       const completion = await journal.enqueue(write);

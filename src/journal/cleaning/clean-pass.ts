@@ -1,0 +1,297 @@
+// One pass of log compaction over the sealed part of one log, in the compactor's thread.
+//
+//   1 transactions   batch headers of the dirty part: which batches are aborted, where the first open transaction begins
+//   2 keys           records of the dirty part, up to there: the newest offset of each key, as many as fit
+//   3 rewrite        from the log's start, lowest index first, a file at a time
+//
+// What goes: a record whose key has a newer one, or that has no key; a tombstone whose time is over; aborted batches;
+// markers. The last record stays whatever it is, so that every reader gets to the end.
+//
+// Promise: a pass may end after any file, for a tombstone or marker never goes before the records that it ends. It needs
+// nothing but the log. Left to others: when and how far (log-cleaner.ts), the files (segment-keeper.ts).
+
+import { Fault } from "../../errors.ts";
+import { limits } from "../../limits.ts";
+import { eachBatch, maxTimestampAt, type BatchHeader } from "../../records/batch-layout.ts";
+import { readMarker } from "../../records/control-batch.ts";
+import { filterBatch } from "../../records/filter-batch.ts";
+import { openInspected, type RecordCursor } from "../../records/record-iterator.ts";
+import { blockBytesMax, cleanedBlock, runOf, type Block } from "../block.ts";
+import { isCleaned, type LogEntry } from "../journal.ts";
+import type { LogName, Place, SegmentPage, SegmentRead } from "../segments.ts";
+import type { Cleaned } from "./cleaned.ts";
+import { OffsetMap } from "./offset-map.ts";
+
+export interface CleanJob extends LogName {
+  readonly start: Place;
+  readonly cleaned: Cleaned;
+  /** Entries from here on stay as they are. */
+  readonly endIndex: number;
+  /** Markers are looked for below this index; at least endIndex. */
+  readonly markersEndIndex: number;
+  /** Tombstones below this offset go. */
+  readonly expiredOffset: number;
+  /** Of the table of keys (offset-map.ts). */
+  readonly keys: { readonly bytesMax: number; readonly seed: number };
+  /** A file is written when so many bytes have gathered. */
+  readonly fileBytes: number;
+}
+
+/** The last entry that a pass rewrites, and the offset behind it. */
+export type CleanEnd = Pick<Cleaned, "index" | "offset">;
+
+export interface CleanOutcome {
+  readonly dirtyOffset: number;
+  /** Offset of the newest tombstone below dirtyOffset that a later pass may remove; -1: there is none. */
+  readonly tombstoneOffset: number;
+  /** Batch bytes before and after. */
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+}
+
+/** Pauses every few MB. Once, before anything is written, it tells its end. Returns null where nothing could be done. */
+export type CleanSteps<T> = Generator<CleanEnd | void, T | null, undefined>;
+
+export interface SealedLog {
+  read(read: SegmentRead): SegmentPage;
+  /** The blocks take the place of what lies at their indexes, all at once. */
+  replace(blocks: readonly Block[]): Iterable<void>;
+}
+
+const pageBytes = 1024 * 1024;
+/** Bytes that are read or unpacked between two pauses. */
+const stepBytes = 2 * 1024 * 1024;
+/** Aborted batches that one pass remembers; the next pass takes the rest. */
+const abortedMax = 1_000_000;
+
+/** Throws storage_damaged with the member `index`, and what `replace` throws. */
+export function cleanPass(log: SealedLog, job: CleanJob): CleanSteps<CleanOutcome> {
+  return new CleanPass(log, job).run();
+}
+
+type Steps<T> = Generator<void, T, undefined>;
+
+class CleanPass {
+  readonly #log: SealedLog;
+  readonly #job: CleanJob;
+  readonly #newest: OffsetMap;
+  /** Base offsets of batches. */
+  readonly #aborted = new Set<number>();
+  #end: CleanEnd;
+  #dirtyOffset: number;
+  #tombstoneOffset = -1;
+  #workedBytes = 0;
+
+  constructor(log: SealedLog, job: CleanJob) {
+    this.#log = log;
+    this.#job = job;
+    this.#newest = new OffsetMap(job.keys);
+    this.#end = { index: job.cleaned.index, offset: job.cleaned.offset };
+    this.#dirtyOffset = Math.max(job.cleaned.dirtyOffset, job.start.offset);
+  }
+
+  *run(): CleanSteps<CleanOutcome> {
+    const { start, cleaned, expiredOffset } = this.#job;
+    const stableOffset = yield* this.#readTransactions();
+    // A copy of a half-cleaned log, whose markers are not sealed here yet.
+    if (stableOffset < cleaned.offset) return null;
+    const before = this.#dirtyOffset;
+    if (before < stableOffset) yield* this.#readKeys(stableOffset);
+    const hasWork = this.#dirtyOffset > before || expiredOffset > start.offset;
+    if (!hasWork || this.#end.index < start.index) return null;
+    yield this.#end;
+    const bytes = yield* this.#rewrite();
+    return { dirtyOffset: this.#dirtyOffset, tombstoneOffset: this.#tombstoneOffset, ...bytes };
+  }
+
+  /** Returns the offset below which every transaction has ended. */
+  *#readTransactions(): Steps<number> {
+    const { start, cleaned, markersEndIndex } = this.#job;
+    /** Base offsets of the batches of each producer's open transaction. */
+    const open = new Map<number, number[]>();
+    let end = cleaned.offset;
+    const index = Math.max(start.index, cleaned.rewritten.index + 1);
+    for (const entry of this.#entries({ index }, markersEndIndex)) {
+      if (!isCleaned(entry)) this.#followTransactions(entry, open);
+      end = nextOffsetOf(entry);
+      if (!this.#mustPause()) continue;
+      yield;
+      if (this.#aborted.size > abortedMax && firstOpen(open, end) > cleaned.offset + abortedMax)
+        break;
+    }
+    return firstOpen(open, end);
+  }
+
+  #followTransactions(entry: LogEntry, open: Map<number, number[]>): void {
+    for (const header of headersOf(entry)) {
+      const { transactional, control, producerId, baseOffset } = header;
+      if (!transactional) continue;
+      const batches = open.get(producerId) ?? [];
+      if (!control) {
+        batches.push(baseOffset);
+        open.set(producerId, batches);
+        continue;
+      }
+      const marker = this.#records(entry, header);
+      if (marker.next() && readMarker(marker)?.type === "abort")
+        for (const offset of batches) this.#aborted.add(offset);
+      open.delete(producerId);
+    }
+  }
+
+  /** Moves the end and the dirty offset on, until the table is full. */
+  *#readKeys(stableOffset: number): Steps<void> {
+    for (const entry of this.#entries({ offset: this.#dirtyOffset }, this.#job.endIndex)) {
+      const offset = nextOffsetOf(entry);
+      if (offset > stableOffset) return;
+      if (entry.index > this.#end.index) this.#end = { index: entry.index, offset };
+      for (const header of headersOf(entry)) {
+        if (this.#counts(entry, header) && !this.#takeKeys(this.#records(entry, header))) return;
+        if (this.#mustPause()) yield;
+      }
+      this.#dirtyOffset = offset;
+    }
+  }
+
+  /** False: the table is full. */
+  #takeKeys(records: RecordCursor): boolean {
+    while (records.next()) {
+      const { key, offset } = records;
+      if (key === null || offset < this.#dirtyOffset || this.#newest.set(key, offset)) continue;
+      this.#dirtyOffset = offset;
+      return false;
+    }
+    return true;
+  }
+
+  *#rewrite(): Steps<Pick<CleanOutcome, "bytesRead" | "bytesWritten">> {
+    const { start, fileBytes } = this.#job;
+    let file = new CleanedBlocks();
+    let [bytesRead, bytesWritten] = [0, 0];
+    for (const entry of this.#entries({ index: start.index }, this.#end.index + 1)) {
+      const batches: Uint8Array[] = [];
+      for (const header of headersOf(entry)) {
+        const left = this.#filter(entry, header);
+        if (left !== null) batches.push(left);
+        bytesRead += header.totalBytes;
+        if (this.#mustPause()) yield;
+      }
+      file.add(entry, batches);
+      if (file.bytes < fileBytes && entry.index < this.#end.index) continue;
+      yield* this.#log.replace(file.finish());
+      bytesWritten += file.bytes;
+      file = new CleanedBlocks();
+      yield;
+    }
+    return { bytesRead, bytesWritten };
+  }
+
+  /** What is left of the batch. */
+  #filter(entry: LogEntry, header: BatchHeader): Uint8Array | null {
+    const { at, totalBytes, baseOffset, lastOffsetDelta } = header;
+    const batch = entry.batch!.bytes.subarray(at, at + totalBytes);
+    if (this.#counts(entry, header))
+      return filterBatch(batch, this.#records(entry, header), this.#stays);
+    return baseOffset + lastOffsetDelta + 1 === this.#end.offset ? batch : null;
+  }
+
+  readonly #stays = ({ key, offset, valueLength }: RecordCursor): boolean => {
+    if (offset + 1 === this.#end.offset) return true;
+    if (key === null || offset < this.#job.start.offset) return false;
+    if (this.#newest.get(key) > offset) return false;
+    if (valueLength >= 0) return true;
+    if (offset < this.#job.expiredOffset) return false;
+    if (offset < this.#dirtyOffset) this.#tombstoneOffset = offset;
+    return true;
+  };
+
+  /** The batch has records that a committed reader sees. Cleaning takes committed batches out of their transactions, so a
+   *  cleaned one that is still in one was aborted, and stayed for being the last. */
+  #counts(entry: LogEntry, header: BatchHeader): boolean {
+    if (header.control || header.recordCount === 0) return false;
+    return !header.transactional || !(isCleaned(entry) || this.#aborted.has(header.baseOffset));
+  }
+
+  *#entries(first: SegmentRead["from"], endIndex: number): Generator<LogEntry, void, undefined> {
+    const { log, logId } = this.#job;
+    for (let from = first; "offset" in from || from.index < endIndex;) {
+      const read = { log, logId, from, endIndex, maxBytes: pageBytes, dataOnly: false };
+      const { entries, nextIndex, damage } = this.#log.read(read);
+      for (const entry of entries) {
+        this.#workedBytes += entry.batch?.bytes.length ?? 0;
+        yield entry;
+      }
+      if (damage !== null && nextIndex < endIndex) throw unreadable(nextIndex, damage.detail);
+      from = { index: nextIndex };
+    }
+  }
+
+  #records(entry: LogEntry, header: BatchHeader): RecordCursor {
+    const records = openInspected(entry.batch!.bytes, header, limits);
+    if (!records.ok) throw unreadable(entry.index, records.detail);
+    if (header.codec !== "none") this.#workedBytes += records.plainBytes;
+    return records;
+  }
+
+  #mustPause(): boolean {
+    if (this.#workedBytes < stepBytes) return false;
+    this.#workedBytes = 0;
+    return true;
+  }
+}
+
+/** Gathers what is left of consecutive entries into cleaned blocks. */
+class CleanedBlocks {
+  bytes = 0;
+  readonly #blocks: Block[] = [];
+  #open: { first: LogEntry; last: LogEntry; maxTimestamp: number } | null = null;
+  #batches: Uint8Array[] = [];
+  #openBytes = 0;
+
+  add(entry: LogEntry, batches: readonly Uint8Array[]): void {
+    const bytes = batches.reduce((sum, { length }) => sum + length, 0);
+    const isFull = this.#openBytes > 0 && this.#openBytes + bytes > blockBytesMax;
+    if (bytes > 0 && isFull) this.#close();
+    const open = (this.#open ??= { first: entry, last: entry, maxTimestamp: -1 });
+    open.last = entry;
+    for (const batch of batches) {
+      const own = maxTimestampAt(batch, 0);
+      // A record without a timestamp counts as of its append, which its entry knows.
+      open.maxTimestamp = Math.max(open.maxTimestamp, own < 0 ? entry.maxTimestamp : own);
+      // A copy: a view of a few bytes would keep its whole page in memory.
+      this.#batches.push(new Uint8Array(batch));
+    }
+    this.#openBytes += bytes;
+    this.bytes += bytes;
+  }
+
+  finish(): readonly Block[] {
+    this.#close();
+    return this.#blocks;
+  }
+
+  #close(): void {
+    const { first, last, maxTimestamp } = this.#open!;
+    this.#blocks.push(cleanedBlock({ ...runOf([first, last]), maxTimestamp }, this.#batches));
+    this.#open = null;
+    this.#batches = [];
+    this.#openBytes = 0;
+  }
+}
+
+function* headersOf({ batch, index }: LogEntry): Generator<BatchHeader, void, undefined> {
+  if (batch === null) return;
+  for (const header of eachBatch(batch.bytes)) {
+    if (!header.ok) throw unreadable(index, header.detail);
+    yield header;
+  }
+}
+
+/** Transactions stand in the map in the order in which they began. */
+const firstOpen = (open: ReadonlyMap<number, readonly number[]>, end: number): number =>
+  open.values().next().value?.[0] ?? end;
+
+const nextOffsetOf = ({ baseOffset, offsetCount }: LogEntry): number => baseOffset + offsetCount;
+
+const unreadable = (index: number, detail: string): Fault =>
+  new Fault("storage_damaged", `Cannot compact entry ${index}: ${detail}`, { members: { index } });

@@ -1,0 +1,195 @@
+// Compaction in one journal: its rules one by one, then random histories beside the model. SEEDS=N runs more of them.
+
+import { expect, test } from "bun:test";
+import { withDate, type TombstoneDate } from "../../src/journal/cleaning/cleaned.ts";
+import { OffsetMap } from "../../src/journal/cleaning/offset-map.ts";
+import { firstWholeIndex, isCleaned } from "../../src/journal/journal.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
+import { Stream } from "../world/random.ts";
+import { keyedBatch, KeyedLog, markerBatch, type Pair } from "./keyed-log.ts";
+
+test("the newest record of each key stays, and nothing without a key", () => {
+  const log = new KeyedLog();
+  log.put(["a", "1"], ["", "empty"], [null, "none"], ["b", "1"], ["a", "2"]);
+  log.put(["b", ""]);
+  expect(log.clean()).toEqual([1, 4, 5]);
+  log.check();
+});
+
+test("a tombstone stays for delete.retention.ms after the first pass over it, across restarts", () => {
+  const log = new KeyedLog();
+  const policy = { tombstoneMs: 10_000 };
+  log.put(["a", "1"], ["a", null], ["b", "1"]);
+  log.time.run(60_000);
+  expect(log.clean(policy)).toEqual([1, 2]);
+  log.time.run(6_000);
+  log.put(["b", null], ["c", "1"]);
+  expect(log.clean(policy)).toEqual([1, 3, 4]);
+  log.crash();
+  log.time.run(6_000);
+  expect(log.clean(policy)).toEqual([3, 4]);
+  log.time.run(6_000);
+  expect(log.clean(policy)).toEqual([4]);
+});
+
+test("the last record stays, whatever it is, until another one follows", () => {
+  const log = new KeyedLog();
+  log.put(["a", "1"], ["a", null]);
+  expect(log.clean({ tombstoneMs: 0 })).toEqual([1]);
+  log.append([keyedBatch([["b", "1"]], { timestamp: 1, producer: 7 }), markerBatch(7, "abort")]);
+  expect(log.clean({ tombstoneMs: 0 })).toEqual([3]);
+});
+
+test("records younger than min.compaction.lag.ms neither go nor replace others", () => {
+  const log = new KeyedLog();
+  log.put(["a", "1"], ["a", "2"]);
+  log.time.run(20_000);
+  log.put(["a", "3"], ["a", "4"]);
+  expect(log.clean({ lagMsMin: 10_000 })).toEqual([1, 2, 3]);
+  log.time.run(10_000);
+  expect(log.clean({ lagMsMin: 10_000 })).toEqual([3]);
+});
+
+test("a log is due by its dirty ratio, or after max.compaction.lag.ms; few bytes wait for more", () => {
+  const log = new KeyedLog();
+  const policy = { dirtyRatioMin: 0.5, lagMsMax: 30_000, fewBytesWaitMs: 5_000 };
+  log.put(["a", "1"], ["large", "x".repeat(2_000)], ["a", "2"]);
+  expect(log.clean(policy)).toEqual([0, 1, 2]);
+  log.time.run(5_000);
+  expect(log.clean(policy)).toEqual([1, 2]);
+  log.put(["a", "3"]);
+  log.time.run(20_000);
+  expect(log.clean(policy)).toEqual([1, 2, 3]);
+  log.time.run(10_000);
+  expect(log.clean(policy)).toEqual([1, 3]);
+});
+
+test("retention by age reaches into a cleaned block", () => {
+  const log = new KeyedLog();
+  for (const timestamp of [10, 20, 30])
+    log.append([keyedBatch([[`k${timestamp}`, "v"]], { timestamp })]);
+  log.clean();
+  const keep = { timestampMin: 25, bytesMax: null };
+  const start = log.wait(log.journal.retentionPoint(log.replica, keep, logIndex(4)));
+  expect(start).toMatchObject({ index: 1, offset: 2 });
+});
+
+test("an old segment does not stand in for a cleaned one that is lost", () => {
+  const log = new KeyedLog();
+  log.put(["a", "secret"], ["large", "x".repeat(500)]);
+  log.clean();
+  const old = log.store.segments.files.copy();
+  log.put(["a", null], ["b", "1"]);
+  expect(log.clean({ tombstoneMs: 0 })).toEqual([1, 3]);
+  const { files } = log.store.segments;
+  const holdsFirst = (of: typeof files) =>
+    of.list().findLast((name) => of.open(name)!.block(1)?.firstIndex === 1)!;
+  files.remove([holdsFirst(files)]);
+  // As if it had stayed for the sake of other logs in it.
+  const [reader, writer] = [old.open(holdsFirst(old))!, files.create(holdsFirst(old))];
+  writer.block(reader.block(1)!, reader.block(1)!);
+  writer.finish(reader.head());
+  log.crash();
+  expect(() => log.pages()).toThrow("no segment has them");
+});
+
+test("OffsetMap equals a Map until it is full, and then still follows the keys that it has", () => {
+  const random = new Stream(1);
+  const [map, model] = [new OffsetMap({ bytesMax: 50_000, seed: 7 }), new Map<string, number>()];
+  for (let at = 0; at < 10_000; at++) {
+    const key = "k".repeat(random.below(3)) + random.below(600);
+    expect(map.get(Buffer.from(key))).toBe(model.get(key) ?? -1);
+    if (map.set(Buffer.from(key), at)) model.set(key, at);
+    else expect(model.has(key)).toBe(false);
+  }
+  expect(model.size).toBeWithin(1_000, 1_250);
+});
+
+test("however many passes there are, a tombstone is dated at most an eighth of the retention late", () => {
+  let dates: TombstoneDate[] = [];
+  for (let time = 1; time < 5_000; time++) {
+    dates = withDate(
+      dates.filter((date) => date.time > time - 1_000),
+      { offset: time, time },
+    );
+    const gaps = dates.slice(1).map((date, i) => date.time - dates[i].time);
+    expect(Math.max(0, ...gaps)).toBeLessThanOrEqual(125);
+  }
+});
+
+function randomBatch(random: Stream, timestamp: number): Uint8Array {
+  const producer = random.below(3);
+  if (random.chance(0.3)) return markerBatch(producer, random.pick(["commit", "abort"] as const));
+  const pairs = Array.from({ length: random.between(1, 5) }, (): Pair => [
+    random.chance(0.03) ? null : `k${random.below(40)}`,
+    random.chance(0.25) ? null : `v${random.below(1e6)}`,
+  ]);
+  const codec = random.pick(["none", "none", "gzip", "snappy", "lz4", "zstd"] as const);
+  return keyedBatch(pairs, { timestamp, codec, ...(random.chance(0.4) && { producer }) });
+}
+
+/** A pass that ends, fails or loses its power, while records come and go. */
+function randomPass(log: KeyedLog, random: Stream): void {
+  const fails = random.chance(0.15);
+  if (fails)
+    log.time.after(random.below(200), () => log.store.segments.failNext("merge", "storage_full"));
+  const passing = log.pass({
+    tombstoneMs: random.pick([0, 500]),
+    keyBytesMax: random.pick([200, 1e6]),
+    endIndex: log.state.lastIndex + 1 - random.below(4),
+    // The pass itself stops at an open transaction.
+    ...(random.chance(0.5) && { stableOffset: log.state.nextOffset }),
+  });
+  const ended = passing.catch((error: unknown) => expect(String(error)).toMatch(/simulated disk/));
+  log.time.run(random.below(200));
+  if (random.chance(0.4)) return log.crash();
+  log.put(["live", "traffic"]);
+  log.model.checkRecords("a reader beside the pass", log.pages().flat());
+  log.wait(ended);
+}
+
+function deleteSome(log: KeyedLog, random: Stream): void {
+  const { replica, logStart, nextOffset, lastIndex } = log.state;
+  if (logStart.offset === nextOffset) return;
+  const from = { offset: offset(random.between(logStart.offset, nextOffset - 1)) };
+  const bounds = { endIndex: logIndex(lastIndex + 1), maxBytes: 0, dataOnly: false };
+  const [entry] = log.wait(log.journal.read({ replica, from, ...bounds })).entries;
+  const index = logIndex(Math.max(logStart.index, entry.firstIndex ?? entry.index));
+  log.wait(log.journal.trim(replica, { ...from, index, prevTerm: term(index > 1 ? 1 : 0) }));
+}
+
+/** Raft meets no cleaned entry, and a page does not mix them with others. */
+function checkBorder(log: KeyedLog): void {
+  const { replica, lastIndex, logStart } = log.state;
+  const bounds = { replica, endIndex: logIndex(lastIndex + 1), maxBytes: 1e6, dataOnly: false };
+  const cleanedFrom = (index: number): boolean[] =>
+    log
+      .wait(log.journal.read({ ...bounds, from: { index: logIndex(index) } }))
+      .entries.map(isCleaned);
+  expect(cleanedFrom(firstWholeIndex(log.state))).not.toContain(true);
+  expect(new Set(cleanedFrom(logStart.index)).size).toBeLessThan(2);
+}
+
+const seeds = Array.from({ length: Number(process.env["SEEDS"] ?? 12) }, (_, i) => i + 1);
+
+test.each(seeds)(
+  "transactions, codecs, deletions and power cuts beside the model, seed %d",
+  (seed) => {
+    const [log, random] = [new KeyedLog(seed), new Stream(seed)];
+    for (let round = 0; round < 12; round++) {
+      for (let i = random.below(12); i > 0; i--)
+        log.append(
+          Array.from({ length: random.below(3) }, () => randomBatch(random, log.world.now())),
+        );
+      if (random.chance(0.1)) deleteSome(log, random);
+      randomPass(log, random);
+      log.check();
+      checkBorder(log);
+    }
+    log.time.run(1_000);
+    log.crash();
+    log.append([0, 1, 2].map((producer) => markerBatch(producer, "commit")));
+    expect(log.clean({ tombstoneMs: 0 })).toEqual(log.model.compacted(log.state.logStart.offset));
+    log.check();
+  },
+);

@@ -1,0 +1,98 @@
+// Compacted topics as their users meet them: whole nodes, both doors.
+
+import { expect, test } from "bun:test";
+import { ConfigResourceTypes, Kafka, logLevel } from "kafkajs";
+import { startBroker, startCluster, type TestCluster } from "../../src/testing/index.ts";
+import { until } from "../node/cluster-processes.ts";
+
+const settings = { "log.cleaner.backoff.ms": "20", "group.initial.rebalance.delay.ms": "0" };
+const configs = {
+  "cleanup.policy": "compact",
+  "min.cleanable.dirty.ratio": "0",
+  "delete.retention.ms": "0",
+};
+
+/** 300 records of the keys a, b and c. */
+const updates = Array.from({ length: 300 }, (_, i) => ({ key: "abc"[i % 3], value: `v${i}` }));
+
+async function untilLeft(
+  node: Pick<TestCluster, "read">,
+  offsets: readonly number[],
+): Promise<void> {
+  await until(
+    "compaction",
+    async () => {
+      const records = await node.read("t", { consistency: "local" });
+      expect(records.map(({ offset }) => offset)).toEqual([...offsets]);
+      return true;
+    },
+    50_000,
+  );
+}
+
+test("both doors refuse records without a key, read over holes, and delete only under compact,delete", async () => {
+  await using broker = await startBroker({ settings });
+  await broker.createTopic("t", { configs });
+  await broker.send("t", [{ key: "first", value: "stays" }, ...updates]);
+  await broker.send("t", updates);
+  await untilLeft(broker, [0, 598, 599, 600]);
+  expect(await broker.send("t", { value: "v" }).catch(String)).toContain("needs a key");
+  const page = await broker.fetch("/v1/topics/t/partitions/0/records?offset=7&maxRecords=1");
+  expect(await page.json()).toMatchObject({ records: [{ offset: 598, key: "a" }] });
+
+  const kafka = new Kafka({
+    brokers: [broker.kafka],
+    logLevel: logLevel.NOTHING,
+    retry: { retries: 2 },
+  });
+  const [producer, admin] = [kafka.producer(), kafka.admin()];
+  const consumer = kafka.consumer({ groupId: "g", maxWaitTimeInMs: 50 });
+  await using stack = new AsyncDisposableStack();
+  for (const client of [producer, admin, consumer]) {
+    await client.connect();
+    stack.defer(() => client.disconnect());
+  }
+  const keyless = producer.send({ topic: "t", messages: [{ value: "v" }] });
+  expect(await keyless.catch((error: unknown) => error)).toMatchObject({ code: 87 });
+  const seen: string[] = [];
+  await consumer.subscribe({ topic: "t", fromBeginning: true });
+  await consumer.run({ eachMessage: async ({ message }) => void seen.push(message.offset) });
+  await until("the consumer", async () => seen.length === 4);
+  expect(seen).toEqual(["0", "598", "599", "600"]);
+
+  await admin.fetchTopicOffsets("t");
+  const cut = () =>
+    admin.deleteTopicRecords({ topic: "t", partitions: [{ partition: 0, offset: "50" }] });
+  expect(await cut().catch((error: unknown) => error)).toMatchObject({
+    cause: { partitions: [{ error: { code: 44 } }] },
+  });
+  const configEntries = [{ name: "cleanup.policy", value: "compact,delete" }];
+  await admin.alterConfigs({
+    validateOnly: false,
+    resources: [{ type: ConfigResourceTypes.TOPIC, name: "t", configEntries }],
+  });
+  await cut();
+  await untilLeft(broker, [598, 599, 600]);
+});
+
+test.each(["memory", "disk"] as const)(
+  "a node that missed a tombstone gets a copy without the key, on %s",
+  async (storage) => {
+    await using cluster = await startCluster({ storage, settings });
+    await cluster.createTopic("t", { configs, replicationFactor: 3 });
+    await cluster.send("t", [{ key: "deleted", value: "secret" }, ...updates]);
+    for (const node of cluster.nodes) await untilLeft(node, [0, 298, 299, 300]);
+    const leader = await cluster.leaderOf("t", 0);
+    const away = (leader % 3) + 1;
+    await cluster.kill(away);
+    await cluster.send("t", [{ key: "deleted", value: null }, ...updates]);
+    await untilLeft(cluster.node(leader), [599, 600, 601]);
+    await cluster.restart(away);
+    await untilLeft(cluster.node(away), [599, 600, 601]);
+    await cluster.kill(away);
+    await cluster.restart(away);
+    await cluster.kill(leader);
+    await cluster.send("t", { key: "a", value: "newer" });
+    await untilLeft(cluster.node(away), [600, 601, 602]);
+  },
+);
