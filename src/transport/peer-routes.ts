@@ -356,13 +356,17 @@ function bodyOf({ body }: PeerRequest): Promise<Uint8Array | null> {
     let bytes = 0;
     body.on("data", (part: Uint8Array) => {
       bytes += part.length;
-      if (bytes > limits.helloBytesMax) resolve(null);
+      // One-byte chunks cost far more than their bytes.
+      if (parts.length >= helloPartsMax) body.destroy();
+      else if (bytes > limits.helloBytesMax) resolve(null);
       else parts.push(Buffer.from(part));
     });
     body.on("end", () => resolve(Buffer.concat(parts)));
     body.on("close", () => resolve(null));
   });
 }
+
+const helloPartsMax = 256;
 
 const octets = (body: Uint8Array): PeerAnswer => ({ status: 200, body });
 

@@ -55,6 +55,9 @@ const sweepMs = 500;
 const isDeno = "Deno" in globalThis;
 /** A member has a hello and four lanes under way. */
 const streamsMax = 16;
+/** Requests, and pieces of unwanted bodies, that a connection may send without a proof in one turn of the event
+ *  loop. One read can hold 10,000 requests. */
+const unprovenMax = 256;
 
 export class PeerServer {
   readonly #options: PeerServerOptions;
@@ -107,6 +110,7 @@ export class PeerServer {
       address: socket.remoteAddress ?? "",
       drop: () => socket.destroy(),
       underWay: 0,
+      unproven: 0,
       dueAt: world.monotonic() + this.#strangerMsMax,
     };
     this.#strangers.take(connection);
@@ -155,9 +159,9 @@ export class PeerServer {
 
   async #answer(request: Incoming, response: ServerResponse): Promise<void> {
     const connection = this.#connections.get(keyOf(request.socket));
-    if (connection === undefined) return;
     request.on("error", () => undefined);
     response.on("error", () => undefined);
+    if (connection === undefined || !this.#tolerate(connection)) return;
     const { status, body } = await this.#options.answer({
       method: request.method ?? "",
       path: request.url ?? "",
@@ -171,7 +175,17 @@ export class PeerServer {
     if (typeof body === "function") return body(response);
     response.end(body);
     // What nobody wants is read all the same: the answer would be lost with a connection that is closed over it.
+    request.on("data", () => this.#tolerate(connection));
     request.resume();
+  }
+
+  /** Counts one more piece of work without a proof. false: it was too much, and the connection is dropped. */
+  #tolerate(connection: Connection): boolean {
+    if (connection.underWay > 0) return true;
+    if (connection.unproven === 0) this.#options.world.defer(() => (connection.unproven = 0));
+    if (++connection.unproven <= unprovenMax) return true;
+    connection.drop();
+    return false;
   }
 
   #trust(connection: Connection, response: ServerResponse): void {
@@ -196,6 +210,8 @@ type Incoming = IncomingMessage | Http2ServerRequest;
 interface Connection extends Member {
   /** Requests that have proven to be a member's. */
   underWay: number;
+  /** Counts towards `unprovenMax` in this turn of the event loop. */
+  unproven: number;
   /** Monotonic ms at which it ends. */
   dueAt: number;
 }

@@ -5,6 +5,7 @@ import { connect } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import type { Http2TransportOptions } from "../../src/transport/http2-transport.ts";
 import { PeerServer, type PeerServerOptions } from "../../src/transport/peer-server.ts";
+import { Line } from "../edge/line.ts";
 import { lanes } from "../../src/transport/transport.ts";
 import { systemWorld } from "../../src/world.ts";
 import { until } from "../world/real-time.ts";
@@ -210,4 +211,19 @@ describe("Bun and node:http2 still", () => {
     session.destroy();
     await until(() => ended !== "", "the body to end");
   });
+});
+
+test.each([
+  ["requests", "GET / HTTP/1.1\r\nHost: x\r\n\r\n".repeat(2_000)],
+  [
+    "one-byte chunks",
+    `POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${"1\r\nx\r\n".repeat(200_000)}`,
+  ],
+])("a stranger who floods the peer port with %s is dropped at once", async (_, flood) => {
+  let asked = 0;
+  const answer = () => Promise.resolve({ status: 404, body: Uint8Array.of(++asked) });
+  const line = new Line(await port({ strangerMsMax: 600_000, answer }));
+  line.send(flood);
+  await line.until(() => line.closed);
+  expect(asked).toBeLessThanOrEqual(256);
 });
