@@ -5,9 +5,9 @@ import { Readable } from "node:stream";
 import { lineGroups } from "../../src/cli/lines.ts";
 import { recordOfLine, wrapped } from "../../src/cli/record-line.ts";
 
-test("UTF-16 with a byte order mark becomes UTF-8, also when a chunk ends within a character", async () => {
+test("Windows files in UTF-8 or UTF-16 lose their byte order mark and CR, however they are cut", async () => {
   const file = Buffer.from("\uFEFFcafé\r\n上\r\n", "utf16le");
-  for (const bytes of [file, Buffer.from(file).swap16()]) {
+  for (const bytes of [Buffer.from(file.toString("utf16le")), file, Buffer.from(file).swap16()]) {
     const groups = await Array.fromAsync(
       lineGroups(Readable.from([bytes.subarray(0, 5), bytes.subarray(5)]), 100),
     );

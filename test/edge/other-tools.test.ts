@@ -1,8 +1,9 @@
 // What common tools and webhook senders send by default is stored as they meant it, or refused with the reason.
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { deflateSync, zstdCompressSync } from "node:zlib";
+import { deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { limits } from "../../src/limits.ts";
+import { EventReader } from "./events.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 
 let node: DoorUnderTest;
@@ -46,8 +47,11 @@ test("a query may hold an unencoded plus, Python's True and a cache buster", asy
   expect((await node.ask("GET /v1/topics?internal=True")).status).toBe(200);
 });
 
-test("compressed lines on a slow uplink are not taken for silence", async () => {
-  const bytes = [...zstdCompressSync(line.repeat(100))];
+test.each([
+  ["application/json", "identity", Buffer.from(json.padEnd(64))],
+  ["application/x-ndjson", "zstd", zstdCompressSync(line.padEnd(9_000))],
+])("%s in %s on a slow uplink is not taken for silence", async (type, encoding, sent) => {
+  const bytes = [...sent];
   const body = new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
@@ -59,8 +63,31 @@ test("compressed lines on a slow uplink are not taken for silence", async () => 
     },
     { highWaterMark: 0 },
   );
-  const headers = { "content-type": "application/x-ndjson", "content-encoding": "zstd" };
-  expect(await (await node.send(write, { headers, body })).text()).toContain('"count":100');
+  const headers = { "content-type": type, "content-encoding": encoding };
+  await (await node.send(write, { headers, body })).text();
+  expect(await stored()).toMatchObject([{ value: "café" }]);
+});
+
+test("compressed lines that break off do not claim that nothing was written", async () => {
+  const headers = { "content-type": "application/x-ndjson", "content-encoding": "gzip" };
+  const { text } = await node.ask(write, gzipSync(line.repeat(2)).subarray(0, -4), headers);
+  expect(text).toContain("what was receipted is appended");
+  expect(await stored()).toHaveLength(text.split('"offset"').length - 1);
+});
+
+test("an EventSource polyfill resumes by lastEventId in the query", async () => {
+  await node.ask(write, { records: [{ value: "a" }, { value: "b" }] });
+  const tail = "GET /v1/topics/t/tail?from=earliest";
+  const { id } = await new EventReader(await node.send(tail)).record();
+  const resumed = new EventReader(await node.send(`${tail}&lastEventId=${id}`));
+  expect((await resumed.record()).json["value"]).toBe("b");
+});
+
+test("records that are older than retention are counted in the answer", async () => {
+  const { headers } = await node.ask(write, {
+    records: [{ value: "a", timestamp: 1 }, { value: "b" }],
+  });
+  expect(headers.get("rivulet-records-expired")).toBe("1");
 });
 
 test("a webhook answers the challenges of Slack and Microsoft Graph, and writes neither", async () => {

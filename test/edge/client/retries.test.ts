@@ -283,3 +283,11 @@ describe("of several nodes", () => {
     expect((await failureOf(once.client.fetch("/v1/topics", ask))).sideEffects).toBe("unknown");
   });
 });
+
+test("a long body that timed out gets twice the time: a slow uplink gets it through in the end", async () => {
+  const allowed: string[] = [];
+  const onRetry = ({ message }: Error): void => void allowed.push(message);
+  const { client } = scripted(["silent", "silent", receipts(0)], { onRetry });
+  await client.send("t", { value: "x".repeat(100_000) });
+  expect(allowed).toEqual([expect.stringContaining("30000"), expect.stringContaining("60000")]);
+});
