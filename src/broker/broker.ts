@@ -482,8 +482,8 @@ export interface RecordVerbs {
 
 /** The verbs about nodes and who leads what. */
 export interface ClusterVerbs {
-  /** By node id, as this node sees them: nobody is asked. Cost: a look at every partition. */
-  nodes(): readonly ClusterNode[];
+  /** By node id, as this node sees them: nobody is asked. */
+  nodes(): readonly Omit<ClusterNode, "leads">[];
   /** Packets reach that node now, or it is this one. */
   reaches(nodeId: number): boolean;
   /** Who leads a partition as far as this node knows; null: it does not know, or there is no such partition. Cost: two

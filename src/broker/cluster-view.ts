@@ -84,24 +84,23 @@ export class ClusterView {
     const { controller, topics, nodeId, logs } = this.#parts;
     const named = of.topic === undefined ? null : topics.byName(of.topic);
     if (of.topic !== undefined && named === null) return unknownTopic(of.topic);
-    const places = placesOf(named === null ? allTopics(topics) : [named]);
-    const { after, limit = limits.listPageMax } = of;
-    const rest = after === undefined ? places : places.filter((place) => isBehind(place, after));
-    const shown = rest.slice(0, Math.min(limit, limits.listPageMax + 1));
+    const all = allTopics(topics);
+    const shown = pageOf(named === null ? all : [named], of);
     const logIds = shown.map(({ topic, partition }) => topic.logId(partition));
     const isLocal = of.local === true;
     const [controllerGroup, reports] = await Promise.all([
       this.#controllerGroup(isLocal),
       isLocal ? logs.reportsHere(logIds) : reportsAwake(logs, logIds),
     ]);
+    const leads = this.#leads(all);
     return {
       clusterId: controller.state.clusterId ?? "",
       nodeId,
-      nodes: this.nodes(),
+      nodes: this.nodes().map((node) => ({ ...node, leads: leads.get(node.nodeId) ?? 0 })),
       level: upgradeHere(controller),
       controller: controllerGroup,
       partitions: shown.map((place) => this.#partition(place, reports)),
-      partitionsTotal: places.length,
+      partitionsTotal: (named ?? controller.state).partitions,
     };
   }
 
@@ -170,23 +169,28 @@ export class ClusterView {
     return told.ok ? told.status : unknown;
   }
 
-  nodes(): readonly ClusterNode[] {
-    const { controller, reachable, logs, topics, clock, nodeId: own } = this.#parts;
+  nodes(): readonly Omit<ClusterNode, "leads">[] {
+    const { controller, reachable, clock, nodeId: own } = this.#parts;
     const { state } = controller;
-    const leads = new Map<number, number>();
-    for (const { topic, partition } of placesOf(allTopics(topics))) {
-      const leader = logs.leaderOf(topic.logId(partition));
-      if (leader !== null) leads.set(leader, (leads.get(leader) ?? 0) + 1);
-    }
     return [...state.nodes.values()]
       .sort((a, b) => a.nodeId - b.nodeId)
       .map((node) => ({
         ...shownOf(node),
         state: reachable(node.nodeId) ? ("up" as const) : ("down" as const),
         replicas: state.load(node.nodeId).replicas,
-        leads: leads.get(node.nodeId) ?? 0,
         clockAheadMs: node.nodeId === own ? clock.aheadMs : clock.peerAheadMs(node.nodeId),
       }));
+  }
+
+  /** By node: how many partitions it is known to lead. */
+  #leads(topics: readonly Topic[]): ReadonlyMap<number, number> {
+    const leads = new Map<number, number>();
+    for (const topic of topics)
+      for (let partition = 0; partition < topic.partitions; partition += 1) {
+        const leader = this.#parts.logs.leaderOf(topic.logId(partition));
+        if (leader !== null) leads.set(leader, (leads.get(leader) ?? 0) + 1);
+      }
+    return leads;
   }
 
   #partition({ topic, partition }: Place, reports: PartitionReports): PartitionStatus {
@@ -218,17 +222,19 @@ function shownOf(
   return { nodeId, version, levels, http, peer: address, region, kafka, registeredAt };
 }
 
-function isBehind(
-  { topic, partition }: Place,
-  after: { readonly topic: string; readonly partition: number },
-): boolean {
-  return topic.name === after.topic ? partition > after.partition : topic.name > after.topic;
-}
-
-function placesOf(topics: readonly Topic[]): readonly Place[] {
-  return topics.flatMap((topic) =>
-    topic.state.assignments.map((_, partition) => ({ topic, partition })),
-  );
+/** `topics` are in order of name. */
+function pageOf(topics: readonly Topic[], query: ClusterQuery): readonly Place[] {
+  const { after = { topic: "", partition: -1 }, limit = limits.listPageMax } = query;
+  const places: Place[] = [];
+  for (const topic of topics) {
+    if (topic.name < after.topic) continue;
+    const first = topic.name === after.topic ? after.partition + 1 : 0;
+    for (let partition = first; partition < topic.partitions; partition += 1) {
+      if (places.length >= Math.min(limit, limits.listPageMax + 1)) return places;
+      places.push({ topic, partition });
+    }
+  }
+  return places;
 }
 
 function allTopics(topics: Topics): readonly Topic[] {

@@ -32,6 +32,8 @@ export class Topic {
   /** Written by the node alone. */
   readonly isInternal: boolean;
   #state: TopicState;
+  /** By partition. Maps are asked by them, and a new string would be hashed each time. */
+  readonly #logIds: string[] = [];
   #settings: TopicSettings;
   #view: TopicView | null = null;
   #deleted = false;
@@ -101,7 +103,9 @@ export class Topic {
 
   /** "<topicId>/<partition>". */
   logId(partition: number): string {
-    return `${this.#state.topicId}/${partition}`;
+    const logId = this.#logIds[partition] ?? `${this.#state.topicId}/${partition}`;
+    if (this.has(partition)) this.#logIds[partition] = logId;
+    return logId;
   }
 
   /** Where the partition's log begins and ends as this node knows, without opening it. */

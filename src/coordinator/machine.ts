@@ -28,6 +28,8 @@ export interface MachineTypes {
 export interface ReadStates<State> {
   get(key: string): State | undefined;
   keys(): Iterable<string>;
+  /** Those from `first` on, in order. Cost: a binary search, and a sort when a key has come since the last call. */
+  keysFrom(first: string): Iterable<string>;
 }
 
 /** States by key. The machine chooses the keys, also several for one thing (a group, its offsets of one topic): each is

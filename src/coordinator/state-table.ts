@@ -14,6 +14,8 @@ export type Changes<State> = ReadonlyMap<string, State | undefined>;
 export class StateTable<State> implements States<State> {
   readonly #committed = new Map<string, State>();
   readonly #pending = new Map<string, Changes<State>>();
+  /** Every key, and some that are gone; null: to be made anew. */
+  #sorted: readonly string[] | null = null;
 
   get(key: string): State | undefined {
     const pending = this.#pending.get(key);
@@ -26,8 +28,22 @@ export class StateTable<State> implements States<State> {
       if (!this.#committed.has(key) && this.get(key) !== undefined) yield key;
   }
 
+  *keysFrom(first: string): Generator<string, void, undefined> {
+    const sorted = (this.#sorted ??= [
+      ...new Set([...this.#committed.keys(), ...this.#pending.keys()]),
+    ].sort());
+    let [at, end] = [0, sorted.length];
+    while (at < end) {
+      const middle = (at + end) >>> 1;
+      if (sorted[middle] < first) at = middle + 1;
+      else end = middle;
+    }
+    for (; at < sorted.length; at += 1) if (this.get(sorted[at]) !== undefined) yield sorted[at];
+  }
+
   /** A committed record says so. */
   set(key: string, state: State | undefined): void {
+    this.#notice(key);
     if (state === undefined) this.#committed.delete(key);
     else this.#committed.set(key, state);
   }
@@ -38,6 +54,7 @@ export class StateTable<State> implements States<State> {
     fold({
       get: (key) => (changes.has(key) ? changes.get(key) : this.get(key)),
       keys: () => this.keys(),
+      keysFrom: (first) => this.keysFrom(first),
       set: (key, state) => void changes.set(key, state),
     });
     return changes;
@@ -45,7 +62,10 @@ export class StateTable<State> implements States<State> {
 
   /** From now on get() shows them. */
   propose(changes: Changes<State>): void {
-    for (const key of changes.keys()) this.#pending.set(key, changes);
+    for (const key of changes.keys()) {
+      this.#notice(key);
+      this.#pending.set(key, changes);
+    }
   }
 
   /** The oldest of what was proposed is committed. */
@@ -64,5 +84,10 @@ export class StateTable<State> implements States<State> {
   /** Committed states alone, frozen. Cost: a pair for each key. */
   committed(): readonly (readonly [key: string, state: State])[] {
     return [...this.#committed];
+  }
+
+  /** The key may be new. */
+  #notice(key: string): void {
+    if (this.#sorted !== null && !this.#committed.has(key)) this.#sorted = null;
   }
 }

@@ -10,6 +10,7 @@ import { offsetOf, offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import {
   configuredGroups,
   groupIds,
+  groupIdsFrom,
   groupState,
   offsetsState,
   type ConsumerState,
@@ -30,32 +31,40 @@ import type {
 import { classicGroupOf, type Turn } from "./turn.ts";
 
 export function listGroups(turn: Turn, query?: GroupQuery): AnswerOf<"listGroups"> {
+  if (query !== undefined) return { ok: true, groups: pageOf(turn, query), configured: [] };
   const ids = groupIds(turn.states);
   for (const id of turn.memory.classic.keys()) ids.add(id);
-  if (query !== undefined) return { ok: true, groups: pageOf(turn, ids, query), configured: [] };
   const groups = Array.from(ids, (groupId) => listed(turn, groupId));
   return { ok: true, groups, configured: configuredGroups(turn.states) };
 }
 
-/** Cost: a look at each name; only those that may be on the page are described and sorted. */
-function pageOf(turn: Turn, ids: Iterable<string>, query: GroupQuery): readonly ListedGroup[] {
-  const { prefix, after, type, topic, limit } = query;
-  const state = query.state.toLowerCase();
-  const page: ListedGroup[] = [];
-  const cut = (): void => void page.sort((a, b) => (a.groupId < b.groupId ? -1 : 1)).splice(limit);
-  let last: string | null = null;
-  for (const id of ids) {
-    if (id <= after || (last !== null && id > last) || !id.startsWith(prefix)) continue;
-    if (topic !== "" && offsetsState(turn.states, id)?.topics.has(topic) !== true) continue;
-    const one = listed(turn, id);
-    if ((type !== "" && one.type !== type) || (state !== "" && one.state.toLowerCase() !== state))
-      continue;
-    if (page.push(one) < 2 * limit) continue;
-    cut();
-    last = page[limit - 1].groupId;
+/** A page from each place that knows groups, merged. Cost: the groups on them, and those that a filter passes over. */
+function pageOf(turn: Turn, query: GroupQuery): readonly ListedGroup[] {
+  const { prefix, after, limit } = query;
+  const first = after > prefix ? after : prefix;
+  const found = new Map<string, ListedGroup>();
+  for (const ids of [
+    groupIdsFrom(turn.states, "group", first),
+    groupIdsFrom(turn.states, "offsets", first),
+    [...turn.memory.classic.keys()].filter((id) => id >= first).sort(),
+  ]) {
+    let count = 0;
+    for (const id of ids) {
+      if (count === limit || !id.startsWith(prefix)) break;
+      const one = id === after ? null : (found.get(id) ?? matching(turn, id, query));
+      if (one === null) continue;
+      found.set(id, one);
+      count += 1;
+    }
   }
-  cut();
-  return page;
+  return [...found.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1)).slice(0, limit);
+}
+
+function matching(turn: Turn, id: string, { topic, type, state }: GroupQuery): ListedGroup | null {
+  if (topic !== "" && offsetsState(turn.states, id)?.topics.has(topic) !== true) return null;
+  const one = listed(turn, id);
+  const isInState = state === "" || state.toLowerCase() === one.state.toLowerCase();
+  return isInState && (type === "" || type === one.type) ? one : null;
 }
 
 function listed(turn: Turn, groupId: string): ListedGroup {

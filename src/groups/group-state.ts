@@ -96,6 +96,19 @@ export function groupIds(states: ReadStates<GroupState>): Set<string> {
   return ids;
 }
 
+/** Groups that had a member ("group") or have offsets, in order of name from `first` on. */
+export function* groupIdsFrom(
+  states: ReadStates<GroupState>,
+  kind: "group" | "offsets",
+  first: string,
+): Generator<string, void, undefined> {
+  const prefix = kind === "group" ? groupKey("") : offsetsKey("");
+  for (const key of states.keysFrom(prefix + first)) {
+    if (!key.startsWith(prefix)) return;
+    yield key.slice(prefix.length);
+  }
+}
+
 export const blankConsumer: ConsumerState = {
   type: "consumer",
   group: { epoch: 0, metadataHash: 0, rebalanceReason: "", rebalanceTime: -1 },

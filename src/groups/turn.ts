@@ -83,6 +83,7 @@ export class Turn {
     this.states = {
       get: (key) => (written.has(key) ? written.get(key) : at.states.get(key)),
       keys: () => at.states.keys(),
+      keysFrom: (first) => at.states.keysFrom(first),
       set: (key, state) => void written.set(key, state),
     };
   }

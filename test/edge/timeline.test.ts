@@ -110,6 +110,13 @@ test("groups are listed by name in pages, also where one coordinator has many", 
   }
   const all = await Array.fromAsync(client.admin.listGroups(), ({ name }) => name);
   expect(all).toEqual(names.toSorted());
+  await commit(client, "g0-new", 0);
+  await commit(client, "g0-gone", 0);
+  const withPrefix = () =>
+    Array.fromAsync(client.admin.listGroups({ prefix: "g0" }), ({ name }) => name);
+  expect(await withPrefix()).toEqual(["g0", "g0-gone", "g0-new"]);
+  await client.fetch("/v1/groups/g0-gone", { method: "DELETE" });
+  expect(await withPrefix()).toEqual(["g0", "g0-new"]);
   const ofTopic = await Array.fromAsync(client.admin.listGroups({ topic: "u" }));
   expect(ofTopic).toMatchObject(
     names
