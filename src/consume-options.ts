@@ -11,7 +11,7 @@ export const consumeOptions = {
     min: 0,
     max: 1_000_000,
     unit: "N",
-    why: "Begin with the last N records of each partition",
+    why: "Begin N offsets before the end of each partition: N records, or fewer after compaction or transactions",
   },
   max: {
     flag: "max",

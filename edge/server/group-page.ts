@@ -9,6 +9,7 @@ import type { Held } from "./group-member.ts";
 import { fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
 import { endTurn } from "./request-context.ts";
+import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
 
 export interface GroupPage {
@@ -34,7 +35,7 @@ export async function readGroupPage(
   request: GroupPageRequest,
 ): Promise<GroupPage | Refusal> {
   const { maxBytes, waitMs, signal } = request;
-  const held = rotated(request.held);
+  const held = rotate(request.held, ({ next }) => next);
   const positions = held.map(({ topic, partition, next }) => {
     return { topic, partition, offset: next, maxBytes };
   });
@@ -48,13 +49,6 @@ export async function readGroupPage(
   const page = pageOf(fetched, held, request);
   endTurn(context);
   return page;
-}
-
-/** Begins with another partition as reading goes on, so that a busy first one cannot starve the others. */
-function rotated(held: readonly Held[]): readonly Held[] {
-  if (held.length < 2) return held;
-  const first = held.reduce((sum, { next }) => sum + next, 0) % held.length;
-  return [...held.slice(first), ...held.slice(0, first)];
 }
 
 /** Releases what was fetched. */

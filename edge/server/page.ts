@@ -18,6 +18,7 @@ import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { recordText, type ShownAs } from "./record-text.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
+import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
@@ -135,7 +136,7 @@ function fetchRecords(
   const { view, positions, fetchBytes, minBytes, waitMs, consistency, signal } = request;
   return broker.records.fetch({
     ...(consistency === undefined ? {} : { consistency }),
-    positions: rotate(positions).map(({ partition, offset }) => ({
+    positions: rotate(positions, offsetOf).map(({ partition, offset }) => ({
       topic: view.name,
       partition,
       offset,
@@ -151,7 +152,7 @@ function fetchRecords(
 
 /** Releases what was fetched. */
 function pageOf(services: Services, request: PageRequest, fetched: FetchResponse): Page | Refusal {
-  const rotated = rotate(request.positions);
+  const rotated = rotate(request.positions, offsetOf);
   try {
     const feeds: RecordReader[] = [];
     for (const [i, part] of fetched.partitions.entries()) {
@@ -176,12 +177,7 @@ export function partText(part: Omit<PagePart, "leaderEpoch">): string {
   return `{"partition":${partition},"nextOffset":${nextOffset},"highWatermark":${highWatermark},"logStartOffset":${logStartOffset}}`;
 }
 
-/** Begins with another partition as reading goes on, so that a busy first one cannot starve the others. */
-function rotate(positions: readonly Position[]): readonly Position[] {
-  if (positions.length < 2) return positions;
-  const first = positions.reduce((sum, { offset }) => sum + offset, 0) % positions.length;
-  return [...positions.slice(first), ...positions.slice(0, first)];
-}
+const offsetOf = ({ offset }: Position): number => offset;
 
 function refusedPart(
   services: Services,

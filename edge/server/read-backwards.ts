@@ -5,7 +5,7 @@
 // windows (backward-reader.ts).
 
 import type { TopicView } from "../../src/broker/broker.ts";
-import type { Refusal } from "../../src/errors.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { BackwardReader } from "./backward-reader.ts";
@@ -117,6 +117,8 @@ async function readWindow(
 ): Promise<number | Refusal> {
   const position = { partition: reader.partition, offset: reader.windowStart };
   const read = await withFetched(call, { view: request.view, position, fetchBytes }, (part) => {
+    // What it cannot give yet would be taken for a hole, and passed over.
+    if (part.highWatermark < reader.position) return behind;
     reader.read(part, request);
     return part.batches.reduce((sum, batch) => sum + batch.length, 0);
   });
@@ -127,6 +129,8 @@ async function readWindow(
   reader.logStartOffset = logStartOffset;
   return 0;
 }
+
+const behind = refuse("not_leader_or_follower", "The partition's new leader is not ready yet");
 
 /** By rising timestamp, behind its equals. */
 function enqueue(queue: BackwardReader[], reader: BackwardReader): void {

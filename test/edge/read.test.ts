@@ -75,6 +75,18 @@ describe("GET .../records", () => {
     expect(valuesOf(await get("/records?maxRecords=10"))).toContain("quiet");
   });
 
+  test("nor does one that fills each fetch, where pages hold a multiple of the partitions", async () => {
+    await write(0, ...Array.from({ length: 200 }, () => "busy".repeat(500)));
+    await write(1, "quiet");
+    const values: unknown[] = [];
+    for (let from = "from=earliest"; values.length < 100;) {
+      const page = await get(`/records?maxRecords=6&${from}`);
+      values.push(...valuesOf(page));
+      from = `cursor=${page.json.cursor}`;
+    }
+    expect(values.includes("quiet")).toBe(true);
+  });
+
   test("416 tells both ends", async () => {
     await write(0, "a", "b");
     await node.ask("DELETE /v1/topics/t/partitions/0/records?before=1");
