@@ -21,6 +21,7 @@ export type Resource =
   | { readonly type: "topic"; readonly name: string }
   /** A consumer group. */
   | { readonly type: "group"; readonly name: string }
+  | { readonly type: "transactional_id"; readonly name: string }
   /** What anybody who reaches the port may see: liveness, limits, the door's own description. */
   | { readonly type: "public" };
 

@@ -79,6 +79,15 @@ export const codes = {
   unsupported_assignor: row(112, 400, false, "Unsupported assignor"),
   stale_member_epoch: row(113, 409, true, "The member's epoch is over"),
   invalid_regular_expression: row(128, 400, false, "Invalid regular expression"),
+  // Transactions.
+  invalid_producer_id_mapping: row(49, 409, false, "The transactional id has another producer"),
+  invalid_transaction_timeout: row(50, 400, false, "Invalid transaction timeout"),
+  concurrent_transactions: row(51, 409, true, "The previous transaction is still ending"),
+  transaction_coordinator_fenced: row(52, 409, false, "A newer coordinator has written here"),
+  transactional_id_authorization_failed: row(53, 403, false, "Not authorized for the id"),
+  producer_fenced: row(90, 409, false, "A newer producer has the transactional id"),
+  transactional_id_not_found: row(105, 404, false, "Unknown transactional id"),
+  transaction_abortable: row(120, 409, false, "The transaction must be aborted"),
   // Codes that Kafka does not have.
   no_committed_offset: row(-1, 409, false, "The group has committed no offset"),
   record_not_found: row(-1, 404, false, "No record at that offset"),

@@ -24,6 +24,8 @@ export interface GroupOptions {
   readonly workMsMax?: number;
   /** Records that are fetched at once, default 500. */
   readonly maxRecords?: number;
+  /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
+  readonly isolation?: "committed" | "uncommitted" | undefined;
   /** Stops it as stop() does. */
   readonly signal?: AbortSignal;
 }
@@ -87,6 +89,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       ...(isPattern ? topics : { topics: [topics].flat() }),
       from,
       maxRecords,
+      isolation: options.isolation,
       sessionTimeoutMs,
     };
     this.#transport = transport;

@@ -22,6 +22,8 @@ export interface ReadOptions {
   readonly partitions?: readonly number[];
   /** Only records that match, chosen at the node: `state:paid total>100`. A page may then be empty before the end. */
   readonly where?: string | undefined;
+  /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
+  readonly isolation?: "committed" | "uncommitted" | undefined;
   /** 1 to 10,000; default 500. */
   readonly maxRecords?: number;
   /** Default 1 MiB; one record always comes. */
@@ -39,6 +41,8 @@ export interface Page {
     readonly partition: number;
     readonly nextOffset: number;
     readonly highWatermark: number;
+    /** Only while an open transaction holds up the read: where it ends instead. */
+    readonly lastStableOffset?: number;
     readonly logStartOffset: number;
   }[];
 }
@@ -62,13 +66,18 @@ type Place = Start | { readonly before: string | number };
  *  which the node would take for all. */
 export function startQuery(
   from: Place,
-  { partitions, where }: Pick<ReadOptions, "partitions" | "where">,
+  { partitions, where, isolation }: Pick<ReadOptions, "partitions" | "where" | "isolation">,
 ): URLSearchParams {
   if (partitions?.length === 0) {
     const message = "Cannot read: partitions is an empty list; leave it out for all";
     throw new RivuletError(message, { code: "invalid_option" });
   }
-  return queryOf({ ...(typeof from === "string" ? { from } : from), partition: partitions, where });
+  return queryOf({
+    ...(typeof from === "string" ? { from } : from),
+    partition: partitions,
+    where,
+    isolation,
+  });
 }
 
 export function readAsk(

@@ -33,6 +33,8 @@ export interface ConsumeOptions {
   readonly partitions?: readonly number[];
   /** Only records that match, chosen at the node: `state:paid total>100`. A cursor goes on with the same filter only. */
   readonly where?: string | undefined;
+  /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
+  readonly isolation?: "committed" | "uncommitted" | undefined;
   readonly signal?: AbortSignal;
   /** Retention passed the position. Absent: next() rejects with `gap`. A function: it is told, and reading goes on. */
   readonly onGap?: (gap: Gap) => void;

@@ -3,6 +3,7 @@
 import { limits } from "../../src/limits.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
 import { offsetSchema, partitionSchema } from "./basic-schemas.ts";
+import { isolationSchema } from "./isolation.ts";
 
 const text: Schema = { type: "string" };
 
@@ -227,6 +228,7 @@ export const groupShapes = {
   }),
   GroupPoll: request({
     ...joinFields,
+    isolation: isolationSchema,
     maxRecords: {
       type: "integer",
       minimum: 1,
@@ -318,6 +320,7 @@ export interface GroupBodies {
   };
   readonly GroupJoin: GroupJoin;
   readonly GroupPoll: GroupJoin & {
+    readonly isolation?: "committed" | "uncommitted";
     readonly maxRecords?: number;
     readonly maxBytes?: number;
     readonly waitMs?: number;

@@ -118,12 +118,20 @@ const receipt = answer({
   timestamp: { type: "integer" },
 });
 
-const partitionRead = answer({
-  partition: partitionSchema,
-  nextOffset: offsetSchema,
-  highWatermark: offsetSchema,
-  logStartOffset: offsetSchema,
-});
+const partitionRead = answer(
+  {
+    partition: partitionSchema,
+    nextOffset: offsetSchema,
+    highWatermark: offsetSchema,
+    logStartOffset: offsetSchema,
+    lastStableOffset: {
+      ...offsetSchema,
+      description:
+        "Only while an open transaction holds up this read: where it ends instead of highWatermark",
+    },
+  },
+  ["lastStableOffset"],
+);
 
 const count: Schema = { type: "integer", minimum: 0 };
 

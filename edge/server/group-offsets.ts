@@ -158,7 +158,7 @@ async function targetsOf(
   const each = (of: (one: PartitionBounds) => number): ReadonlyMap<number, number> =>
     new Map(bounds.map((one) => [one.partition, of(one)]));
   if (to === "earliest") return each(({ logStartOffset }) => logStartOffset);
-  if (to === "latest") return each(({ highWatermark }) => highWatermark);
+  if (to === "latest") return each(({ lastStableOffset }) => lastStableOffset);
   if (typeof to === "string" || Object.keys(to).length !== 1) return wrongTarget;
   const { offset, shiftBy, timestamp, group } = to;
   if (offset !== undefined) return each(() => offset);
@@ -193,7 +193,7 @@ async function offsetsAt(
   const targets = new Map<number, number>();
   for (const [i, place] of found.entries()) {
     if (!place.ok) return place;
-    targets.set(place.partition, place.offset < 0 ? bounds[i].highWatermark : place.offset);
+    targets.set(place.partition, place.offset < 0 ? bounds[i].lastStableOffset : place.offset);
   }
   return targets;
 }

@@ -3,7 +3,7 @@
 // Promise: at least one record comes when there is one, however large; one partition that cannot be read does not hold up
 // the others. Left to others: waiting for more (group-poll.ts), where reading begins (group-start.ts).
 
-import type { FetchResponse } from "../../src/broker/broker.ts";
+import { readEnd, type FetchResponse, type Isolation } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
 import type { Held } from "./group-member.ts";
 import { fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
@@ -26,6 +26,7 @@ export interface GroupPage {
 export interface GroupPageRequest extends PageRoom {
   /** Not empty. */
   readonly held: readonly Held[];
+  readonly isolation: Isolation | undefined;
   readonly waitMs: number;
   readonly signal: AbortSignal;
 }
@@ -34,12 +35,12 @@ export async function readGroupPage(
   { services, context }: RouteContext,
   request: GroupPageRequest,
 ): Promise<GroupPage | Refusal> {
-  const { maxBytes, waitMs, signal } = request;
+  const { maxBytes, waitMs, signal, isolation } = request;
   const held = rotate(request.held, ({ next }) => next);
   const positions = held.map(({ topic, partition, next }) => {
     return { topic, partition, offset: next, maxBytes };
   });
-  const room = { positions, maxBytes, minBytes: 1, plain: true };
+  const room = { positions, maxBytes, minBytes: 1, plain: true, isolation };
   const fetched = await fetchInTurn(services, context, (again) =>
     services.broker.records.fetch(
       again || waitMs === 0 ? { ...room, maxWaitMs: 0 } : { ...room, maxWaitMs: waitMs, signal },
@@ -52,7 +53,7 @@ export async function readGroupPage(
 }
 
 /** Releases what was fetched. */
-function pageOf(fetched: FetchResponse, held: readonly Held[], room: PageRoom): GroupPage {
+function pageOf(fetched: FetchResponse, held: readonly Held[], room: GroupPageRequest): GroupPage {
   try {
     const refused: GroupPage["refused"][number][] = [];
     const readers: { readonly one: Held; readonly reader: RecordReader }[] = [];
@@ -67,7 +68,7 @@ function pageOf(fetched: FetchResponse, held: readonly Held[], room: PageRoom): 
     );
     let lag = 0;
     for (const { reader } of readers)
-      lag += Math.max(0, reader.fetched.highWatermark - reader.next);
+      lag += Math.max(0, readEnd(reader.fetched, room.isolation) - reader.next);
     const after = readers.map(({ one, reader }) => ({ ...one, next: reader.next }));
     return { ...taken, held: after, lag, refused };
   } finally {

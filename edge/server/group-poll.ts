@@ -102,7 +102,9 @@ class GroupPolling {
   async #read(): Promise<Refusal | null> {
     const { maxRecords = 500, maxBytes = 1_048_576, as = "auto" } = this.#poll;
     for (;;) {
-      const waitMs = this.#records.length > 0 ? 0 : Math.min(this.#left, this.#member.heartbeatMs);
+      const { missing, heartbeatMs } = this.#member;
+      const waitMsMax = missing.length > 0 ? againMs : heartbeatMs;
+      const waitMs = this.#records.length > 0 ? 0 : Math.min(this.#left, waitMsMax);
       const { held } = this.#member;
       if (held.length === 0) {
         if (waitMs > 0) await pause(this.#call.services.world, waitMs, this.wait.signal);
@@ -113,6 +115,7 @@ class GroupPolling {
         maxRecords: maxRecords - this.#records.length,
         maxBytes: Math.min(pageBytes, maxBytes - this.#bytes),
         as,
+        isolation: this.#poll.isolation,
         filter: null,
         waitMs,
         signal: this.wait.signal,

@@ -15,7 +15,8 @@ import type { RouteContext } from "./route-context.ts";
 
 type From = NonNullable<BodyTypes["GroupJoin"]["from"]>;
 
-/** Gives positions to partitions that have none. Those whose leader does not answer stay without for now. */
+/** Gives positions to partitions that have none. Those whose leader does not answer, or whose offset a transaction
+ *  has yet to decide, stay without for now. */
 export async function placeNew(
   call: RouteContext,
   member: GroupMember,
@@ -28,7 +29,8 @@ export async function placeNew(
   if (!told.ok) return told;
   const placed: Held[] = [];
   const unset: OfTopic<number>[] = [];
-  for (const { topic, topicId, partitions } of told.topics) {
+  for (const { topic, topicId, partitions: all } of told.topics) {
+    const partitions = all.filter(({ isUnstable }) => isUnstable !== true);
     const without = partitions.filter(({ offset }) => offset < 0);
     for (const { partition, offset } of partitions)
       if (offset >= 0) placed.push({ topic, topicId, partition, start: offset, next: offset });
@@ -61,8 +63,8 @@ async function beginnings(
   });
 }
 
-const edgeOf = ({ logStartOffset, highWatermark }: PartitionBounds, from: From): number =>
-  from === "latest" ? highWatermark : logStartOffset;
+const edgeOf = ({ logStartOffset, lastStableOffset }: PartitionBounds, from: From): number =>
+  from === "latest" ? lastStableOffset : logStartOffset;
 
 /** The position was refused as outside the log: goes on at the log's start when retention has passed it, else as `from` says.
  *  */

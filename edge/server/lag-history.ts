@@ -62,8 +62,8 @@ async function lagsOf(
   if ("ok" in waiting) return waiting;
   return commits.map(({ at, offset }, i) => {
     const highWatermark = ends[i].offset;
-    const { timestamp } = waiting[i];
-    const lag = Math.max(0, highWatermark - nexts[i]);
+    const { timestamp, offset: first } = waiting[i];
+    const lag = Math.max(0, highWatermark - Math.max(nexts[i], first));
     const lagMs = lag === 0 || timestamp < 0 ? 0 : Math.max(0, at - timestamp);
     return { offset, highWatermark, lag, lagMs };
   });

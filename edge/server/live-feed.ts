@@ -56,8 +56,8 @@ export class LiveFeeds {
 
   /** The feed of a subject: a new one begins at the end of the log. */
   of(services: Services, subject: TailSubject): LiveFeed {
-    const { topicId, as, partitions, filter } = subject;
-    const key = `${topicId} ${as} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
+    const { topicId, as, isolation, partitions, filter } = subject;
+    const key = `${topicId} ${as} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
     const known = this.#feeds.get(key);
     if (known !== undefined) return known;
     const feed = new LiveFeed(services, subject, () => void this.#feeds.delete(key));

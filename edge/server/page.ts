@@ -4,11 +4,13 @@
 // the positions go on behind what was taken or passed over. Left to others: waiting for more (read.ts), streams of
 // pages (read-answer.ts).
 
-import type {
-  FetchedPartition,
-  FetchResponse,
-  ReadConsistency,
-  TopicView,
+import {
+  readEnd,
+  type FetchedPartition,
+  type FetchResponse,
+  type Isolation,
+  type ReadConsistency,
+  type TopicView,
 } from "../../src/broker/broker.ts";
 import { utf8Length } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -44,6 +46,7 @@ export interface PageRequest extends PageRoom {
   readonly waitMs: number;
   /** undefined: as the leaders have it. */
   readonly consistency: ReadConsistency | undefined;
+  readonly isolation: Isolation | undefined;
   readonly signal: AbortSignal;
   /** Nobody reads it any more. */
   readonly isLeft: () => boolean;
@@ -54,6 +57,8 @@ export interface PagePart {
   readonly nextOffset: number;
   readonly highWatermark: number;
   readonly logStartOffset: number;
+  /** Before which this read ends: the high watermark, or an open transaction. */
+  readonly end: number;
   /** Term of the leader that told. */
   readonly leaderEpoch: number;
 }
@@ -83,7 +88,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
 /** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn
  *  first, so it may be called in a loop. */
 export async function withFetched<T>(
-  { services, context, consistency }: RouteContext,
+  { services, context, consistency, isolation }: RouteContext,
   {
     view,
     position,
@@ -94,7 +99,7 @@ export async function withFetched<T>(
   endTurn(context);
   await services.steps.next(context.request.address);
   const atOnce = { minBytes: 0, waitMs: 0, signal: services.closing };
-  const request = { view, positions: [position], fetchBytes, consistency, ...atOnce };
+  const request = { view, positions: [position], fetchBytes, consistency, isolation, ...atOnce };
   const fetched = await fetchInTurn(services, context, () => fetchRecords(services, request));
   if ("ok" in fetched) return fetched;
   try {
@@ -145,6 +150,7 @@ function fetchRecords(
     maxBytes: fetchBytes,
     minBytes,
     maxWaitMs: waitMs,
+    isolation: request.isolation,
     plain: true,
     ...(waitMs === 0 ? {} : { signal }),
   });
@@ -162,7 +168,8 @@ function pageOf(services: Services, request: PageRequest, fetched: FetchResponse
     }
     const taken = takeFairly(feeds, request);
     feeds.sort((a, b) => a.partition - b.partition);
-    return { ok: true, ...taken, scannedBytes: storedBytes(fetched), parts: feeds.map(partOf) };
+    const parts = feeds.map((feed) => partOf(feed, request.isolation));
+    return { ok: true, ...taken, scannedBytes: storedBytes(fetched), parts };
   } finally {
     fetched.release();
   }
@@ -173,8 +180,9 @@ export function positionsOf({ parts }: Page): readonly Position[] {
 }
 
 export function partText(part: Omit<PagePart, "leaderEpoch">): string {
-  const { partition, nextOffset, highWatermark, logStartOffset } = part;
-  return `{"partition":${partition},"nextOffset":${nextOffset},"highWatermark":${highWatermark},"logStartOffset":${logStartOffset}}`;
+  const { partition, nextOffset, highWatermark, logStartOffset, end } = part;
+  const stable = end < highWatermark ? `,"lastStableOffset":${end}` : "";
+  return `{"partition":${partition},"nextOffset":${nextOffset},"highWatermark":${highWatermark},"logStartOffset":${logStartOffset}${stable}}`;
 }
 
 const offsetOf = ({ offset }: Position): number => offset;
@@ -225,7 +233,11 @@ function storedBytes({ partitions }: FetchResponse): number {
   return bytes;
 }
 
-function partOf({ partition, next, fetched }: RecordReader): PagePart {
+function partOf(
+  { partition, next, fetched }: RecordReader,
+  isolation: Isolation | undefined,
+): PagePart {
   const { highWatermark, logStartOffset, leaderEpoch } = fetched;
-  return { partition, nextOffset: next, highWatermark, logStartOffset, leaderEpoch };
+  const end = readEnd(fetched, isolation);
+  return { partition, nextOffset: next, end, highWatermark, logStartOffset, leaderEpoch };
 }

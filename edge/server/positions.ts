@@ -4,9 +4,16 @@
 // Promise: a cursor of another topic, or a damaged one, is refused and never read from elsewhere; a position outside
 // the log is told with the log's bounds.
 
-import type { PartitionBounds, ReadConsistency, TopicView } from "../../src/broker/broker.ts";
+import {
+  readEnd,
+  type Isolation,
+  type PartitionBounds,
+  type ReadConsistency,
+  type TopicView,
+} from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { isolationSchema } from "../contract/isolation.ts";
 import { offsetSchema, partitionSchema } from "../contract/schemas.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
@@ -49,6 +56,7 @@ export const readFields = {
     },
   },
   partition: { schema: partitionSchema, repeated: true },
+  isolation: { schema: isolationSchema },
   ...filterFields,
 } as const satisfies Fields;
 
@@ -63,6 +71,7 @@ export interface StartRequest {
   readonly filter: RecordFilter | null;
   /** undefined: as the leaders have it. */
   readonly consistency?: ReadConsistency | undefined;
+  readonly isolation?: Isolation | undefined;
 }
 
 export interface Start {
@@ -98,9 +107,7 @@ export function boundsOf(
   { broker }: Services,
   { view, partitions, consistency }: Pick<StartRequest, "view" | "partitions" | "consistency">,
 ) {
-  return consistency === "local"
-    ? broker.records.bounds(view.name, partitions)
-    : broker.records.currentBounds(view.name, partitions, consistency);
+  return broker.records.currentBounds(view.name, partitions, consistency);
 }
 
 function invalid(detail: string): Refusal {
@@ -137,21 +144,22 @@ function startAtCursor(request: StartRequest, text: string): Start | Refusal {
 
 async function startOffsets(
   services: Services,
-  { view, query, otherwise, consistency }: StartRequest,
+  { view, query, otherwise, consistency, isolation }: StartRequest,
   chosen: readonly PartitionBounds[],
 ): Promise<readonly Position[] | Refusal> {
   if (query.timestamp !== undefined)
-    return offsetsAt(services, view, { chosen, text: query.timestamp, consistency });
+    return offsetsAt(services, view, { chosen, text: query.timestamp, consistency, isolation });
   if (query.offset !== undefined) {
     if (chosen.length !== 1) return invalid("offset is for one partition; use cursor for several");
     return [{ partition: chosen[0].partition, offset: query.offset }];
   }
   const { last } = query;
   const from = query.from ?? otherwise;
-  return chosen.map(({ partition, logStartOffset, highWatermark }) => {
-    if (last !== undefined)
-      return { partition, offset: Math.max(logStartOffset, highWatermark - last) };
-    return { partition, offset: from === "earliest" ? logStartOffset : highWatermark };
+  return chosen.map((bounds) => {
+    const { partition, logStartOffset } = bounds;
+    const end = readEnd(bounds, isolation);
+    if (last !== undefined) return { partition, offset: Math.max(logStartOffset, end - last) };
+    return { partition, offset: from === "earliest" ? logStartOffset : end };
   });
 }
 
@@ -162,21 +170,21 @@ async function offsetsAt(
     readonly chosen: readonly PartitionBounds[];
     readonly text: string;
     readonly consistency: ReadConsistency | undefined;
+    readonly isolation: Isolation | undefined;
   },
 ): Promise<readonly Position[] | Refusal> {
-  const { chosen, text, consistency } = asked;
+  const { chosen, text, consistency, isolation } = asked;
   const timestamp = parseTime(text);
   if (timestamp === null)
     return invalid(`timestamp must be ms or RFC 3339, got "${text.slice(0, 80)}"`);
   const at = { timestamp };
   const wanted = chosen.map(({ partition }) => ({ topic: view.name, partition, at }));
-  const options = consistency === undefined ? {} : { consistency };
-  const found = await services.broker.records.listOffsets(wanted, options);
+  const found = await services.broker.records.listOffsets(wanted, { consistency, isolation });
   const positions: Position[] = [];
   for (const [i, place] of found.entries()) {
     if (!place.ok) return place;
     // Nothing is that young yet: what comes next is.
-    const offset = place.offset < 0 ? chosen[i].highWatermark : place.offset;
+    const offset = place.offset < 0 ? readEnd(chosen[i], isolation) : place.offset;
     positions.push({ partition: place.partition, offset });
   }
   return positions;

@@ -197,6 +197,7 @@ export class ReadAnswer {
       as,
       filter,
       consistency,
+      isolation: this.#call.isolation,
       signal: this.wait.signal,
       isLeft: () => this.#cancelled,
     });
@@ -209,9 +210,7 @@ export class ReadAnswer {
     if (this.#count >= maxRecords || this.#bytes >= maxBytes) return true;
     if (full && this.#isLastRoom) return true;
     if (form === "object" && this.#scannedBytes >= limits.scannedBytesMax) return true;
-    const ends = (this.#ends ??= new Map(
-      parts.map((part) => [part.partition, part.highWatermark]),
-    ));
+    const ends = (this.#ends ??= new Map(parts.map((part) => [part.partition, part.end])));
     const atEnd =
       scannedBytes === 0 ||
       parts.every(({ partition, nextOffset }) => nextOffset >= (ends.get(partition) ?? 0));

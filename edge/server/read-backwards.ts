@@ -4,7 +4,7 @@
 // on. A page reads one window of each partition and at most limits.scannedBytesMax more. Left to others: one partition's
 // windows (backward-reader.ts).
 
-import type { TopicView } from "../../src/broker/broker.ts";
+import { readEnd, type TopicView } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -56,7 +56,11 @@ export async function readBackwards(
     );
   const width = Math.ceil(maxRecords / partitions.length);
   const readers = end.positions.map(
-    ({ offset }, i) => new BackwardReader(bounds[i], { end: offset, width }),
+    ({ offset }, i) =>
+      new BackwardReader(bounds[i], {
+        end: Math.min(offset, readEnd(bounds[i], call.isolation)),
+        width,
+      }),
   );
   const records = await merge(call, request, readers);
   if ("ok" in records) return call.refuse(records);
@@ -67,7 +71,7 @@ export async function readBackwards(
     readers.map((one) => ({ partition: one.partition, offset: one.position })),
   );
   const parts = readers.map(({ position: nextOffset, logStartOffset }, i) =>
-    partText({ ...bounds[i], logStartOffset, nextOffset }),
+    partText({ ...bounds[i], logStartOffset, nextOffset, end: readEnd(bounds[i], call.isolation) }),
   );
   const more = readers.some(({ hasMore }) => hasMore);
   return call.text(

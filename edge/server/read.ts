@@ -128,9 +128,17 @@ async function handleRead(call: ReadCall): Promise<HttpAnswer> {
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const partitions = askedPartitions(call.partition, query.partition);
   const otherwise = "earliest";
-  const { consistency } = call;
+  const { consistency, isolation } = call;
   const place = query.before === undefined ? query : placeOfBefore(query.before);
-  const asked = { view, query: place, partitions, otherwise, filter, consistency } as const;
+  const asked = {
+    view,
+    query: place,
+    partitions,
+    otherwise,
+    filter,
+    consistency,
+    isolation,
+  } as const;
   const start = await resolveStart(services, asked);
   if (!start.ok) return call.refuse(start);
   const { as = "auto" } = query;
@@ -180,7 +188,7 @@ function readForwards(
   return answer.wait.during(() => respondWith(call, answer, form));
 }
 
-const ofRaw = new Set(["as", "offset", "partition"]);
+const ofRaw = new Set(["as", "offset", "partition", "isolation"]);
 const ofForwards = new Set(["from", "offset", "timestamp", "cursor", "waitMs", "minBytes"]);
 
 /** What as=raw and before would pass over in silence. */

@@ -15,6 +15,7 @@ import type {
   ProduceRequest,
   TopicView,
 } from "../../src/broker/broker.ts";
+import { visibleBatches } from "../../src/broker/fetch.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -183,12 +184,13 @@ async function fetchBatches(
   signal: AbortSignal,
 ): Promise<HttpAnswer> {
   const { view, positions, maxBytes, minBytes, waitMs } = wanted;
-  const { services, consistency } = call;
+  const { services, consistency, isolation } = call;
   const fetched = await services.broker.records.fetch({
     ...(consistency === undefined ? {} : { consistency }),
     positions: positions.map((position) => ({ topic: view.name, ...position, maxBytes })),
     maxBytes,
     minBytes,
+    isolation,
     maxWaitMs: waitMs,
     ...(waitMs === 0 ? {} : { signal }),
   });
@@ -208,7 +210,7 @@ async function fetchBatches(
 function tellRead(
   call: RouteContext,
   { view, positions }: BatchesWanted,
-  { batches, partition, leaderEpoch, highWatermark, logStartOffset }: FetchedPartition,
+  { batches, aborted, partition, leaderEpoch, highWatermark, logStartOffset }: FetchedPartition,
 ): HttpAnswer {
   const last = batches.at(-1);
   const nextOffset = last === undefined ? positions[0].offset : nextOffsetAt(last, 0);
@@ -219,5 +221,5 @@ function tellRead(
   call.setHeader(headerNames.logStartOffset, String(logStartOffset));
   const head = { status: 200, type: mediaTypes.batches };
   // A copy: the log's own memory is shared, and released before the caller has read.
-  return respond(call.context, head, joinBytes(batches));
+  return respond(call.context, head, joinBytes(visibleBatches({ batches, aborted })));
 }

@@ -9,7 +9,7 @@ import {
   type Resource,
 } from "../../src/authorize.ts";
 import { unreachable } from "../../src/assert.ts";
-import type { ReadConsistency, SeenOffset } from "../../src/broker/broker.ts";
+import type { Isolation, ReadConsistency, SeenOffset } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
@@ -76,6 +76,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.node = parts.path.node;
     const header = this.header as { readonly [headerNames.consistency]?: ReadConsistency };
     this.consistency = header[headerNames.consistency];
+  }
+
+  /** Of a read; undefined: committed. */
+  get isolation(): Isolation | undefined {
+    return (this.query as { readonly isolation?: Isolation }).isolation;
   }
 
   /** Says how far this answer has seen the topic, or written to it, beside what the caller had seen before. null: not

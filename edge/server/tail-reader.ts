@@ -6,7 +6,7 @@
 // passed over. Left to others: when to read, and who gets the events (live-feed.ts for all, tail-connection.ts for one
 // that is behind).
 
-import type { FetchedPartition, FetchResponse } from "../../src/broker/broker.ts";
+import type { FetchedPartition, FetchResponse, Isolation } from "../../src/broker/broker.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -27,6 +27,7 @@ export interface TailSubject {
   readonly topic: string;
   readonly topicId: string;
   readonly as: ShownAs;
+  readonly isolation: Isolation;
   readonly filter: RecordFilter | null;
   /** In order; null: all, also those that are made later. */
   readonly partitions: readonly number[] | null;
@@ -112,12 +113,13 @@ export class TailReader {
   async look(places: readonly number[]): Promise<Found> {
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
-    const { topic } = this.#subject;
+    const { topic, isolation } = this.#subject;
     const fetched = await this.#services.broker.records.fetch({
       positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
       maxBytes: readBytes,
       minBytes: 0,
       maxWaitMs: 0,
+      isolation,
       plain: true,
       // By this node's own replica, which wakes its tails: a tail asks nobody else.
       consistency: "local",

@@ -79,6 +79,7 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
     otherwise: "latest",
     filter,
     consistency: call.consistency,
+    isolation: call.isolation,
   });
   if (!start.ok) return call.refuse(start);
   const tooMany = tooManyToTail(start.positions.length);
@@ -86,7 +87,8 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { name: topic, topicId } = view;
   const { positions } = start;
   const partitions = start.all ? null : positions.map(({ partition }) => partition);
-  const subject = { topic, topicId, as: call.query.as ?? "auto", filter, partitions };
+  const { as = "auto", isolation = "committed" } = call.query;
+  const subject = { topic, topicId, as, isolation, filter, partitions };
   return events(call, { subject, positions });
 }
 

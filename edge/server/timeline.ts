@@ -67,7 +67,12 @@ async function find(
   if (Math.max(logStartOffset, "offset" in at ? at.offset : 0) >= highWatermark) return end;
   await services.steps.next(context.request.address);
   const ask = async (consistency: "local" | "leader") =>
-    (await services.broker.records.listOffsets([{ topic, partition, at }], { consistency }))[0];
+    (
+      await services.broker.records.listOffsets([{ topic, partition, at }], {
+        consistency,
+        isolation: "uncommitted",
+      })
+    )[0];
   let found = await ask("local");
   if (wanted !== "local" && !(found.ok && found.offset >= logStartOffset))
     found = await ask("leader");

@@ -10,15 +10,24 @@ import type { LevelChange } from "../cluster/level-rise.ts";
 import type { RecoveryPlan } from "../cluster/recovery.ts";
 import type { Refusal } from "../errors.ts";
 import type { LevelRange } from "../levels.ts";
-import type { Acks, Conditions, Idempotency, ReadConsistency } from "../partition/append.ts";
+import type { AbortedTransaction } from "../partition/aborted-transactions.ts";
+import type {
+  Acks,
+  Conditions,
+  Idempotency,
+  Isolation,
+  ReadConsistency,
+} from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import type { SoughtRecord } from "../partition/reader.ts";
 import type { ReplicaMember } from "../partition/report.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { MovingPartition, WantedReplicas } from "./reassignments.ts";
 import type { StatsVerbs } from "./stats.ts";
+import type { InTransaction, TransactionVerbs } from "./transactions.ts";
 
-export type { Acks, Conditions, Idempotency, ReadConsistency };
+export { readEnd } from "../partition/append.ts";
+export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency };
 
 /** Where a config's value comes from, Kafka's words. */
 export type ConfigSource = "topic" | "broker" | "default";
@@ -118,6 +127,8 @@ export interface ProduceRequest {
   /** Of one topic or of many. Those to one partition are written in the order of the calls. */
   readonly appends: readonly PartitionAppend[];
   readonly idempotency?: Idempotency;
+  /** Of its transactional batches, which all name one producer. */
+  readonly transaction?: InTransaction;
   /** Whose batches keep their order over several requests, whatever the check of one takes; left out: the request's. */
   readonly sender?: object;
   /** The batch was built by our own builder in this process: skip the full record walk. */
@@ -161,6 +172,8 @@ export interface SeenOffset {
 }
 
 export interface FetchRequest {
+  /** "committed" when left out. */
+  readonly isolation?: Isolation;
   /** "leader" when left out. */
   readonly consistency?: ReadConsistency;
   /** "anywhere" when left out. */
@@ -173,7 +186,8 @@ export interface FetchRequest {
   readonly maxWaitMs: number;
   /** Ends the wait at once and frees it. */
   readonly signal?: AbortSignal;
-  /** For who looks into them: batches come without compression, and of those that unpack to much a part. */
+  /** For who looks into them: batches come without compression, of those that unpack to much a part, and aborted ones
+   *  without their records. */
   readonly plain?: boolean;
 }
 
@@ -182,6 +196,8 @@ export interface FetchedPartition {
   readonly partition: number;
   /** Whole RecordBatch v2s, each a view; the first may begin before the wanted offset. Valid until release(). */
   readonly batches: readonly Uint8Array[];
+  /** Of a committed read: the aborted transactions with records among them, by first offset; left out: none. */
+  readonly aborted?: readonly AbortedTransaction[];
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
@@ -196,6 +212,8 @@ export interface FetchResponse {
 }
 
 export type OffsetSpec = "earliest" | "latest" | SoughtRecord;
+
+export type OffsetsQuery = Pick<FetchRequest, "consistency" | "where" | "isolation">;
 
 export interface WantedOffset {
   readonly topic: string;
@@ -431,7 +449,7 @@ export interface RecordVerbs {
   /** In the order asked for. */
   listOffsets(
     wanted: readonly WantedOffset[],
-    options?: { readonly consistency?: ReadConsistency; readonly where?: Where },
+    options?: OffsetsQuery,
   ): Promise<readonly (FoundOffset | (Refusal & { readonly partition: number }))[]>;
   /** For whoever has seen this much of a topic, at whichever node: how a read here must be done to show no less, as it
    *  was asked for or linearizable. The value itself when this node has it all, else after a bounded wait. Refuses
@@ -445,8 +463,9 @@ export interface RecordVerbs {
    *  that are not there are left out); no wait. Of a partition that another node leads: what this node knows, which may
    *  lag behind. Cost: one object for each of them. */
   bounds(topic: string, partitions?: readonly number[]): readonly PartitionBounds[] | Refusal;
-  /** bounds() as the leaders tell them, with "linearizable" behind a majority's word. The value itself when this node
-   *  leads all of them. Refuses also as fetch() does when a leader cannot be asked. */
+  /** bounds() as the leaders tell them, with "linearizable" behind a majority's word, with "local" as this node has them;
+   *  their last stable offsets are exact. The value itself when this node leads all of them.
+   *  Refuses also as fetch() does when a leader cannot be asked. */
   currentBounds(
     topic: string,
     partitions?: readonly number[],
@@ -538,6 +557,7 @@ export interface Broker {
   readonly topics: TopicVerbs;
   readonly records: RecordVerbs;
   readonly groups: GroupVerbs;
+  readonly transactions: TransactionVerbs;
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
   status(): BrokerStatus;

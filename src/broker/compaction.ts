@@ -55,7 +55,7 @@ export class Compaction {
     const due = new Map<Candidate, number>();
     for (const candidate of this.#candidates())
       await this.#attempt(candidate, async (policy) => {
-        const endIndex = await journal.cleaner.due(candidate.state.replica, policy);
+        const endIndex = await this.#due(candidate, policy);
         if (endIndex !== null) due.set(candidate, endIndex);
       });
     for (const [candidate, endIndex] of due)
@@ -64,6 +64,18 @@ export class Compaction {
         if (partition === null || this.#stopped) return;
         await cleanReplica(journal, partition.replica, { ...policy, endIndex });
       });
+  }
+
+  /** Only a loaded state knows the last stable offset; it is loaded where the log would be due without transactions. */
+  async #due({ state }: Candidate, policy: CleaningPolicy): Promise<number | null> {
+    const { journal, logs } = this.#parts;
+    const below = (stableOffset: number) =>
+      journal.cleaner.due(state.replica, { ...policy, stableOffset });
+    const { highWatermark } = logs.bounds(state.logId);
+    const endIndex = await below(highWatermark);
+    if (endIndex === null || policy.stableOffset === highWatermark) return endIndex;
+    await (await logs.host(state.logId))?.replica.load();
+    return await below(logs.bounds(state.logId).lastStableOffset);
   }
 
   /** The node's own topics are not among them: a coordinator's saved state is its compacted log. */

@@ -6,23 +6,26 @@
 // others: what is decided (src/coordinator and the machines), who leads (partition-log.ts).
 
 import type { SlabPool } from "../bytes/slab.ts";
-import type { GroupNumbers } from "../cluster/broker-settings.ts";
-import { Coordinator } from "../coordinator/coordinator.ts";
+import type { BrokerSettings } from "../cluster/broker-settings.ts";
+import { Coordinator, type CoordinatorParts } from "../coordinator/coordinator.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../groups/requests.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
+import type { Transactions } from "../transactions/machine.ts";
 import type { World } from "../world.ts";
 import type { Where } from "./broker.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
+import { newProducerId } from "./producer-ids.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import type { TopicAdmin } from "./topic-admin.ts";
-import type { Topics } from "./topics.ts";
+import type { Topic, Topics } from "./topics.ts";
 
-const offsetsTopic = "__consumer_offsets";
+export const offsetsTopic = "__consumer_offsets";
+export const transactionsTopic = "__transaction_state";
 /** Requests that change nothing. */
 const questions: ReadonlySet<RequestKind> = new Set([
   "fetchOffsets",
@@ -42,9 +45,11 @@ export function recordMachineOf(
     readonly world: World;
     readonly slabs: SlabPool;
     readonly topics: KnownTopics;
-    readonly settings: GroupNumbers;
+    readonly settings: BrokerSettings;
+    readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
   },
 ): Promise<RecordMachine> | undefined {
+  if (topic === transactionsTopic) return transactionCoordinator(parts);
   return topic === offsetsTopic ? groupCoordinator(parts) : undefined;
 }
 
@@ -52,7 +57,19 @@ async function groupCoordinator(
   parts: Parameters<typeof recordMachineOf>[1],
 ): Promise<RecordMachine> {
   const { groupMachine } = await import("../groups/machine.ts");
-  return new Coordinator({ ...parts, machine: groupMachine(parts) });
+  const machine = groupMachine({ ...parts, settings: parts.settings.groups });
+  return new Coordinator({ ...parts, machine });
+}
+
+async function transactionCoordinator(
+  parts: Parameters<typeof recordMachineOf>[1],
+): Promise<RecordMachine> {
+  const { transactionMachine } = await import("../transactions/machine.ts");
+  const machine = transactionMachine({
+    newProducerId: () => newProducerId(parts.world),
+    settings: parts.settings.transactions,
+  });
+  return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });
 }
 
 export interface CoordinatorsParts {
@@ -70,17 +87,23 @@ export function groupVerbs(parts: CoordinatorsParts): GroupVerbs {
     },
     list: (how) => listAll(parts, how, ({ groups }) => groups),
     configured: (how) => listAll(parts, how, ({ configured }) => configured),
-    async coordinatorOf(groupId) {
-      const log = await logOf(parts, offsetsTopic, groupId);
-      if ("ok" in log) return log;
-      const nodeId = await log.finder.find(findMs);
-      return typeof nodeId === "number" ? { ok: true, nodeId } : nodeId;
-    },
+    coordinatorOf: (groupId) => coordinatorOf(parts, offsetsTopic, groupId),
   };
 }
 
+export async function coordinatorOf(
+  parts: CoordinatorsParts,
+  name: string,
+  key: string,
+): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal> {
+  const log = await logOf(parts, name, key);
+  if ("ok" in log) return log;
+  const nodeId = await log.finder.find(findMs);
+  return typeof nodeId === "number" ? { ok: true, nodeId } : nodeId;
+}
+
 /** The log whose leader coordinates the key. */
-async function logOf(
+export async function logOf(
   { topics, admin, shutdown }: CoordinatorsParts,
   name: string,
   key: string,
@@ -88,12 +111,23 @@ async function logOf(
   if (shutdown.isOver) return stopping();
   const topic = topics.byName(name) ?? (await admin.internal(name));
   if ("ok" in topic) return topic;
-  return topic.log(Math.abs(javaHash(key)) % topic.partitions) ?? gone(name);
+  return topic.log(partitionOfKey(topic, key)) ?? gone(name);
+}
+
+export function partitionOfKey({ partitions }: Topic, key: string): number {
+  return Math.abs(javaHash(key)) % partitions;
+}
+
+function ask(log: PartitionLog, request: { readonly kind: RequestKind }, where: Where) {
+  return askCoordinator(log, { request, changesNothing: questions.has(request.kind) }, where);
 }
 
 /** With "here" it is tried once: a commit that waits for another leader may come behind the client's next one. */
-async function ask(log: PartitionLog, request: { readonly kind: RequestKind }, where: Where) {
-  const question = { request, changesNothing: questions.has(request.kind) };
+export async function askCoordinator(
+  log: PartitionLog,
+  question: { readonly request: object; readonly changesNothing: boolean },
+  where: Where,
+) {
   if (where === "anywhere") return await log.atLeader(verbs.coordinate, question);
   const refusal = await log.admits(where);
   const { here } = log;
@@ -103,7 +137,6 @@ async function ask(log: PartitionLog, request: { readonly kind: RequestKind }, w
 
 type Listed = Extract<AnswerOf<"listGroups">, { readonly ok: true }>;
 
-/** Of all partitions. With "here" one that another node leads has none. */
 async function listAll<T>(
   { topics }: CoordinatorsParts,
   { where, ...wanted }: Parameters<GroupVerbs["list"]>[0],
@@ -111,17 +144,27 @@ async function listAll<T>(
 ): Promise<readonly T[] | Refusal> {
   const topic = topics.byName(offsetsTopic);
   const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "", ...wanted };
+  const told = await askEveryCoordinator<Listed>(topic, request, where);
+  return "ok" in told ? told : told.flatMap(pick);
+}
+
+/** A question for each partition of an internal topic; with "here" for those that this node leads. */
+export async function askEveryCoordinator<Answer extends { readonly ok: true }>(
+  topic: Topic | null,
+  request: object,
+  where: Where,
+): Promise<readonly Answer[] | Refusal> {
+  const logs = Array.from(
+    { length: topic?.partitions ?? 0 },
+    (_, at) => topic?.log(at) ?? [],
+  ).flat();
   const told = await Promise.all(
-    Array.from({ length: topic?.partitions ?? 0 }, async (_, partition) => {
-      const log = topic?.log(partition);
-      if (log === null || log === undefined) return [];
-      const listed = (await ask(log, request, where)) as AnswerOf<"listGroups">;
-      if (listed.ok) return pick(listed);
-      return where === "here" && listed.code === "not_leader_or_follower" ? [] : listed;
-    }),
+    logs.map((log) => askCoordinator(log, { request, changesNothing: true }, where)),
   );
-  const refusal = told.find((one): one is Refusal => "ok" in one);
-  return refusal ?? (told as readonly (readonly T[])[]).flat();
+  const own = told.filter(
+    (one) => one.ok || where !== "here" || one.code !== "not_leader_or_follower",
+  );
+  return own.find((one) => !one.ok) ?? (own as Answer[]);
 }
 
 /** String.hashCode(), by which Kafka places groups. */

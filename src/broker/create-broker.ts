@@ -55,6 +55,8 @@ import { TopicAdmin } from "./topic-admin.ts";
 import { Sessions } from "./sessions.ts";
 import { Stats } from "./stats.ts";
 import { Topics } from "./topics.ts";
+import { CoordinatorWatch, writeMarkers, type MarkerParts } from "./transaction-markers.ts";
+import { transactionVerbs } from "./transaction-service.ts";
 import { WaitRoom } from "./wait-room.ts";
 
 export interface BrokerOptions {
@@ -139,8 +141,16 @@ export async function startBroker(
   const assignments = new Assignments(() => controller.state, nodeId);
   const known = new KnownTopics(() => controller.state);
   listen((change) => known.changed(change));
-  const machineParts = { world, slabs, topics: known, settings: settings.groups };
-  const recordMachine = (topic: string) => recordMachineOf(topic, machineParts);
+  // Coordinators are opened by the logs, to which they write markers.
+  const markers = Promise.withResolvers<MarkerParts>();
+  const recordMachine = (topic: string) =>
+    recordMachineOf(topic, {
+      world,
+      slabs,
+      topics: known,
+      settings,
+      writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
+    });
   const shared = { world, nodeId, calls, partitions, assignments, recordMachine };
   const logs = new PartitionLogs(shared);
   const built = await build({
@@ -153,6 +163,7 @@ export async function startBroker(
     listen,
     large,
   });
+  markers.resolve(built.markers);
   server.open({ world, nodeId, slabs, partitions, logs, assignments, ...built });
   return built.broker;
 }
@@ -198,6 +209,7 @@ async function build(needs: BuildNeeds): Promise<{
   readonly broker: LocalBroker;
   readonly controller: Controller;
   readonly cluster: ClusterView;
+  readonly markers: MarkerParts;
 }> {
   const { world, options, settings, logs, access, controller, listen } = needs;
   const { nodeId, version, told = {}, clusterId } = options;
@@ -220,25 +232,33 @@ async function build(needs: BuildNeeds): Promise<{
   const { calls } = access ?? { calls: alone };
   const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
   const shutdown = new Shutdown();
-  const services = servicesOf(needs, topics, shutdown);
+  const services = servicesOf(needs, { topics, shutdown, reachable });
+  const markers = { world, topics, sessions: services.sessions };
   const broker = new LocalBroker({
     ...needs,
     ...services,
     shutdown,
     topics,
-    admin: new TopicAdmin({ ...needs, ...services, topics, reachable }),
     ...startCleanup(needs, topics),
     cluster,
     stats,
     ...membersOf(needs, reachable),
-    rebalancers: moversOf(needs),
+    rebalancers: [...moversOf(needs), watchCoordinators(markers, listen)],
     peerMetrics: () => access?.metrics?.() ?? {},
     disconnectReason: () => access?.disconnectReason?.() ?? null,
     readModel,
     nodeId,
     version,
   });
-  return { broker, controller, cluster };
+  return { broker, controller, cluster, markers };
+}
+
+/** From the start on, or from the cluster's first transaction. */
+function watchCoordinators(parts: MarkerParts, listen: Listen): CoordinatorWatch {
+  const watch = new CoordinatorWatch(parts);
+  watch.start();
+  listen(() => watch.start());
+  return watch;
 }
 
 /** The rounds of both cleanup policies. */
@@ -264,18 +284,28 @@ function membersOf(
 
 /** What takes requests about records. */
 function servicesOf(
-  { world, options, logs, controller, large }: BuildNeeds,
-  topics: Topics,
-  shutdown: Shutdown,
+  needs: BuildNeeds,
+  of: {
+    readonly topics: Topics;
+    readonly shutdown: Shutdown;
+    readonly reachable: (nodeId: number) => boolean;
+  },
 ) {
+  const { world, options, logs, controller, large, host } = needs;
+  const { topics, shutdown } = of;
+  const sessions = new Sessions(world, topics, controller);
+  const admin = new TopicAdmin({ ...needs, ...of, sessions });
+  const transactions = transactionVerbs({ topics, admin, shutdown, levels: host.levels });
   const room = new WaitRoom(options.waitersMax ?? limits.waitersMax);
   return {
     room,
     large,
-    producing: new Producing({ world, topics, shutdown, large }),
+    admin,
+    transactions,
+    producing: new Producing({ world, topics, shutdown, large, transactions }),
     fetching: new Fetching({ world, topics, room, shutdown, large }),
     offsets: new Offsets(topics, logs),
-    sessions: new Sessions(world, topics, controller),
+    sessions,
     fences: new Fences(topics),
     keyCounts: new IdempotentPlacement(world, topics),
   };

@@ -9,9 +9,13 @@
 // descriptor and no open read. Left to others: finding batches (the partition), records inside them (the doors).
 
 import { refuse, type Refusal } from "../errors.ts";
+import { AbortedTransactions } from "../partition/aborted-transactions.ts";
+import { readEnd } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
-import { nextOffsetAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
+import { isControlAt } from "../records/control-batch.ts";
+import { plainBatch } from "../records/plain-batch.ts";
 import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
@@ -201,10 +205,10 @@ class Position {
   get behind(): boolean {
     const { log } = this;
     if (log === null || this.refusal !== null || this.full) return false;
-    const { where, consistency } = this.#request;
+    const { where, consistency, isolation } = this.#request;
     if (log.isOver || (where === "here" && !log.isLedHere)) return true;
     const bounds = log.bounds(consistency);
-    return bounds.highWatermark > this.#next || bounds.logStartOffset > this.#next;
+    return readEnd(bounds, isolation) > this.#next || bounds.logStartOffset > this.#next;
   }
 
   /** Reads on; the bytes that were added, at once when the log is open and its cache has them. `first`: one whole
@@ -232,11 +236,14 @@ class Position {
     const { highWatermark, lastStableOffset, logStartOffset, leaderEpoch } = log.bounds(
       this.#request.consistency,
     );
-    const batches = this.#batches;
+    const aborted = this.#reads.at(-1)?.aborted;
+    const isHiding = aborted !== undefined && this.#request.plain === true;
+    const batches = isHiding ? emptied({ batches: this.#batches, aborted }) : this.#batches;
     return {
       ok: true,
       partition,
       batches,
+      aborted,
       highWatermark,
       lastStableOffset,
       logStartOffset,
@@ -255,8 +262,8 @@ class Position {
     const { leaderEpoch = -1 } = this.#asked;
     const refusal = leaderEpoch < 0 ? null : refuseEpoch(leaderEpoch, log.bounds().leaderEpoch);
     if (refusal !== null) return refusal;
-    const { consistency } = this.#request;
-    return log.fetch({ offset: this.#next, maxBytes: Math.max(room, 1), consistency });
+    const { consistency, isolation } = this.#request;
+    return log.fetch({ offset: this.#next, maxBytes: Math.max(room, 1), consistency, isolation });
   }
 
   #took(read: FetchedBatches | Refusal, of: { room: number; first: boolean }): number {
@@ -275,6 +282,8 @@ class Position {
       this.#next = nextOffsetAt(batch, 0);
       taken += batch.length;
     }
+    // No read follows: compaction might have removed from it the marker up to which a client drops what is aborted.
+    if (read.aborted !== undefined && read.aborted.length > 0) this.full = true;
     this.#room -= taken;
     if (taken > 0) this.#reads.push(read);
     else read.release();
@@ -290,6 +299,24 @@ class Position {
     }
     return 0;
   }
+}
+
+type Batches = Pick<FetchedPartition, "batches" | "aborted">;
+
+/** Those that are neither markers nor aborted. */
+export function visibleBatches({ batches, aborted }: Batches): readonly Uint8Array[] {
+  const known = new AbortedTransactions(aborted);
+  return batches.filter((batch) => !isControlAt(batch, 0) && known.of(batch) === null);
+}
+
+/** Aborted ones keep their offsets, so that reading goes on behind them. */
+function emptied({ batches, aborted }: Batches): readonly Uint8Array[] {
+  const known = new AbortedTransactions(aborted);
+  return batches.map((batch) => {
+    if (known.of(batch) === null) return batch;
+    const lastOffsetDelta = nextOffsetAt(batch, 0) - baseOffsetAt(batch, 0) - 1;
+    return plainBatch(batch, new Uint8Array(0), { lastOffsetDelta, recordCount: 0 });
+  });
 }
 
 function refuseEpoch(wanted: number, found: number): Refusal | null {

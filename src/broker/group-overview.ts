@@ -166,7 +166,11 @@ async function withAge(broker: Broker, one: GroupPartition, now: number): Promis
   if (leader === null || !broker.cluster.reaches(leader.nodeId)) return { ...one, lagMs: null };
   if (lag === 0) return one;
   const at = { offset: highWatermark - lag };
-  const [found] = await broker.records.listOffsets([{ topic, partition, at }]);
+  const [found] = await broker.records.listOffsets([{ topic, partition, at }], {
+    isolation: "uncommitted",
+  });
   if (!found.ok) return { ...one, lagMs: null };
-  return { ...one, lagMs: found.timestamp < 0 ? 0 : Math.max(0, now - found.timestamp) };
+  // Markers and aborted records before it wait for nobody.
+  const left = found.offset < 0 ? 0 : Math.max(0, highWatermark - found.offset);
+  return { ...one, lag: left, lagMs: found.timestamp < 0 ? 0 : Math.max(0, now - found.timestamp) };
 }

@@ -12,6 +12,7 @@ import type { Where } from "./broker.ts";
 
 export type {
   AnswerOf,
+  FetchedOffset,
   ListedGroup,
   OfTopic,
   PartitionOffset,

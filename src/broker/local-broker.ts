@@ -31,6 +31,7 @@ import type { Compaction } from "./compaction.ts";
 import type { Retention } from "./retention.ts";
 import type { TopicAdmin } from "./topic-admin.ts";
 import type { Topics } from "./topics.ts";
+import type { TransactionVerbs } from "./transactions.ts";
 import { clusterVerbs, recordVerbs, topicVerbs } from "./verbs.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
@@ -44,6 +45,7 @@ export interface BrokerParts {
   readonly topics: Topics;
   readonly admin: TopicAdmin;
   readonly producing: Producing;
+  readonly transactions: TransactionVerbs;
   readonly fetching: Fetching;
   /** Looks into batches that take long. */
   readonly large: LargeBatches;
@@ -58,7 +60,7 @@ export interface BrokerParts {
   readonly members: MemberService;
   /** null: this node is alone. */
   readonly recovery: Recovery | null;
-  /** What brings about what the cluster's metadata wants. */
+  /** What brings about what the cluster's metadata wants, and the end of transactions. */
   readonly rebalancers: readonly { close(): void; metrics?(): Readonly<Record<string, number>> }[];
   /** Of the peer port, under the names that /metrics shows. */
   readonly peerMetrics: () => Readonly<Record<string, number>>;
@@ -78,6 +80,7 @@ export class LocalBroker implements Broker {
   readonly topics: TopicVerbs;
   readonly records: RecordVerbs;
   readonly groups: GroupVerbs;
+  readonly transactions: TransactionVerbs;
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
   readonly #parts: BrokerParts;
@@ -90,6 +93,7 @@ export class LocalBroker implements Broker {
     this.topics = topicVerbs(parts);
     this.records = recordVerbs(parts);
     this.groups = groupVerbs(parts);
+    this.transactions = parts.transactions;
     this.cluster = clusterVerbs(parts);
     this.stats = parts.stats;
   }

@@ -6,20 +6,23 @@
 import { refuse, type Refusal } from "../errors.ts";
 import type {
   FoundOffset,
+  OffsetsQuery,
   PartitionBounds,
   ReadConsistency,
   WantedOffset,
   Where,
 } from "./broker.ts";
-import type { PartitionBounds as LogBounds } from "../partition/append.ts";
+import { readEnd, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
-import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { verbs } from "./partition-verbs.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
 
 export type Found = FoundOffset | (Refusal & { readonly partition: number });
+
+/** By log id. */
+type KnownBounds = ReadonlyMap<string, { readonly bounds: LogBounds }>;
 
 export class Offsets {
   readonly #topics: Topics;
@@ -30,10 +33,7 @@ export class Offsets {
     this.#logs = logs;
   }
 
-  list(
-    wanted: readonly WantedOffset[],
-    options: { readonly consistency?: ReadConsistency; readonly where?: Where } = {},
-  ): Promise<readonly Found[]> {
+  list(wanted: readonly WantedOffset[], options: OffsetsQuery = {}): Promise<readonly Found[]> {
     return Promise.all(wanted.map((one) => find(this.#topics.byName(one.topic), one, options)));
   }
 
@@ -52,9 +52,16 @@ export class Offsets {
     const topic = this.#topics.byName(name);
     if (topic === null) return unknownTopic(name);
     const wanted = wantedOf(topic, partitions);
+    if (consistency === "local") {
+      const known = wanted.map((one) => [topic.logId(one), { bounds: topic.bounds(one) }] as const);
+      return askLeaders(topic, wanted, new Map(known), consistency);
+    }
     if (consistency === "linearizable") return askLeaders(topic, wanted, new Map(), consistency);
     const told = this.#logs.reports(wanted.map((one) => topic.logId(one)));
-    if (told instanceof Promise || told.size < wanted.length)
+    if (
+      told instanceof Promise ||
+      wanted.some((one) => exactBounds(told, topic.logId(one)) === undefined)
+    )
       return askLeaders(topic, wanted, told);
     return wanted.map((one) => boundsOf(one, told.get(topic.logId(one))!.bounds));
   }
@@ -105,18 +112,24 @@ function boundsOf(partition: number, bounds: LogBounds): PartitionBounds {
   return { partition, logStartOffset, highWatermark, logEndOffset, lastStableOffset };
 }
 
+/** A last stable offset below the high watermark may be that of a state which is not loaded. */
+function exactBounds(told: KnownBounds, logId: string): LogBounds | undefined {
+  const bounds = told.get(logId)?.bounds;
+  return bounds?.lastStableOffset === bounds?.highWatermark ? bounds : undefined;
+}
+
 /** All bounds, or the first refusal. A leader that could not be asked in passing is looked for by the partition's log.
  *  */
 async function askLeaders(
   topic: Topic,
   wanted: readonly number[],
-  telling: PartitionReports | Promise<PartitionReports>,
+  telling: KnownBounds | Promise<KnownBounds>,
   consistency?: ReadConsistency,
 ): Promise<readonly PartitionBounds[] | Refusal> {
   const told = await telling;
   const found = await Promise.all(
     wanted.map(
-      async (one) => told.get(topic.logId(one))?.bounds ?? (await askLog(topic, one, consistency)),
+      async (one) => exactBounds(told, topic.logId(one)) ?? (await askLog(topic, one, consistency)),
     ),
   );
   const bounds: PartitionBounds[] = [];
@@ -141,7 +154,7 @@ async function askLog(
 async function find(
   topic: Topic | null,
   { topic: name, partition, at }: WantedOffset,
-  { consistency, where }: { readonly consistency?: ReadConsistency; readonly where?: Where },
+  { consistency, where, isolation }: OffsetsQuery,
 ): Promise<Found> {
   if (topic === null) return { ...unknownTopic(name), partition };
   const log = topic.log(partition);
@@ -151,13 +164,20 @@ async function find(
   if (typeof at === "object") {
     const found = await log.findRecord(at, consistency);
     if (!found.ok) return { ...found, partition };
-    const { offset, timestamp } = found;
-    const { leaderEpoch } = log.bounds(consistency);
-    return { ok: true, partition, offset, timestamp, leaderEpoch };
+    const known = log.bounds(consistency);
+    const isShown = isolation === "uncommitted" || found.offset < known.lastStableOffset;
+    const bounds = isShown ? known : await log.currentBounds(consistency);
+    if ("ok" in bounds) return { ...bounds, partition };
+    const { offset, timestamp } =
+      isShown || found.offset < bounds.lastStableOffset ? found : { offset: -1, timestamp: -1 };
+    return { ok: true, partition, offset, timestamp, leaderEpoch: bounds.leaderEpoch };
   }
-  const bounds = await log.currentBounds(consistency);
+  const bounds = await log.currentBounds(
+    consistency,
+    at === "earliest" ? "uncommitted" : isolation,
+  );
   if ("ok" in bounds) return { ...bounds, partition };
-  const { logStartOffset, lastStableOffset, leaderEpoch } = bounds;
-  const offset = at === "earliest" ? logStartOffset : lastStableOffset;
+  const { logStartOffset, leaderEpoch } = bounds;
+  const offset = at === "earliest" ? logStartOffset : readEnd(bounds, isolation);
   return { ok: true, partition, offset, timestamp: -1, leaderEpoch };
 }

@@ -182,12 +182,13 @@ function waitMsOf({ timeoutMs, where }: LogAppend): number {
 
 /** The batch is held until it has left, which may be after the answer; a retry needs a copy where it is stamped. */
 function ask(peers: PeerCalls, asked: Asked, append: LogAppend): Promise<AppendOutcome> {
-  const { batch, acks, conditions, idempotency, timeoutMs } = append;
+  const { batch, acks, conditions, idempotency, verification, timeoutMs } = append;
   const { stampTime = false, minInsyncReplicas = 1 } = append;
   const question = {
     acks,
     conditions,
     idempotency,
+    verification,
     stampTime,
     minInsyncReplicas,
     timeoutMs,

@@ -15,6 +15,8 @@
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import {
   emptyBounds,
+  readEnd,
+  type Isolation,
   type AppendOutcome,
   type LogFetch,
   type PartitionBounds,
@@ -139,16 +141,22 @@ export class PartitionLog {
     if (here === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
     const own = here.bounds();
     if (told === null || consistency === "local" || here.answers) return own;
-    return told.highWatermark > own.highWatermark ? told : own;
+    const isAhead =
+      told.highWatermark > own.highWatermark || told.lastStableOffset > own.lastStableOffset;
+    return isAhead ? told : own;
   }
 
-  /** As the leader tells them (with "local": as bounds()); the value itself when that is known here. */
+  /** As the leader tells them (with "local": as bounds()); the value itself when that is known here. Who asks
+   *  "uncommitted" has no use for the last stable offset. */
   currentBounds(
     consistency?: ReadConsistency,
+    isolation?: Isolation,
   ): PartitionBounds | Refusal | Promise<PartitionBounds | Refusal> {
     // Alone: a partition that was never touched is as new as its first append will find it.
-    if (this.here === null && this.#parts.assignments.isAlone && !this.#isOver)
-      return this.bounds();
+    if (this.here === null && this.#parts.assignments.isAlone && !this.#isOver) {
+      const known = this.bounds();
+      if (readEnd(known, isolation) === known.highWatermark) return known;
+    }
     const opening = this.open();
     if (opening === null) return this.#currentBounds(consistency);
     return opening.then((refusal) => refusal ?? this.#currentBounds(consistency));
@@ -159,7 +167,7 @@ export class PartitionLog {
     this.#appends.submit(append, answer);
   }
 
-  /** Batches from the one that holds `offset` on, up to the high watermark; at least one when there is one, more
+  /** Batches from the one that holds `offset` on, up to readEnd(); at least one when there is one, more
    *  within maxBytes. Below the log start or above the log end: offset_out_of_range. */
   fetch(from: LogFetch): Read | Promise<Read> {
     if (this.#isOver) return unknownLog(this.logId);
@@ -251,7 +259,7 @@ export class PartitionLog {
   ): PartitionBounds | Refusal | Promise<PartitionBounds | Refusal> {
     const { here } = this;
     if (consistency === "linearizable") return this.#askBounds(requestMs, consistency);
-    if (here !== null && (consistency === "local" || here.answers)) return here.bounds();
+    if (here !== null && (consistency === "local" || here.answers)) return here.leaderBounds();
     return this.#askBounds(requestMs);
   }
 
@@ -260,7 +268,8 @@ export class PartitionLog {
     if (here === null) return this.#fetchLed(from);
     if (from.consistency === "local") return this.#fetchLocal(here, from);
     if (here.answers) return this.#fetchHere(here, from);
-    return from.offset < here.replica.highWatermark ? this.#fetchCopy(from) : this.#fetchLed(from);
+    const isHere = from.offset < readEnd(here.bounds(), from.isolation);
+    return isHere ? this.#fetchCopy(from) : this.#fetchLed(from);
   }
 
   #fetchHere(here: Partition, from: LogFetch): Read | Promise<Read> {
@@ -306,9 +315,9 @@ export class PartitionLog {
     return here === null ? await this.#fetchLed(from) : await this.#read(here, from);
   }
 
-  async #fetchLed({ offset, maxBytes, consistency }: LogFetch): Promise<Read> {
+  async #fetchLed({ consistency, ...from }: LogFetch): Promise<Read> {
     const wanted = consistency === "linearizable" ? "linearizable" : "leader";
-    const read = await this.atLeader(verbs.fetch, { offset, maxBytes, consistency: wanted });
+    const read = await this.atLeader(verbs.fetch, { ...from, consistency: wanted });
     if (read.ok && !this.isLedHere) this.#told = reaching(read.bounds, read.batches);
     return read;
   }

@@ -17,6 +17,7 @@ import type { Partition } from "../partition/partition.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import type { FetchedBatches, FoundRecord, SoughtRecord } from "../partition/reader.ts";
 import type { ReplicaMember, PartitionReport } from "../partition/report.ts";
+import { noSerial, type TransactionMarker } from "../partition/transaction-rules.ts";
 import type { ControllerStatus } from "./broker.ts";
 import {
   fieldsOf,
@@ -77,6 +78,13 @@ const boundsIn = shape<PartitionBounds>({
   leaderEpoch: number,
 });
 
+const abortedIn = optional(
+  list(shape({ producerId: number, firstOffset: offset, markerOffset: offset })),
+);
+
+/** -1 where a program without transactions tells nothing. */
+const numberOrNone: Reader<number> = (value, name) => number(value ?? -1, name);
+
 export const verbs = {
   bounds: row<{ readonly consistency: ReadConsistency }, Ok<{ readonly bounds: PartitionBounds }>>({
     name: "bounds",
@@ -94,11 +102,19 @@ export const verbs = {
       offset,
       maxBytes: upTo(limits.responseBytesMax),
       consistency: oneOf("leader", "linearizable"),
+      isolation: optional(oneOf("committed", "uncommitted")),
     }),
     answer: (head, name) => {
       const { batches } = fieldsOf(head);
       const bounds = boundsIn(fieldsOf(head)["bounds"], name);
-      return { ok: true, batches: batches as Uint8Array[], bounds, release: nothingToRelease };
+      const aborted = abortedIn(fieldsOf(head)["aborted"], name);
+      return {
+        ok: true,
+        batches: batches as Uint8Array[],
+        aborted,
+        bounds,
+        release: nothingToRelease,
+      };
     },
     repeatable: always,
     run: async (partition, from) => {
@@ -152,11 +168,26 @@ export const verbs = {
           epoch: number,
           lastSequence: number,
           time: number,
+          transactionOffset: numberOrNone,
+          coordinatorEpoch: numberOrNone,
         }),
       ),
     }),
     repeatable: always,
     run: (partition) => partition.producers(),
+  }),
+  endTransaction: row<TransactionMarker, Ok>({
+    name: "end-transaction",
+    question: shape<TransactionMarker>({
+      type: oneOf("commit", "abort"),
+      producerId: number,
+      producerEpoch: number,
+      coordinatorEpoch: number,
+      serial: number,
+    }),
+    answer: done,
+    repeatable: ({ serial }) => serial !== noSerial,
+    run: (partition, marker) => partition.endTransaction(marker),
   }),
   fence: row<object, Ok<{ readonly token: string | null }>>({
     name: "fence",
@@ -210,7 +241,7 @@ interface FenceQuestion {
   readonly isExpected: boolean;
 }
 
-export type AppendQuestion = Omit<AppendRequest, "batch" | "expectedTerm" | "isOwn"> & {
+export type AppendQuestion = Omit<AppendRequest, "batch" | "expectedTerm" | "isOwn" | "marker"> & {
   readonly timeoutMs: number;
 };
 
@@ -223,6 +254,7 @@ export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
     idempotency: optional(
       shape({ principal: text, key: text, bodyHash: hash, partitionCount: number }),
     ),
+    verification: optional(shape({ serial: number, version: number })),
     stampTime: flag,
     minInsyncReplicas: number,
     timeoutMs: number,

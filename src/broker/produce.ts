@@ -12,11 +12,14 @@ import { refuseSize, type BatchRules, type ValidBatch } from "../records/batch-v
 import type { World } from "../world.ts";
 import type { Appended, PartitionAppend, ProduceRequest } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
+import { isTransactionData } from "../partition/aborted-transactions.ts";
 import type { AppendOutcome } from "../partition/append.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import { Timeouts, type Expiring } from "./timeouts.ts";
 import type { Topic, Topics } from "./topics.ts";
+import { verifyProduce, type Verified } from "./transactional-produce.ts";
+import type { TransactionVerbs } from "./transactions.ts";
 
 export type Produced = Appended | (Refusal & { readonly partition: number });
 
@@ -32,9 +35,11 @@ export interface ProducingParts {
   readonly topics: Topics;
   readonly shutdown: Shutdown;
   readonly large: LargeBatches;
+  readonly transactions: TransactionVerbs;
 }
 
 export class Producing {
+  readonly #parts: ProducingParts;
   readonly #world: World;
   readonly #topics: Topics;
   readonly #timeouts: Timeouts;
@@ -47,7 +52,9 @@ export class Producing {
   /** Of senders with a batch under check: settles when their last batch was handed over. */
   readonly #lines = new Map<object, Promise<void>>();
 
-  constructor({ world, topics, shutdown, large }: ProducingParts) {
+  constructor(parts: ProducingParts) {
+    const { world, topics, shutdown, large } = parts;
+    this.#parts = parts;
     this.#large = large;
     this.#shutdown = shutdown;
     this.#world = world;
@@ -64,8 +71,10 @@ export class Producing {
         answer(this.#produced(ended));
         if (this.#underWay === 0) for (const wake of this.#idle.splice(0)) wake();
       });
+      const verifying = verifyProduce(this.#parts, request);
+      if (verifying !== null) this.#holdUntil(verifying, round);
       request.appends.forEach((append, at) =>
-        this.#appendOne(request, append, (outcome) => round.settle(at, outcome)),
+        this.#appendOne(round, append, (outcome) => round.settle(at, outcome)),
       );
       if (round.left === 0) return answer(this.#produced(round));
       round.isWaitedFor = true;
@@ -80,12 +89,23 @@ export class Producing {
     return new Promise((resolve) => void this.#idle.push(resolve));
   }
 
+  /** The request's batches, and those that its sender sends behind them, wait for the coordinator's answer. */
+  #holdUntil(verifying: Promise<Verified | Refusal>, round: PendingProduce): void {
+    const sender = round.request.sender ?? round.request;
+    const both = Promise.all([verifying, this.#lines.get(sender)]);
+    this.#lines.set(
+      sender,
+      both.then(([verified]) => void (round.verified = verified)),
+    );
+  }
+
   /** A batch whose check takes long is waited for by those that its sender sent behind it, and by no others. */
   #appendOne(
-    request: ProduceRequest,
+    round: PendingProduce,
     append: PartitionAppend,
     answer: (outcome: AppendOutcome) => void,
   ): void {
+    const { request } = round;
     const sender = request.sender ?? request;
     const ahead = this.#lines.size === 0 ? undefined : this.#lines.get(sender);
     const checked =
@@ -95,7 +115,7 @@ export class Producing {
     const go = (batch: Slice | Refusal): void =>
       "ok" in batch
         ? answer(batch)
-        : this.#submit(request, batch === append.batch ? append : { ...append, batch }, answer);
+        : this.#submit(round, batch === append.batch ? append : { ...append, batch }, answer);
     if (!(checked instanceof Promise)) return go(checked);
     // Its request may be over before.
     append.batch.retain();
@@ -110,7 +130,7 @@ export class Producing {
 
   /** Hands the batch to its log: up to there without an await while this node leads, so what was checked still holds. */
   #submit(
-    { acks, idempotency, timeoutMs, where }: ProduceRequest,
+    { request: { acks, idempotency, timeoutMs, where, transaction }, verified }: PendingProduce,
     { topic: name, partition, batch, conditions }: PartitionAppend,
     answer: (outcome: AppendOutcome) => void,
   ): void {
@@ -120,6 +140,9 @@ export class Producing {
     if (topic.isInternal) return answer(ownRecords(name));
     const log = topic.log(partition);
     if (log === null) return answer(unknownPartition(name, partition));
+    if (transaction === undefined && isTransactionData(batch.bytes)) return answer(noTransaction);
+    if (verified?.ok === false) return answer(verified);
+    const verification = verified?.logs.has(log) === true ? verified.verification : undefined;
     const { timestampType, minInsyncReplicas } = topic.settings;
     const stampTime = timestampType === "LogAppendTime";
     log.append(
@@ -132,6 +155,7 @@ export class Producing {
         minInsyncReplicas,
         timeoutMs,
         where,
+        verification,
       },
       answer,
     );
@@ -166,8 +190,6 @@ export class Producing {
   /** Corrects a wrong max timestamp in place, as Kafka does. */
   #judge(batch: Slice, valid: ValidBatch | Refusal): Refusal | null {
     if (!valid.ok) return valid;
-    if (valid.header.transactional)
-      return refuse("invalid_txn_state", "Cannot append batch: there are no transactions here yet");
     if (valid.maxTimestamp !== valid.header.maxTimestamp)
       stampMaxTimestamp(batch.bytes, 0, valid.maxTimestamp);
     return null;
@@ -212,6 +234,8 @@ class PendingProduce implements Expiring {
   left: number;
   /** Its caller sleeps: the last append to settle ends it. */
   isWaitedFor = false;
+  /** What its transaction's coordinator has said; null: it was not asked. */
+  verified: Verified | Refusal | null = null;
   readonly #onEnd: (round: PendingProduce) => void;
   #ended = false;
 
@@ -255,6 +279,11 @@ function withinRules(bytes: Uint8Array, { settings: rules }: Topic, now: number)
   const tooYoung = maxTimestampAt(bytes, 0) > now + rules.timestampAfterMaxMs;
   return !tooYoung && rules.timestampBeforeMaxMs >= now;
 }
+
+const noTransaction = refuse(
+  "invalid_txn_state",
+  "Cannot append a transactional batch without a transactional id",
+);
 
 function ownRecords(name: string): Refusal {
   return refuse("invalid_topic_exception", `Cannot write to ${name}: the node itself does`);

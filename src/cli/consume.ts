@@ -136,7 +136,9 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
   const where = call.options.where ?? undefined;
   const wanted = { where, maxRecords: pageRecords, maxBytes: pageBytes };
   let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
-  const ends = new Map(page.partitions.map((one) => [one.partition, one.highWatermark]));
+  const ends = new Map(
+    page.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
+  );
   const endOf = (partition: number): number => ends.get(partition) ?? 0;
   for (;;) {
     for (const record of page.records)

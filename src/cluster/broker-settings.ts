@@ -151,6 +151,22 @@ export const brokerSettings: readonly BrokerSetting[] = [
     max: 2_147_483_647,
     why: "A voter that has not held the leader's log end for so long counts as out of sync",
   },
+  {
+    name: "transaction.max.timeout.ms",
+    type: "int",
+    default: "900000",
+    min: 1,
+    max: 2_147_483_647,
+    why: "The longest timeout that a producer may ask for: so long its transaction may hold up committed readers",
+  },
+  {
+    name: "transactional.id.expiration.ms",
+    type: "int",
+    default: "604800000",
+    min: 1_000,
+    max: 2_147_483_647,
+    why: "A transactional id that nobody has used for so long is forgotten",
+  },
 ];
 
 /** By which consumer groups live. */
@@ -178,6 +194,7 @@ export interface BrokerSettings {
   readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
   readonly groups: GroupNumbers;
+  readonly transactions: { readonly timeoutMsMax: number; readonly idExpirationMs: number };
   /** Defaults of topic configs that a synonym sets, canonical. */
   readonly topicDefaults: ConfigValues;
 }
@@ -247,6 +264,10 @@ function typed(values: ConfigValues): BrokerSettings {
     retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
     groups: groupNumbers((name) => numberOf(value(name))),
+    transactions: {
+      timeoutMsMax: numberOf(value("transaction.max.timeout.ms")),
+      idExpirationMs: numberOf(value("transactional.id.expiration.ms")),
+    },
     topicDefaults: topicDefaults(values),
   };
 }

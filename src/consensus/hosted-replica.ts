@@ -210,7 +210,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (hindrance !== null) return Promise.reject(hindrance);
     const ready = this.#waiters.untilReady();
     this.#campaigns.use();
-    void this.#load();
+    void this.load();
     return ready;
   }
 
@@ -219,7 +219,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#ready || otherLeader(this) !== null) return Promise.resolve(this.#role.leaderId);
     const known = this.#waiters.untilLeader(timeoutMs);
     if (this.#damage === null) this.#campaigns.use();
-    void this.#load();
+    void this.load();
     return known;
   }
 
@@ -228,7 +228,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (hindrance !== undefined) return Promise.resolve(refusalOf(hindrance));
     const passed = this.#barriers.wait(timeoutMs);
     this.#campaigns.use();
-    void this.#load();
+    void this.load();
     return passed;
   }
 
@@ -461,7 +461,7 @@ export class HostedReplica implements Replica, LivenessListener {
   #onApplied(): void {
     const { configurations, feed } = this.#log;
     if (configurations.index !== this.#enteredAt) this.#reconfigured(this.#driver.node!);
-    if (!feed.loaded && !this.#role.leader) void this.#load();
+    if (!feed.loaded && !this.#role.leader) void this.load();
     this.#membership.applied(configurations, this.commitIndex);
     this.#passBarriers();
     this.#becomeReady();
@@ -531,7 +531,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (!confirmed || this.#ready) return;
     this.#waiters.confirmed();
     if (!this.#log.feed.loaded) {
-      if (this.#waiters.any || !this.#alone) void this.#load();
+      if (this.#waiters.any || !this.#alone) void this.load();
       return;
     }
     this.#ready = true;
@@ -540,7 +540,7 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   /** A damaged log cannot be replayed, and nobody asks this replica for its state. */
-  async #load(): Promise<void> {
+  async load(): Promise<void> {
     if (this.#damage !== null) return;
     try {
       await this.#log.feed.load();

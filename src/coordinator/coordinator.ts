@@ -8,15 +8,18 @@
 // refused, and the machine takes over anew from what is committed. The log is cut when it is four times as large as the
 // states, and 8 MiB. Left to others: rules (the machine), which requests come here and from where (broker).
 
+import { int64At } from "../bytes/big-endian.ts";
 import type { Slice, SlabPool } from "../bytes/slab.ts";
 import type { Replica, StateSink } from "../consensus/replica.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
+import type { AppendRequest } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
 import { batchBytes, buildBatch } from "../records/batch-builder.ts";
-import { baseOffsetAt, batchBytesAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, batchBytesAt, field } from "../records/batch-layout.ts";
+import { isControlAt, markerAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import type { World } from "../world.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -27,7 +30,9 @@ import type {
   MachineTypes,
   Moment,
   ReadStates,
+  Outcome,
   Ticket,
+  VerifiedProducer,
 } from "./machine.ts";
 import { savedStates, sinkOfStates } from "./saved-states.ts";
 import { StateTable, type Changes } from "./state-table.ts";
@@ -45,9 +50,11 @@ export interface CoordinatorParts<T extends MachineTypes> {
   readonly world: World;
   readonly slabs: SlabPool;
   readonly machine: Machine<T>;
+  /** Does a task that the leader of that term has decided on, and says what came of it. Never rejects. */
+  readonly perform?: (task: NonNullable<T["task"]>, term: number) => Promise<T["request"]>;
 }
 
-type Told<T extends MachineTypes> = Pick<Decision<T>, "answers" | "confirm">;
+type Told<T extends MachineTypes> = Pick<Decision<T>, "answers" | "confirm" | "tasks">;
 
 interface Encoded<T extends MachineTypes> extends LogRecord {
   readonly record: T["record"];
@@ -96,6 +103,14 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     });
   }
 
+  appendMarker(request: AppendRequest): Promise<Refusal | { readonly ok: true }> {
+    return new Promise((answer) => {
+      const moment = this.#moment();
+      if ("ok" in moment) answer(moment);
+      else this.#submit(request, this.#changesOf(request.marker!), answer);
+    });
+  }
+
   /** As they are here: of a leader with all that it has decided, elsewhere as far as the log is applied. */
   get states(): ReadStates<T["state"]> {
     return this.#states;
@@ -112,7 +127,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     for (let at = 0; at < bytes.length; at += batchBytesAt(bytes, at)) {
       const [written] = this.#written;
       if (written?.baseOffset !== baseOffsetAt(bytes, at)) {
-        this.#fold(this.#states, recordsIn(bytes, at), baseOffsetAt(bytes, at));
+        this.#foldBatch(bytes, at);
         continue;
       }
       this.#written.shift();
@@ -168,8 +183,12 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
 
   #take(decision: Decision<T>): void {
     this.#schedule(decision);
+    const { transaction, answers = [], immediateAnswers } = decision;
+    if (immediateAnswers !== undefined) this.#answer(immediateAnswers);
+    const refusal = transaction === undefined ? null : this.#partition!.refuseProducer(transaction);
+    if (refusal !== null) return this.#answer(answers.map(([to]) => [to, refusal]));
     for (const records of this.#batchesOf(decision.records ?? []))
-      if (!this.#write(records)) return;
+      if (!this.#write(records, transaction)) return;
     const newest = this.#written.at(-1);
     if (newest === undefined) this.#tell(decision);
     else newest.behind.push(decision);
@@ -198,20 +217,35 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   }
 
   /** False: it could not be written, and everybody has heard so. */
-  #write(encoded: readonly Encoded<T>[]): boolean {
+  #write(encoded: readonly Encoded<T>[], verification: VerifiedProducer | undefined): boolean {
     const partition = this.#partition!;
     const { machine } = this.#parts;
     const baseOffset = partition.bounds().logEndOffset;
     const records = encoded.map(({ record }) => record);
     const changes = this.#states.draft((states) => machine.apply(states, records, { baseOffset }));
-    const written: Written<T> = { baseOffset, changes, behind: [] };
+    const batch = this.#batchOf(encoded, verification);
+    const isUnderWay = this.#submit({ batch, acks: "all", isOwn: true, verification }, changes);
+    batch.release();
+    return isUnderWay;
+  }
+
+  #submit(
+    request: AppendRequest,
+    changes: Changes<T["state"]>,
+    answer?: (outcome: Refusal | { readonly ok: true }) => void,
+  ): boolean {
+    const partition = this.#partition!;
+    const written: Written<T> = {
+      baseOffset: partition.bounds().logEndOffset,
+      changes,
+      behind: [],
+    };
     this.#states.propose(changes);
     this.#written.push(written);
-    const batch = this.#batchOf(encoded);
-    partition.submit({ batch, acks: "all", isOwn: true }, (outcome) => {
+    partition.submit(request, (outcome) => {
       if (!outcome.ok && this.#written.includes(written)) this.#fail(outcome);
+      answer?.(outcome);
     });
-    batch.release();
     return this.#written.includes(written);
   }
 
@@ -236,11 +270,19 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     for (const answer of waiting) answer(refusal);
   }
 
-  #tell({ answers = [], confirm = false }: Told<T>): void {
+  #tell({ answers = [], confirm = false, tasks = [] }: Told<T>): void {
+    for (const task of tasks) void this.#perform(task);
     if (answers.length === 0) return;
     const { replica } = this.#partition!;
     if (!confirm || replica.members.voters.length === 1) this.#answer(answers);
     else void this.#confirm(replica, answers);
+  }
+
+  async #perform(task: NonNullable<T["task"]>): Promise<void> {
+    const { term } = this.#partition!.replica.role;
+    // apply() must return before replicas are asked for more.
+    await Promise.resolve();
+    await this.ask(await this.#parts.perform!(task, term));
   }
 
   /** Where the term ends meanwhile, they have been refused already. */
@@ -266,12 +308,24 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     }
   }
 
-  #batchOf(encoded: readonly LogRecord[]): Slice {
+  #batchOf(encoded: readonly LogRecord[], of: VerifiedProducer | undefined): Slice {
     const timestamp = this.#time;
     const records = encoded.map(({ key, value }) => ({ key, value, headers: [], timestamp }));
     const batch = this.#parts.slabs.allocate(batchBytes(records));
-    buildBatch(batch.bytes, records);
+    const producer = of && { id: of.producerId, epoch: of.producerEpoch, baseSequence: -1 };
+    buildBatch(batch.bytes, records, { producer, transactional: of !== undefined });
     return batch;
+  }
+
+  #foldBatch(bytes: Uint8Array, at: number): void {
+    if (!isControlAt(bytes, at))
+      return this.#fold(this.#states, recordsIn(bytes, at), baseOffsetAt(bytes, at));
+    const producerId = int64At(bytes, at + field.producerId);
+    this.#states.commit(this.#changesOf({ producerId, ...markerAt(bytes, at) }));
+  }
+
+  #changesOf(marker: Outcome): Changes<T["state"]> {
+    return this.#states.draft((states) => this.#parts.machine.applyMarker?.(states, marker));
   }
 
   /** By the same way as the leader's own, so that every replica has its states in one order. */

@@ -11,6 +11,10 @@
 // everything but rules.
 
 import type { Refusal } from "../errors.ts";
+import type { TransactionMarker, VerifiedProducer } from "../partition/transaction-rules.ts";
+
+export type { VerifiedProducer };
+export type Outcome = Pick<TransactionMarker, "producerId" | "type">;
 
 /** The types that one machine is made of. */
 export interface MachineTypes {
@@ -23,6 +27,8 @@ export interface MachineTypes {
   /** Plain data: both travel between nodes. */
   readonly request: object;
   readonly answer: Refusal | { readonly ok: true };
+  /** Work outside of this log, whose result comes back as a request. */
+  readonly task?: object;
 }
 
 export interface ReadStates<State> {
@@ -77,6 +83,13 @@ export interface Decision<T extends MachineTypes> {
   /** The answers permit something that nothing is written about (offsets to go on from): they leave once a majority has
    *  confirmed this leader, for a deposed one may not know it. */
   readonly confirm?: boolean;
+  /** Answers that rest on what is committed already: they wait for no record. */
+  readonly immediateAnswers?: Decision<T>["answers"];
+  /** Begun when the answers may leave. They end with the term: a successor finds in the states what is left to do. */
+  readonly tasks?: readonly NonNullable<T["task"]>[];
+  /** The records are written in this producer's transaction. Where the partition refuses that, nothing is written, and the
+   *  refusal takes the place of the answers. */
+  readonly transaction?: VerifiedProducer;
 }
 
 export interface Machine<T extends MachineTypes> {
@@ -86,6 +99,8 @@ export interface Machine<T extends MachineTypes> {
 
   /** Folds the records of one batch into the states: on every replica, with no other input. */
   apply(states: States<T["state"]>, records: readonly T["record"][], from: Source): void;
+  /** Folds the marker that ends a transaction. */
+  applyMarker?(states: States<T["state"]>, marker: Outcome): void;
   /** Records from which apply() makes the state again, whatever the other keys hold: a snapshot is a log without its
    *  past. They are applied together. */
   recordsOf(key: string, state: T["state"]): Iterable<T["record"]>;

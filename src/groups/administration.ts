@@ -17,6 +17,7 @@ import {
   type MemberState,
   type TopicPartitions,
 } from "./group-state.ts";
+import { pendingOf, pendingOffsets } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type {
   AnswerOf,
@@ -186,7 +187,9 @@ export function deleteGroup(
   if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
   const offsets = offsetsState(turn.states, groupId);
   const ofOffsets = offsets === undefined ? [] : offsetTombstones(groupId, offsets);
-  turn.write([...ofOffsets, ...groupTombstones(turn, groupId)]);
+  const pending = pendingOffsets(turn.states).filter(({ key }) => key.group === groupId);
+  const ofPending = pending.map((record) => ({ ...record, value: null }));
+  turn.write([...ofOffsets, ...ofPending, ...groupTombstones(turn, groupId)]);
   if (turn.memory.usage !== null) turn.memory.usage.groups -= 1;
   return { ok: true };
 }
@@ -219,11 +222,12 @@ export function deleteOffsets(
   if (subscribed === null)
     return refuse("non_empty_group", `Group ${groupId} has ${members} members of its own protocol`);
   const stored = offsetsState(turn.states, groupId)?.topics;
+  const isPending = pendingOf(turn.states, groupId);
   const records: GroupRecord[] = [];
   const outcomes = topics.map(({ topic, topicId, partitions }) => {
     const isRead = subscribed.has(topic);
     for (const partition of isRead ? [] : partitions)
-      if (offsetOf(stored?.get(topic), partition) !== null)
+      if (offsetOf(stored?.get(topic), partition) !== null || isPending(topic, partition))
         records.push(tombstoneOf(groupId, topic, partition));
     const code = isRead ? ("group_subscribed_to_topic" as const) : null;
     return { topic, topicId, partitions: partitions.map((partition) => ({ partition, code })) };

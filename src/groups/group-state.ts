@@ -3,6 +3,7 @@
 //   group/billing     classic: one record              or consumer: epoch, target, members, patterns
 //   offsets/billing   columns by topic                 a group may have offsets alone
 //   configs/billing   its own configs                  also before there is a group
+//   pending           offsets in open transactions     of all groups (pending-offsets.ts)
 //
 // Promise: values are replaced, never changed; recordsOf() gives back the records of which a state was made. Left to
 // others: what may follow what (classic/, consumer/), bytes (record-codec.ts).
@@ -49,8 +50,17 @@ export interface ConfigsState {
   readonly configs: ValueOf<"groupConfigs">["configs"];
 }
 
-export type GroupState = ClassicState | ConsumerState | GroupOffsets | ConfigsState;
+export type OffsetRecord = Extract<GroupRecord, { readonly type: "offsetCommit" }>;
 
+interface PendingOffsets {
+  readonly type: "pending";
+  readonly records: readonly OffsetRecord[];
+}
+
+export type GroupState =
+  ClassicState | ConsumerState | GroupOffsets | ConfigsState | PendingOffsets;
+
+export const pendingKey = "pending";
 const groupKey = (groupId: string): string => `group/${groupId}`;
 const offsetsKey = (groupId: string): string => `offsets/${groupId}`;
 const configsKey = (groupId: string): string => `configs/${groupId}`;
@@ -92,7 +102,8 @@ export function configuredGroups(states: ReadStates<GroupState>): readonly strin
 export function groupIds(states: ReadStates<GroupState>): Set<string> {
   const ids = new Set<string>();
   for (const key of states.keys())
-    if (!key.startsWith(configsKey(""))) ids.add(key.slice(key.indexOf("/") + 1));
+    if (key !== pendingKey && !key.startsWith(configsKey("")))
+      ids.add(key.slice(key.indexOf("/") + 1));
   return ids;
 }
 
@@ -173,6 +184,7 @@ export function* recordsOf(
   if (state.type === "classic")
     yield { type: "classicGroup", key: { group: groupId }, value: state.value };
   else if (state.type === "consumer") yield* consumerRecords(groupId, state);
+  else if (state.type === "pending") yield* state.records;
   else if (state.type === "configs")
     yield { type: "groupConfigs", key: { groupId }, value: { configs: state.configs } };
   else for (const [topic, offsets] of state.topics) yield* topicRecords(groupId, topic, offsets);
@@ -208,7 +220,7 @@ function* topicRecords(
 ): Generator<GroupRecord, void, undefined> {
   const { topicId } = offsets;
   for (const { partition, time, ...rest } of offsetsOf(offsets)) {
-    const value = { ...rest, commitTimestamp: time, expireTimestamp: -1, topicId };
+    const value = { ...rest, commitTimestamp: time, expireTimestamp: -1, topicId, producerId: -1 };
     yield { type: "offsetCommit", key: { group, topic, partition }, value };
   }
 }

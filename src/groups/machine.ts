@@ -32,8 +32,9 @@ import { leaveConsumerGroup, removeMembers } from "./consumer/leaving.ts";
 import { search } from "./consumer/patterns.ts";
 import { epochsOf, memberStates } from "./consumer/reconciliation.ts";
 import { alterConfigs, describeConfigs } from "./group-configs.ts";
-import { applyRecords, blankConsumer, groupIds, groupState, recordsOf } from "./group-state.ts";
+import { blankConsumer, groupIds, groupState, recordsOf } from "./group-state.ts";
 import { commitHistory, commitOffsets, fetchOffsets } from "./offset-requests.ts";
+import { applyBatch, applyMarker } from "./pending-offsets.ts";
 import { decodeRecord, encodeRecord } from "./record-codec.ts";
 import type { AnswerOf, GroupRequest, RequestOf } from "./requests.ts";
 import { groupDefaults, type GroupSettings } from "./settings.ts";
@@ -62,7 +63,8 @@ export function groupMachine(given: {
   return {
     encode: encodeRecord,
     decode: decodeRecord,
-    apply: applyRecords,
+    apply: applyBatch,
+    applyMarker,
     recordsOf,
     takeOver(at) {
       const memory: GroupMemory = {

@@ -11,6 +11,7 @@ import { awaitHeartbeat } from "./classic/rebalance.ts";
 import { hasSince } from "./consumer/reconciliation.ts";
 import { offsetOf, offsetsOf, type CommittedOffset, type TopicOffsets } from "./group-offsets.ts";
 import { groupState, offsetsState, type ConsumerState } from "./group-state.ts";
+import { pendingOf, pendingOffsets } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "./requests.ts";
 import { offsetBytes, sumOf } from "./sizes.ts";
@@ -25,6 +26,8 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   const refusal = refusalOf(turn, request) ?? noRoomFor(turn, growthOf(turn, request));
   if (refusal !== null) return refusal;
   turn.memory.commits.keep(request.groupId, presentOf(turn, request.groupId));
+  const { groupId, transaction } = request;
+  const isPending = pendingOf(turn.states, groupId);
   const records: GroupRecord[] = [];
   const topics = request.topics.map((ofTopic) => {
     const { topic, partitions } = ofTopic;
@@ -32,13 +35,17 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
     const topicId = ofTopic.topicId === noUuid ? (known?.topicId ?? noUuid) : ofTopic.topicId;
     const outcomes = partitions.map((committed) => {
       const code = faultOf(turn, known?.partitions ?? 0, committed);
-      if (code === null && !isRepeated(turn, request.groupId, { topic, topicId, committed }))
-        records.push(recordOf(turn, request.groupId, { topic, topicId, committed }));
+      const one = { topic, topicId, committed };
+      // Where a transaction has a say, the order of records decides.
+      const mustWrite = transaction !== undefined || isPending(topic, committed.partition);
+      if (code === null && (mustWrite || !isRepeated(turn, groupId, one)))
+        records.push(recordOf(turn, request, one));
       return { partition: committed.partition, code };
     });
     return { topic, topicId: ofTopic.topicId, partitions: outcomes };
   });
-  if (records.length > 0) turn.write(records);
+  if (transaction !== undefined) turn.writeIn(transaction, records);
+  else if (records.length > 0) turn.write(records);
   return { ok: true, topics };
 }
 
@@ -96,23 +103,37 @@ function isRepeated(
 
 function recordOf(
   { time: commitTimestamp }: Turn,
-  group: string,
+  { groupId: group, transaction }: Commit,
   { topic, topicId, committed: { partition, offset, leaderEpoch, metadata } }: Committed,
 ): GroupRecord {
   return {
     type: "offsetCommit",
     key: { group, topic, partition },
-    value: { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp: -1, topicId },
+    value: {
+      offset,
+      leaderEpoch,
+      metadata,
+      commitTimestamp,
+      expireTimestamp: -1,
+      topicId,
+      producerId: transaction?.producerId ?? -1,
+    },
   };
 }
 
 /** Whether who commits may: members in their generation or epoch, and anybody while there are no members. */
 function refusalOf(turn: Turn, request: Commit): Refusal | null {
-  const { groupId, memberId, generation, instanceId, knowsEpochs } = request;
+  const { groupId, memberId, generation, instanceId, knowsEpochs, transaction } = request;
+  const isNobody = generation < 0 && memberId === "" && instanceId === null;
+  if (transaction !== undefined) {
+    const { pendingOffsetsMax: max } = turn.settings;
+    if (pendingOffsets(turn.states).length >= max)
+      return refuse("coordinator_not_available", `${max} offsets wait for transactions here`);
+    if (isNobody) return null;
+  }
   const state = groupState(turn.states, groupId);
   if (state?.type === "consumer") return consumerRefusalOf(state, request);
   const classic = turn.memory.classic.get(groupId);
-  const isNobody = generation < 0 && memberId === "" && instanceId === null;
   if (classic === undefined || classic.members.size === 0) {
     if (generation < 0) return null;
     if (state !== undefined) return notMember(groupId, memberId);
@@ -122,6 +143,8 @@ function refusalOf(turn: Turn, request: Commit): Refusal | null {
   if (isNobody) return notMember(groupId, memberId);
   const member = classicSpeaker(classic, request);
   if ("ok" in member) return member;
+  // A producer speaks for the member, and does not keep it alive.
+  if (transaction !== undefined) return null;
   if (classic.phase === "CompletingRebalance")
     return refuse("rebalance_in_progress", `Group ${groupId} rebalances: offsets wait for that`);
   awaitHeartbeat(turn, classic, member);
@@ -140,7 +163,7 @@ function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | nul
   const member = group.members.get(memberId);
   if (member === undefined) return notMember(groupId, memberId);
   const isClassic = member.metadata.classicMemberMetadata !== null;
-  if (!isClassic && !knowsEpochs)
+  if (!isClassic && !knowsEpochs && request.transaction === undefined)
     return refuse(
       "unsupported_version",
       "Members of consumer groups commit with version 9 or later",
@@ -153,7 +176,7 @@ function consumerRefusalOf(group: ConsumerState, request: Commit): Refusal | nul
     });
   if (generation === memberEpoch || (generation < memberEpoch && topics.every(isOwn))) return null;
   const detail = `Member ${memberId} of group ${groupId} is in epoch ${memberEpoch}, got ${generation}`;
-  return refuse(isClassic ? "illegal_generation" : "stale_member_epoch", detail);
+  return refuse(isClassic || !knowsEpochs ? "illegal_generation" : "stale_member_epoch", detail);
 }
 
 export function fetchOffsets(
@@ -175,12 +198,14 @@ export function fetchOffsets(
   turn.confirm();
   const stored = offsetsState(turn.states, groupId)?.topics ?? new Map<string, TopicOffsets>();
   const wanted = request.topics ?? allOf(turn, stored);
+  const isPending = pendingOf(turn.states, groupId);
   const topics = wanted.map(({ topic, topicId, partitions }) => {
     const ofTopic = stored.get(topic);
     const isOther = isOtherTopic(ofTopic?.topicId ?? noUuid, topicId);
     const found = partitions.map((partition) => {
       const committed = isOther ? null : offsetOf(ofTopic, partition);
-      return committed === null ? none(partition) : told(committed);
+      const offset = committed === null ? none(partition) : told(committed);
+      return isPending(topic, partition) ? { ...offset, isUnstable: true as const } : offset;
     });
     return { topic, topicId, partitions: found };
   });

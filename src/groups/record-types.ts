@@ -60,6 +60,8 @@ export const recordTypes = {
       commitTimestamp: int64(),
       expireTimestamp: int64({ from: 1, to: 1, default: -1 }),
       topicId: uuid({ from: 4, tag: 0 }),
+      /** In whose transaction; the batch says so too, but a snapshot has no batches. */
+      producerId: int64({ from: 4, tag: 10_000, default: -1 }),
     },
     version: 4,
     flexible: 4,

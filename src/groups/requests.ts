@@ -2,6 +2,7 @@
 //
 // Names are Kafka's. An answer is what stands here, or a Refusal for all of it.
 
+import type { VerifiedProducer } from "../coordinator/machine.ts";
 import type { Code, Refusal } from "../errors.ts";
 
 /** Who speaks, as `describe` shows it. */
@@ -27,6 +28,11 @@ export interface PartitionOffset {
   readonly offset: number;
   readonly leaderEpoch: number;
   readonly metadata: string;
+}
+
+export interface FetchedOffset extends PartitionOffset {
+  /** An open transaction may move it: who begins to read there may repeat what that one has done. */
+  readonly isUnstable?: true;
 }
 
 /** Partitions of one topic; noUuid: the caller did not know its id. */
@@ -216,6 +222,8 @@ interface Exchanges {
       readonly topics: readonly OfTopic<PartitionOffset>[];
       /** Whether the caller can be told that its epoch is over (Kafka's version 9). */
       readonly knowsEpochs: boolean;
+      /** They count when it commits. Who names no member may commit so, whoever is in the group. */
+      readonly transaction?: VerifiedProducer;
     };
     answer: { readonly topics: readonly OfTopic<PartitionOutcome>[] };
   };
@@ -228,7 +236,7 @@ interface Exchanges {
       readonly topics: readonly OfTopic<number>[] | null;
     };
     /** Offset -1: none is committed. */
-    answer: { readonly topics: readonly OfTopic<PartitionOffset>[] };
+    answer: { readonly topics: readonly OfTopic<FetchedOffset>[] };
   };
   deleteOffsets: {
     request: { readonly topics: readonly OfTopic<number>[] };

@@ -14,6 +14,8 @@ const nameBytes = 16;
 /** A classic group counts as its leader has it in memory (classicGroupBytes). */
 export function stateBytes(state: GroupState | undefined): number {
   if (state?.type === "consumer") return sumOf(state.members.values(), consumerMemberBytes);
+  if (state?.type === "pending")
+    return sumOf(state.records, ({ value }) => offsetBytes + (value?.metadata.length ?? 0));
   if (state?.type !== "offsets") return 0;
   return sumOf(
     state.topics.values(),

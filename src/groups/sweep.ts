@@ -10,6 +10,7 @@
 import { groupTombstones, subscribedTopics, tombstoneOf } from "./administration.ts";
 import { offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import { groupIds, groupState, offsetsState } from "./group-state.ts";
+import { pendingOffsets } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { Turn } from "./turn.ts";
 
@@ -17,7 +18,10 @@ const recordsMax = 1_000;
 
 export function sweep(turn: Turn): void {
   const records: GroupRecord[] = [];
+  // A tombstone would take along what a transaction is about to commit.
+  const inUse = new Set(pendingOffsets(turn.states).map(({ key }) => key.group));
   for (const groupId of groupIds(turn.states)) {
+    if (inUse.has(groupId)) continue;
     records.push(...expired(turn, groupId));
     if (records.length >= recordsMax) break;
   }

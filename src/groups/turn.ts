@@ -2,7 +2,7 @@
 //
 // Promise: what was written is seen by whatever reads next. Left to others: the rules.
 
-import type { Decision, Moment, States, Ticket } from "../coordinator/machine.ts";
+import type { Decision, Moment, States, Ticket, VerifiedProducer } from "../coordinator/machine.ts";
 import type { Refusal } from "../errors.ts";
 import type { Usage } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
@@ -72,6 +72,7 @@ export class Turn {
   readonly #answers: [Ticket, GroupAnswer][] = [];
   readonly #deadlines: [string, number | null][] = [];
   #mustConfirm = false;
+  #transaction: VerifiedProducer | undefined;
 
   constructor(at: Moment<Groups>, { topics, settings }: Surroundings) {
     this.memory = at.memory;
@@ -91,6 +92,12 @@ export class Turn {
   write(records: readonly GroupRecord[]): void {
     for (const record of records) this.#records.push(record);
     applyRecords(this.states, records);
+  }
+
+  /** All that this decision writes; it counts when the transaction commits. */
+  writeIn(transaction: VerifiedProducer, records: readonly GroupRecord[]): void {
+    this.#transaction = transaction;
+    for (const record of records) this.#records.push(record);
   }
 
   answer(ticket: Ticket, answer: GroupAnswer | Refusal): void {
@@ -122,6 +129,7 @@ export class Turn {
       answers: this.#answers,
       deadlines: this.#deadlines,
       confirm: this.#mustConfirm,
+      transaction: this.#transaction,
     };
   }
 }

@@ -20,6 +20,11 @@ import { deleteTopics } from "./apis/20-delete-topics.ts";
 import { deleteRecords } from "./apis/21-delete-records.ts";
 import { initProducerId } from "./apis/22-init-producer-id.ts";
 import { offsetForLeaderEpoch } from "./apis/23-offset-for-leader-epoch.ts";
+import { addPartitionsToTxn } from "./apis/24-add-partitions-to-txn.ts";
+import { addOffsetsToTxn } from "./apis/25-add-offsets-to-txn.ts";
+import { endTxn } from "./apis/26-end-txn.ts";
+import { writeTxnMarkers } from "./apis/27-write-txn-markers.ts";
+import { txnOffsetCommit } from "./apis/28-txn-offset-commit.ts";
 import { describeAcls } from "./apis/29-describe-acls.ts";
 import { createAcls } from "./apis/30-create-acls.ts";
 import { deleteAcls } from "./apis/31-delete-acls.ts";
@@ -36,6 +41,8 @@ import { offsetDelete } from "./apis/47-offset-delete.ts";
 import { describeQuorum } from "./apis/55-describe-quorum.ts";
 import { describeCluster } from "./apis/60-describe-cluster.ts";
 import { describeProducers } from "./apis/61-describe-producers.ts";
+import { describeTransactions } from "./apis/65-describe-transactions.ts";
+import { listTransactions } from "./apis/66-list-transactions.ts";
 import { consumerGroupHeartbeat } from "./apis/68-consumer-group-heartbeat.ts";
 import { consumerGroupDescribe } from "./apis/69-consumer-group-describe.ts";
 import { listConfigResources } from "./apis/74-list-config-resources.ts";
@@ -62,6 +69,11 @@ export const apis: readonly Api[] = [
   deleteRecords,
   initProducerId,
   offsetForLeaderEpoch,
+  addPartitionsToTxn,
+  addOffsetsToTxn,
+  endTxn,
+  writeTxnMarkers,
+  txnOffsetCommit,
   describeAcls,
   createAcls,
   deleteAcls,
@@ -78,6 +90,8 @@ export const apis: readonly Api[] = [
   describeQuorum,
   describeCluster,
   describeProducers,
+  describeTransactions,
+  listTransactions,
   consumerGroupHeartbeat,
   consumerGroupDescribe,
   listConfigResources,

@@ -22,12 +22,14 @@ export const errorCodes = {
   invalidRequest: 42,
   transactionalIdAuthorizationFailed: 53,
   securityDisabled: 54,
+  operationNotAttempted: 55,
   fetchSessionIdNotFound: 70,
   invalidFetchSessionEpoch: 71,
   electionNotNeeded: 84,
   unknownLeaderEpoch: 75,
   unsupportedCompressionType: 76,
   invalidRecord: 87,
+  unstableOffsetCommit: 88,
   unknownTopicId: 100,
   mismatchedEndpointType: 114,
   rebootstrapRequired: 129,
@@ -36,6 +38,8 @@ export const errorCodes = {
 /** Where Kafka has no such code, one after which its clients do the right thing: try again, here or elsewhere. */
 const translated: Partial<Record<Code, number>> = {
   overloaded: errorCodes.notEnoughReplicas,
+  // Of a transaction's coordinator, behind a partition's leader.
+  coordinator_not_available: errorCodes.notEnoughReplicas,
   shutting_down: errorCodes.notLeaderOrFollower,
   node_unreachable: errorCodes.notLeaderOrFollower,
 };

@@ -8,6 +8,7 @@ import type {
   FetchPosition,
   FetchRequest,
   FoundOffset,
+  Isolation,
   OffsetSpec,
   PartitionAppend,
   ProduceRequest,
@@ -23,6 +24,9 @@ export interface Place {
 export type Append = PartitionAppend;
 export type Position = FetchPosition;
 export type RefusedAt = Refusal & { readonly partition: number };
+
+export const isolationOf = (level: number): Isolation =>
+  level === 1 ? "committed" : "uncommitted";
 
 export class Records {
   readonly #records: Broker["records"];
@@ -45,17 +49,18 @@ export class Records {
 
   async listOffsets(
     wanted: readonly (Place & { readonly at: OffsetSpec })[],
+    isolation: Isolation = "uncommitted",
   ): Promise<readonly (FoundOffset | RefusedAt)[]> {
-    const found = await this.#records.listOffsets(wanted, { where: this.#where });
+    const found = await this.#records.listOffsets(wanted, { where: this.#where, isolation });
     if (this.#where === "here") return found;
     // The next connection may meet another node, whose epochs a client must not compare with these.
     return found.map((one) => (one.ok ? { ...one, leaderEpoch: -1 } : one));
   }
 
   /** The first record with the largest timestamp of all: found by asking for later and later ones, some forty times. */
-  async largestTimestamp(place: Place): Promise<FoundOffset | RefusedAt> {
+  async largestTimestamp(place: Place, isolation: Isolation): Promise<FoundOffset | RefusedAt> {
     const since = async (timestamp: number) =>
-      (await this.listOffsets([{ ...place, at: { timestamp } }]))[0];
+      (await this.listOffsets([{ ...place, at: { timestamp } }], isolation))[0];
     let best = await since(0);
     if (!best.ok || best.offset === -1) return best;
     /** No record is that young. */
@@ -103,9 +108,5 @@ export class Groups {
 
   configured() {
     return this.#groups.configured({ where: "anywhere" });
-  }
-
-  coordinatorOf(groupId: string) {
-    return this.#groups.coordinatorOf(groupId);
   }
 }

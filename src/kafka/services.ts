@@ -1,7 +1,7 @@
 // What the handlers of all APIs stand on: the broker's verbs, and where clients reach the nodes.
 
 import type { Authorize } from "../authorize.ts";
-import type { Broker, PartitionLeadership } from "../broker/broker.ts";
+import type { Broker, PartitionLeadership, Where } from "../broker/broker.ts";
 import type { World } from "../world.ts";
 import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
 import { ClosestReplica } from "./closest-replica.ts";
@@ -19,6 +19,8 @@ type ServicesGiven = Pick<
 
 export class Services {
   readonly broker: Broker;
+  /** Behind a gateway any node answers for all. */
+  readonly where: Where;
   readonly records: Records;
   readonly groups: Groups;
   readonly addresses: Addresses;
@@ -36,8 +38,9 @@ export class Services {
 
   constructor(given: ServicesGiven) {
     this.broker = given.broker;
-    this.records = new Records(given.broker, given.addresses.isGateway ? "anywhere" : "here");
-    this.groups = new Groups(given.broker, given.addresses.isGateway ? "anywhere" : "here");
+    this.where = given.addresses.isGateway ? "anywhere" : "here";
+    this.records = new Records(given.broker, this.where);
+    this.groups = new Groups(given.broker, this.where);
     this.addresses = given.addresses;
     const { world } = given;
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);

@@ -11,6 +11,7 @@ import type { PartitionState } from "./partition-state.ts";
 import { sameHash, type RememberedKey } from "./idempotency.ts";
 import { checkSequence, type ProducerBatch, type WrittenBatch } from "./producers.ts";
 import type { PendingState, PendingAppend, PendingKey } from "./pending-state.ts";
+import { refuseBatch, type TransactionMarker, type Verification } from "./transaction-rules.ts";
 
 /** all: at commit; leader: when durable at the leader; none: at once. */
 export type Acks = "all" | "leader" | "none";
@@ -46,6 +47,10 @@ export interface AppendRequest {
   readonly minInsyncReplicas?: number;
   /** Leader epoch that the caller believes in; undefined: any. */
   readonly expectedTerm?: number;
+  /** What the first batch of a transaction needs. */
+  readonly verification?: Verification;
+  /** The batch is this marker, which Partition.endTransaction() has checked. */
+  readonly marker?: TransactionMarker;
 }
 
 export interface AppendedBatch {
@@ -66,7 +71,7 @@ export interface AppendedBatch {
 export interface PartitionBounds {
   readonly logStartOffset: number;
   readonly highWatermark: number;
-  /** Equal to the high watermark: there are no open transactions. */
+  /** Committed reads end before it. A lower bound while the partition's state is not loaded. */
   readonly lastStableOffset: number;
   /** In-flight appends included. */
   readonly logEndOffset: number;
@@ -88,7 +93,21 @@ export const emptyBounds: PartitionBounds = {
  *  confirmed it. */
 export type ReadConsistency = "leader" | "local" | "linearizable";
 
+/** `committed`: up to the last stable offset, and aborted transactions are told. `uncommitted`: up to the high
+ *  watermark. */
+export type Isolation = "committed" | "uncommitted";
+
+/** The offset before which such a read ends. */
+export function readEnd(
+  bounds: Pick<PartitionBounds, "highWatermark" | "lastStableOffset">,
+  isolation: Isolation | undefined,
+): number {
+  return isolation === "uncommitted" ? bounds.highWatermark : bounds.lastStableOffset;
+}
+
 export interface LogFetch {
+  /** "committed" when left out. */
+  readonly isolation?: Isolation;
   readonly offset: number;
   readonly maxBytes: number;
   /** "leader" when left out. */
@@ -104,6 +123,7 @@ export interface Candidate {
   readonly refusedBefore: Refusal | null;
   readonly key: PendingKey | null;
   readonly conditions: Conditions | undefined;
+  readonly verification?: Verification;
   /** Offset that the batch would get. */
   readonly logEnd: number;
 }
@@ -150,11 +170,16 @@ function decideByKey(
 
 function decideBySequence(
   pending: PendingState,
-  { producer, refusedBefore }: Candidate,
+  { producer, refusedBefore, verification }: Candidate,
 ): Decision | null {
   if (producer === null) return null;
-  const verdict = checkSequence(pending.producer(producer.producerId), producer, refusedBefore);
-  if (verdict.kind !== "duplicate") return verdict.kind === "append" ? null : verdict;
+  const state = pending.producer(producer.producerId);
+  const verdict = checkSequence(state, producer, refusedBefore);
+  if (verdict.kind === "refused") return verdict;
+  if (verdict.kind === "append") {
+    const refusal = refuseBatch(state, producer, verification);
+    return refusal === null ? null : { kind: "refused", refusal };
+  }
   const { batch } = verdict;
   return batch.pending === null
     ? { kind: "repeatSequence", written: batch }

@@ -35,6 +35,7 @@ import {
   type PendingAppend,
   type PendingKey,
 } from "./pending-state.ts";
+import type { ProducerState } from "./producers.ts";
 import { RefusedBatches } from "./refused-batches.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
 
@@ -77,6 +78,11 @@ export class Appender {
     return this.#nextOffset;
   }
 
+  /** As it will be when all that is under way has committed; only while the replica is ready. */
+  producer(producerId: number): ProducerState | undefined {
+    return this.#pendingState.producer(producerId);
+  }
+
   /** A new term begins: nothing of an earlier one is pending any more. */
   begin(): void {
     assert(this.#queue.length === 0, () => `${this.#queue.length} appends outlived their term`);
@@ -94,9 +100,11 @@ export class Appender {
     if (stale !== null) return answer(stale);
     const producer = header.producerId >= 0 ? header : null;
     const key = this.#keyOf(request);
-    const { conditions } = request;
+    const { conditions, verification, marker } = request;
+    if (marker !== undefined) return this.#submitMarker(request, header, answer);
     const refusedBefore = producer === null ? null : this.#refused.before(producer, this.#now());
-    const candidate = { producer, refusedBefore, key, conditions, logEnd: this.#nextOffset };
+    const logEnd = this.#nextOffset;
+    const candidate = { producer, refusedBefore, key, conditions, verification, logEnd };
     const decision = decide(this.#parts.state, this.#pendingState, candidate);
     if (decision.kind === "refused")
       return this.#answerStanding(decision.refusal, (refusal) => {
@@ -194,6 +202,16 @@ export class Appender {
     this.#flushed = 0;
     for (const entry of lost) for (const item of entry.meant) this.#refuse(item, refusal);
     this.#refuseQueue({ ...refusal, sideEffects: "none" });
+  }
+
+  #submitMarker(
+    request: AppendRequest,
+    header: BatchHeader,
+    answer: (outcome: AppendOutcome) => void,
+  ): void {
+    const refusal = this.#refuseAppend(request, header);
+    if (refusal !== null) answer(refusal);
+    else this.#push(this.#pendingOf(request, header, { producer: header, key: null }, answer));
   }
 
   /** What the state refuses is true of a leader alone: this replica may have been deposed without knowing it. */
@@ -381,6 +399,7 @@ export class Appender {
       logAppendTime: stampTime ? header.maxTimestamp : -1,
       producer: of.producer,
       key: of.key,
+      marker: request.marker,
       answer,
       followers: null,
       answered: false,

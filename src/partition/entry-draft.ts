@@ -11,7 +11,7 @@ import { entryKinds } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { offset } from "../quantities.ts";
 import { stampBatch } from "../records/batch-layout.ts";
-import { encodeCommand, encodeReceipts } from "./entry-meta.ts";
+import { encodeCommand, encodeDataMeta, type DataMeta } from "./entry-meta.ts";
 import type { KeyReceipt } from "./idempotency.ts";
 import type { Pending, PendingAppend, PendingFence } from "./pending-state.ts";
 
@@ -63,7 +63,7 @@ export function dataDraft(
     offsetCount,
     maxTimestamp,
     timeMin,
-    meta: encodeReceipts(receiptsOf(appends), baseOffset),
+    meta: encodeDataMeta(metaOf(appends), baseOffset),
     batch: appends.length === 1 ? appends[0].batch.retain() : joined(appends, slabs),
   };
 }
@@ -79,10 +79,12 @@ function joined(appends: readonly PendingAppend[], slabs: SlabPool): Slice {
   return slice;
 }
 
-function receiptsOf(appends: readonly PendingAppend[]): readonly KeyReceipt[] {
+function metaOf(appends: readonly PendingAppend[]): DataMeta {
   const receipts: KeyReceipt[] = [];
-  for (const { key, baseOffset, recordCount, maxTimestamp } of appends) {
+  const serials: number[] = [];
+  for (const { key, marker, baseOffset, recordCount, maxTimestamp } of appends) {
     if (key !== null) receipts.push({ ...key, baseOffset, recordCount, maxTimestamp });
+    if (marker !== undefined) serials.push(marker.serial);
   }
-  return receipts;
+  return { receipts, serials };
 }

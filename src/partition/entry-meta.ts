@@ -1,6 +1,7 @@
 // What a partition's entries carry in their meta column, packed by msgpackr.
 //
 //   data      [keyHash, bodyHash, delta, recordCount, maxTimestamp, partitionCount] * n, flat; null without keyed appends
+//             with markers: { receipts: the same, serials: [of the transaction that each marker ends] }
 //   command   ["fence", token | null]
 //
 // Offsets of receipts are relative to the entry's base offset, so that a meta can be packed before the entry has one.
@@ -18,33 +19,45 @@ const valuesPerReceipt = 6;
 
 export type PartitionCommand = { readonly kind: "fence"; readonly token: string | null };
 
-/** The meta of a data entry; null when nothing in it is keyed. */
-export function encodeReceipts(
-  receipts: readonly KeyReceipt[],
-  entryBaseOffset: number,
-): Uint8Array | null {
-  if (receipts.length === 0) return null;
-  return pack(
-    receipts.flatMap((r) => [
-      r.keyHash,
-      r.bodyHash,
-      r.baseOffset - entryBaseOffset,
-      r.recordCount,
-      r.maxTimestamp,
-      r.partitionCount,
-    ]),
-  );
+export interface DataMeta {
+  readonly receipts: readonly KeyReceipt[];
+  /** One for each marker of the entry, in order (transaction-rules.ts). */
+  readonly serials: readonly number[];
 }
 
-export function decodeReceipts(entry: LogEntry): readonly KeyReceipt[] {
-  if (entry.meta === null) return [];
-  const values: unknown = unpack(entry.meta);
+const noMeta: DataMeta = { receipts: [], serials: [] };
+
+/** The meta of a data entry; null when nothing in it is keyed, or a marker. */
+export function encodeDataMeta(meta: DataMeta, entryBaseOffset: number): Uint8Array | null {
+  const { serials } = meta;
+  if (meta.receipts.length === 0 && serials.length === 0) return null;
+  const receipts = meta.receipts.flatMap((r) => [
+    r.keyHash,
+    r.bodyHash,
+    r.baseOffset - entryBaseOffset,
+    r.recordCount,
+    r.maxTimestamp,
+    r.partitionCount,
+  ]);
+  return pack(serials.length === 0 ? receipts : { receipts, serials });
+}
+
+export function decodeDataMeta(entry: LogEntry): DataMeta {
+  if (entry.meta === null) return noMeta;
+  const meta: unknown = unpack(entry.meta);
+  const { receipts: values, serials }: { receipts?: unknown; serials?: unknown } = Array.isArray(
+    meta,
+  )
+    ? { receipts: meta, serials: [] }
+    : (meta ?? {});
   if (!Array.isArray(values) || values.length % valuesPerReceipt !== 0) throw malformed(entry);
+  if (!Array.isArray(serials) || !serials.every((n) => typeof n === "number"))
+    throw malformed(entry);
   const receipts: KeyReceipt[] = [];
   for (let at = 0; at < values.length; at += valuesPerReceipt) {
     receipts.push(receiptOf(entry, values.slice(at, at + valuesPerReceipt)));
   }
-  return receipts;
+  return { receipts, serials };
 }
 
 export function encodeCommand(command: PartitionCommand): Uint8Array {

@@ -1,4 +1,4 @@
-// The state of one partition as a pure function of its log: fence token, producers, idempotency keys.
+// The state of one partition as a pure function of its log: fence token, producers, transactions, idempotency keys.
 //
 // Promise: state(log) == live state, whoever applies and in whatever pages: apply() reads nothing but the entry, and
 // time is the entry's own. The snapshot is canonical: equal states give equal bytes. Bounded by limits.ts.
@@ -9,14 +9,20 @@ import { unpack } from "msgpackr/unpack";
 
 import { assert } from "../assert.ts";
 import { int64At } from "../bytes/big-endian.ts";
+import { logStartOf } from "../consensus/payload.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "../journal/journal.ts";
-import { batchBytesAt, field, inspectBatch } from "../records/batch-layout.ts";
-import { decodeCommand, decodeReceipts } from "./entry-meta.ts";
+import { batchBytesAt, field, inspectBatch, type BatchHeader } from "../records/batch-layout.ts";
+import { markerAt } from "../records/control-batch.ts";
+import { AbortedTransactions } from "./aborted-transactions.ts";
+import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 
-const snapshotVersion = 1;
+/** A partition that never saw a transaction is saved as programs without them read it. */
+const snapshotVersions = { plain: 1, withTransactions: 2 } as const;
+/** Aborted transactions that stay in memory, 24 bytes each in a snapshot; older ones are read from the log. */
+const abortedKept = 10_000;
 
 /** A snapshot's fields; number columns travel as little-endian bytes of their Float64Array. */
 interface PartitionSnapshot {
@@ -27,6 +33,12 @@ interface PartitionSnapshot {
   readonly keyNumbers: Uint8Array;
   readonly producers: Uint8Array;
   readonly producerBatches: Uint8Array;
+  readonly transactions?: {
+    readonly producers: Uint8Array;
+    /** Producer id, first offset, marker's offset of each. */
+    readonly aborted: Uint8Array;
+    readonly completeFrom: number;
+  };
 }
 
 export class PartitionState {
@@ -34,6 +46,17 @@ export class PartitionState {
   readonly keys = new KeyTable();
   #fence: string | null = null;
   #time = 0;
+  #aborted = new AbortedTransactions();
+  #appliedEnd = 0;
+
+  get aborted(): AbortedTransactions {
+    return this.#aborted;
+  }
+
+  /** Offset behind the last entry that apply() saw; a restored state may reach further. */
+  get appliedEnd(): number {
+    return this.#appliedEnd;
+  }
 
   /** The fence token that conditional appends must show; null for none. */
   get fence(): string | null {
@@ -53,6 +76,8 @@ export class PartitionState {
     this.producers.expire(entry.time);
     if (entry.kind === entryKinds.command) this.#fence = decodeCommand(entry).token;
     if (entry.kind === entryKinds.data) this.#applyData(entry);
+    if (entry.kind === entryKinds.logStart) this.#aborted.forgetBefore(logStartOf(entry).offset);
+    this.#appliedEnd = entry.baseOffset + entry.offsetCount;
   }
 
   /** Owned by the caller. Cost: a copy of the columns. */
@@ -60,7 +85,7 @@ export class PartitionState {
     const keys = this.keys.columns();
     const producers = this.producers.columns();
     const state: PartitionSnapshot = {
-      v: snapshotVersion,
+      v: snapshotVersions.plain,
       time: this.#time,
       fence: this.#fence,
       keyHashes: keys.hashes,
@@ -68,15 +93,17 @@ export class PartitionState {
       producers: bytesOf(producers.producers),
       producerBatches: bytesOf(producers.batches),
     };
-    return pack(state);
+    const transactions = this.#savedTransactions();
+    if (transactions === undefined) return pack(state);
+    return pack({ ...state, v: snapshotVersions.withTransactions, transactions });
   }
 
   /** Becomes what the snapshot says, whatever it was before. Throws storage_damaged for a snapshot of a newer version.
    *  */
   restore(bytes: Uint8Array): void {
     const state = unpack(bytes) as PartitionSnapshot;
-    if (state.v !== snapshotVersion) {
-      const detail = `Cannot restore partition state: version must be ${snapshotVersion}, got ${state.v}`;
+    if (state.v !== snapshotVersions.plain && state.v !== snapshotVersions.withTransactions) {
+      const detail = `Cannot restore partition state: version must be 1 or 2, got ${state.v}`;
       throw new Fault("storage_damaged", detail);
     }
     this.#time = state.time;
@@ -86,24 +113,52 @@ export class PartitionState {
       producers: numbersOf(state.producers),
       batches: numbersOf(state.producerBatches),
     });
+    this.#restoreTransactions(state);
+  }
+
+  #savedTransactions(): PartitionSnapshot["transactions"] {
+    const producers = this.producers.transactionColumns();
+    const { all, completeFrom } = this.#aborted;
+    if (producers.length === 0 && all.length === 0 && completeFrom === 0) return undefined;
+    const aborted = Float64Array.from(
+      all.flatMap((one) => [one.producerId, one.firstOffset, one.markerOffset]),
+    );
+    return { producers: bytesOf(producers), aborted: bytesOf(aborted), completeFrom };
+  }
+
+  #restoreTransactions({ transactions }: PartitionSnapshot): void {
+    this.#appliedEnd = 0;
+    this.#aborted = new AbortedTransactions([], transactions?.completeFrom);
+    if (transactions === undefined) return;
+    this.producers.restoreTransactions(numbersOf(transactions.producers));
+    const numbers = numbersOf(transactions.aborted);
+    for (let at = 0; at < numbers.length; at += 3) {
+      const [producerId, firstOffset, markerOffset] = numbers.subarray(at, at + 3);
+      this.#aborted.add({ producerId, firstOffset, markerOffset });
+    }
   }
 
   #applyData(entry: LogEntry): void {
-    if (entry.meta !== null) {
-      for (const receipt of decodeReceipts(entry)) this.keys.apply(receipt, entry.time);
-    }
+    const { receipts, serials } = decodeDataMeta(entry);
+    for (const receipt of receipts) this.keys.apply(receipt, entry.time);
     const bytes = entry.batch?.bytes;
     if (bytes === undefined) return;
-    for (let at = 0; at < bytes.length; at += batchBytesAt(bytes, at)) {
-      if (hasProducer(bytes, at)) this.#applyProducer(bytes, at, entry);
+    for (let at = 0, markers = 0; at < bytes.length; at += batchBytesAt(bytes, at)) {
+      if (!hasProducer(bytes, at)) continue;
+      const header = inspectBatch(bytes, at);
+      assert(header.ok, () => `Entry ${entry.index} holds no batch at ${at}`);
+      const { baseOffset, maxTimestamp, control } = header;
+      const marker = control ? { ...markerAt(bytes, at), serial: serials[markers++] } : undefined;
+      if (marker?.type === "abort") this.#abort(header);
+      this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time, marker });
     }
   }
 
-  #applyProducer(bytes: Uint8Array, at: number, entry: LogEntry): void {
-    const header = inspectBatch(bytes, at);
-    assert(header.ok, () => `Entry ${entry.index} holds no batch at ${at}`);
-    const { baseOffset, maxTimestamp } = header;
-    this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time });
+  #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {
+    const firstOffset = this.producers.get(producerId)?.transaction?.firstOffset ?? -1;
+    if (firstOffset < 0) return;
+    this.#aborted.add({ producerId, firstOffset, markerOffset });
+    this.#aborted.forgetBefore(this.#aborted.all.at(-abortedKept)?.markerOffset ?? 0);
   }
 }
 

@@ -4,8 +4,8 @@
 //   fetch()  --> Reader   --> journal (cache or disk), below the replica's high watermark
 //
 // Promise: appends are atomic a batch, conditional ones are decided against everything before them; reads need no
-// leadership and no state, so they work on a partition that was only opened; nothing here rejects, refusals are
-// returned.
+// leadership, and uncommitted ones no state, so they work on a partition that was only opened; nothing here rejects,
+// refusals are returned.
 // Left to others: topics, limits, waiting (broker), Raft (consensus).
 
 import type { SlabPool } from "../bytes/slab.ts";
@@ -23,6 +23,7 @@ import { entryKinds, type Journal, type LogEntry } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
+import { buildControlBatch, controlBatchBytes, isControlAt } from "../records/control-batch.ts";
 import type {
   AppendOutcome,
   AppendRequest,
@@ -31,10 +32,11 @@ import type {
   ReadConsistency,
 } from "./append.ts";
 import { Appender } from "./appender.ts";
+import { CommittedReader, isLoaded, lastStableOffset } from "./committed-reader.ts";
 import { PartitionState } from "./partition-state.ts";
 import { keyHashOf } from "./idempotency.ts";
 import type { LargeBatches } from "./large-batches.ts";
-import type { KnownProducer } from "./producers.ts";
+import { checkSequence, type KnownProducer } from "./producers.ts";
 import {
   nothing,
   Reader,
@@ -45,6 +47,14 @@ import {
 import { partsOfBoth, sinkOfBoth, type RecordMachine } from "./record-machine.ts";
 import { isInSync, membersOf, type PartitionReport } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
+import {
+  hasEnded,
+  isOpenIn,
+  refuseBatch,
+  refuseMarker,
+  type TransactionMarker,
+  type VerifiedProducer,
+} from "./transaction-rules.ts";
 
 export interface PartitionOptions {
   readonly host: ReplicaHost;
@@ -72,6 +82,8 @@ export interface Keep {
 }
 
 type Done = Refusal | { readonly ok: true };
+
+const termEnded = refuse("not_leader_or_follower", "Cannot append: the term ended meanwhile");
 
 /** A new partition, empty. Nothing is written before its first append. Without `initialMembers` this node is its only
  *  voter. */
@@ -101,6 +113,8 @@ export class Partition {
   readonly #replica: Replica;
   readonly #appender: Appender;
   readonly #reader: Reader;
+  readonly #committed: CommittedReader;
+  readonly #slabs: SlabPool;
   readonly #lagMsMax: number;
   /** The last that was stamped: its append may wait in a queue, so that no entry carries it yet. */
   #appendTime = 0;
@@ -112,6 +126,7 @@ export class Partition {
     this.logId = logId;
     this.endWhenOpened = replica.nextOffset;
     this.#journal = journal;
+    this.#slabs = slabs;
     this.#machine = machine;
     this.#replica = replica;
     const topicId = logId.slice(0, logId.lastIndexOf("/"));
@@ -122,7 +137,12 @@ export class Partition {
       topicId,
       refuseOutOfSync: (wanted) => this.#refuseOutOfSync(wanted),
     });
-    this.#reader = new Reader({ replica, journal, logEnd: () => this.#logEnd(), large });
+    const { state } = machine;
+    const isHidden = (batch: Uint8Array) =>
+      isControlAt(batch, 0) || state.aborted.of(batch) !== null;
+    const reader = new Reader({ replica, journal, logEnd: () => this.#logEnd(), isHidden, large });
+    this.#reader = reader;
+    this.#committed = new CommittedReader({ replica, reader, state });
     machine.attach(this, this.#appender);
   }
 
@@ -172,19 +192,18 @@ export class Partition {
     return {
       logStartOffset: logStart.offset,
       highWatermark,
-      lastStableOffset: highWatermark,
+      lastStableOffset: lastStableOffset(this.#replica, this.#machine.state),
       logEndOffset: this.#logEnd(),
       leaderEpoch: confirmedTerm,
     };
   }
 
-  /** bounds(), with "linearizable" behind a majority's word that this node leads. */
+  /** bounds() once the state is loaded, with "linearizable" behind a majority's word that this node leads. */
   leaderBounds(
     consistency?: ReadConsistency,
   ): PartitionBounds | Promise<PartitionBounds | Refusal> {
-    return consistency === "linearizable"
-      ? this.#behindBarrier(() => this.bounds())
-      : this.bounds();
+    if (consistency === "linearizable") return this.#behindBarrier(() => this.bounds());
+    return isLoaded(this.#replica) ? this.bounds() : this.#replica.load().then(() => this.bounds());
   }
 
   /** What its records mean here, when it was opened with that. */
@@ -209,21 +228,51 @@ export class Partition {
     else void this.#appendWhenReady(request, answer);
   }
 
-  /** Batches from the one that holds `offset` on, up to the high watermark: at least one when there is one, more within
+  /** This replica leads, and takes the producer's next batch without a verification. */
+  isInTransaction(producerId: number, producerEpoch: number): boolean {
+    return this.#replica.ready && isOpenIn(this.#appender.producer(producerId), producerEpoch);
+  }
+
+  /** Why a batch without a sequence would be refused now in this transaction; only while the replica is ready. */
+  refuseProducer(producer: VerifiedProducer): Refusal | null {
+    const state = this.#appender.producer(producer.producerId);
+    const batch = { ...producer, baseSequence: -1, recordCount: 1, transactional: true };
+    const verdict = checkSequence(state, batch);
+    return verdict.kind === "refused" ? verdict.refusal : refuseBatch(state, batch, producer);
+  }
+
+  /** Appends the marker, unless the log has it already; committed when it resolves. Refuses as refuseMarker() and
+   *  append() do. */
+  async endTransaction(marker: TransactionMarker): Promise<Done> {
+    const led = this.#replica.ready ? null : await this.warm();
+    if (led?.ok === false) return led;
+    if (!this.#replica.ready) return termEnded;
+    const { producerId, serial } = marker;
+    if (hasEnded(this.#machine.state.producers.get(producerId), serial)) return { ok: true };
+    const refusal = refuseMarker(this.#appender.producer(producerId), marker);
+    if (refusal !== null) return refusal;
+    const batch = this.#slabs.allocate(controlBatchBytes);
+    buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.#replica.clock()) });
+    const request = { batch, acks: "all", isOwn: true, marker } as const;
+    const outcome = await (this.records?.appendMarker(request) ?? this.append(request));
+    batch.release();
+    return outcome.ok ? { ok: true } : outcome;
+  }
+
+  /** Batches from the one that holds `offset` on, up to readEnd(): at least one when there is one, more within
    *  maxBytes; a value at once when the cache has them. Below the log start or above the log end:
    *  offset_out_of_range. */
   fetch(from: LogFetch): FetchedBatches | Refusal | Promise<FetchedBatches | Refusal> {
     const { offset, consistency } = from;
-    if (consistency === "linearizable") return this.#behindBarrier(() => this.#reader.fetch(from));
+    const reader = from.isolation === "uncommitted" ? this.#reader : this.#committed;
+    if (consistency === "linearizable") return this.#behindBarrier(() => reader.fetch(from));
     const { highWatermark, members } = this.#replica;
-    if (offset <= highWatermark) return this.#reader.fetch(from);
+    if (offset <= highWatermark) return reader.fetch(from);
     // Beyond the log end of a follower lies what it has not got yet.
     if (consistency === "local" && !this.leads) return nothing;
     // A leader that was deposed and does not know it may not say that an offset of its successor's is wrong.
     const isDoubtful = members.voters.length > 1 && offset > this.#logEnd();
-    return isDoubtful
-      ? this.#behindBarrier(() => this.#reader.fetch(from))
-      : this.#reader.fetch(from);
+    return isDoubtful ? this.#behindBarrier(() => reader.fetch(from)) : reader.fetch(from);
   }
 
   /** Calls wake after each advance of the high watermark or of the log start, until the answer is called. */
@@ -232,8 +281,9 @@ export class Partition {
   }
 
   /** null: there is none. */
-  findRecord(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
-    return this.#reader.find(sought);
+  async findRecord(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
+    if ("offset" in sought && !isLoaded(this.#replica)) await this.#replica.load();
+    return await this.#reader.find(sought);
   }
 
   /** Makes `before` the first readable offset; -1 is the high watermark. Durable when it resolves. */
@@ -366,7 +416,7 @@ export class Partition {
       return;
     }
     if (this.#replica.ready) submit();
-    else refused(refuse("not_leader_or_follower", "Cannot append: the term ended meanwhile"));
+    else refused(termEnded);
   }
 
   /** The batch is held while it waits: the caller may give up before. */
@@ -395,6 +445,7 @@ export class PartitionMachine implements StateMachine {
   #replica: Replica | null = null;
   #seenHighWatermark = 0;
   #seenLogStart = 0;
+  #seenStable = 0;
 
   constructor(records: RecordMachine | null = null) {
     this.records = records;
@@ -469,9 +520,14 @@ export class PartitionMachine implements StateMachine {
   #noticeAdvance(): void {
     if (this.#replica === null) return;
     const { highWatermark, logStart } = this.#replica;
-    const moved = highWatermark > this.#seenHighWatermark || logStart.offset > this.#seenLogStart;
+    const stable = lastStableOffset(this.#replica, this.state);
+    const moved =
+      highWatermark > this.#seenHighWatermark ||
+      stable > this.#seenStable ||
+      logStart.offset > this.#seenLogStart;
     this.#seenHighWatermark = highWatermark;
     this.#seenLogStart = logStart.offset;
+    this.#seenStable = stable;
     if (moved) this.#wake();
   }
 

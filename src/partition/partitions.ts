@@ -110,7 +110,8 @@ function boundsOf(state: ReplicaState): PartitionBounds {
   return {
     logStartOffset: logStart.offset,
     highWatermark: nextOffset,
-    lastStableOffset: nextOffset,
+    // Only its state knows which transactions are open.
+    lastStableOffset: logStart.offset,
     logEndOffset: nextOffset,
     leaderEpoch: lastTerm,
   };

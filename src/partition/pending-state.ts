@@ -13,6 +13,7 @@ import { hashText } from "./idempotency.ts";
 import type { Acks, AppendOutcome } from "./append.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { nextProducerState, type ProducerBatch, type ProducerState } from "./producers.ts";
+import type { TransactionMarker } from "./transaction-rules.ts";
 
 /** The key of a pending append. */
 export interface PendingKey {
@@ -34,6 +35,7 @@ export interface PendingAppend {
   readonly logAppendTime: number;
   readonly producer: ProducerBatch | null;
   readonly key: PendingKey | null;
+  readonly marker?: TransactionMarker;
   /** Called once, when it is decided. */
   readonly answer: (outcome: AppendOutcome) => void;
   /** Duplicates that wait for this one; null until there is one. */
@@ -116,11 +118,12 @@ export class PendingState {
 
   #addProducer(pending: PendingAppend, producer: ProducerBatch, time: number): void {
     const { producerId } = producer;
-    const { baseOffset, maxTimestamp } = pending;
+    const { baseOffset, maxTimestamp, marker } = pending;
     const state = nextProducerState<PendingAppend>(this.producer(producerId), producer, {
       baseOffset,
       maxTimestamp,
       time,
+      marker,
       pending,
     });
     const overlay = this.#producers.get(producerId);

@@ -15,6 +15,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { hasOpen, noSerial, type TransactionMarker } from "./transaction-rules.ts";
 
 /** Sequences are int32 and wrap from 2^31 - 1 to 0. */
 const sequenceCount = 2 ** 31;
@@ -29,6 +30,7 @@ export interface ProducerBatch {
   readonly producerEpoch: number;
   readonly baseSequence: number;
   readonly recordCount: number;
+  readonly transactional?: boolean;
 }
 
 /** One remembered batch. `pending` is the proposal that has not committed yet; the state never sets it. */
@@ -47,6 +49,25 @@ export interface ProducerState<T = unknown> {
   readonly time: number;
   /** Oldest first, at most five; none: only batches without a sequence came in this epoch. */
   readonly batches: readonly WrittenBatch<T>[];
+  /** undefined: it never wrote in one. */
+  readonly transaction?: ProducerTransaction;
+}
+
+interface ProducerTransaction {
+  /** Of the one that is open; -1: none is. */
+  readonly firstOffset: number;
+  /** Both of its last marker; -1: none has come. */
+  readonly endedSerial: number;
+  readonly coordinatorEpoch: number;
+}
+
+/** Where and when a batch was written. */
+interface Written {
+  readonly baseOffset: number;
+  readonly maxTimestamp: number;
+  readonly time: number;
+  /** What the batch says, if it is a marker. */
+  readonly marker?: Pick<TransactionMarker, "serial" | "coordinatorEpoch">;
 }
 
 /** A producer as others are told of it. */
@@ -57,6 +78,10 @@ export interface KnownProducer {
   readonly lastSequence: number;
   /** Of its last entry, ms. */
   readonly time: number;
+  /** First offset of its open transaction; -1: it has none. */
+  readonly transactionOffset: number;
+  /** Of its last marker; -1: none has come. */
+  readonly coordinatorEpoch: number;
 }
 
 export type SequenceVerdict<T> =
@@ -97,16 +122,17 @@ export function checkSequence<T>(
 export function nextProducerState<T>(
   state: ProducerState<T> | undefined,
   batch: ProducerBatch,
-  written: {
-    readonly baseOffset: number;
-    readonly maxTimestamp: number;
-    readonly time: number;
-    readonly pending: T | null;
-  },
+  written: Written & { readonly pending: T | null },
 ): ProducerState<T> {
-  const known = state !== undefined && state.epoch === batch.producerEpoch ? state.batches : [];
-  const { producerEpoch: epoch } = batch;
-  if (batch.baseSequence < 0) return { epoch, time: written.time, batches: known };
+  // A coordinator's marker is taken also with an older epoch.
+  const epoch = Math.max(batch.producerEpoch, state?.epoch ?? -1);
+  const known = state?.epoch === epoch ? state.batches : [];
+  const { time } = written;
+  const transaction =
+    batch.transactional === true
+      ? nextTransaction(state?.transaction, written)
+      : state?.transaction;
+  if (batch.baseSequence < 0) return { epoch, time, batches: known, transaction };
   const entry: WrittenBatch<T> = {
     firstSequence: batch.baseSequence,
     lastSequence: lastSequenceOf(batch),
@@ -114,12 +140,30 @@ export function nextProducerState<T>(
     maxTimestamp: written.maxTimestamp,
     pending: written.pending,
   };
-  return { epoch, time: written.time, batches: [...known.slice(1 - batchesKept), entry] };
+  return { epoch, time, batches: [...known.slice(1 - batchesKept), entry], transaction };
 }
 
-/** The state: producers in order of their last write, so that the oldest falls out first. */
+function nextTransaction(
+  before: ProducerTransaction = { firstOffset: -1, endedSerial: noSerial, coordinatorEpoch: -1 },
+  { marker, baseOffset }: Written,
+): ProducerTransaction {
+  if (marker === undefined)
+    return before.firstOffset >= 0 ? before : { ...before, firstOffset: baseOffset };
+  const endedSerial = Math.max(before.endedSerial, marker.serial);
+  return { firstOffset: -1, endedSerial, coordinatorEpoch: marker.coordinatorEpoch };
+}
+
+/** The state: producers in order of their last write, so that the oldest falls out first. Never one with an open
+ *  transaction: the last stable offset would pass records that may still be aborted. */
 export class ProducerTable {
   readonly #states = new Map<number, ProducerState<never>>();
+  /** First offsets of open transactions by producer id, the oldest first. */
+  readonly #open = new Map<number, number>();
+
+  /** Where the oldest open transaction begins; undefined: none is open. */
+  get firstOpenOffset(): number | undefined {
+    return this.#open.size === 0 ? undefined : this.#open.values().next().value;
+  }
 
   get size(): number {
     return this.#states.size;
@@ -131,19 +175,18 @@ export class ProducerTable {
 
   /** The one that wrote last stands last. */
   list(): readonly KnownProducer[] {
-    return [...this.#states].map(([producerId, { epoch, time, batches }]) => ({
+    return [...this.#states].map(([producerId, { epoch, time, batches, transaction }]) => ({
       producerId,
       epoch,
       lastSequence: batches.at(-1)?.lastSequence ?? -1,
       time,
+      transactionOffset: transaction?.firstOffset ?? -1,
+      coordinatorEpoch: transaction?.coordinatorEpoch ?? -1,
     }));
   }
 
   /** A committed batch with a producer id. Cost: O(1). */
-  apply(
-    batch: ProducerBatch,
-    at: { readonly baseOffset: number; readonly maxTimestamp: number; readonly time: number },
-  ): void {
+  apply(batch: ProducerBatch, at: Written): void {
     const { producerId } = batch;
     const state = nextProducerState<never>(this.#states.get(producerId), batch, {
       ...at,
@@ -151,6 +194,8 @@ export class ProducerTable {
     });
     this.#states.delete(producerId);
     this.#states.set(producerId, state);
+    if (at.marker !== undefined) this.#open.delete(producerId);
+    else if (hasOpen(state)) this.#open.set(producerId, state.transaction!.firstOffset);
     if (this.#states.size > limits.producersPerPartitionMax) this.#dropOldest();
   }
 
@@ -158,7 +203,7 @@ export class ProducerTable {
   expire(time: number): void {
     for (const [producerId, state] of this.#states) {
       if (state.time + producerAgeMsMax > time) return;
-      this.#states.delete(producerId);
+      if (!hasOpen(state)) this.#states.delete(producerId);
     }
   }
 
@@ -178,6 +223,7 @@ export class ProducerTable {
   /** Rebuilds an empty table from columns(). */
   restore(columns: { readonly producers: Float64Array; readonly batches: Float64Array }): void {
     const { producers, batches } = columns;
+    this.#open.clear();
     this.#states.clear();
     let at = 0;
     for (let i = 0; i < producers.length; i += 4) {
@@ -191,9 +237,33 @@ export class ProducerTable {
     }
   }
 
+  /** For a snapshot: four numbers for each producer that wrote in a transaction. */
+  transactionColumns(): Float64Array {
+    const numbers: number[] = [];
+    for (const [producerId, { transaction: own }] of this.#states)
+      if (own !== undefined)
+        numbers.push(producerId, own.firstOffset, own.endedSerial, own.coordinatorEpoch);
+    return Float64Array.from(numbers);
+  }
+
+  /** Takes transactionColumns(), behind restore(). */
+  restoreTransactions(numbers: Float64Array): void {
+    const open: [producerId: number, firstOffset: number][] = [];
+    for (let at = 0; at < numbers.length; at += 4) {
+      const [producerId, firstOffset, endedSerial, coordinatorEpoch] = numbers.subarray(at, at + 4);
+      const transaction = { firstOffset, endedSerial, coordinatorEpoch };
+      this.#states.set(producerId, { ...this.#states.get(producerId)!, transaction });
+      if (firstOffset >= 0) open.push([producerId, firstOffset]);
+    }
+    for (const one of open.sort(([, a], [, b]) => a - b)) this.#open.set(...one);
+  }
+
   #dropOldest(): void {
-    const oldest = this.#states.keys().next();
-    if (oldest.done !== true) this.#states.delete(oldest.value);
+    for (const [producerId, state] of this.#states) {
+      if (hasOpen(state)) continue;
+      this.#states.delete(producerId);
+      return;
+    }
   }
 }
 

@@ -14,16 +14,23 @@ import { logIndex, offset, term } from "../quantities.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { openRecords } from "../records/record-iterator.ts";
+import type { AbortedTransaction } from "./aborted-transactions.ts";
+
+/** Offsets of markers and aborted records that one search passes over. */
+const hiddenMax = 10_000;
 
 export interface FetchedBatches {
   readonly ok: true;
   /** Whole batches, views; the first may begin before the wanted offset. Valid until release(). */
   readonly batches: readonly Uint8Array[];
+  /** Of a committed read: the aborted transactions with records among them, by first offset; left out: none. */
+  readonly aborted?: readonly AbortedTransaction[];
   /** The caller is done with the bytes; called exactly once. */
   release(): void;
 }
 
-/** The first record, in offset order, whose timestamp is at least this, or at or behind this offset. */
+/** The first record, in offset order, whose timestamp is at least this, or at or behind this offset; the latter is
+ *  neither a marker nor aborted. */
 export type SoughtRecord = { readonly timestamp: number } | { readonly offset: number };
 
 export interface FoundRecord {
@@ -36,6 +43,8 @@ export interface ReaderParts {
   readonly journal: Journal;
   /** Log end, in-flight appends included. */
   readonly logEnd: () => number;
+  /** The batch is a marker, or known to be aborted. */
+  readonly isHidden: (batch: Uint8Array) => boolean;
   /** null: all is unpacked here. */
   readonly large: LargeBatches | null;
 }
@@ -47,20 +56,22 @@ export class Reader {
     this.#parts = parts;
   }
 
-  /** Batches from the one that holds `offset` on; at least one when there is one, more within maxBytes. */
-  fetch(from: {
-    readonly offset: number;
-    readonly maxBytes: number;
-  }): FetchedBatches | Refusal | Promise<FetchedBatches | Refusal> {
-    const { replica } = this.#parts;
+  /** Batches from the one that holds `offset` on, before `end`; at least one when there is one, more within maxBytes. */
+  fetch(
+    from: {
+      readonly offset: number;
+      readonly maxBytes: number;
+    },
+    end: number = this.#parts.replica.highWatermark,
+  ): FetchedBatches | Refusal | Promise<FetchedBatches | Refusal> {
     const refusal = this.#refuseOffset(from.offset);
     if (refusal !== null) return refusal;
-    if (from.offset >= replica.highWatermark) return nothing;
+    if (from.offset >= end) return nothing;
     try {
       const found = this.#read({ offset: offset(from.offset) }, from.maxBytes);
       return found instanceof Promise
-        ? found.then((read) => this.#batchesOf(read, from), refusalOf)
-        : this.#batchesOf(found, from);
+        ? found.then((read) => this.#batchesOf(read, from, end), refusalOf)
+        : this.#batchesOf(found, from, end);
     } catch (thrown) {
       return refusalOf(thrown);
     }
@@ -121,6 +132,7 @@ export class Reader {
   #batchesOf(
     read: ReadResult,
     from: { readonly offset: number; readonly maxBytes: number },
+    endOffset: number,
   ): FetchedBatches {
     const batches: Uint8Array[] = [];
     const release = (): void => read.release();
@@ -130,7 +142,9 @@ export class Reader {
       for (let at = 0, end = 0; at < bytes.length; at = end) {
         end = at + batchBytesAt(bytes, at);
         // Passed over without a view of it: an entry written under load holds dozens of batches.
-        if (nextOffsetAt(bytes, at) <= from.offset) continue;
+        const nextOffset = nextOffsetAt(bytes, at);
+        if (nextOffset <= from.offset) continue;
+        if (nextOffset > endOffset) return { ok: true, batches, release };
         left -= end - at;
         if (left < 0 && batches.length > 0) return { ok: true, batches, release };
         batches.push(bytes.subarray(at, end));
@@ -159,6 +173,8 @@ export class Reader {
   async #scanEntry(entry: LogEntry, least: FoundRecord): Promise<FoundRecord | null> {
     if (entry.maxTimestamp < least.timestamp) return null;
     for (const batch of batchesIn(entry)) {
+      const mayHide = least.timestamp === -Infinity && entry.baseOffset < least.offset + hiddenMax;
+      if (mayHide && this.#parts.isHidden(batch)) continue;
       const found =
         maxTimestampAt(batch, 0) < least.timestamp ? null : await this.#scanBatch(batch, least);
       if (found !== null) return found;

@@ -11,6 +11,7 @@ import type { StateSink } from "../consensus/replica.ts";
 import { partsOf } from "../consensus/state-parts.ts";
 import type { Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
+import type { AppendRequest } from "./append.ts";
 import type { Partition } from "./partition.ts";
 
 export interface RecordMachine {
@@ -22,6 +23,8 @@ export interface RecordMachine {
   restore(): StateSink;
   /** Plain data, from this node or another one. Never rejects. */
   ask(request: object): Promise<Refusal | { readonly ok: true }>;
+  /** Appends a transaction's marker, in order with what the machine decides. Never rejects. */
+  appendMarker(request: AppendRequest): Promise<Refusal | { readonly ok: true }>;
   /** The partition leads, and everything that was committed before is applied. */
   lead(partition: Partition): void;
   /** It leads no longer, or what was appended may not come to be. */

@@ -9,8 +9,10 @@
 
 import { assert } from "../assert.ts";
 import { int16At, int32At, putInt16, putInt32 } from "../bytes/big-endian.ts";
+import { Fault } from "../errors.ts";
 import { batchBytes, writeBatch, type NewRecord } from "./batch-builder.ts";
-import { attribute } from "./batch-layout.ts";
+import { attribute, field } from "./batch-layout.ts";
+import { openRecords } from "./record-iterator.ts";
 
 export type MarkerType = "abort" | "commit";
 const markerTypes: readonly MarkerType[] = ["abort", "commit"];
@@ -46,6 +48,18 @@ export function buildControlBatch(target: Uint8Array, marker: NewMarker): void {
     attributes: attribute.control | attribute.transactional,
     producer: { id: marker.producerId, epoch: marker.producerEpoch, baseSequence: -1 },
   });
+}
+
+export function isControlAt(bytes: Uint8Array, at: number): boolean {
+  return (int16At(bytes, at + field.attributes) & attribute.control) !== 0;
+}
+
+/** The marker in the stored control batch at bytes[at...]. Throws storage_damaged when it holds none. */
+export function markerAt(bytes: Uint8Array, at: number): Marker {
+  const cursor = openRecords(bytes, at, { decodedBytesMax: controlBatchBytes });
+  const marker = cursor.ok && cursor.next() ? readMarker(cursor) : null;
+  if (marker === null) throw new Fault("storage_damaged", "Cannot read a control batch's marker");
+  return marker;
 }
 
 /** The marker in a control record, or null when it is of another type or version. */

@@ -28,7 +28,11 @@ export interface ReadOptions {
 interface Page {
   readonly records: readonly Omit<TestRecord, "json">[];
   readonly cursor: string;
-  readonly partitions: readonly { readonly nextOffset: number; readonly highWatermark: number }[];
+  readonly partitions: readonly {
+    readonly nextOffset: number;
+    readonly highWatermark: number;
+    readonly lastStableOffset?: number;
+  }[];
 }
 
 /** Reads from the beginning until `enough`, or until the end is reached and waitMsMax is over. */
@@ -55,7 +59,8 @@ export async function readTopic(
       cursor = page.cursor;
     }
     const atEnd =
-      page === null || page.partitions.every((one) => one.nextOffset >= one.highWatermark);
+      page === null ||
+      page.partitions.every((one) => one.nextOffset >= (one.lastStableOffset ?? one.highWatermark));
     if (options.enough(records) || (atEnd && leftMs === 0)) return records;
     if (page === null) await pause(10);
   }

@@ -16,6 +16,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   order: RecoveryOrder | null = null;
   readonly #settings: ConfigValues;
   readonly #initialMembers: InitialMembers | null;
+  #death = Promise.withResolvers<null>();
 
   constructor(cluster: BrokerCluster, nodeId: number, initialMembers: InitialMembers | null) {
     super(cluster, nodeId);
@@ -25,6 +26,17 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
 
   get broker(): LocalBroker {
     return this.app ?? this.fail();
+  }
+
+  /** What the node answers; null: it died meanwhile. */
+  whileAlive<T>(answer: Promise<T>): Promise<T | null> {
+    return Promise.race([answer, this.#death.promise]);
+  }
+
+  override crash(): void {
+    this.#death.resolve(null);
+    this.#death = Promise.withResolvers();
+    super.crash();
   }
 
   protected override hostOptions(): Partial<HostOptions> {

@@ -90,6 +90,9 @@ class ScriptedReplica implements Replica {
   leader() {
     return Promise.resolve(1);
   }
+  load() {
+    return Promise.resolve();
+  }
   readBarrier() {
     return Promise.resolve({ ok: true } as const);
   }

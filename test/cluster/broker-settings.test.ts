@@ -19,6 +19,7 @@ test("the defaults are Kafka's", () => {
     retentionCheckMs: 300_000,
     cleanerBackoffMs: 15_000,
     cleanerKeyBytesMax: 67_108_864,
+    transactions: { timeoutMsMax: 900_000, idExpirationMs: 604_800_000 },
     topicDefaults: {},
   });
 });

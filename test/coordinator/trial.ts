@@ -21,6 +21,8 @@ export interface Asked<Answer> {
 export class Trial<T extends MachineTypes> {
   /** All that was ever written. */
   readonly log: LogRecord[] = [];
+  /** All that were ever begun. */
+  readonly tasks: T["task"][] = [];
   /** Moment.now; Moment.time is this much behind the epoch of 2026. */
   now = 1_000;
   readonly #machine: Machine<T>;
@@ -83,13 +85,21 @@ export class Trial<T extends MachineTypes> {
     return { states: this.#states, memory: this.#memory, time, now: this.now };
   }
 
-  #take({ records = [], answers = [], deadlines = [] }: Decision<T>): void {
+  #take(decision: Decision<T>): void {
+    const {
+      records = [],
+      answers = [],
+      immediateAnswers = [],
+      deadlines = [],
+      tasks = [],
+    } = decision;
+    this.tasks.push(...tasks);
     const machine = this.#machine;
     if (records.length > 0) {
       machine.apply(this.#states, records, { baseOffset: this.log.length });
       this.log.push(...records.map((record) => machine.encode(record)));
     }
-    for (const [ticket, answer] of answers) {
+    for (const [ticket, answer] of [...immediateAnswers, ...answers]) {
       const asked = this.#waiting[ticket];
       expect(asked?.answer, `ticket ${ticket} is answered once`).toBeUndefined();
       if (asked !== undefined) asked.answer = answer;

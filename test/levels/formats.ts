@@ -22,7 +22,7 @@ import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { encodeInitialConfiguration } from "../../src/consensus/wire/initial-configuration.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { firstRange, Levels, thisProgram } from "../../src/levels.ts";
-import { encodeCommand as encodeFence, encodeReceipts } from "../../src/partition/entry-meta.ts";
+import { encodeCommand as encodeFence, encodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import { encodeHello, encodeHelloAnswer } from "../../src/transport/handshake.ts";
@@ -167,7 +167,8 @@ function records(): Readonly<Record<string, Uint8Array>> {
   const facts = { stateIndex: logIndex(9), configurationIndex: 4, ...offsets };
   const levels = { range: firstRange, committed: level };
   const who = { levels, clusterId: "c", bootId: "b", nonce: hash, certificate: "" };
-  const receipts = encodeReceipts([{ keyHash: hash, bodyHash: hash, ...counts }], 5)!;
+  const keyed = [{ keyHash: hash, bodyHash: hash, ...counts }];
+  const receipts = encodeDataMeta({ receipts: keyed, serials: [] }, 5)!;
   return {
     "receipts of keyed records": receipts,
     "state of a partition": partitionState(receipts),

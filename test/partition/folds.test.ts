@@ -7,7 +7,7 @@ import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
 import { refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
-import { encodeCommand, encodeReceipts } from "../../src/partition/entry-meta.ts";
+import { encodeCommand, encodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { KeyTable } from "../../src/partition/idempotency.ts";
 import {
@@ -316,15 +316,18 @@ function logOf(steps: readonly Step[]): LogEntry[] {
     const joined = batchOf({ values: ["x"] });
     const bytes = new Uint8Array(slices.reduce((sum, s) => sum + s.bytes.length, 0));
     slices.reduce((at, s) => (bytes.set(s.bytes, at), at + s.bytes.length), 0);
-    const meta = encodeReceipts(
-      Array.from({ length: one.keys }, (_, k) => ({
-        keyHash: new Uint8Array(16).fill(i * 5 + k),
-        bodyHash: new Uint8Array(16),
-        baseOffset: first,
-        recordCount: 1,
-        maxTimestamp: time,
-        partitionCount: 1,
-      })),
+    const meta = encodeDataMeta(
+      {
+        receipts: Array.from({ length: one.keys }, (_, k) => ({
+          keyHash: new Uint8Array(16).fill(i * 5 + k),
+          bodyHash: new Uint8Array(16),
+          baseOffset: first,
+          recordCount: 1,
+          maxTimestamp: time,
+          partitionCount: 1,
+        })),
+        serials: [],
+      },
       first,
     );
     const offsetCount = baseOffset - first;

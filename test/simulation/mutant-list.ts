@@ -10,6 +10,7 @@ import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
+import { transactionMutants } from "./transaction-mutants.ts";
 
 export interface Mutant {
   readonly id: string;
@@ -412,8 +413,8 @@ export const hostMutants: readonly Mutant[] = [
   {
     id: "a producer's sequence is not remembered",
     file: "src/partition/partition-state.ts",
-    find: "if (hasProducer(bytes, at)) this.#applyProducer(bytes, at, entry);",
-    replace: "if (!hasProducer(bytes, at)) this.#applyProducer(bytes, at, entry);",
+    find: "if (!hasProducer(bytes, at)) continue;",
+    replace: "if (hasProducer(bytes, at)) continue;",
   },
 ];
 
@@ -424,4 +425,5 @@ export const mutants: readonly Mutant[] = [
   ...nodeMutants,
   ...drawnMutants,
   ...testedMutants,
+  ...transactionMutants,
 ];

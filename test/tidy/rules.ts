@@ -36,7 +36,9 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/groups": ["src/coordinator", "src/schema", "src/bytes", "."],
+  "src/transactions": ["src/coordinator", "src/schema", "."],
   "src/broker": [
+    "src/transactions",
     "src/groups",
     "src/coordinator",
     "src/partition",

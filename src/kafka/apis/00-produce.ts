@@ -4,6 +4,7 @@ import type { Acks, Appended } from "../../broker/broker.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { Append, RefusedAt } from "../records.ts";
 import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
+import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, records, string, struct, uuid } from "../../schema/field.ts";
 
 export const produce = api({
@@ -55,13 +56,14 @@ export const produce = api({
       { from: 10, tag: 0 },
     ),
   },
-  handle: async ({ acks, timeoutMs, topicData }, call) => {
+  handle: async ({ transactionalId, acks, timeoutMs, topicData }, call) => {
     const acknowledged = acksOf.get(acks);
     const asked = topicData.flatMap((topic) => {
       const name = topic.name === "" ? call.services.topicName(topic.topicId) : topic.name;
       return topic.partitionData.map(({ index, records }) => ({ name, index, records }));
     });
-    const judged = asked.map((one) => judge(one, acknowledged, call));
+    const denied = transactionalId === null ? null : denial(transactionalId, acknowledged, call);
+    const judged = asked.map((one) => denied ?? judge(one, acknowledged, call));
     const appends = judged.filter((one) => "batch" in one);
     const settled =
       acknowledged === undefined
@@ -71,6 +73,10 @@ export const produce = api({
             timeoutMs,
             appends,
             sender: call.connection,
+            transaction:
+              transactionalId === null
+                ? undefined
+                : { transactionalId, version: call.version >= 12 ? 2 : 1 },
           });
     let next = 0;
     const outcomes = judged.map((one) => ("batch" in one ? settled[next++] : one));
@@ -81,7 +87,7 @@ export const produce = api({
       topicId,
       partitionResponses: partitionData.map(({ index }) => ({
         index,
-        ...told(outcomes[at++], call.version),
+        ...told(outcomes[at++], call),
       })),
     }));
     return { responses, nodeEndpoints: call.services.endpoints(outcomes, call.reachedAt) };
@@ -98,6 +104,17 @@ const acksOf = new Map<number, Acks>([
 /** Byte of a batch whose low bits name its codec. */
 const attributesAt = 22;
 const zstd = 4;
+
+/** What all batches of a transaction hear; null: each is judged by itself. */
+function denial(transactionalId: string, acks: Acks | undefined, call: Call) {
+  const refusal = refuseWriter(call, transactionalId);
+  if (refusal !== null)
+    return { error: errorCodes.transactionalIdAuthorizationFailed, detail: refusal.detail };
+  // A batch that a change of leaders may lose would leave half a transaction.
+  return acks === "all"
+    ? null
+    : { error: errorCodes.invalidRequiredAcks, detail: "Transactions need acks=all" };
+}
 
 function judge(
   one: {
@@ -122,12 +139,12 @@ function judge(
   return { topic: name, partition, batch: call.sliceOf(records) };
 }
 
-function told(outcome: Outcome, version: number) {
+function told(outcome: Outcome, call: Call) {
   if ("error" in outcome)
     return { errorCode: outcome.error, baseOffset: -1, errorMessage: outcome.detail };
   if (!outcome.ok)
     return {
-      errorCode: produceErrorCode(outcome, version),
+      errorCode: produceErrorCode(writeRefusal(outcome, call, 11), call.version),
       baseOffset: -1,
       errorMessage: outcome.detail,
       recordErrors: recordErrors(outcome),

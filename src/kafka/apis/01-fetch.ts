@@ -5,7 +5,7 @@ import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { WantedPartition } from "../fetch-sessions.ts";
-import type { Place, Position, RefusedAt } from "../records.ts";
+import { isolationOf, type Place, type Position, type RefusedAt } from "../records.ts";
 import type { Services } from "../services.ts";
 import { currentLeader, errorCode, errorCodes, fetchErrorCode } from "../errors.ts";
 import {
@@ -112,9 +112,13 @@ export const fetch = api({
     const wanted = session?.wanted ?? asked.wanted;
     const outcomes = await read(wanted, request, call);
     if ("ok" in outcomes) return { errorCode: errorCode(outcomes), responses: [] };
+    const noAborts = isolationOf(request.isolationLevel) === "committed" ? [] : null;
     const topics = new Map<string, ToldTopic>();
     wanted.forEach((one, at) => {
-      const partition = { partitionIndex: one.partition, ...told(outcomes[at], call.version) };
+      const partition = {
+        partitionIndex: one.partition,
+        ...told(outcomes[at], call.version, noAborts),
+      };
       if (session?.tells(one, partition) === false) return;
       const { topic, topicId } = one;
       const key = topic + topicId;
@@ -171,6 +175,7 @@ async function read(
     readonly minBytes: number;
     readonly maxBytes: number;
     readonly rackId: string;
+    readonly isolationLevel: number;
   },
   call: Call,
 ): Promise<readonly Outcome[] | Refusal> {
@@ -199,6 +204,7 @@ async function read(
   const asked = {
     ...(isFollower ? { consistency: "local" as const } : {}),
     positions,
+    isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
     maxBytes: limit.maxBytes,
     maxWaitMs,
@@ -245,7 +251,7 @@ type Asked = Parameters<Call["services"]["records"]["fetch"]>[0];
 const bytesOf = ({ batches }: FetchedPartition): number =>
   batches.reduce((sum, { length }) => sum + length, 0);
 
-function told(outcome: Outcome, version: number) {
+function told(outcome: Outcome, version: number, noAborts: readonly never[] | null) {
   const none = { highWatermark: -1, abortedTransactions: [], records: [] };
   if ("error" in outcome) return { errorCode: outcome.error, ...none };
   if ("preferredReadReplica" in outcome) {
@@ -268,7 +274,7 @@ function told(outcome: Outcome, version: number) {
     highWatermark,
     lastStableOffset,
     logStartOffset,
-    abortedTransactions: null,
+    abortedTransactions: outcome.aborted ?? noAborts,
     records,
   };
 }

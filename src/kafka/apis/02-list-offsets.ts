@@ -2,7 +2,7 @@
 
 import type { FoundOffset, OffsetSpec } from "../../broker/broker.ts";
 import { api } from "../api.ts";
-import type { RefusedAt } from "../records.ts";
+import { isolationOf, type RefusedAt } from "../records.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { array, int16, int32, int64, int8, string } from "../../schema/field.ts";
 
@@ -37,8 +37,9 @@ export const listOffsets = api({
       }),
     }),
   },
-  handle: async ({ topics }, call) => ({
+  handle: async ({ topics, isolationLevel }, call) => ({
     topics: await call.each(topics, async ({ name, partitions }) => {
+      const isolation = isolationOf(isolationLevel);
       const mayRead = call.may("describe", { type: "topic", name });
       return {
         name,
@@ -47,10 +48,10 @@ export const listOffsets = api({
           const { records } = call.services;
           const of = { topic: name, partition: partitionIndex };
           if (timestamp === largest)
-            return { partitionIndex, ...told(await records.largestTimestamp(of)) };
+            return { partitionIndex, ...told(await records.largestTimestamp(of, isolation)) };
           const at = specOf(timestamp);
           if (at === null) return { partitionIndex, errorCode: 0 };
-          const [found] = await records.listOffsets([{ ...of, at }]);
+          const [found] = await records.listOffsets([{ ...of, at }], isolation);
           return { partitionIndex, ...told(found) };
         }),
       };

@@ -1,7 +1,8 @@
 // How far a group has read.
 
+import type { AnswerOf, RequestOf } from "../../broker/groups.ts";
 import { codes } from "../../errors.ts";
-import { api } from "../api.ts";
+import { api, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
@@ -38,38 +39,58 @@ export const offsetCommit = api({
       partitions: array({ partitionIndex: int32(), errorCode: int16() }),
     }),
   },
-  handle: async (request, call) => {
-    const { groupId, memberId, groupInstanceId: instanceId, topics } = request;
-    if (!call.may("read", { type: "group", name: groupId }))
-      return { topics: topics.map((one) => refused(one, errorCodes.groupAuthorizationFailed)) };
-    const found = topics.map((one) => ({ one, of: topicOf(one, call) }));
-    const answer = await call.services.groups.ask({
-      kind: "commitOffsets",
-      groupId,
-      memberId,
-      generation: request.generationIdOrMemberEpoch,
-      instanceId,
-      knowsEpochs: call.version >= 9,
-      topics: found.flatMap(({ one, of }) =>
-        "errorCode" in of ? [] : [{ ...of, ...offsets(one) }],
-      ),
-    });
-    const outcomes = answer.ok ? [...answer.topics] : [];
-    return {
-      topics: found.map(({ one, of }) => {
-        if ("errorCode" in of) return refused(one, of.errorCode);
-        if (!answer.ok) return refused(one, groupErrorCode(answer));
-        const partitions = outcomes.shift()?.partitions ?? [];
-        return {
-          ...one,
-          partitions: partitions.map(({ partition: partitionIndex, code }) => {
-            return { partitionIndex, errorCode: code === null ? 0 : codes[code].kafka };
-          }),
-        };
+  handle: (request, call) =>
+    answerCommit(request, call, (commit) =>
+      call.services.groups.ask({
+        kind: "commitOffsets",
+        ...commit,
+        knowsEpochs: call.version >= 9,
       }),
-    };
-  },
+    ),
 });
+
+interface CommitRequest {
+  readonly groupId: string;
+  readonly memberId: string;
+  readonly generationIdOrMemberEpoch: number;
+  readonly groupInstanceId: string | null;
+  readonly topics: readonly Asked[];
+}
+
+type Commit = Omit<RequestOf<"commitOffsets">, "kind" | "knowsEpochs">;
+
+/** Hands to `commit` what the caller may commit, and tells what became of each partition. */
+export async function answerCommit(
+  request: CommitRequest,
+  call: Call,
+  commit: (allowed: Commit) => Promise<AnswerOf<"commitOffsets">>,
+) {
+  const { groupId, memberId, groupInstanceId: instanceId, topics } = request;
+  if (!call.may("read", { type: "group", name: groupId }))
+    return { topics: topics.map((one) => refused(one, errorCodes.groupAuthorizationFailed)) };
+  const found = topics.map((one) => ({ one, of: topicOf(one, call) }));
+  const answer = await commit({
+    groupId,
+    memberId,
+    generation: request.generationIdOrMemberEpoch,
+    instanceId,
+    topics: found.flatMap(({ one, of }) => ("errorCode" in of ? [] : [{ ...of, ...offsets(one) }])),
+  });
+  const outcomes = answer.ok ? [...answer.topics] : [];
+  return {
+    topics: found.map(({ one, of }) => {
+      if ("errorCode" in of) return refused(one, of.errorCode);
+      if (!answer.ok) return refused(one, groupErrorCode(answer));
+      const partitions = outcomes.shift()?.partitions ?? [];
+      return {
+        ...one,
+        partitions: partitions.map(({ partition: partitionIndex, code }) => {
+          return { partitionIndex, errorCode: code === null ? 0 : codes[code].kafka };
+        }),
+      };
+    }),
+  };
+}
 
 type Asked = Read<typeof asked>;
 

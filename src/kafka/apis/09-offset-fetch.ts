@@ -1,6 +1,6 @@
 // Where groups go on reading. Version 8 asks for many groups at once and has a shape of its own.
 
-import type { OfTopic } from "../../broker/groups.ts";
+import type { FetchedOffset, OfTopic } from "../../broker/groups.ts";
 import { api, type Call } from "../api.ts";
 import { distinct, distinctPartitions } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
@@ -67,17 +67,17 @@ export const offsetFetch = api({
       { from: 8, default: [] },
     ),
   },
-  handle: async ({ groupId, topics, groups }, call) => {
+  handle: async ({ groupId, topics, groups, requireStable }, call) => {
     if (call.version >= 8)
       return {
         groups: await call.each(
           distinct(groups, (one) => one.groupId),
-          (one) => offsetsOf(one, call),
+          (one) => offsetsOf({ ...one, requireStable }, call),
         ),
       };
     const wanted = topics?.map((one) => ({ ...one, topicId: noUuid })) ?? null;
     const found = await offsetsOf(
-      { groupId, memberId: null, memberEpoch: -1, topics: wanted },
+      { groupId, memberId: null, memberEpoch: -1, topics: wanted, requireStable },
       call,
     );
     // Version 1 has no other place for an error of the whole group.
@@ -86,10 +86,11 @@ export const offsetFetch = api({
   },
 });
 
-type WantedGroup = Read<typeof wantedGroup>;
+type WantedGroup = Read<typeof wantedGroup> & { readonly requireStable: boolean };
 type WantedTopic = Read<typeof wantedTopic>;
 
-async function offsetsOf({ groupId, memberId, memberEpoch, topics }: WantedGroup, call: Call) {
+async function offsetsOf(wanted: WantedGroup, call: Call) {
+  const { groupId, memberId, memberEpoch, topics } = wanted;
   const none = { groupId, topics: [] };
   if (!call.may("describe", { type: "group", name: groupId }))
     return { ...none, errorCode: errorCodes.groupAuthorizationFailed };
@@ -109,8 +110,12 @@ async function offsetsOf({ groupId, memberId, memberEpoch, topics }: WantedGroup
   const mayRead = ({ topic }: { readonly topic: string }): boolean =>
     call.may("read", { type: "topic", name: topic });
   if (found === null)
-    return { groupId, topics: answer.topics.filter(mayRead).map(told), errorCode: 0 };
-  const answers = answer.topics.map(told);
+    return {
+      groupId,
+      topics: answer.topics.filter(mayRead).map((one) => told(one, wanted)),
+      errorCode: 0,
+    };
+  const answers = answer.topics.map((one) => told(one, wanted));
   return {
     groupId,
     topics: found.flatMap(({ one, of }) => {
@@ -122,14 +127,17 @@ async function offsetsOf({ groupId, memberId, memberEpoch, topics }: WantedGroup
   };
 }
 
-interface Committed {
-  readonly partition: number;
-  readonly offset: number;
-  readonly leaderEpoch: number;
-  readonly metadata: string;
-}
+const unstable = {
+  committedOffset: -1,
+  committedLeaderEpoch: -1,
+  metadata: "",
+  errorCode: errorCodes.unstableOffsetCommit,
+};
 
-function told({ topic: name, topicId, partitions }: OfTopic<Committed>) {
+function told(
+  { topic: name, topicId, partitions }: OfTopic<FetchedOffset>,
+  { requireStable }: WantedGroup,
+) {
   return {
     name,
     topicId,
@@ -139,6 +147,7 @@ function told({ topic: name, topicId, partitions }: OfTopic<Committed>) {
       committedLeaderEpoch: one.leaderEpoch,
       metadata: one.metadata,
       errorCode: 0,
+      ...(requireStable && one.isUnstable && unstable),
     })),
   };
 }

@@ -1,5 +1,6 @@
-// Which node coordinates a group.
+// Which node coordinates a group, or a transactional id.
 
+import { codes } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
@@ -41,20 +42,36 @@ export const findCoordinator = api({
   },
 });
 
-const groupKeys = 0;
+/** By the request's key type. */
+const kinds = [
+  { type: "group", verbs: "groups", denied: errorCodes.groupAuthorizationFailed },
+  {
+    type: "transactional_id",
+    verbs: "transactions",
+    denied: errorCodes.transactionalIdAuthorizationFailed,
+  },
+] as const;
 const nobody = { nodeId: -1, host: "", port: -1 };
 
 async function find(key: string, keyType: number, call: Call) {
   const refused = (errorCode: number, errorMessage: string) => {
     return { key, ...nobody, errorCode, errorMessage };
   };
-  if (keyType !== groupKeys)
-    return refused(errorCodes.transactionalIdAuthorizationFailed, "Only groups have coordinators");
-  if (!call.may("describe", { type: "group", name: key }))
-    return refused(errorCodes.groupAuthorizationFailed, `Not authorized for group ${key}`);
+  if (keyType !== 0 && keyType !== 1)
+    return refused(errorCodes.invalidRequest, "Only groups and transactions have coordinators");
+  const { type, verbs, denied } = kinds[keyType];
+  if (!call.may("describe", { type, name: key }))
+    return refused(denied, `Not authorized for ${key}`);
   const { services, reachedAt } = call;
-  const found = await services.groups.coordinatorOf(key);
-  if (!found.ok) return refused(groupErrorCode(found), found.detail);
+  const found = await services.broker[verbs].coordinatorOf(key);
+  if (!found.ok) {
+    // The one error of this request after which every client tries again.
+    const isLater = codes[found.code].retryable;
+    return refused(
+      isLater ? errorCodes.coordinatorNotAvailable : groupErrorCode(found),
+      found.detail,
+    );
+  }
   const { isGateway, nodeId: own } = services.addresses;
   const nodeId = isGateway ? own : found.nodeId;
   const address = services.addresses.all(reachedAt).find((one) => one.nodeId === nodeId);

@@ -42,25 +42,31 @@ export const apiVersions = api({
       (nodeId !== -1 && nodeId !== services.addresses.nodeId) ||
       (clusterId !== null && clusterId !== here.clusterId);
     if (isMistaken) return { errorCode: errorCodes.rebootstrapRequired, apiKeys: [] };
+    const hasTransactions = services.broker.transactions.isEnabled;
+    const told = features.slice(0, hasTransactions ? undefined : 1);
     return {
       errorCode: 0,
-      apiKeys: keysOf(apis),
+      apiKeys: keysOf(apis.filter(({ key }) => hasTransactions || !transactionKeys.has(key))),
       // Version 3 cannot say that a feature may be off (KAFKA-17011).
-      supportedFeatures: features.map((name) => {
-        return { name, minVersion: version < 4 ? 1 : 0, maxVersion: 1 };
+      supportedFeatures: told.map(({ name, level }) => {
+        return { name, minVersion: version < 4 ? 1 : 0, maxVersion: level };
       }),
-      finalizedFeaturesEpoch,
-      finalizedFeatures: features.map((name) => {
-        return { name, maxVersionLevel: 1, minVersionLevel: 1 };
+      // Rises with every feature: clients pass over what is not newer than the last that they saw.
+      finalizedFeaturesEpoch: told.length,
+      finalizedFeatures: told.map(({ name, level }) => {
+        return { name, maxVersionLevel: level, minVersionLevel: level };
       }),
     };
   },
 });
 
-/** Kafka's word for consumer groups in the protocol of KIP-848. */
-const features = ["group.version"];
-/** Rises with every change of the features: clients pass over what is not newer than the last that they saw. */
-const finalizedFeaturesEpoch = 1;
+/** In the order in which they came: consumer groups of KIP-848, transactions of KIP-890. */
+const features = [
+  { name: "group.version", level: 1 },
+  { name: "transaction.version", level: 2 },
+];
+/** Told once the cluster's level has transactions, so that every node of a half-upgraded cluster answers alike. */
+const transactionKeys: ReadonlySet<number> = new Set([24, 25, 26, 27, 28, 65, 66]);
 
 const isPlain = (text: string): boolean =>
   /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/.test(text);

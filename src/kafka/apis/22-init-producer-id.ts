@@ -1,8 +1,9 @@
-// A producer id for an idempotent producer. Transactional ones are not advertised yet.
+// A producer id for an idempotent producer; for a transactional one also its next epoch, which fences the instance before.
 
 import { theCluster } from "../../authorize.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
+import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
 import { bool, int16, int32, int64, string } from "../../schema/field.ts";
 
 export const initProducerId = api({
@@ -26,21 +27,26 @@ export const initProducerId = api({
     ongoingTxnProducerId: int64({ from: 6, default: -1 }),
     ongoingTxnProducerEpoch: int16({ from: 6, default: -1 }),
   },
-  handle: async ({ transactionalId }, call) => {
-    if (transactionalId !== null)
-      return {
-        errorCode: errorCodes.transactionalIdAuthorizationFailed,
-        producerId: -1,
-        producerEpoch: -1,
-      };
-    if (!call.may("idempotent_write", theCluster))
-      return {
-        errorCode: errorCodes.clusterAuthorizationFailed,
-        producerId: -1,
-        producerEpoch: -1,
-      };
-    const made = await call.services.records.initProducerId();
-    if (!made.ok) return { errorCode: errorCode(made), producerId: -1, producerEpoch: -1 };
-    return { errorCode: 0, producerId: made.producerId, producerEpoch: made.epoch };
+  handle: async (request, call) => {
+    const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request;
+    const { broker, records, where } = call.services;
+    if (transactionalId === null) {
+      if (!call.may("idempotent_write", theCluster))
+        return refused(errorCodes.clusterAuthorizationFailed);
+      const made = await records.initProducerId();
+      if (!made.ok) return refused(errorCode(made));
+      return { errorCode: 0, producerId: made.producerId, producerEpoch: made.epoch };
+    }
+    // As Kafka answers while transaction.two.phase.commit.enable is false, its default.
+    if (request.enable2Pc) return refused(errorCodes.transactionalIdAuthorizationFailed);
+    if (request.keepPreparedTxn) return refused(errorCodes.unsupportedVersion);
+    if ((producerId === -1) !== (producerEpoch === -1)) return refused(errorCodes.invalidRequest);
+    const current = producerId === -1 ? null : { producerId, producerEpoch };
+    const next =
+      refuseWriter(call, transactionalId) ??
+      (await broker.transactions.init({ transactionalId, timeoutMs, current }, where));
+    return next.ok ? { ...next, errorCode: 0 } : refused(transactionErrorCode(next, call, 4));
   },
 });
+
+const refused = (code: number) => ({ errorCode: code, producerId: -1, producerEpoch: -1 });

@@ -51,13 +51,13 @@ async function producersOf(name: string, partition: number, { services, ...call 
   const found = await services.records.producers(name, partition);
   if (!found.ok)
     return { errorCode: errorCode(found), errorMessage: found.detail, activeProducers: [] };
-  const activeProducers = found.producers.map(({ producerId, epoch, lastSequence, time }) => ({
-    producerId,
-    producerEpoch: epoch,
-    lastSequence,
-    lastTimestamp: time,
-    // No transaction was ever ended here.
-    coordinatorEpoch: -1,
+  const activeProducers = found.producers.map((one) => ({
+    producerId: one.producerId,
+    producerEpoch: one.epoch,
+    lastSequence: one.lastSequence,
+    lastTimestamp: one.time,
+    coordinatorEpoch: one.coordinatorEpoch,
+    currentTxnStartOffset: one.transactionOffset,
   }));
   return { errorCode: 0, activeProducers };
 }

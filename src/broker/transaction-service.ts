@@ -1,0 +1,130 @@
+// The verbs of transactions on one node: each finds its coordinator, and asks it.
+//
+// Promise: nothing of a transaction is written before the cluster's level has them; a request whose fate is unknown is sent
+// again only where that changes nothing. Left to others: what is decided (src/transactions), markers
+// (transaction-markers.ts).
+
+import { refuse, type Refusal } from "../errors.ts";
+import type { Levels } from "../levels.ts";
+import { noSerial } from "../partition/transaction-rules.ts";
+import type { AnswerOf, RequestKind, RequestOf } from "../transactions/requests.ts";
+import type { TopicPartitions } from "../transactions/transaction-record.ts";
+import type { Where } from "./broker.ts";
+import {
+  askCoordinator,
+  askEveryCoordinator,
+  coordinatorOf,
+  groupVerbs,
+  logOf,
+  offsetsTopic,
+  partitionOfKey,
+  transactionsTopic,
+  type CoordinatorsParts,
+} from "./coordinators.ts";
+import { verbs } from "./partition-verbs.ts";
+import type { AddedPartitions, TransactionVerbs } from "./transactions.ts";
+import { unknownPartition } from "./unknown-names.ts";
+
+interface TransactionParts extends CoordinatorsParts {
+  readonly levels: Levels;
+}
+
+export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
+  const groups = groupVerbs(parts);
+  return {
+    get isEnabled() {
+      return refuseLevel(parts) === null;
+    },
+    init: (request, where) => ask(parts, { kind: "init", ...request }, where),
+    addPartitions: (request, where) => addPartitions(parts, request, where),
+    async commitOffsets(of, commit, where = "anywhere") {
+      const { producerId, producerEpoch, version } = of;
+      const { groupId } = commit;
+      const added = await addPartitions(parts, { ...of, groupId, verifyOnly: version === 1 });
+      if (!added.ok) return added;
+      const transaction = { producerId, producerEpoch, version, serial: added.serial };
+      return await groups.ask({ kind: "commitOffsets", ...commit, transaction }, { where });
+    },
+    end: (request, where) => ask(parts, { kind: "end", ...request }, where),
+    describe: (transactionalId, where) => ask(parts, { kind: "describe", transactionalId }, where),
+    async list(where = "anywhere") {
+      const request: RequestOf<"list"> = { kind: "list", transactionalId: "" };
+      const told = await askEveryCoordinator<Extract<AnswerOf<"list">, { ok: true }>>(
+        parts.topics.byName(transactionsTopic),
+        request,
+        where,
+      );
+      return "ok" in told ? told : told.flatMap(({ transactions }) => transactions);
+    },
+    coordinatorOf: async (id) =>
+      refuseLevel(parts) ?? (await coordinatorOf(parts, transactionsTopic, id)),
+    async writeMarker({ topic, partition }, marker, where) {
+      if (marker.producerId < 0 || marker.producerEpoch < 0)
+        return refuse("invalid_request", "A marker needs a producer id and an epoch of 0 or more");
+      const log = parts.topics.byName(topic)?.log(partition) ?? null;
+      if (log === null) return unknownPartition(topic, partition);
+      const refusal = refuseLevel(parts) ?? (await log.admits(where));
+      return refusal ?? (await log.atLeader(verbs.endTransaction, { ...marker, serial: noSerial }));
+    },
+  };
+}
+
+async function addPartitions(
+  parts: TransactionParts,
+  request: AddedPartitions,
+  where?: Where,
+): Promise<AnswerOf<"addPartitions">> {
+  const { transactionalId, producerId, producerEpoch, version, verifyOnly = false } = request;
+  const topics = await topicsOf(parts, request);
+  if ("ok" in topics) return topics;
+  const who = { transactionalId, producerId, producerEpoch, version };
+  return await ask(parts, { kind: "addPartitions", ...who, topics, verifyOnly }, where);
+}
+
+async function topicsOf(
+  { topics, admin }: TransactionParts,
+  { partitions = [], groupId }: AddedPartitions,
+): Promise<readonly TopicPartitions[] | Refusal> {
+  const found: TopicPartitions[] = [];
+  for (const [name, places] of Map.groupBy(partitions, ({ topic }) => topic)) {
+    const topic = topics.byName(name);
+    const own = [...new Set(places.map(({ partition }) => partition))];
+    const unknown = own.find((partition) => topic?.has(partition) !== true);
+    if (unknown !== undefined) return unknownPartition(name, unknown);
+    found.push({ topic: name, topicId: topic!.view.topicId, partitions: own });
+  }
+  if (groupId === undefined) return found;
+  const offsets = topics.byName(offsetsTopic) ?? (await admin.internal(offsetsTopic));
+  if ("ok" in offsets) return offsets;
+  const { name: topic, topicId } = offsets.view;
+  return [...found, { topic, topicId, partitions: [partitionOfKey(offsets, groupId)] }];
+}
+
+async function ask<K extends RequestKind>(
+  parts: TransactionParts,
+  request: RequestOf<K>,
+  where: Where = "anywhere",
+): Promise<AnswerOf<K>> {
+  const log =
+    refuseLevel(parts) ?? (await logOf(parts, transactionsTopic, request.transactionalId));
+  if ("ok" in log) return log;
+  return await askCoordinator(log, { request, changesNothing: isRepeatable(request) }, where);
+}
+
+/** A second `init` fences the first, and a second `end` of version 1 may meet the next transaction. */
+function isRepeatable({
+  kind,
+  version,
+}: {
+  readonly kind: RequestKind;
+  readonly version?: number;
+}): boolean {
+  return kind === "end" ? version === 2 : kind !== "init";
+}
+
+function refuseLevel({ levels }: TransactionParts): Refusal | null {
+  if (levels.writes("transactions", 2)) return null;
+  const detail =
+    "Transactions need every node to be upgraded: rivulet cluster upgrade tells what is left";
+  return refuse("unsupported_version", detail);
+}

@@ -1,0 +1,54 @@
+// Batches of a transaction on their way to partitions: one question to the coordinator for all of a request.
+//
+// Promise: nobody is asked about a partition that is led here and has the transaction open. Where the coordinator cannot be
+// asked, a batch goes on without a verification: its partition refuses it, and so knows to refuse those behind it too
+// (partition/refused-batches.ts). Left to others: the order of batches (produce.ts).
+
+import { codes, refuse, type Refusal } from "../errors.ts";
+import type { Verification } from "../partition/transaction-rules.ts";
+import { inspectBatch } from "../records/batch-layout.ts";
+import type { PartitionAppend, ProduceRequest } from "./broker.ts";
+import type { PartitionLog } from "./partition-log.ts";
+import type { Topics } from "./topics.ts";
+import type { Producer, TransactionVerbs } from "./transactions.ts";
+
+export interface Verified {
+  readonly ok: true;
+  readonly verification: Verification | undefined;
+  /** For which it holds: the topic may be deleted and made anew meanwhile. */
+  readonly logs: ReadonlySet<PartitionLog>;
+}
+
+/** null: no batch of the request needs it. Never rejects. */
+export function verifyProduce(
+  { topics, transactions }: { readonly topics: Topics; readonly transactions: TransactionVerbs },
+  { appends, transaction }: ProduceRequest,
+): Promise<Verified | Refusal> | null {
+  if (transaction === undefined) return null;
+  const unverified = new Map<PartitionLog, PartitionAppend>();
+  let producer: Producer | null = null;
+  for (const append of appends) {
+    const header = inspectBatch(append.batch.bytes);
+    const topic = topics.byName(append.topic);
+    const log = topic === null || topic.isInternal ? null : topic.log(append.partition);
+    if (!header.ok || !header.transactional || log === null) continue;
+    const { producerId, producerEpoch } = header;
+    producer ??= { producerId, producerEpoch };
+    if (producer.producerId !== producerId || producer.producerEpoch !== producerEpoch)
+      return Promise.resolve(twoProducers);
+    if (log.here?.isInTransaction(producerId, producerEpoch) !== true) unverified.set(log, append);
+  }
+  if (producer === null || unverified.size === 0) return null;
+  const { version } = transaction;
+  const asked = { partitions: [...unverified.values()], verifyOnly: version === 1 };
+  const logs = new Set(unverified.keys());
+  return transactions.addPartitions({ ...transaction, ...producer, ...asked }).then((added) => {
+    if (added.ok) return { ok: true, verification: { serial: added.serial, version }, logs };
+    return codes[added.code].retryable ? { ok: true, verification: undefined, logs } : added;
+  });
+}
+
+const twoProducers = refuse(
+  "invalid_record",
+  "The batches of a transaction must name one producer id and epoch",
+);

@@ -1,0 +1,70 @@
+// Transactions as the doors call them: any node takes any request and finds who coordinates the transactional id.
+//
+//   init ------> records.produce({ transaction }) ... commitOffsets ... ------> end --> the next transaction
+//   producer     in version 2 both add their partitions by themselves          answers with its producer
+
+import type { Refusal } from "../errors.ts";
+import type { TransactionMarker } from "../partition/transaction-rules.ts";
+import type {
+  AnswerOf,
+  ListedTransaction,
+  Producer,
+  RequestOf,
+  TransactionVersion,
+} from "../transactions/requests.ts";
+import type { Where } from "./broker.ts";
+import type { AnswerOf as GroupAnswer, RequestOf as GroupRequest } from "./groups.ts";
+
+export type { ListedTransaction, Producer, TransactionVersion };
+
+/** In whose transaction something is written. */
+export interface InTransaction {
+  readonly transactionalId: string;
+  readonly version: TransactionVersion;
+}
+
+export interface TopicPartition {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface AddedPartitions extends InTransaction, Producer {
+  readonly partitions?: readonly TopicPartition[];
+  /** Adds the partition that holds this group's offsets. */
+  readonly groupId?: string;
+  /** Adds nothing: transaction_abortable unless all of them belong to the open transaction. */
+  readonly verifyOnly?: boolean;
+}
+
+/** `where` is about the coordinator that decides, "anywhere" when left out. Requests, answers and their refusals are
+ *  described in transactions/requests.ts; all are refused with unsupported_version unless `isEnabled`. Nothing rejects. */
+export interface TransactionVerbs {
+  /** The cluster's level has transactions. */
+  readonly isEnabled: boolean;
+  init(request: Omit<RequestOf<"init">, "kind">, where?: Where): Promise<AnswerOf<"init">>;
+  /** All of them or none, in one record. Refuses also unknown_topic_or_partition. */
+  addPartitions(request: AddedPartitions, where?: Where): Promise<AnswerOf<"addPartitions">>;
+  /** A group's offsets, which count when the transaction commits; `where` is about the group's coordinator. */
+  commitOffsets(
+    transaction: InTransaction & Producer,
+    commit: Omit<GroupRequest<"commitOffsets">, "kind" | "transaction">,
+    where?: Where,
+  ): Promise<GroupAnswer<"commitOffsets">>;
+  /** In version 2 it may be asked again whatever came of it. */
+  end(request: Omit<RequestOf<"end">, "kind">, where?: Where): Promise<AnswerOf<"end">>;
+
+  describe(transactionalId: string, where?: Where): Promise<AnswerOf<"describe">>;
+  /** "here": those that this node coordinates. */
+  list(where?: Where): Promise<readonly ListedTransaction[] | Refusal>;
+  /** The node that coordinates the id; its partition's leader is elected when there is none. */
+  coordinatorOf(
+    transactionalId: string,
+  ): Promise<{ readonly ok: true; readonly nodeId: number } | Refusal>;
+  /** An administrator ends what a producer has open in one partition, whatever its coordinator knows (KIP-664). Refuses
+   *  invalid_producer_epoch, transaction_coordinator_fenced, and as appends do. */
+  writeMarker(
+    place: TopicPartition,
+    marker: Omit<TransactionMarker, "serial">,
+    where?: Where,
+  ): Promise<{ readonly ok: true } | Refusal>;
+}

@@ -1,0 +1,81 @@
+// Offsets that were committed in a transaction, until its marker comes (KIP-447).
+//
+//   log       orders-0: 10 by producer 7 | orders-1: 20 by producer 7 | orders-1: 25 | commit of producer 7
+//   pending   orders-0                     orders-0, orders-1           orders-0       none: 10 and 25 stand
+//
+// Promise: of two records about one partition the later in the log wins, whenever their markers come; a marker clears its
+// producer's offsets, whatever became of their groups. Cost: a walk over all that are pending in this partition of the log,
+// and nothing while there are none. Left to others: who may commit (offset-requests.ts).
+
+import type { Outcome, ReadStates, Source, States } from "../coordinator/machine.ts";
+import { applyRecords, pendingKey, type GroupState, type OffsetRecord } from "./group-state.ts";
+import type { GroupRecord } from "./record-types.ts";
+
+/** Of all groups, in the order of the log. */
+export function pendingOffsets(states: ReadStates<GroupState>): readonly OffsetRecord[] {
+  const state = states.get(pendingKey);
+  return state?.type === "pending" ? state.records : [];
+}
+
+/** Tells whether a transaction has yet to decide an offset of the group. */
+export function pendingOf(
+  states: ReadStates<GroupState>,
+  group: string,
+): (topic: string, partition: number) => boolean {
+  const own = pendingOffsets(states).filter(({ key }) => key.group === group);
+  if (own.length === 0) return () => false;
+  const places = new Set(own.map(placeOf));
+  return (topic, partition) => places.has(placeOf({ key: { group, topic, partition } }));
+}
+
+/** Folds one batch: offsets of a transaction are put aside, other records are applied. */
+export function applyBatch(
+  states: States<GroupState>,
+  records: readonly GroupRecord[],
+  from: Source,
+): void {
+  const pending = pendingOffsets(states);
+  if (records.every(isTransactional))
+    return setPending(states, [...without(pending, records, ownPlaceOf), ...records]);
+  applyRecords(states, records);
+  // A snapshot's offsets are older than its pending ones, whichever come first.
+  if (pending.length === 0 || from.baseOffset < 0) return;
+  const offsets = records.filter((record) => record.type === "offsetCommit");
+  setPending(states, without(pending, offsets, placeOf));
+}
+
+export function applyMarker(states: States<GroupState>, { producerId, type }: Outcome): void {
+  const committed = new Map<string, OffsetRecord>();
+  const left: OffsetRecord[] = [];
+  for (const record of pendingOffsets(states).toReversed()) {
+    const place = placeOf(record);
+    if (committed.has(place)) continue;
+    if (record.value?.producerId !== producerId) left.push(record);
+    else if (type === "commit") committed.set(place, record);
+  }
+  applyRecords(states, [...committed.values()].reverse());
+  setPending(states, left.reverse());
+}
+
+function isTransactional(record: GroupRecord): record is OffsetRecord {
+  return record.type === "offsetCommit" && record.value !== null && record.value.producerId >= 0;
+}
+
+function without(
+  pending: readonly OffsetRecord[],
+  later: readonly OffsetRecord[],
+  nameOf: (record: OffsetRecord) => string,
+): readonly OffsetRecord[] {
+  const groups = new Set(later.map(({ key }) => key.group));
+  const names = new Set(later.map(nameOf));
+  return pending.filter((record) => !groups.has(record.key.group) || !names.has(nameOf(record)));
+}
+
+function setPending(states: States<GroupState>, records: readonly OffsetRecord[]): void {
+  states.set(pendingKey, records.length === 0 ? undefined : { type: "pending", records });
+}
+
+const placeOf = ({ key }: Pick<OffsetRecord, "key">): string =>
+  `${key.partition}/${key.topic}/${key.group}`;
+const ownPlaceOf = (record: OffsetRecord): string =>
+  `${record.value?.producerId}/${placeOf(record)}`;

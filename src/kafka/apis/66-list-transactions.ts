@@ -1,0 +1,95 @@
+// The transactional ids that a node coordinates; clients ask every node (KIP-664, KIP-994, KIP-1152).
+
+import type { ListedTransaction } from "../../broker/transactions.ts";
+import { refuse, type Refusal } from "../../errors.ts";
+import { api, type Call } from "../api.ts";
+import { groupErrorCode } from "../errors.ts";
+import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
+
+export const listTransactions = api({
+  key: 66,
+  name: "ListTransactions",
+  versions: [0, 2],
+  flexible: 0,
+  request: {
+    stateFilters: list(string()),
+    producerIdFilters: list(int64()),
+    durationFilter: int64({ from: 1, default: -1 }),
+    transactionalIdPattern: string({ from: 2, nullable: 2, default: null }),
+  },
+  response: {
+    throttleTimeMs: int32({ default: 0 }),
+    errorCode: int16(),
+    unknownStateFilters: list(string(), { default: [] }),
+    transactionStates: array(
+      { transactionalId: string(), producerId: int64(), transactionState: string() },
+      { default: [] },
+    ),
+  },
+  handle: async (
+    { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern },
+    call,
+  ) => {
+    const { broker, where, world } = call.services;
+    const [states, producers] = [new Set(stateFilters), new Set(producerIdFilters)];
+    const isWanted = ({
+      transactionalId: name,
+      status,
+      producerId,
+      startTime,
+    }: ListedTransaction) =>
+      (states.size === 0 || states.has(status)) &&
+      (producers.size === 0 || producers.has(producerId)) &&
+      (durationFilter < 0 || world.now() - startTime > durationFilter) &&
+      call.may("describe", { type: "transactional_id", name });
+    const all = await broker.transactions.list(where);
+    const found =
+      "ok" in all ? all : await matching(all.filter(isWanted), transactionalIdPattern ?? "", call);
+    if ("ok" in found) return { errorCode: groupErrorCode(found) };
+    return {
+      errorCode: 0,
+      unknownStateFilters: [...states].filter((state) => !kafkaStates.test(state)),
+      transactionStates: found.map((one) => ({ ...one, transactionState: one.status })),
+    };
+  },
+});
+
+const kafkaStates = /^(Empty|Ongoing|(Prepare|Complete)(Commit|Abort)|PrepareEpochFence|Dead)$/;
+/** Characters of a pattern, and its compiled states: each may be looked at for each character of an id. */
+const patternSizeMax = 200;
+/** Matching gives way to other requests after so long, ms. */
+const sliceMs = 5;
+
+/** In Kafka's dialect, RE2; "": all. */
+async function matching(
+  all: readonly ListedTransaction[],
+  pattern: string,
+  { services: { world }, signal }: Call,
+): Promise<readonly ListedTransaction[] | Refusal> {
+  if (pattern === "") return all;
+  const compiled = await compile(pattern);
+  if (compiled === null)
+    return refuse("invalid_regular_expression", "The pattern is invalid, or too large");
+  const found: ListedTransaction[] = [];
+  let until = world.monotonic() + sliceMs;
+  for (const one of all) {
+    if (compiled.matches(one.transactionalId)) found.push(one);
+    if (world.monotonic() < until) continue;
+    await new Promise<void>((resolve) => world.defer(resolve));
+    if (signal.aborted) break;
+    until = world.monotonic() + sliceMs;
+  }
+  return found;
+}
+
+async function compile(pattern: string) {
+  if (pattern.length > patternSizeMax) return null;
+  const { RE2JS, RE2JSException } = await import("re2js");
+  try {
+    const compiled = RE2JS.compile(pattern);
+    return compiled.programSize() > patternSizeMax ? null : compiled;
+  } catch (thrown) {
+    if (thrown instanceof RE2JSException) return null;
+    throw thrown;
+  }
+}

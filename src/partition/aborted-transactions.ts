@@ -1,0 +1,83 @@
+// Aborted transactions of one partition, found by a batch's producer and offset.
+//
+//   offset     10      11      12        13      14
+//              7: a    9: x    7: abort  7: b    7: commit        { producerId: 7, firstOffset: 10, markerOffset: 12 }
+//
+// Promise: complete for every batch from `completeFrom` on. Left to others: what lies before it (committed-reader.ts).
+
+import { int16At, int64At } from "../bytes/big-endian.ts";
+import { attribute, baseOffsetAt, field } from "../records/batch-layout.ts";
+
+export interface AbortedTransaction {
+  readonly producerId: number;
+  readonly firstOffset: number;
+  readonly markerOffset: number;
+}
+
+export class AbortedTransactions {
+  readonly #all: AbortedTransaction[] = [];
+  readonly #byProducer = new Map<number, AbortedTransaction[]>();
+  #completeFrom: number;
+
+  /** `known`: those of each producer in the order of the log. */
+  constructor(known: Iterable<AbortedTransaction> = [], completeFrom = 0) {
+    for (const aborted of known) this.add(aborted);
+    this.#completeFrom = completeFrom;
+  }
+
+  /** In the order in which they were added. */
+  get all(): readonly AbortedTransaction[] {
+    return this.#all;
+  }
+
+  /** Offset behind the marker of the last one that was forgotten. */
+  get completeFrom(): number {
+    return this.#completeFrom;
+  }
+
+  add(aborted: AbortedTransaction): void {
+    this.#all.push(aborted);
+    const own = this.#byProducer.get(aborted.producerId);
+    if (own === undefined) this.#byProducer.set(aborted.producerId, [aborted]);
+    else own.push(aborted);
+  }
+
+  /** Forgets those whose marker lies before the offset. */
+  forgetBefore(offset: number): void {
+    while (this.#all.length > 0 && this.#all[0].markerOffset < offset) {
+      const { producerId, markerOffset } = this.#all.shift()!;
+      const own = this.#byProducer.get(producerId)!;
+      own.shift();
+      if (own.length === 0) this.#byProducer.delete(producerId);
+      this.#completeFrom = markerOffset + 1;
+    }
+  }
+
+  /** The one to which the batch's records belong; null: they were not aborted. Cost: a binary search. */
+  of(batch: Uint8Array): AbortedTransaction | null {
+    if (!isTransactionData(batch)) return null;
+    const own = this.#byProducer.get(int64At(batch, field.producerId));
+    if (own === undefined) return null;
+    const offset = baseOffsetAt(batch, 0);
+    let [from, to] = [0, own.length];
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      if (own[middle].markerOffset < offset) from = middle + 1;
+      else to = middle;
+    }
+    return from < own.length && own[from].firstOffset <= offset ? own[from] : null;
+  }
+
+  /** Those that have records among the batches, by first offset. No other is listed: a client that is told of one drops all
+   *  that its producer writes until it meets the marker, which compaction may have removed with the records. */
+  among(batches: readonly Uint8Array[]): readonly AbortedTransaction[] {
+    const found = new Set(batches.flatMap((batch) => this.of(batch) ?? []));
+    return [...found].sort((a, b) => a.firstOffset - b.firstOffset);
+  }
+}
+
+/** Records of a transaction, not its marker. */
+export function isTransactionData(batch: Uint8Array): boolean {
+  const { transactional, control } = attribute;
+  return (int16At(batch, field.attributes) & (transactional | control)) === transactional;
+}

@@ -1,0 +1,121 @@
+// Committed reads of one partition: batches below the last stable offset, with the aborted transactions among them.
+//
+//   log start ...... complete from ................ last stable offset ...... high watermark
+//      | aborts are read from the log | aborts are in memory |   a transaction is open   |
+//
+// Promise: no batch of an open transaction is returned, and none of an aborted one without being listed, however many
+// aborts the log holds. Where nothing was aborted it costs what a plain read costs. Left to others: finding batches
+// (reader.ts), leaving the aborted ones out (the broker, or Kafka's clients).
+
+import { int64At } from "../bytes/big-endian.ts";
+import type { Replica } from "../consensus/replica.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
+import { isControlAt, markerAt } from "../records/control-batch.ts";
+import {
+  AbortedTransactions,
+  isTransactionData,
+  type AbortedTransaction,
+} from "./aborted-transactions.ts";
+import type { LogFetch } from "./append.ts";
+import type { PartitionState } from "./partition-state.ts";
+import type { FetchedBatches, Reader } from "./reader.ts";
+
+export interface CommittedReaderParts {
+  readonly replica: Replica;
+  readonly reader: Reader;
+  readonly state: PartitionState;
+}
+
+type Read = FetchedBatches | Refusal;
+
+/** First offset of the oldest open transaction, else the high watermark. While the state is not loaded, a lower bound. */
+export function lastStableOffset(replica: Replica, state: PartitionState): number {
+  const { highWatermark, logStart } = replica;
+  const stable =
+    state.producers.firstOpenOffset ?? (isLoaded(replica) ? highWatermark : state.appliedEnd);
+  return Math.min(highWatermark, Math.max(logStart.offset, stable));
+}
+
+/** Its state has seen all that is committed here. */
+export function isLoaded({ appliedIndex, commitIndex }: Replica): boolean {
+  return appliedIndex >= commitIndex;
+}
+
+export class CommittedReader {
+  readonly #parts: CommittedReaderParts;
+
+  constructor(parts: CommittedReaderParts) {
+    this.#parts = parts;
+  }
+
+  /** As Reader.fetch(). The first one after a start loads the state, without an election. */
+  fetch(from: LogFetch): Read | Promise<Read> {
+    return isLoaded(this.#parts.replica) ? this.#fetch(from) : this.#loadAndFetch(from);
+  }
+
+  async #loadAndFetch(from: LogFetch): Promise<Read> {
+    const { replica } = this.#parts;
+    await replica.load();
+    if (isLoaded(replica) || from.offset < lastStableOffset(replica, this.#parts.state))
+      return await this.#fetch(from);
+    const detail = `Cannot tell what is committed in ${replica.logId}: its state cannot be loaded. Uncommitted reads need none`;
+    return refuse("storage_damaged", detail);
+  }
+
+  #fetch(from: LogFetch): Read | Promise<Read> {
+    const { replica, reader, state } = this.#parts;
+    const read = reader.fetch(from, lastStableOffset(replica, state));
+    return read instanceof Promise
+      ? read.then((late) => this.#withAborted(late, from))
+      : this.#withAborted(read, from);
+  }
+
+  #withAborted(read: Read, from: LogFetch): Read | Promise<Read> {
+    if (!read.ok) return read;
+    const { aborted } = this.#parts.state;
+    if (from.offset < aborted.completeFrom && read.batches.some(isTransactionData))
+      return this.#withForgotten(read, from);
+    return aborted.all.length === 0 ? read : { ...read, aborted: aborted.among(read.batches) };
+  }
+
+  /** The batches are read again behind the scan: of those that compaction has left, the scan has seen the markers. */
+  async #withForgotten(first: FetchedBatches, from: LogFetch): Promise<Read> {
+    const end = nextOffsetAt(first.batches.at(-1)!, 0);
+    first.release();
+    const found = await this.#scan(from.offset, end);
+    if ("ok" in found) return found;
+    const read = await this.#parts.reader.fetch(from, end);
+    return read.ok
+      ? { ...read, aborted: new AbortedTransactions(found).among(read.batches) }
+      : read;
+  }
+
+  /** Reads on until every transaction with a batch before `end` has met its marker. */
+  async #scan(from: number, end: number): Promise<readonly AbortedTransaction[] | Refusal> {
+    const found: AbortedTransaction[] = [];
+    const open = new Map<number, number>();
+    for (let offset = from; offset < end || open.size > 0;) {
+      const read = await this.#parts.reader.fetch({ offset, maxBytes: limits.entryBytesMax });
+      if (!read.ok) return read;
+      for (const batch of read.batches) {
+        const [producerId, at] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
+        const firstOffset = open.get(producerId);
+        if (firstOffset === undefined) {
+          if (at < end && isTransactionData(batch)) open.set(producerId, at);
+        } else if (isControlAt(batch, 0)) {
+          open.delete(producerId);
+          if (markerAt(batch, 0).type === "abort")
+            found.push({ producerId, firstOffset, markerOffset: at });
+        }
+        offset = nextOffsetAt(batch, 0);
+      }
+      read.release();
+      // A new replica has its leader's state before the entries, and compaction may overtake a scan.
+      if (read.batches.length === 0)
+        return refuse("not_leader_or_follower", "Cannot read yet: a marker is not at hand");
+    }
+    return found;
+  }
+}

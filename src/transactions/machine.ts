@@ -1,0 +1,333 @@
+// Transactional ids as a coordinator's machine: requests, timeouts, and markers until every partition has one.
+//
+//   end --> Prepare record --committed--> the answer, and a task: write the markers --markersWritten--> Complete record
+//                                              ^------- those that are left; a new leader: all of them -------/
+//
+// Promise: no marker leaves before its outcome is committed; every transaction ends, whoever dies: a timeout counts from the
+// time in its record. Left to others: the states' rules (transitions.ts), writing markers (broker), log and clock
+// (src/coordinator).
+
+import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import type {
+  ListedTransaction,
+  RequestOf,
+  TransactionAnswer,
+  TransactionRequest,
+} from "./requests.ts";
+import { transactionDefaults, type TransactionSettings } from "./settings.ts";
+import {
+  decodeRecord,
+  encodeRecord,
+  type TopicPartitions,
+  type TransactionRecord,
+  type TransactionState,
+} from "./transaction-record.ts";
+import {
+  addPartitions,
+  completed,
+  countPartitions,
+  end,
+  init,
+  isPrepared,
+  timedOut,
+  type Circumstances,
+  type Transition,
+} from "./transitions.ts";
+
+export interface Transactions {
+  readonly state: TransactionState;
+  readonly record: TransactionRecord;
+  readonly memory: Memory;
+  readonly request: TransactionRequest;
+  readonly answer: TransactionAnswer;
+  readonly task: MarkerTask;
+}
+
+/** Markers to be written; answered by the request markersWritten. */
+export interface MarkerTask extends Pick<
+  TransactionState,
+  "producerId" | "producerEpoch" | "serial" | "topics"
+> {
+  readonly transactionalId: string;
+  readonly type: "commit" | "abort";
+}
+
+interface Memory {
+  /** By transactional id: who waits for its markers. */
+  readonly parked: Map<string, Parked[]>;
+  /** By transactional id: where markers are missing, once some are written. */
+  readonly left: Map<string, readonly TopicPartitions[]>;
+  ids: number;
+  openPartitions: number;
+}
+
+type Change = RequestOf<"init"> | RequestOf<"addPartitions"> | RequestOf<"end">;
+
+interface Parked {
+  readonly ticket: Ticket;
+  readonly request: Change;
+  /** Of an `end` that is decided already. */
+  readonly answer?: TransactionAnswer;
+}
+
+type DeadlineKind = "timeout" | "markers" | "parked" | "sweep";
+
+/** Tombstones of one sweep. */
+const sweptMax = 1_000;
+
+export function transactionMachine(given: {
+  readonly newProducerId: () => number;
+  readonly settings?: Partial<TransactionSettings>;
+}): Machine<Transactions> {
+  const settings = { ...transactionDefaults, ...given.settings };
+  const decided = (
+    at: Moment<Transactions>,
+    rule: (turn: Turn) => void,
+  ): Decision<Transactions> => {
+    const turn = new Turn(at, settings, given.newProducerId);
+    rule(turn);
+    return turn;
+  };
+  return {
+    encode: encodeRecord,
+    decode: decodeRecord,
+    apply(states, records) {
+      for (const { transactionalId, state } of records)
+        states.set(transactionalId, state ?? undefined);
+    },
+    recordsOf: (transactionalId, state) => [{ transactionalId, state }],
+    takeOver(at) {
+      const memory: Memory = { parked: new Map(), left: new Map(), ids: 0, openPartitions: 0 };
+      return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
+    },
+    decide: (request, at, ticket) => decided(at, (turn) => decide(turn, request, ticket)),
+    expire: (name, at) => decided(at, (turn) => expire(turn, name)),
+  };
+}
+
+/** One decision while it is made: what it has written is seen by what it reads next. */
+class Turn implements Decision<Transactions>, Circumstances {
+  readonly records: TransactionRecord[] = [];
+  readonly answers: [Ticket, TransactionAnswer][] = [];
+  readonly immediateAnswers: [Ticket, TransactionAnswer][] = [];
+  readonly deadlines: [string, number][] = [];
+  readonly tasks: MarkerTask[] = [];
+  confirm = false;
+  readonly memory: Memory;
+  readonly time: number;
+  readonly settings: TransactionSettings;
+  readonly newProducerId: () => number;
+  readonly #at: Moment<Transactions>;
+
+  constructor(
+    at: Moment<Transactions>,
+    settings: TransactionSettings,
+    newProducerId: () => number,
+  ) {
+    this.#at = at;
+    this.memory = at.memory;
+    this.time = Math.floor(at.time);
+    this.settings = settings;
+    this.newProducerId = newProducerId;
+  }
+
+  state(id: string): TransactionState | undefined {
+    const written = this.records.at(-1);
+    return written?.transactionalId === id ? (written.state ?? undefined) : this.#at.states.get(id);
+  }
+
+  /** As they were before this decision. */
+  all(): readonly (readonly [id: string, state: TransactionState])[] {
+    const { states } = this.#at;
+    return Array.from(states.keys(), (id) => [id, states.get(id)!]);
+  }
+
+  /** A deadline is never taken back, which costs more than one that comes in vain: expire() looks at the state. */
+  remind(kind: DeadlineKind, id: string, inMs: number): void {
+    this.deadlines.push([`${kind}/${id}`, this.#at.now + inMs]);
+  }
+}
+
+function takeOver(turn: Turn): void {
+  remindOfSweep(turn);
+  for (const [id, state] of turn.all()) {
+    turn.memory.ids += 1;
+    turn.memory.openPartitions += countPartitions(state.topics);
+    if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
+    if (isPrepared(state)) turn.remind("markers", id, 0);
+  }
+}
+
+function decide(turn: Turn, request: TransactionRequest, ticket: Ticket): void {
+  const tell = (answer: TransactionAnswer): void => void turn.answers.push([ticket, answer]);
+  switch (request.kind) {
+    case "init":
+    case "addPartitions":
+    case "end":
+      return change(turn, { request, ticket });
+    case "markersWritten":
+      markersWritten(turn, request);
+      return tell({ ok: true });
+    case "describe":
+      turn.confirm = true;
+      return tell(describe(turn, request));
+    case "list":
+      return tell({ ok: true, transactions: turn.all().map(([id, state]) => listed(id, state)) });
+  }
+}
+
+function change(turn: Turn, { request, ticket }: Parked): void {
+  const { state, answer } = transitionOf(turn, request);
+  if (state !== undefined) write(turn, request.transactionalId, state);
+  if (answer === "later") return park(turn, { request, ticket });
+  if (request.kind === "end" && request.awaitMarkers === true && isPrepared(state))
+    return park(turn, { request, ticket, answer });
+  // A leader that was deposed without hearing of it would fence a living producer, or take an old outcome for the one that
+  // is asked for. An old serial does no harm: partitions refuse it.
+  if (state === undefined && !(answer.ok && request.kind === "addPartitions")) turn.confirm = true;
+  turn.answers.push([ticket, answer]);
+}
+
+function transitionOf(turn: Turn, request: Change): Transition {
+  const before = turn.state(request.transactionalId);
+  if (isPrepared(before)) return { answer: "later" };
+  if (request.kind === "end") return end(before, request, turn);
+  if (request.kind === "init") {
+    const refusal = refuseInit(turn, request);
+    return refusal === null ? init(before, request, turn) : { answer: refusal };
+  }
+  const added = addPartitions(before, request, turn);
+  const refusal = added.state === undefined ? null : refusePartitions(turn, added.state);
+  return refusal === null ? added : { answer: refusal };
+}
+
+function refuseInit(turn: Turn, { transactionalId, timeoutMs }: RequestOf<"init">): Refusal | null {
+  const { idCharsMax, timeoutMsMax, idsMax } = turn.settings;
+  if (transactionalId === "" || transactionalId.length > idCharsMax)
+    return refuse("invalid_request", `A transactional id has 1 to ${idCharsMax} characters`);
+  if (timeoutMs <= 0 || timeoutMs > timeoutMsMax) {
+    const detail = `Transaction timeout must be 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), got ${timeoutMs}`;
+    return refuse("invalid_transaction_timeout", detail);
+  }
+  if (turn.memory.ids < idsMax || turn.state(transactionalId) !== undefined) return null;
+  const detail = `This coordinator has its ${idsMax} transactional ids; unused ones go after transactional.id.expiration.ms`;
+  return refuse("coordinator_not_available", detail);
+}
+
+function refusePartitions(
+  { settings, memory }: Turn,
+  { topics }: TransactionState,
+): Refusal | null {
+  const { partitionsMax, openPartitionsMax } = settings;
+  if (countPartitions(topics) > partitionsMax)
+    return refuse("policy_violation", `A transaction may write to ${partitionsMax} partitions`);
+  if (memory.openPartitions < openPartitionsMax) return null;
+  const detail = `This coordinator has transactions open in ${openPartitionsMax} partitions`;
+  return refuse("coordinator_not_available", detail);
+}
+
+/** Writes the state down, and begins what follows from it. */
+function write(turn: Turn, id: string, state: TransactionState): void {
+  const before = turn.state(id);
+  if (before === undefined) turn.memory.ids += 1;
+  turn.memory.openPartitions += countPartitions(state.topics) - countPartitions(before?.topics);
+  turn.records.push({ transactionalId: id, state: { ...state, updateTime: turn.time } });
+  if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
+  if (isPrepared(state)) sendMarkers(turn, id, state);
+}
+
+function remindOfTimeout(turn: Turn, id: string, { startTime, timeoutMs }: TransactionState): void {
+  turn.remind("timeout", id, Math.max(0, startTime + timeoutMs - turn.time));
+}
+
+function sendMarkers(turn: Turn, transactionalId: string, state: TransactionState): void {
+  const { producerId, producerEpoch, serial, status } = state;
+  const topics = turn.memory.left.get(transactionalId) ?? state.topics;
+  const type = status === "PrepareCommit" ? "commit" : "abort";
+  turn.tasks.push({ transactionalId, producerId, producerEpoch, serial, type, topics });
+}
+
+function markersWritten(turn: Turn, request: RequestOf<"markersWritten">): void {
+  const { transactionalId: id, serial, left } = request;
+  const state = turn.state(id);
+  // A task of an earlier term may come back late.
+  if (state?.serial !== serial || !isPrepared(state)) return;
+  if (left.length > 0) {
+    turn.memory.left.set(id, left);
+    return turn.remind("markers", id, turn.settings.markerRetryMs);
+  }
+  turn.memory.left.delete(id);
+  write(turn, id, completed(state));
+  for (const parked of unpark(turn, id))
+    if (parked.answer?.ok !== true) change(turn, parked);
+    else turn.immediateAnswers.push([parked.ticket, { ...parked.answer, isComplete: true }]);
+}
+
+function park(turn: Turn, parked: Parked): void {
+  const { transactionalId: id } = parked.request;
+  const others = turn.memory.parked.get(id) ?? [];
+  if (others.length >= turn.settings.parkedMax) return giveUp(turn, parked);
+  if (others.length === 0) turn.remind("parked", id, turn.settings.parkedMsMax);
+  turn.memory.parked.set(id, [...others, parked]);
+}
+
+function unpark({ memory }: Turn, id: string): readonly Parked[] {
+  const parked = memory.parked.get(id) ?? [];
+  memory.parked.delete(id);
+  return parked;
+}
+
+function giveUp(turn: Turn, { ticket, request, answer }: Parked): void {
+  const detail = `The markers of the last transaction of ${request.transactionalId} are still being written`;
+  turn.answers.push([ticket, answer ?? refuse("concurrent_transactions", detail)]);
+}
+
+function expire(turn: Turn, name: string): void {
+  const slash = name.indexOf("/");
+  const id = name.slice(slash + 1);
+  const state = turn.state(id);
+  switch (name.slice(0, slash) as DeadlineKind) {
+    case "timeout":
+      if (state?.status === "Ongoing") write(turn, id, timedOut(state, turn));
+      return;
+    case "markers":
+      if (state !== undefined && isPrepared(state)) sendMarkers(turn, id, state);
+      return;
+    case "parked":
+      for (const parked of unpark(turn, id)) giveUp(turn, parked);
+      return;
+    case "sweep":
+      return sweep(turn);
+  }
+}
+
+/** Ids that nobody has used for long go. */
+function sweep(turn: Turn): void {
+  for (const [transactionalId, state] of turn.all()) {
+    const isAtRest = state.status !== "Ongoing" && !isPrepared(state);
+    if (!isAtRest || turn.time - state.updateTime < turn.settings.idExpirationMs) continue;
+    if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
+    turn.records.push({ transactionalId, state: null });
+    turn.memory.ids -= 1;
+  }
+  remindOfSweep(turn);
+}
+
+function remindOfSweep(turn: Turn): void {
+  turn.remind("sweep", "", Math.min(turn.settings.sweepIntervalMs, turn.settings.idExpirationMs));
+}
+
+function describe(turn: Turn, { transactionalId: id }: RequestOf<"describe">): TransactionAnswer {
+  const state = turn.state(id);
+  if (state === undefined)
+    return refuse("transactional_id_not_found", `There is no transactional id ${id}`);
+  const { producerEpoch, timeoutMs } = state;
+  const topics = turn.memory.left.get(id) ?? state.topics;
+  return { ok: true, ...listed(id, state), producerEpoch, timeoutMs, topics };
+}
+
+function listed(transactionalId: string, state: TransactionState): ListedTransaction {
+  const { producerId, status, startTime } = state;
+  return { transactionalId, producerId, status, startTime };
+}

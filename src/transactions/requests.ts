@@ -1,0 +1,85 @@
+// What the coordinator of transactional ids is asked, and what it answers: plain data, for any node passes it on.
+//
+// An answer is what stands here, or a Refusal. While the markers of a transaction are written, its producer's next requests
+// wait, a second at most, and then hear concurrent_transactions.
+
+import type { Refusal } from "../errors.ts";
+import type { Status, TopicPartitions } from "./transaction-record.ts";
+
+export interface Producer {
+  readonly producerId: number;
+  readonly producerEpoch: number;
+}
+
+/** Of the protocol. In 1 a producer adds partitions before it writes and keeps its epoch; in 2 a write adds its
+ *  partition, and every transaction has a new epoch (KIP-890). */
+export type TransactionVersion = 1 | 2;
+
+export interface ListedTransaction {
+  readonly transactionalId: string;
+  readonly producerId: number;
+  readonly status: Status;
+  /** Of its last transaction, ms since the epoch; -1: it had none. */
+  readonly startTime: number;
+}
+
+interface Exchanges {
+  /** Aborts what is open and raises the epoch, which fences whoever had the id. Refuses invalid_transaction_timeout,
+   *  producer_fenced. */
+  init: {
+    request: {
+      readonly timeoutMs: number;
+      /** Who recovers from an error names itself, and is refused if another has come since; null: a new instance. */
+      readonly current: Producer | null;
+    };
+    answer: Producer;
+  };
+  /** Begins a transaction if none is open. Refuses producer_fenced, invalid_producer_id_mapping. */
+  addPartitions: {
+    request: Producer & {
+      readonly topics: readonly TopicPartitions[];
+      readonly version: TransactionVersion;
+      /** Adds nothing: transaction_abortable unless all of them belong to the open transaction. */
+      readonly verifyOnly: boolean;
+    };
+    /** With which partitions take the transaction's first batches. */
+    answer: { readonly serial: number };
+  };
+  /** The outcome is final when it is answered. Refuses as addPartitions does, and invalid_txn_state. */
+  end: {
+    request: Producer & {
+      readonly outcome: "commit" | "abort";
+      readonly version: TransactionVersion;
+      /** The answer waits until every partition has its marker, a second at most. */
+      readonly awaitMarkers?: boolean;
+    };
+    /** Who writes the next transaction; `isComplete`: every partition has its marker. */
+    answer: Producer & { readonly isComplete: boolean };
+  };
+  /** Refuses transactional_id_not_found. */
+  describe: {
+    request: object;
+    answer: ListedTransaction &
+      Producer & { readonly timeoutMs: number; readonly topics: readonly TopicPartitions[] };
+  };
+  /** Of one partition of the log: all that it coordinates. */
+  list: { request: object; answer: { readonly transactions: readonly ListedTransaction[] } };
+  /** The coordinator's own node has tried to write the markers; `left`: where it could not. */
+  markersWritten: {
+    request: { readonly serial: number; readonly left: readonly TopicPartitions[] };
+    answer: object;
+  };
+}
+
+export type RequestKind = keyof Exchanges;
+
+export type RequestOf<K extends RequestKind> = {
+  readonly kind: K;
+  readonly transactionalId: string;
+} & Exchanges[K]["request"];
+
+export type AnswerOf<K extends RequestKind> =
+  Refusal | ({ readonly ok: true } & Exchanges[K]["answer"]);
+
+export type TransactionRequest = { readonly [K in RequestKind]: RequestOf<K> }[RequestKind];
+export type TransactionAnswer = AnswerOf<RequestKind>;

@@ -1,0 +1,110 @@
+// The state of a transactional id, and its record in __transaction_state: Kafka's TransactionLogKey and -Value.
+//
+//   key     int16 0 | transactional id              value   int16 version | fields | tagged fields       null: the id is gone
+//
+// Each record holds the whole state. What only we know stands in tagged fields from 10,000 on, which Kafka passes over.
+// Left to others: which state follows which (transitions.ts).
+
+import type { LogRecord } from "../coordinator/machine.ts";
+import { compileDecoder, compileEncoder, type Encode } from "../schema/compiler.ts";
+import {
+  array,
+  int16,
+  int32,
+  int64,
+  int8,
+  list,
+  string,
+  uuid,
+  type Fields,
+  type Read,
+  type Write,
+} from "../schema/field.ts";
+import { WireReader } from "../schema/wire-reader.ts";
+import { WireWriter } from "../schema/wire-writer.ts";
+
+/** Each stands at Kafka's number for it. */
+const statuses = [
+  "Empty",
+  "Ongoing",
+  "PrepareCommit",
+  "PrepareAbort",
+  "CompleteCommit",
+  "CompleteAbort",
+] as const;
+export type Status = (typeof statuses)[number];
+
+const keyFields = { transactionalId: string() };
+
+const topicFields = {
+  topic: string(),
+  partitions: list(int32()),
+  /** Markers go by it: the name may be another topic's by then. */
+  topicId: uuid({ tag: 10_000 }),
+};
+
+const valueFields = {
+  producerId: int64(),
+  producerEpoch: int16(),
+  timeoutMs: int32(),
+  status: int8(),
+  topics: array(topicFields, { nullable: 0 }),
+  /** Both in ms since the epoch; startTime -1: there was no transaction yet. */
+  updateTime: int64(),
+  startTime: int64(),
+  /** With previousEpoch: who it was before the last raise, so that a repeated request is known; -1: that one is fenced. */
+  previousProducerId: int64({ tag: 0, default: -1 }),
+  /** Takes over when the markers are written, for the epochs are used up; -1: none does. */
+  nextProducerId: int64({ tag: 1, default: -1 }),
+  /** Of the protocol, as the client spoke it last. */
+  version: int16({ tag: 2 }),
+  previousEpoch: int16({ tag: 10_000, default: -1 }),
+  /** Of its newest transaction; each has a larger one (partition/transaction-rules.ts). */
+  serial: int64({ tag: 10_001 }),
+};
+
+export type TopicPartitions = Read<typeof topicFields>;
+
+export interface TransactionState extends Omit<Read<typeof valueFields>, "status" | "topics"> {
+  readonly status: Status;
+  readonly topics: readonly TopicPartitions[];
+}
+
+export interface TransactionRecord {
+  readonly transactionalId: string;
+  readonly state: TransactionState | null;
+}
+
+const keyFormat = { version: 0, isFlexible: false };
+const valueFormat = { version: 1, isFlexible: true };
+const encodeKey = compileEncoder(keyFields, keyFormat);
+const decodeKey = compileDecoder(keyFields, keyFormat);
+const encodeValue = compileEncoder(valueFields, valueFormat);
+const decodeValue = compileDecoder(valueFields, valueFormat);
+
+export function encodeRecord({ transactionalId, state }: TransactionRecord): LogRecord {
+  const key = written(keyFormat.version, encodeKey, { transactionalId });
+  if (state === null) return { key, value: null };
+  const fields = { ...state, status: statuses.indexOf(state.status) };
+  return { key, value: written(valueFormat.version, encodeValue, fields) };
+}
+
+/** null: of a type or version that this program does not know. Throws WireFault for bytes that are no such record. */
+export function decodeRecord({ key, value }: LogRecord): TransactionRecord | null {
+  const ofKey = new WireReader(key);
+  if (ofKey.int16() !== keyFormat.version) return null;
+  const { transactionalId } = decodeKey(ofKey);
+  if (value === null) return { transactionalId, state: null };
+  const ofValue = new WireReader(value);
+  if (ofValue.int16() !== valueFormat.version) return null;
+  const fields = decodeValue(ofValue);
+  const state = { ...fields, status: statuses[fields.status], topics: fields.topics ?? [] };
+  return { transactionalId, state };
+}
+
+function written<F extends Fields>(version: number, encode: Encode<F>, of: Write<F>): Uint8Array {
+  const writer = new WireWriter();
+  writer.int16(version);
+  encode(writer, of);
+  return writer.take()[0];
+}

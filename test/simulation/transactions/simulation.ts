@@ -1,0 +1,188 @@
+// Transactions on whole brokers in virtual time, while coordinators, leaders and clients die.
+//
+//   bun test/simulation/transactions/simulation.ts [SEEDS [FIRST]]
+//
+//   [ clients and faults ] -> [ every client dies, perhaps every node too ] -> [ nobody asks anything ] -> [ judged ]
+//
+// Promise: one seed, one course of events. Every transaction ends by itself, so that committed readers reach the end of every
+// partition at every node, and all of them see the same. Left to others: what they may see (ledger.ts).
+
+import { offsetsTopic, transactionsTopic } from "../../../src/broker/coordinators.ts";
+import { BrokerCluster, type BrokerNode } from "../../broker/broker-cluster.ts";
+import { must } from "../../broker/harness.ts";
+import { fetchOffset, topic } from "../../transactions/writer.ts";
+import { Violation } from "../cluster/violation.ts";
+import { Clients, groupsOf, partitions, timeoutMs, type Reader } from "./clients.ts";
+import { TransactionLedger } from "./ledger.ts";
+
+const producers = [
+  { transactionalId: "one", version: 1 },
+  { transactionalId: "two", version: 2 },
+  { transactionalId: "three", version: 1 },
+] as const;
+const faultsPerSeed = 8;
+
+/** Runs one seed. Throws with the seed in the message when something does not hold. */
+export async function simulateTransactions(seed: number) {
+  try {
+    const cluster = await BrokerCluster.of([3, 3, 4, 1][seed % 4], { seed });
+    return await cluster.until(new Simulation(cluster).run(), 600_000);
+  } catch (error) {
+    throw new Error(`Seed ${seed}: ${String(error)}`, { cause: error });
+  }
+}
+
+class Simulation {
+  readonly #cluster: BrokerCluster;
+  readonly #ledger = new TransactionLedger();
+  readonly #failure = Promise.withResolvers<never>();
+  readonly #clients: Clients;
+  readonly #readers = partitions.flatMap((partition) =>
+    (["leader", "local"] as const).map((consistency): Reader => ({
+      partition,
+      consistency,
+      offset: 0,
+      seen: [],
+    })),
+  );
+
+  constructor(cluster: BrokerCluster) {
+    this.#cluster = cluster;
+    this.#clients = new Clients(cluster, this.#ledger, this.#failure.reject);
+  }
+
+  run() {
+    return Promise.race([this.#run(), this.#failure.promise]);
+  }
+
+  async #run() {
+    const [clients, { world }] = [this.#clients, this.#cluster];
+    must(
+      await this.#cluster.broker(1).topics.create({ name: topic, partitions: partitions.length }),
+    );
+    for (const one of producers) clients.produce(one).catch(this.#failure.reject);
+    for (const one of this.#readers) clients.follow(one).catch(this.#failure.reject);
+    for (let n = 0; n < faultsPerSeed; n += 1) {
+      await clients.sleep(1_500);
+      await this.#fault();
+    }
+    await clients.sleep(3_000);
+    clients.isOver = true;
+    if (world.below(2) === 0) await this.#restart(this.#cluster.nodes);
+    // A request may wait ten seconds for its leader, and begin a transaction then.
+    await new Promise<void>((resolve) => void world.setTimer(15_000 + timeoutMs, resolve));
+    const committed = this.#ledger.judge(await this.#readAll(), await this.#offsets());
+    return { attempts: this.#ledger.attempts.size, committed };
+  }
+
+  /** One fault and its end. */
+  async #fault(): Promise<void> {
+    const { network, nodes } = this.#cluster;
+    const [victim, other] = [this.#pick(nodes), this.#pick(nodes)];
+    const during = async (begin: () => void, end = (): void => network.heal()): Promise<void> => {
+      begin();
+      await this.#clients.sleep(5_000);
+      end();
+    };
+    const link = [victim.nodeId, other.nodeId] as const;
+    await this.#pick([
+      () => this.#restart([victim]),
+      () => this.#restart([victim]),
+      () => this.#restart(nodes),
+      () => during(() => network.isolate(victim.nodeId)),
+      () => during(() => network.cutOneWay(...link)),
+      () =>
+        during(
+          () => network.clog(...link),
+          () => network.unclog(...link),
+        ),
+      () => this.#moveLeaders(victim),
+      () => this.#cutLogs(victim),
+    ])();
+  }
+
+  async #restart(nodes: readonly BrokerNode[]): Promise<void> {
+    for (const node of nodes) node.crash();
+    await this.#clients.sleep(2_000);
+    await Promise.all(nodes.map((node) => node.start()));
+  }
+
+  async #moveLeaders({ broker }: BrokerNode): Promise<void> {
+    for (const { place } of broker.cluster.replicas())
+      if (place !== null)
+        await broker.cluster.transferLeadership(place, this.#pick(this.#cluster.nodes).nodeId);
+  }
+
+  /** Coordinators' states are saved as they are, and what comes back begins from there. */
+  async #cutLogs({ broker }: BrokerNode): Promise<void> {
+    for (const { place } of broker.cluster.replicas())
+      if (place?.topic === offsetsTopic || place?.topic === transactionsTopic)
+        await broker.records.deleteRecords(place.topic, place.partition, -1);
+    await this.#restart([this.#pick(this.#cluster.nodes)]);
+  }
+
+  /** Each reader goes on to the end, and a new one at each node reads all. */
+  async #readAll(): Promise<readonly string[]> {
+    const shown: string[] = [];
+    for (const partition of partitions) {
+      const { nodes } = this.#cluster;
+      const fresh = nodes.map((): Reader => ({
+        partition,
+        consistency: "leader",
+        offset: 0,
+        seen: [],
+      }));
+      const readers = [...fresh, ...this.#readers.filter((one) => one.partition === partition)];
+      for (const [i, reader] of readers.entries()) {
+        await this.#readToEnd(nodes[i % nodes.length], reader);
+        if (reader.seen.join() !== fresh[0].seen.join())
+          throw new Violation("one history", `two readers of partition ${partition} differ`);
+      }
+      shown.push(...fresh[0].seen);
+    }
+    return shown;
+  }
+
+  async #readToEnd({ broker }: BrokerNode, reader: Reader): Promise<void> {
+    for (;;) {
+      const before = reader.offset;
+      const { highWatermark } = must(await this.#clients.readOn(broker, reader));
+      if (reader.offset > before) continue;
+      if (reader.offset === highWatermark) return;
+      throw new Violation(
+        "readers get on",
+        `partition ${reader.partition} hangs at ${before} of ${highWatermark}`,
+      );
+    }
+  }
+
+  async #offsets(): Promise<ReadonlyMap<string, readonly number[]>> {
+    const offsets = new Map<string, readonly number[]>();
+    for (const { transactionalId } of producers) {
+      const asked = groupsOf(transactionalId).map((id) => fetchOffset(this.#cluster.broker(1), id));
+      const told = (await Promise.all(asked)).map((one) => must(one));
+      if (told.some(({ isUnstable }) => isUnstable))
+        throw new Violation("readers get on", `an offset of ${transactionalId} stays pending`);
+      offsets.set(
+        transactionalId,
+        told.map(({ offset }) => Math.max(0, offset)),
+      );
+    }
+    return offsets;
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[this.#cluster.world.below(items.length)];
+  }
+}
+
+if (import.meta.main) {
+  const [seeds = 100, first = 1] = process.argv.slice(2).map(Number);
+  let [attempts, committed] = [0, 0];
+  for (let seed = first; seed < first + seeds; seed += 1) {
+    const result = await simulateTransactions(seed);
+    attempts += result.attempts;
+    committed += result.committed;
+  }
+  console.log(`${seeds} seeds from ${first}: ${attempts} transactions, ${committed} committed`);
+}

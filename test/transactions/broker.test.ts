@@ -1,0 +1,132 @@
+// Transactions through whole brokers, in virtual time: single courses of events that seeds seldom draw.
+
+import { expect, test } from "bun:test";
+import { offsetsTopic, transactionsTopic } from "../../src/broker/coordinators.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
+import { commitOf, fetchOffset, topic, Writer, type Call } from "./writer.ts";
+
+const anywhere = { where: "anywhere" } as const;
+
+async function started(nodes = 1) {
+  const cluster = await BrokerCluster.of(nodes);
+  const call: Call = (ask) => cluster.until(ask(cluster.broker(1)));
+  must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+  const writerOf = async (transactionalId: string): Promise<Writer> => {
+    const writer = new Writer(call, { transactionalId, version: 2 });
+    must(await writer.init());
+    return writer;
+  };
+  const offset = async (): Promise<string> => {
+    await cluster.world.run(100);
+    const told = must(await call((broker) => fetchOffset(broker, "g")));
+    return `${told.offset}${told.isUnstable ? " unstable" : ""}`;
+  };
+  const commit = (n: number) =>
+    call(({ groups }) => groups.ask({ kind: "commitOffsets", ...commitOf("g", n) }, anywhere));
+  const restart = (): Promise<void> => {
+    cluster.node(1).crash();
+    return cluster.until(cluster.node(1).start());
+  };
+  return { cluster, call, writerOf, offset, commit, restart };
+}
+
+test("of two commits of an offset the later in the log wins, whenever their markers come", async () => {
+  const { writerOf, offset, commit } = await started();
+  const [a, b] = [await writerOf("a"), await writerOf("b")];
+  await commit(1);
+  await a.commitOffset("g", 2);
+  expect(await offset()).toBe("1 unstable");
+  await commit(1);
+  await a.end("commit");
+  expect(await offset()).toBe("1");
+  for (const [outcome, wanted] of [
+    ["commit", "4"],
+    ["abort", "3"],
+  ] as const) {
+    await a.commitOffset("g", 3);
+    await b.commitOffset("g", 4);
+    await b.end(outcome);
+    await a.end("commit");
+    expect(await offset()).toBe(wanted);
+  }
+});
+
+test("pending offsets outlive a cut of the log and a restart, and go with their group", async () => {
+  const { call, writerOf, offset, commit, restart } = await started();
+  const [a, b] = [await writerOf("a"), await writerOf("b")];
+  await a.commitOffset("g", 1);
+  await b.commitOffset("g", 2);
+  await a.end("commit");
+  expect(await offset()).toBe("1 unstable");
+  must(
+    await call(({ records }) => records.deleteRecords(offsetsTopic, "g".charCodeAt(0) % 50, -1)),
+  );
+  await restart();
+  await b.end("commit");
+  expect(await offset()).toBe("2");
+  await commit(3);
+  await a.commitOffset("g", 4);
+  must(await call(({ groups }) => groups.ask({ kind: "deleteGroup", groupId: "g" }, anywhere)));
+  await a.end("commit");
+  expect(await offset()).toBe("-1");
+});
+
+test("an offset that comes behind its transaction's marker is refused", async () => {
+  const { call, writerOf, offset } = await started();
+  const a = await writerOf("a");
+  const who = { transactionalId: "a", version: 1, ...a.producer } as const;
+  const { serial } = must(
+    await call(({ transactions }) => transactions.addPartitions({ ...who, groupId: "g" })),
+  );
+  await call(({ transactions }) =>
+    transactions.end({ ...who, outcome: "abort", awaitMarkers: true }),
+  );
+  const late = {
+    kind: "commitOffsets",
+    ...commitOf("g", 1),
+    transaction: { ...who, serial },
+  } as const;
+  expect(await call(({ groups }) => groups.ask(late, anywhere))).toMatchObject({ ok: false });
+  expect(await offset()).toBe("-1");
+});
+
+test("after a restart an open transaction holds up readers, and times out though nobody asks", async () => {
+  const { cluster, writerOf, restart } = await started();
+  await cluster.until(cluster.append(1, topic, ["plain"]));
+  must(await (await writerOf("a")).send("open"));
+  await restart();
+  const latest = () =>
+    cluster.until(cluster.broker(1).records.listOffsets([{ topic, partition: 0, at: "latest" }]));
+  expect(await latest()).toMatchObject([{ offset: 1 }]);
+  await cluster.world.run(61_000);
+  expect(await latest()).toMatchObject([{ offset: 3 }]);
+});
+
+test("a deleted topic needs no marker, and its successor gets none", async () => {
+  const { cluster, call, writerOf } = await started(3);
+  const a = await writerOf("a");
+  must(await a.send("x"));
+  must(await call(({ topics }) => topics.delete(topic)));
+  must(await cluster.until(cluster.broker(1).topics.create({ name: topic })));
+  must(await a.end("commit"));
+  expect(await a.send("y")).toMatchObject({ ok: true, baseOffset: 0 });
+});
+
+test("nothing of a transaction is written before the cluster's level has them", async () => {
+  const { cluster, call } = await started();
+  Object.assign(cluster.node(1).host.levels, {
+    program: { levels: [2, 3], dated: { transactions: 3 } },
+  });
+  const writer = new Writer(call, { transactionalId: "a", version: 2 });
+  writer.producer = { producerId: 1, producerEpoch: 0 };
+  const marker = { ...writer.producer, type: "abort", coordinatorEpoch: 0 } as const;
+  for (const answer of [
+    await writer.init(),
+    await writer.send("x"),
+    await writer.commitOffset("g", 1),
+    await call(({ transactions }) => transactions.writeMarker({ topic, partition: 0 }, marker)),
+  ])
+    expect(answer).toMatchObject({ code: "unsupported_version" });
+  expect(cluster.broker(1).topics.named(transactionsTopic)).toBeNull();
+});
