@@ -39,7 +39,17 @@ export interface TopicWritten {
   readonly partitions: readonly Written[] | null;
 }
 
+/** One record of the last day. */
+export interface PastWrite {
+  readonly topic: string;
+  readonly partition: number;
+  readonly timestamp: number;
+}
+
 export interface StatsVerbs {
+  /** Replaces this node's history by these records, each of its partition's average size: the demo loads an hour at once.
+   *  For clusters whose partitions are counted one by one. */
+  backfill(writes: readonly PastWrite[]): void;
   /** Topics that are not there are left out. Cost: a look at each partition; a call to each leader of those that have no
    *  replica here. */
   ends(topics: readonly string[]): Promise<readonly TopicEnds[]>;
@@ -109,6 +119,17 @@ export class Stats implements StatsVerbs {
 
   close(): void {
     this.#history.stop();
+  }
+
+  backfill(writes: readonly PastWrite[]): void {
+    const { topics, logs } = this.#parts;
+    const byLog = Map.groupBy(writes, (one) => topics.byName(one.topic)?.logId(one.partition));
+    const records = [...byLog].flatMap(([name, own]) => {
+      if (name === undefined) return [];
+      const bytes = logs.bytes(name) / own.length;
+      return own.map(({ timestamp }) => ({ name, timestamp, bytes }));
+    });
+    this.#history.backfill(records);
   }
 
   async ends(names: readonly string[]): Promise<readonly TopicEnds[]> {

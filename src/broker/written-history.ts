@@ -47,7 +47,7 @@ export class WrittenHistory {
   readonly #parts: HistoryParts;
   readonly #series = new Map<string, Series>();
   readonly #seen = new WeakMap<Partition, Seen>();
-  readonly #startedAt: number;
+  #startedAt: number;
   /** Whole seconds since the start that were looked at. */
   #seconds = 0;
   #timer: Timer | null = null;
@@ -65,6 +65,30 @@ export class WrittenHistory {
   /** Begins anew: from now on partitions count in other series. */
   clear(): void {
     this.#series.clear();
+  }
+
+  /** Begins anew, as if it had seen these records come and no others. */
+  backfill(
+    records: readonly {
+      readonly name: string;
+      readonly timestamp: number;
+      readonly bytes: number;
+    }[],
+  ): void {
+    const { world } = this.#parts;
+    const now = world.now();
+    const ageOf = (timestamp: number): number => Math.max(1, Math.ceil((now - timestamp) / 1_000));
+    for (const partition of this.#parts.partitions()) this.#count(partition, this.#seconds);
+    this.clear();
+    this.#seconds = records.reduce((most, { timestamp }) => Math.max(most, ageOf(timestamp)), 0);
+    this.#startedAt = world.monotonic() - this.#seconds * 1_000;
+    for (const { name, timestamp, bytes } of records) {
+      const age = ageOf(timestamp);
+      const second = this.#seconds - age;
+      const series = this.#seriesAt(name);
+      if (age <= steps.second.kept) series?.add(second, 1, bytes);
+      else series?.minute.add(Math.floor(second / 60), 1, bytes);
+    }
   }
 
   /** How many whole steps back it reaches. */

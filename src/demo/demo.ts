@@ -1,27 +1,31 @@
 // The demo: three nodes in this process, and a shop (shop.ts) that writes to them and reads from them over HTTP.
 //
-// Promise: nothing is made up for the console: topics, members and lags are real. Everything lies in memory, bounded by
-// retention. Each producer and consumer sends one request a second, and outlives what a visitor does to its topic.
+// Promise: topics, members and lags are real; only the time before the start is staged (past.ts). Everything lies in memory.
+// Each producer and consumer sends one request a second, and outlives what a visitor does to its topic.
 
-import { connect, RivuletError, type Client, type NewRecord } from "../../edge/client/client.ts";
+import { connect, RivuletError, type Client } from "../../edge/client/client.ts";
+import { limits } from "../limits.ts";
 import { startCluster, type TestCluster } from "../testing/test-cluster.ts";
+import type { TestNode } from "../testing/test-node.ts";
 import { systemWorld } from "../world.ts";
-import { historyMs, loadAt, poisonPill, shopGroups, shopTopics } from "./shop.ts";
-import type { ShopGroup, ShopTopic } from "./shop.ts";
+import { commitPast, ShopProducer } from "./past.ts";
+import { shopGroups, shopTopics, type ShopGroup } from "./shop.ts";
 
 export interface Demo extends AsyncDisposable {
   readonly cluster: TestCluster;
 }
 
-type Step = () => Promise<void>;
+type Step = () => Promise<unknown>;
 
 const stepMs = 1_000;
-/** Of the history, in one request. */
-const batchMs = 120_000;
+/** As a lag history has them. */
+const pastCommits = { forMs: 600_000, everyMs: 10_000 };
 
 /** Resolves when the history is written and every member has joined. `port`: of the first node; 0 takes a free one. */
 export async function startDemo(port = 0): Promise<Demo> {
-  const cluster = await startCluster({ regions: ["fra", "iad", "sin"], port });
+  const clock = { behindMs: 2 * pastCommits.forMs };
+  const now = (): number => systemWorld.now() - clock.behindMs;
+  const cluster = await startCluster({ regions: ["fra", "iad", "sin"], port, now });
   const stopping = new AbortController();
   const { signal } = stopping;
   const stop = async (): Promise<void> => {
@@ -30,10 +34,7 @@ export async function startDemo(port = 0): Promise<Demo> {
   };
   try {
     const client = connect(cluster.urls, { signal });
-    const startedAt = systemWorld.now();
-    const producers = await Promise.all(shopTopics.map((one) => openTopic(client, one, startedAt)));
-    const members = await Promise.all(shopGroups.map((one) => openGroup(client, one, startedAt)));
-    for (const step of [...producers, ...members.flat()]) void repeat(step, signal);
+    for (const step of await openShop(client, cluster, clock)) void repeat(step, signal);
     return { cluster, [Symbol.asyncDispose]: stop };
   } catch (thrown) {
     await stop();
@@ -41,41 +42,42 @@ export async function startDemo(port = 0): Promise<Demo> {
   }
 }
 
-/** Creates the topic with its history. Its step writes what has happened since. */
-async function openTopic(client: Client, topic: ShopTopic, startedAt: number): Promise<Step> {
-  const { name, partitions } = topic;
-  await client.admin.ensureTopic(name, { partitions, configs: { "retention.ms": 2 * historyMs } });
-  let [count, nextAt] = [0, startedAt - historyMs];
-  const writeUntil = async (end: number): Promise<void> => {
-    const records: NewRecord[] = [];
-    // A machine that has slept does not make up for it.
-    nextAt = Math.max(nextAt, end - batchMs);
-    for (; nextAt < end; nextAt += 1_000 / (topic.rate * loadAt(nextAt - startedAt)))
-      records.push({ ...topic.record(count++), timestamp: Math.floor(nextAt) });
-    await client.send(name, records);
-  };
-  for (let ageMs = historyMs - batchMs; ageMs >= 0; ageMs -= batchMs) {
-    await writeUntil(startedAt - ageMs);
-    if (name === poisonPill.topic && ageMs === poisonPill.ageMs)
-      await client.send(name, { ...poisonPill.record, timestamp: startedAt - ageMs });
+/** Stages the past, while the nodes' clock is moved up to the present. A step for each producer and each member. */
+async function openShop(
+  client: Client,
+  cluster: TestCluster,
+  clock: { behindMs: number },
+): Promise<readonly Step[]> {
+  const startedAt = systemWorld.now();
+  const producers = shopTopics.map((topic) => new ShopProducer(client, topic, startedAt));
+  const history = (await Promise.all(producers.map((one) => one.writeHistory()))).flat();
+  const logs = [...Map.groupBy(history, (one) => `${one.topic}/${one.partition}`).values()];
+  const { forMs, everyMs } = pastCommits;
+  // A second before each sample.
+  for (let ageMs = forMs + (startedAt % everyMs) + stepMs; ageMs > 0; ageMs -= everyMs) {
+    await moveClock(cluster, () => (clock.behindMs = systemWorld.now() - (startedAt - ageMs)));
+    const moving = shopGroups.filter(({ speed }) => speed > 0 || ageMs > forMs);
+    await Promise.all(moving.map((group) => commitPast(client, group, { logs, startedAt, ageMs })));
   }
-  return () => writeUntil(systemWorld.now());
+  await moveClock(cluster, () => (clock.behindMs = 0));
+  const writes = producers.map((one) => () => one.writeUntil(systemWorld.now()));
+  const polls = shopGroups.flatMap((group) =>
+    Array.from({ length: group.members }, (_, i) => member(client, group, i + 1)),
+  );
+  const written = history.concat(...(await Promise.all(writes.map((write) => write()))));
+  await Promise.all(polls.map((poll) => poll()));
+  for (const { running } of cluster.nodes) running?.broker.stats.backfill(written);
+  return [...writes, ...polls];
 }
 
-/** Puts the group where its story begins. A step for each member. */
-async function openGroup(client: Client, group: ShopGroup, startedAt: number): Promise<Step[]> {
-  for (const topic of group.topics) {
-    const answer = await client.fetch(`/v1/groups/${group.name}/offsets`, {
-      method: "PATCH",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({ topic, to: { timestamp: startedAt - group.behindMs } }),
-    });
-    const text = await answer.text();
-    if (!answer.ok) throw new Error(`Cannot set the offsets of group ${group.name}: ${text}`);
-  }
-  const members = Array.from({ length: group.members }, (_, i) => member(client, group, i + 1));
-  await Promise.all(members.map((step) => step()));
-  return members;
+/** A node believes a leap of its clock of over a minute only when the others' heartbeats tell the same time. */
+async function moveClock({ nodes }: TestCluster, set: () => void): Promise<void> {
+  for (set(); nodes.some(isDoubted); set()) await pause(10);
+}
+
+function isDoubted({ running }: TestNode): boolean {
+  const ahead = running?.broker.cluster.nodes().map((one) => one.clockAheadMs ?? 0) ?? [0];
+  return Math.max(...ahead) - Math.min(...ahead) >= limits.clockMsMax - stepMs;
 }
 
 /** A refusal has neither. */
@@ -102,10 +104,13 @@ function member(client: Client, { name, topics, rate }: ShopGroup, number: numbe
 
 async function repeat(step: Step, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    const due = new Promise<void>((resolve) => void systemWorld.setTimer(stepMs, resolve));
+    const due = pause(stepMs);
     await step().catch((thrown: unknown) => {
       if (!signal.aborted && !(thrown instanceof RivuletError)) throw thrown;
     });
     await due;
   }
 }
+
+const pause = (ms: number) =>
+  new Promise<void>((resolve) => void systemWorld.setTimer(ms, resolve));

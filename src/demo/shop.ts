@@ -16,6 +16,10 @@ export interface ShopGroup {
   readonly topics: readonly string[];
   /** Where it stands when the demo begins. */
   readonly behindMs: number;
+  /** Seconds of the log that it had worked off in a second until then. */
+  readonly speed: number;
+  /** It was behind in this partition only. */
+  readonly hotPartition?: number;
   readonly members: number;
   /** Records a second that one member handles at most. */
   readonly rate: number;
@@ -34,14 +38,50 @@ export const poisonPill = {
 
 export const shopGroups: readonly ShopGroup[] = [
   // Fast enough for even partitions, but one customer makes one of them hot.
-  { name: "billing", topics: ["orders"], behindMs: 40_000, members: 3, rate: 5 },
+  {
+    name: "billing",
+    topics: ["orders"],
+    behindMs: 170_000,
+    speed: 0.74,
+    hotPartition: 3,
+    members: 3,
+    rate: 5,
+  },
   // Stuck at the poison pill.
-  { name: "mailer", topics: [poisonPill.topic], behindMs: poisonPill.ageMs, members: 1, rate: 5 },
+  {
+    name: "mailer",
+    topics: [poisonPill.topic],
+    behindMs: poisonPill.ageMs,
+    speed: 0,
+    members: 1,
+    rate: 5,
+  },
   // Its application does not run.
-  { name: "warehouse-sync", topics: ["inventory"], behindMs: 25 * minuteMs, members: 0, rate: 0 },
+  {
+    name: "warehouse-sync",
+    topics: ["inventory"],
+    behindMs: 25 * minuteMs,
+    speed: 0,
+    members: 0,
+    rate: 0,
+  },
   // Reads the history again, and catches up.
-  { name: "ledger-replay", topics: ["payments"], behindMs: 50 * minuteMs, members: 1, rate: 12 },
-  { name: "search-indexer", topics: ["orders", "inventory"], behindMs: 0, members: 1, rate: 500 },
+  {
+    name: "ledger-replay",
+    topics: ["payments"],
+    behindMs: 35 * minuteMs,
+    speed: 2,
+    members: 1,
+    rate: 6,
+  },
+  {
+    name: "search-indexer",
+    topics: ["orders", "inventory"],
+    behindMs: 0,
+    speed: 1,
+    members: 1,
+    rate: 500,
+  },
 ];
 
 const cities = ["Lisbon", "Oslo", "Austin", "Osaka", "Lyon", "Nairobi", "Quito", "Gdansk"];

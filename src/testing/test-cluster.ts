@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { votersWanted } from "../cluster/voters.ts";
 import { MemoryMeeting } from "../node/memory-peers.ts";
 import { MemoryNetwork } from "../transport/memory-network.ts";
-import { systemWorld } from "../world.ts";
+import { systemWorld, withWallClock } from "../world.ts";
 import { TestClient } from "./test-client.ts";
 import { TestNode } from "./test-node.ts";
 
@@ -30,6 +30,8 @@ export interface TestClusterOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** HTTP port of the first node; left out or 0: a free one. */
   readonly port?: number;
+  /** The nodes' wall clock, ms since the epoch; timers keep to real time. Left out: this machine's. */
+  readonly now?: () => number;
 }
 
 const nodesMax = 9;
@@ -47,11 +49,13 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const folder = typeof storage === "object" ? storage.dir : scratch;
   const network = new MemoryNetwork(systemWorld);
   const meeting = new MemoryMeeting(network);
+  const world = options.now === undefined ? systemWorld : withWallClock(systemWorld, options.now);
   const made = Array.from(
     { length: nodes },
     (_, i) =>
       new TestNode({
         meeting,
+        world,
         place: i + 1,
         folder,
         settings,

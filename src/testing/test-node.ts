@@ -13,13 +13,14 @@ import type { MemoryMeeting } from "../node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import type { Peer } from "../transport/transport.ts";
 import { version } from "../version.ts";
-import { systemWorld } from "../world.ts";
+import type { World } from "../world.ts";
 import { doorOf, Life, storeOf, transportOf, worldOf } from "./life.ts";
 import { TestClient } from "./test-client.ts";
 
 /** @internal */
 export interface TestNodeParts {
   readonly meeting: MemoryMeeting;
+  readonly world: World;
   /** Where the node meets the others; from 1. */
   readonly place: number;
   /** Folder of all nodes' folders; null: in memory. */
@@ -108,7 +109,7 @@ export class TestNode extends TestClient {
       },
       version,
       settings,
-      world: worldOf(life, systemWorld),
+      world: worldOf(life, this.#parts.world),
     });
     if ("heldBy" in started)
       throw new Error(`Cannot start: process ${started.heldBy?.pid ?? "?"} uses ${this.dir ?? ""}`);

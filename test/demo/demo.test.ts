@@ -26,6 +26,14 @@ test("rivulet demo runs a shop whose groups are behind, until it is interrupted"
     ["search-indexer", 1, false],
     ["warehouse-sync", 0, true],
   ]);
+  const { samples } = await client.admin.lagHistory("billing");
+  expect(samples.length).toBeGreaterThan(50);
+  expect(samples.at(-1)!.lagMs! - samples[0].lagMs!).toBeGreaterThan(100_000);
+  const [{ written }] = (await client.admin.stats({ topics: ["orders"] })).items;
+  expect(written.records.slice(0, 400).filter((count) => count > 4 && count < 16)).toHaveLength(
+    400,
+  );
+  expect(Math.max(...written.records)).toBeLessThan(1_000);
   const [{ offset }] = (await client.admin.describeGroup("mailer")).partitions;
   const where = `offset:${offset}`;
   const search = rivulet(
@@ -41,4 +49,4 @@ test("rivulet demo runs a shop whose groups are behind, until it is interrupted"
 
   demo.kill("SIGINT");
   expect(await demo.exited).toBe(0);
-}, 120_000);
+}, 240_000);

@@ -90,7 +90,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
-  "src/demo": ["src/testing", "edge/client", "."],
+  "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
     "src/bytes",
     "src/demo",
