@@ -3,9 +3,10 @@
 // Thin: parse, one call into the broker, encode. What a node needs to join stands in GET /v1/cluster: peer addresses.
 
 import type { HttpAnswer } from "../http/message.ts";
-import type { ClusterStatus, LogPlace } from "../../src/broker/broker.ts";
+import type { ClusterStatus, LogPlace, PartitionStatus } from "../../src/broker/broker.ts";
 import type { RecoveryPlan, RecoveryRow } from "../../src/cluster/recovery.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
@@ -17,6 +18,14 @@ const partitionFields = {
   ...listFields,
   after: { schema: { type: "string", description: "`next` of the page before: topic/partition" } },
   topic: { schema: { type: "string", description: "Only this topic's" } },
+  unhealthy: {
+    schema: {
+      type: "boolean",
+      default: false,
+      description:
+        "Only those without a leader, or with a replica that is down or out of sync. A page looks at 1,000 partitions, so it may be empty before the last",
+    },
+  },
 } as const satisfies Fields;
 
 const removalFields = {
@@ -185,23 +194,38 @@ function levelJson({ next, ...level }: ClusterStatus["level"]) {
 }
 
 async function listPartitions(call: RouteContext<typeof partitionFields>): Promise<HttpAnswer> {
-  const { topic, after, limit = partitionFields.limit.schema.default } = call.query;
+  const {
+    topic,
+    after,
+    unhealthy = false,
+    limit = partitionFields.limit.schema.default,
+  } = call.query;
   const place = after === undefined ? undefined : placeIn(after);
   if (place === null)
     return call.refuse(refuse("invalid_request", "after must be the `next` of the page before"));
+  const looked = unhealthy ? limits.listPageMax : limit;
   const status = await call.services.broker.cluster.status({
     ...knowledge(call),
     ...(topic === undefined ? {} : { topic }),
     ...(place === undefined ? {} : { after: place }),
     // One more tells whether there is a next page.
-    limit: limit + 1,
+    limit: looked + 1,
   });
   if ("ok" in status) return call.refuse(status);
-  const items = status.partitions.slice(0, limit);
-  const last = items.at(-1);
-  const isWhole = status.partitions.length <= limit || last === undefined;
+  const seen = status.partitions.slice(0, looked);
+  const items = seen.filter((one) => !unhealthy || !isHealthy(one, status)).slice(0, limit);
+  const last = (items.length === limit ? items : seen).at(-1);
+  const isWhole = last === undefined || last === status.partitions.at(-1);
   const next = isWhole ? null : `${last.topic}/${last.partition}`;
   return call.json(200, { items, next, total: status.partitionsTotal });
+}
+
+function isHealthy(
+  { leader, members, assigned }: PartitionStatus,
+  { nodes }: ClusterStatus,
+): boolean {
+  const isDown = nodes.some(({ nodeId, state }) => state === "down" && assigned.includes(nodeId));
+  return leader !== null && !isDown && members.every(({ inSync }) => inSync);
 }
 
 /** "topic/partition"; a topic's name holds no slash. */

@@ -21,7 +21,7 @@ import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { unescape } from "./produce.ts";
-import { lineOfRecord } from "./record-line.ts";
+import { escapeControls, lineOfRecord } from "./record-line.ts";
 
 const pageRecords = 1_000;
 const pageBytes = 4 * 1024 * 1024;
@@ -126,7 +126,9 @@ class Printer {
     const bytes = Buffer.concat(this.#lines);
     this.#lines = [];
     this.#bytes = 0;
-    if (bytes.length > 0) this.#writing = this.#writing.then(() => this.#call.terminal.out(bytes));
+    const { terminal } = this.#call;
+    const shown = terminal.screen() === null ? bytes : escapeControls(bytes);
+    if (bytes.length > 0) this.#writing = this.#writing.then(() => terminal.out(shown));
     return this.#writing;
   }
 }

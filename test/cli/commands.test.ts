@@ -56,6 +56,16 @@ test("of several nodes, one that does not answer is passed over, for writes as w
 });
 
 describe("produce and consume", () => {
+  test("show escape sequences to a terminal, and pass them to a pipe", async () => {
+    const topic = fresh();
+    await run(`produce ${topic}`, { input: "\u001b[2J\té\u202e" });
+    const line = `consume ${topic} --until-end`;
+    expect((await run(line)).out).toBe("\u001b[2J\té\u202e\n");
+    expect((await run(line, { screen: { columns: 80, rows: 24 } })).out).toBe(
+      "\\u001b[2J\té\\u202e\n",
+    );
+  });
+
   test("carry lines, the last one without its line feed too", async () => {
     const topic = fresh();
     const wrote = await run(`produce ${topic}`, { input: "one\n\nthree" });

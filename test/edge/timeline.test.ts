@@ -157,4 +157,12 @@ test("every node of a cluster answers alike, also of partitions that it does not
     expect((await live.next()).value).toMatchObject({ all: true, items: [{ records: 6 }] });
     await live.return();
   }
+  const unhealthy = async () => {
+    const answer = await writer.fetch("/v1/cluster/partitions?topic=t&unhealthy=true");
+    return ((await answer.json()) as { items: readonly object[] }).items;
+  };
+  expect(await unhealthy()).toEqual([]);
+  await cluster.kill(3);
+  while ((await writer.admin.describeCluster()).nodes[2].state === "up");
+  expect(await unhealthy()).toMatchObject([{ assigned: [3] }]);
 }, 60_000);
