@@ -120,6 +120,8 @@ export async function fetchInTurn(
   const fetched = await fetch(false);
   const bytes = "ok" in fetched ? 0 : storedBytes(fetched);
   if ("ok" in fetched || bytes <= stepBytesMin) return fetched;
+  // A request has one turn at a time: an earlier one that was overwritten would never be given back.
+  endTurn(context);
   context.turn = pageTurns.now(bytes);
   if (context.turn !== null) {
     await steps.next(address);
