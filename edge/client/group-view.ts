@@ -5,7 +5,11 @@ export interface GroupLag {
   readonly name: string;
   readonly state: string;
   readonly members: number;
-  readonly topics: readonly string[];
+  readonly topics: readonly {
+    readonly topic: string;
+    readonly lag: number;
+    readonly lagMs: number | null;
+  }[];
   /** Records that wait. */
   readonly lag: number;
   /** How long the first of them has waited; null: it cannot be told now. */

@@ -12,6 +12,8 @@ export interface TopicStats {
   readonly topic: string;
   /** Ever written. */
   readonly records: number;
+  /** Of those, the offsets from the log starts on. */
+  readonly kept: number;
   /** Stored now. */
   readonly bytes: number;
   readonly written: Written;

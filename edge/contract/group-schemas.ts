@@ -205,11 +205,15 @@ export const groupShapes = {
   OffsetsDeleted: answer({ deleted: count }),
   GroupList: answer({
     items: listOf(
-      answer({ ...groupRow, members: count, topics: listOf(text), ...behind }, [
-        "members",
-        "topics",
-        ...Object.keys(behind),
-      ]),
+      answer(
+        {
+          ...groupRow,
+          members: count,
+          topics: listOf(answer({ topic: text, ...behind })),
+          ...behind,
+        },
+        ["members", "topics", ...Object.keys(behind)],
+      ),
     ),
     next: textOrNull,
   }),

@@ -17,6 +17,7 @@ const written = {
 const topicNow = {
   topic: { type: "string" },
   records: { ...count, description: "Ever written: the sum of the high watermarks" },
+  kept: { ...count, description: "Of those, the offsets from the log starts on" },
   bytes: { ...count, description: "Stored now" },
 } as const satisfies Readonly<Record<string, Schema>>;
 

@@ -3,7 +3,8 @@
 // One table of routes; what they do stands in group-poll.ts, group-membership.ts and group-offsets.ts.
 
 import type { HttpAnswer } from "../http/message.ts";
-import { groupOverview, type GroupOverview } from "../../src/broker/group-overview.ts";
+import { groupOverview, totalLag, type GroupOverview } from "../../src/broker/group-overview.ts";
+import { refuse } from "../../src/errors.ts";
 import { handleHeartbeat, handleJoin, handleLeave } from "./group-membership.ts";
 import {
   handleCommitOffsets,
@@ -17,7 +18,7 @@ import { askGroup } from "./group-requests.ts";
 import { handleLagHistory } from "./lag-history.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
-import { listFields } from "./topics.ts";
+import { nameListFields } from "./topics.ts";
 
 const none = { query: {}, headers: {} } as const;
 /** Of a member's own requests. */
@@ -25,11 +26,18 @@ const member = { ...none, method: "POST", action: "read", resource: "group" } as
 
 /** Each is a question to its coordinator, and one to each leader. */
 const lagsMax = 100;
+/** Each is looked up in every group that the filter passes over. */
+const topicsMax = 100;
 
 const groupListFields = {
-  ...listFields,
-  prefix: { schema: { type: "string" } },
-  topic: { schema: { type: "string", description: "Only groups with offsets in this topic" } },
+  ...nameListFields,
+  topic: {
+    schema: {
+      type: "string",
+      description: `Only groups with offsets in one of these topics, at most ${topicsMax}`,
+    },
+    repeated: true,
+  },
   state: { schema: { type: "string", description: "Stable, Empty, ..., as Kafka names them" } },
   type: { schema: { type: "string", enum: ["classic", "consumer"] } },
   lag: {
@@ -187,12 +195,20 @@ async function listGroups(call: RouteContext<typeof groupListFields>): Promise<H
     limit = 100,
     state = "",
     type = "",
-    topic = "",
+    topic: topics = [],
     lag = false,
   } = call.query;
+  if (topics.length > topicsMax)
+    return call.refuse(
+      refuse(
+        "invalid_request",
+        `At most ${topicsMax} topics can be asked for, got ${topics.length}`,
+      ),
+    );
+  const contains = call.query.contains?.toLowerCase() ?? "";
   const room = lag ? Math.min(limit, lagsMax) : limit;
   // One more tells whether there is a next page.
-  const query = { prefix, after, state, type, topic, limit: room + 1 };
+  const query = { prefix, after, state, type, contains, topics, limit: room + 1 };
   const groups = await call.services.broker.groups.list({ where: "anywhere", query });
   if ("ok" in groups) return call.refuse(groups);
   const found = groups.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1));
@@ -206,7 +222,10 @@ async function withLag<T extends { readonly name: string }>({ services }: RouteC
   // Deleted a moment ago, or its coordinator is away.
   if ("ok" in overview) return one;
   const { members, lag, lagMs, partitions } = overview;
-  const topics = [...new Set(partitions.map(({ topic }) => topic))];
+  const topics = Array.from(
+    Map.groupBy(partitions, ({ topic }) => topic),
+    ([topic, own]) => ({ topic, ...totalLag(own) }),
+  );
   return { ...one, members: members.length, topics, lag, lagMs };
 }
 

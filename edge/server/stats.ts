@@ -141,6 +141,7 @@ function refusalOfTopics(
 export interface TopicNow {
   readonly topic: string;
   readonly records: number;
+  readonly kept: number;
   readonly bytes: number;
   readonly partitions?: readonly { readonly highWatermark: number; readonly bytes: number }[];
 }
@@ -150,8 +151,8 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) =>
 /** As they are shown: without partitions where there are too many. */
 export function topicsNow(topics: readonly TopicEnds[]): readonly TopicNow[] {
   const isWide = sum(topics.map(({ ends }) => ends.length)) > partitionsMax;
-  return topics.map(({ topic, ends, bytes }) => {
-    const now = { topic, records: sum(ends), bytes: sum(bytes) };
+  return topics.map(({ topic, ends, bytes, kept }) => {
+    const now = { topic, records: sum(ends), kept, bytes: sum(bytes) };
     if (isWide) return now;
     const partitions = ends.map((highWatermark, i) => ({ highWatermark, bytes: bytes[i] }));
     return { ...now, partitions };

@@ -22,9 +22,15 @@ export const listFields = {
   after: { schema: { type: "string", description: "`next` of the page before" } },
 } as const satisfies Fields;
 
-const topicListFields = {
+/** Of lists by name. */
+export const nameListFields = {
   ...listFields,
   prefix: { schema: { type: "string" } },
+  contains: { schema: { type: "string", description: "A part of the name, in any case" } },
+} as const satisfies Fields;
+
+const topicListFields = {
+  ...nameListFields,
   internal: { schema: { type: "boolean", default: false } },
 } as const satisfies Fields;
 
@@ -68,7 +74,8 @@ export const topicRoutes: readonly Route[] = [
     answers: { 200: { description: "One page", shape: "TopicList" } },
     handle(call) {
       const { prefix = "", after = "", limit = 100, internal = false } = call.query;
-      const page = call.services.broker.topics.list({ prefix, after, limit, internal });
+      const contains = call.query.contains?.toLowerCase();
+      const page = call.services.broker.topics.list({ prefix, contains, after, limit, internal });
       return call.json(200, { items: page.items.map(topicJson), next: page.next });
     },
   }),

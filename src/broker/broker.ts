@@ -405,6 +405,8 @@ export interface TopicVerbs {
   /** Names in code point order. */
   list(query: {
     readonly prefix: string;
+    /** In lower case: a part of the name, in any case. */
+    readonly contains?: string | undefined;
     readonly after: string;
     readonly limit: number;
     readonly internal: boolean;

@@ -90,9 +90,16 @@ export async function groupOverview(
   }
   const timed = await Promise.all(partitions);
   const members = owned.map(({ member }) => ({ ...member, lag: lagOf(timed, member.memberId) }));
-  const ages = timed.flatMap(({ lagMs }) => lagMs ?? []);
-  const lagMs = ages.length === 0 && timed.length > 0 ? null : Math.max(0, ...ages);
-  return { group, members, partitions: timed, lag: lagOf(timed), lagMs };
+  return { group, members, partitions: timed, ...totalLag(timed) };
+}
+
+/** The records that wait in all of the partitions, and the longest wait that is known. */
+export function totalLag(
+  partitions: readonly GroupPartition[],
+): Pick<GroupOverview, "lag" | "lagMs"> {
+  const ages = partitions.flatMap(({ lagMs }) => lagMs ?? []);
+  const lagMs = ages.length === 0 && partitions.length > 0 ? null : Math.max(0, ...ages);
+  return { lag: lagOf(partitions), lagMs };
 }
 
 const lagOf = (partitions: readonly GroupPartition[], memberId?: string): number =>

@@ -29,6 +29,8 @@ export interface TopicEnds {
   /** Offsets up to which records can be read (exclusive). */
   readonly ends: readonly number[];
   readonly bytes: readonly number[];
+  /** Offsets from the log starts to the ends, of all partitions. */
+  readonly kept: number;
 }
 
 /** What was written to a topic in the last steps, oldest first; as far back as all have counted that were asked. */
@@ -143,12 +145,13 @@ export class Stats implements StatsVerbs {
           bounds: logs.bounds(logId),
           bytes: logs.bytes(logId),
         };
-        return { end: bounds.highWatermark, bytes };
+        return { start: bounds.logStartOffset, end: bounds.highWatermark, bytes };
       });
       return {
         topic: topic.name,
         ends: now.map(({ end }) => end),
         bytes: now.map(({ bytes }) => bytes),
+        kept: now.reduce((sum, { start, end }) => sum + Math.max(0, end - start), 0),
       };
     });
   }

@@ -234,6 +234,8 @@ function inSyncNodes({ members }: PartitionReport): readonly number[] {
 
 export interface TopicListQuery {
   readonly prefix: string;
+  /** In lower case: a part of the name, in any case. */
+  readonly contains?: string | undefined;
   readonly after: string;
   readonly limit: number;
   readonly internal: boolean;
@@ -330,13 +332,14 @@ export class Topics {
     dropped.catch(() => undefined);
   }
 
-  *#matching({ prefix, after, internal }: TopicListQuery): Generator<string> {
+  *#matching({ prefix, contains = "", after, internal }: TopicListQuery): Generator<string> {
     const cluster = this.#cluster();
     const { names } = cluster;
     let at = cluster.position(after > prefix ? after : prefix);
     if (names[at] === after) at += 1;
     for (; at < names.length && names[at].startsWith(prefix); at += 1)
-      if (internal || !isInternalTopic(names[at])) yield names[at];
+      if ((internal || !isInternalTopic(names[at])) && names[at].toLowerCase().includes(contains))
+        yield names[at];
   }
 
   #describeAll(names: readonly string[]): readonly TopicDescription[] {

@@ -61,8 +61,11 @@ function pageOf(turn: Turn, query: GroupQuery): readonly ListedGroup[] {
   return [...found.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1)).slice(0, limit);
 }
 
-function matching(turn: Turn, id: string, { topic, type, state }: GroupQuery): ListedGroup | null {
-  if (topic !== "" && offsetsState(turn.states, id)?.topics.has(topic) !== true) return null;
+function matching(turn: Turn, id: string, query: GroupQuery): ListedGroup | null {
+  const { contains, topics, type, state } = query;
+  if (!id.toLowerCase().includes(contains)) return null;
+  const own = offsetsState(turn.states, id)?.topics;
+  if (topics.length > 0 && !topics.some((topic) => own?.has(topic))) return null;
   const one = listed(turn, id);
   const isInState = state === "" || state.toLowerCase() === one.state.toLowerCase();
   return isInState && (type === "" || type === one.type) ? one : null;

@@ -54,8 +54,10 @@ export interface GroupQuery {
   readonly after: string;
   readonly state: string;
   readonly type: string;
-  /** One in which the group has offsets. */
-  readonly topic: string;
+  /** In lower case: a part of the name, in any case. */
+  readonly contains: string;
+  /** The group has offsets in one of them; empty asks for nothing. */
+  readonly topics: readonly string[];
   readonly limit: number;
 }
 

@@ -122,8 +122,15 @@ test("groups are listed by name in pages, also where one coordinator has many", 
     names
       .slice(0, 3)
       .toSorted()
-      .map((name) => ({ name, topics: ["u"] })),
+      .map((name) => ({ name, topics: [{ topic: "u", lag: 0, lagMs: 0 }] })),
   );
+  const found = async (path: string): Promise<unknown> =>
+    (await (await client.fetch(path)).json()).items;
+  expect(await found("/v1/groups?topic=none&topic=u&contains=19")).toMatchObject([
+    { name: "g919" },
+  ]);
+  expect(await found("/v1/topics?contains=U")).toMatchObject([{ name: "u" }]);
+  expect((await client.fetch(`/v1/groups?limit=1${"&topic=t".repeat(101)}`)).status).toBe(400);
 }, 60_000);
 
 test("every node of a cluster answers alike, also of partitions that it does not hold", async () => {
