@@ -1,4 +1,4 @@
-// Where the program's own files lie that are not imported: entries of Workers, and the migrations.
+// Where the program's own files lie that are not imported: entries of Workers, the migrations, the console.
 //
 //   from sources   src/program-files.ts     src/journal/write-worker.ts     drizzle/
 //   as a bundle    dist/node/command.js     dist/node/write-worker.js       drizzle/      (launcher/bundle.ts)
@@ -19,6 +19,9 @@ const bundled = import.meta.url.endsWith(".js");
 export const workerUrl = (name: WorkerName): URL =>
   new URL(bundled ? `./${name}.js` : workerFiles[name], import.meta.url);
 
+/** `path`: from the package's root. */
+export const packageUrl = (path: string): URL =>
+  new URL(`${bundled ? "../.." : ".."}/${path}`, import.meta.url);
+
 /** `path`: below drizzle/, such as "segment/0000_init.sql". */
-export const migrationUrl = (path: string): URL =>
-  new URL(`${bundled ? "../.." : ".."}/drizzle/${path}`, import.meta.url);
+export const migrationUrl = (path: string): URL => packageUrl(`drizzle/${path}`);

@@ -464,7 +464,7 @@ export const shapes = {
       description: "What somebody should look after though the node works, such as a wrong clock",
     },
   }),
-  Root: answer({ rivulet: text, docs: text, openapi: text }),
+  Root: answer({ rivulet: text, console: text, docs: text, openapi: text }),
   Live: answer({ live: { type: "boolean" } }),
   ...groupShapes,
   ...statsShapes,

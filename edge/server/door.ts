@@ -23,6 +23,7 @@ import { Deadlines } from "./deadlines.ts";
 import { Encoders } from "./content-encoding.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import { clusterRoutes } from "./cluster.ts";
+import { answerConsole, isConsolePath } from "./console.ts";
 import { fenceRoutes } from "./fences.ts";
 import { redirectOf } from "./forwarding.ts";
 import { answerOptions, refusedAtGate } from "./gate.ts";
@@ -147,9 +148,13 @@ function enter(services: Services, router: Routes, request: HttpRequest): Answer
   if (refused !== null) return finish(services, context, { id: "gate", startedAt: 0 }, { refused });
   const method = request.method === "HEAD" ? "GET" : request.method;
   const [found] = router.match(method, context.path);
-  return found.length === 0
-    ? answerUnrouted(services, context)
-    : answerRouted(services, context, found[0][0]);
+  if (found.length > 0) return answerRouted(services, context, found[0][0]);
+  if (method !== "GET" || !isConsolePath(context.path)) return answerUnrouted(services, context);
+  const started = { id: "console", startedAt: 0 };
+  return answerConsole(context).then(
+    (response) => finish(services, context, started, { response }),
+    (thrown: unknown) => finish(services, context, started, { thrown }),
+  );
 }
 
 interface Started {

@@ -5,6 +5,7 @@ import { limits } from "../../src/limits.ts";
 import { mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
+import { redirectToConsole } from "./console.ts";
 import { docsPage, type ShownDocument } from "./docs-page.ts";
 import { metricsPage } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
@@ -19,16 +20,19 @@ export const nodeRoutes: readonly Route[] = [
     id: "getRoot",
     method: "GET",
     path: "/",
-    summary: "Where to go on; to a browser the page of /docs",
+    summary: "Where to go on; a browser is sent to the console",
     action: "describe",
     resource: "public",
     answers: {
-      200: { description: "Where to go on; to Accept: text/html the page", shape: "Root" },
+      200: { description: "Where to go on", shape: "Root" },
+      302: { description: "To Accept: text/html: the console is at /console/", shape: null },
     },
     handle(call) {
-      if (call.context.headers["accept"]?.includes("text/html")) return docs(call);
+      if (call.context.headers["accept"]?.includes("text/html"))
+        return redirectToConsole(call.context);
       return call.json(200, {
         rivulet: call.services.broker.status().version,
+        console: "/console/",
         docs: "/docs",
         openapi: "/v1/openapi.json",
       });

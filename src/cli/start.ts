@@ -242,6 +242,7 @@ async function tellReady(
     [
       `Rivulet ${version} is ready in ${readyMs} ms`,
       `  URL         ${url}`,
+      `  Console     ${url}/console/`,
       ...(kafka === null ? [] : [`  Kafka       ${kafka}`]),
       `  Data        ${data}`,
       ...(configFile === null ? [] : [`  Config      ${configFile}`]),

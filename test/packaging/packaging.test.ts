@@ -170,7 +170,7 @@ test.skipIf(!posix)(
   60_000,
 );
 
-/** Starts the node, writes a record, stops it in order. */
+/** Starts the node, writes a record, asks for the console, stops it in order. */
 async function runs(
   command: readonly string[],
   cwd: string,
@@ -201,6 +201,7 @@ async function runs(
     const path = `${url}/v1/topics/greetings/records`;
     const response = await fetch(path, { method: "POST", headers, body: "hello" });
     expect(await response.json()).toMatchObject({ receipts: [{ partition: 0, offset: 0 }] });
+    expect(await (await fetch(`${url}/console/`)).text()).toContain('<div id="console">');
   } finally {
     // The group may be gone: then the reason was thrown above.
     if (child.exitCode === null && child.signalCode === null && child.pid !== undefined)

@@ -64,6 +64,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/contract": ["."],
   "edge/client": ["edge/contract"],
   "edge/http": ["src/bytes", "src/sockets", "."],
+  "edge/console": ["edge/client"],
   "edge/server": [
     "edge/contract",
     "edge/http",
@@ -130,7 +131,7 @@ export function faultsOf(file: SourceFile): string[] {
 }
 
 const isSource = ({ path }: SourceFile): boolean => /^(src|raft|edge|drizzle)\//.test(path);
-const isScript = ({ path }: SourceFile): boolean => /\.(ts|js)$/.test(path);
+const isScript = ({ path }: SourceFile): boolean => /\.(tsx?|js)$/.test(path);
 
 export function direction(file: SourceFile): string[] {
   if (!isSource(file) || !isScript(file)) return [];
@@ -198,7 +199,8 @@ const adapters = new Set([
 ]);
 
 export function outward(file: SourceFile): string[] {
-  if (!isSource(file) || adapters.has(file.path) || file.path.startsWith("edge/client/")) return [];
+  if (!isSource(file) || adapters.has(file.path) || /^edge\/(client|console)\//.test(file.path))
+    return [];
   const banned =
     /\b(Date\.now|performance\.now|setTimeout|setInterval|setImmediate|queueMicrotask|Math\.random|getRandomValues|randomUUID|AbortSignal\.timeout|new Date\(\))/g;
   return [...withoutComments(file.text).matchAll(banned)].map(
@@ -207,7 +209,7 @@ export function outward(file: SourceFile): string[] {
 }
 
 export function types(file: SourceFile): string[] {
-  if (!file.path.endsWith(".ts")) return [];
+  if (!/\.tsx?$/.test(file.path)) return [];
   const code = withoutComments(file.text);
   const directive = /@ts-(?:ignore|expect-error|nocheck)\b/.exec(file.text);
   return [

@@ -13,7 +13,7 @@ const paths = [
   ...new Bun.Glob("{src,raft,edge,drizzle,test}/**/*").scanSync({ cwd: root, onlyFiles: true }),
   ...new Bun.Glob("*").scanSync({ cwd: root, onlyFiles: true }),
 ]
-  .filter((path) => /\.(ts|js|json|md|toml|lock|sql|txt)$/.test(path))
+  .filter((path) => /\.(tsx?|css|js|json|md|toml|lock|sql|txt)$/.test(path))
   .sort((a, b) => (a < b ? -1 : 1));
 
 describe("every file", () => {

@@ -1,0 +1,183 @@
+// What can be done to a group that has no members: move its offsets, delete it.
+//
+// Promise: the offsets that are committed are those that the preview showed, whatever was written since.
+
+import { useEffect, useState } from "preact/hooks";
+import { href, integerOf } from "../address.ts";
+import { counted, exact } from "../format.ts";
+import { ActionDialog } from "../parts/action-dialog.tsx";
+import { PartitionField, Field } from "../parts/form.tsx";
+import { pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
+import { PartitionDot } from "../parts/marks.tsx";
+import type { Answer } from "../polling.ts";
+import { send, v1, type Problem } from "../request.ts";
+import { sum } from "../series.ts";
+import type { Group, List } from "../shapes.ts";
+
+interface Move {
+  readonly topic: string;
+  readonly partition: number;
+  readonly old: number | null;
+  readonly new: number;
+}
+
+interface Target {
+  readonly text: string;
+  readonly field?: { readonly label: string; readonly type: "number" | "text" | "datetime-local" };
+  /** As the node takes it. */
+  readonly to: (value: string) => unknown;
+}
+
+const targets: Readonly<Record<string, Target>> = {
+  earliest: { text: "the first record", to: () => "earliest" },
+  latest: { text: "the end", to: () => "latest" },
+  time: {
+    text: "a time",
+    field: { label: "Local time", type: "datetime-local" },
+    to: (value) => ({ timestamp: new Date(value).getTime() }),
+  },
+  offset: {
+    text: "an offset",
+    field: { label: "Offset", type: "number" },
+    to: (value) => ({ offset: Number(value) }),
+  },
+  shift: {
+    text: "some records on or back",
+    field: { label: "Records (negative: back)", type: "number" },
+    to: (value) => ({ shiftBy: Number(value) }),
+  },
+  group: {
+    text: "where another group is",
+    field: { label: "Other group", type: "text" },
+    to: (group) => ({ group }),
+  },
+};
+
+const kinds = Object.entries(targets).map(([id, { text }]) => [id, text] as const);
+
+/** A group without offsets has no topics to choose from: one is typed. */
+const choiceOf = (topics: readonly string[]) =>
+  topics.length === 0 ? undefined : topics.map((one) => [one, one] as const);
+
+export function MoveOffsets({ group }: { readonly group: Group }) {
+  const topics = [...new Set(group.partitions.map((row) => row.topic))];
+  const [topic, setTopic] = useState(topics.at(0) ?? "");
+  const [partition, setPartition] = useState("");
+  const [kind, setKind] = useState("earliest");
+  const [values, setValues] = useState<Readonly<Record<string, string>>>({});
+  const { field, to } = targets[kind];
+  const value = values[kind] ?? "";
+  const path = v1(["groups", group.name, "offsets"]);
+  const isComplete = topic !== "" && (field === undefined || value !== "");
+  const only = partition !== "" && { partitions: [integerOf(partition)] };
+  const wanted = isComplete ? { topic, ...only, to: to(value) } : null;
+  // Members commit until they leave: the preview is made anew when they have.
+  const preview = useDryRun(path, wanted, group.members.length);
+  const moves = preview.value?.items ?? [];
+  const offsets = moves.map((move) => ({ topic, partition: move.partition, offset: move.new }));
+  const obstacle = obstacleOf(group);
+  return (
+    <ActionDialog
+      title="Move offsets"
+      effect={obstacle ?? effectOf(group.name, moves)}
+      confirm={obstacle === null ? group.name : undefined}
+      request={
+        obstacle === null && moves.length > 0 ? { method: "POST", path, body: { offsets } } : null
+      }
+      done={() => ({ text: `Moved ${counted(moves.length, "offset")} of ${group.name}.` })}
+    >
+      <div class="fields">
+        <Field label="Topic" value={topic} set={setTopic} options={choiceOf(topics)} />
+        <PartitionField placeholder="all" value={partition} set={setPartition} />
+      </div>
+      <div class="fields">
+        <Field label="Move to" value={kind} set={setKind} options={kinds} />
+        {field && (
+          <Field key={kind} {...field} value={value} set={(text) => setValues({ [kind]: text })} />
+        )}
+      </div>
+      {isComplete && <Pending answer={preview} />}
+      <Table
+        label="New offsets"
+        columns={columns}
+        rows={moves.slice(0, pageRows)}
+        keyOf={(move) => move.partition}
+      />
+      {moves.length > pageRows && <p class="cut">And {exact(moves.length - pageRows)} more.</p>}
+    </ActionDialog>
+  );
+}
+
+/** Never the answer to another move than this one. */
+function useDryRun(path: string, move: object | null, version: number): Answer<List<Move>> {
+  const key = JSON.stringify([move, version]);
+  const [held, hold] = useState<(Answer<List<Move>> & { readonly key: string }) | null>(null);
+  useEffect(() => {
+    const leaving = new AbortController();
+    if (move !== null)
+      send<List<Move>>(
+        { method: "PATCH", path, body: { ...move, dryRun: true } },
+        leaving.signal,
+      ).then(
+        (value) => hold({ key, value, problem: null }),
+        (problem: Problem) => leaving.signal.aborted || hold({ key, value: null, problem }),
+      );
+    return () => leaving.abort();
+  }, [key]);
+  return held?.key === key ? held : { value: null, problem: null };
+}
+
+const distanceOf = (move: Move): number => move.new - (move.old ?? move.new);
+
+const columns: readonly Column<Move>[] = [
+  { title: "Partition", cell: ({ partition }) => <PartitionDot partition={partition} /> },
+  {
+    title: "Offset now",
+    class: "number",
+    cell: ({ old }) => (old === null ? <i>none</i> : exact(old)),
+  },
+  { title: "New offset", class: "number name", cell: (move) => exact(move.new) },
+  {
+    title: "Change",
+    class: "number",
+    cell: (move) => (
+      <i>
+        {distanceOf(move) > 0 && "+"}
+        {exact(distanceOf(move))}
+      </i>
+    ),
+  },
+];
+
+function effectOf(name: string, moves: readonly Move[]): string {
+  if (moves.length === 0) return "The new offsets are shown here before anything is changed.";
+  const skipped = sum(moves.map((move) => Math.max(0, distanceOf(move))));
+  const again = sum(moves.map((move) => Math.max(0, -distanceOf(move))));
+  const parts = [
+    ...(again > 0 ? [`read ${counted(again, "record")} again`] : []),
+    ...(skipped > 0 ? [`skip ${counted(skipped, "record")}`] : []),
+  ];
+  return `${name} will ${parts.join(" and ") || "go on at these offsets"}.`;
+}
+
+function obstacleOf({ name, members }: Group): string | null {
+  if (members.length === 0) return null;
+  return `${name} has ${counted(members.length, "member")}. Stop its application first; this form goes on when the group is empty.`;
+}
+
+export function DeleteGroup({ group }: { readonly group: Group }) {
+  const { name, partitions } = group;
+  const obstacle = obstacleOf(group);
+  return (
+    <ActionDialog
+      title="Delete group"
+      effect={
+        obstacle ??
+        `Deletes ${name} and its offsets in ${counted(partitions.length, "partition")}. The records stay. A consumer that joins it later begins as in a new group.`
+      }
+      confirm={obstacle === null ? name : undefined}
+      request={obstacle === null ? { method: "DELETE", path: v1(["groups", name]) } : null}
+      done={() => ({ text: `Deleted ${name}.`, next: href("groups") })}
+    />
+  );
+}

@@ -1,0 +1,201 @@
+// Why a group is behind: rules over its last minutes, worst first. Pure.
+//
+// Promise: a group that is behind gets at least one finding, and each says what was measured and what helps.
+
+import { counted, duration, exact, percent, plural, rate } from "./format.ts";
+import { sum } from "./series.ts";
+import type { Group, GroupPartition, LagHistory } from "./shapes.ts";
+
+/** Below it a group is "live": Kafka's consumers commit every five seconds. */
+export const behindMs = 7_000;
+/** From here on it is shown in red. */
+export const lateMs = 60_000;
+/** Rates and trend are of so long: shorter, and one wave contradicts the next. */
+const windowMs = 300_000;
+/** A partition without a commit for so long stands still. */
+const stillMs = 30_000;
+
+export interface Finding {
+  readonly severity: "bad" | "note";
+  readonly title: string;
+  readonly measured: string;
+  readonly advice: string;
+}
+
+export interface Progress extends GroupPartition {
+  /** Records a second; null: not measured yet. */
+  readonly rates: { readonly written: number; readonly handled: number } | null;
+  readonly standsStill: boolean;
+}
+
+export interface HotKey {
+  readonly key: string;
+  /** Of the last records of the partition that is furthest behind. */
+  readonly share: number;
+}
+
+function recent(history: LagHistory | null): LagHistory["samples"] {
+  const samples = history?.samples ?? [];
+  return samples.filter(({ at }) => at >= samples.at(-1)!.at - windowMs);
+}
+
+/** Each partition of the group with its rates. */
+export function progressOf(group: Group, history: LagHistory | null): readonly Progress[] {
+  const samples = recent(history);
+  const places = new Map(history?.partitions.map((one, i) => [`${one.topic}/${one.partition}`, i]));
+  return group.partitions.map((row) => {
+    const i = places.get(`${row.topic}/${row.partition}`);
+    if (i === undefined) return { ...row, rates: null, standsStill: false };
+    // What was before the first commit, or before the offsets were moved back, says nothing of now.
+    const began = samples.findLastIndex(({ committed }, k) => {
+      const before = samples[k - 1]?.committed[i] ?? Infinity;
+      return committed[i] !== null && committed[i] < before;
+    });
+    const own = samples.slice(Math.max(0, began));
+    if (own.length < 2 || own.at(-1)!.at - own[0].at < behindMs)
+      return { ...row, rates: null, standsStill: false };
+    const [first, last] = [own[0], own.at(-1)!];
+    const seconds = (last.at - first.at) / 1_000;
+    const written = (last.highWatermarks[i] - first.highWatermarks[i]) / seconds;
+    const handled = ((last.committed[i] ?? 0) - (first.committed[i] ?? 0)) / seconds;
+    const earlier = own.findLast(({ at }) => at <= last.at - stillMs) ?? first;
+    const standsStill = earlier.committed[i] === row.offset && (row.lagMs ?? 0) >= stillMs;
+    return { ...row, rates: { written, handled }, standsStill };
+  });
+}
+
+export function furthestBehind<T extends { readonly lagMs?: number | null }>(
+  rows: readonly T[],
+): T[] {
+  return rows.toSorted((a, b) => (b.lagMs ?? -1) - (a.lagMs ?? -1));
+}
+
+/** A member's client id, with the end of its member id where others have the same. */
+export function memberName({ members }: Group, id: string): string {
+  const client = members.find((one) => one.id === id)?.client ?? "";
+  if (client === "") return id;
+  const isShared = members.some((one) => one.client === client && one.id !== id);
+  return isShared ? `${client} ${id.slice(-6)}` : client;
+}
+
+/** The findings are about the partition that is furthest behind. */
+export function diagnose(
+  group: Group,
+  rows: readonly Progress[],
+  hotKey: HotKey | null,
+): readonly Finding[] {
+  const [worst] = furthestBehind(rows);
+  if (worst === undefined || (worst.lagMs ?? 0) < behindMs) return [];
+  const isCommitting = rows.some((row) => !row.standsStill && row.lag > 0 && row.rates?.handled);
+  if (group.members.length === 0) return [isCommitting ? noMemberLately(group) : noMember(group)];
+  if (worst.memberId === null) return [unassigned(group, worst)];
+  const member = memberName(group, worst.memberId);
+  if (worst.standsStill) return [standingStill(member, worst)];
+  const own = rows.filter(({ memberId }) => memberId === worst.memberId);
+  const isUneven = rows.length > 2 && worst.lag > group.lag / 2;
+  const share = `One partition of ${rows.length} holds ${percent(worst.lag / group.lag)} of what waits`;
+  return [pace(member, own), ...(isUneven ? [uneven(share, worst, hotKey)] : [])];
+}
+
+const noMember = ({ lag, lagMs }: Group): Finding => ({
+  severity: "bad",
+  title: "Nobody reads for this group",
+  measured: `It has no member. Waiting: ${counted(lag, "record")}, the oldest for ${duration(lagMs ?? 0)}.`,
+  advice: "Start its application. It goes on where it stopped.",
+});
+
+const noMemberLately = (group: Group): Finding => ({
+  ...noMember(group),
+  title: "This group has no member, but its offsets moved lately",
+  advice: "Its application has just stopped, runs on a timer, or assigns partitions by itself.",
+});
+
+const unassigned = ({ state, rebalance }: Group, { topic, partition }: Progress): Finding => ({
+  severity: "bad",
+  title: `No member has partition ${partition} of ${topic}`,
+  measured: `The group is ${state}${rebalance === null ? "" : `; its last rebalance: ${rebalance.reason}`}.`,
+  advice:
+    state === "Stable"
+      ? `Check that a member subscribes to ${topic}.`
+      : "If the rebalance does not end, look for a member that keeps restarting.",
+});
+
+const standingStill = (member: string, { partition, offset }: Progress): Finding => ({
+  severity: "bad",
+  title: `Partition ${partition} stands still at ${offset === null ? "its start" : `offset ${exact(offset)}`}`,
+  measured: `${member} is alive and commits nothing there.`,
+  advice: "Look at that record: one that cannot be handled stops all behind it.",
+});
+
+/** What a member handles against what is written to all of its partitions. */
+function pace(member: string, own: readonly Progress[]): Finding {
+  if (own.every(({ rates }) => rates === null))
+    return {
+      severity: "note",
+      title: `${member} is furthest behind`,
+      measured: "Its rate is not measured yet.",
+      advice: "That takes about twenty seconds.",
+    };
+  const written = sum(own.map(({ rates }) => rates?.written ?? 0));
+  const handled = sum(own.map(({ rates }) => rates?.handled ?? 0));
+  const numbers = new Intl.ListFormat("en").format(
+    own.slice(0, 4).map((row) => String(row.partition)),
+  );
+  const where =
+    own.length > 4
+      ? `its ${own.length} partitions`
+      : `${plural(own.length, "partition")} ${numbers}`;
+  const measured = `${rate(written)} records/s are written to ${where}, it handles ${rate(handled)}.`;
+  if (handled > written * 1.02) {
+    const doneMs = (sum(own.map(({ lag }) => lag)) / (handled - written)) * 1_000;
+    const advice = `At this rate it has caught up in ${duration(doneMs)}.`;
+    return { severity: "note", title: `${member} is working off a backlog`, measured, advice };
+  }
+  const advice =
+    own.length > 1
+      ? "Add members until one takes over a part, or make the handling faster."
+      : "More members do not help here: make the handling faster, or add partitions.";
+  return {
+    severity: "bad",
+    title: `${member} is too slow for what it was given`,
+    measured,
+    advice,
+  };
+}
+
+function uneven(title: string, { partition, lag }: Progress, hotKey: HotKey | null): Finding {
+  const isHot = hotKey !== null && hotKey.share > 0.2;
+  return {
+    severity: "note",
+    title,
+    measured: isHot
+      ? `Key ${hotKey.key.slice(0, 100)} alone makes ${percent(hotKey.share)} of partition ${partition}.`
+      : `Waiting in partition ${partition}: ${counted(lag, "record")}.`,
+    advice: isHot
+      ? "Records of one key stay in one partition: split that key, or handle it apart."
+      : "Compare its rates with the others' below.",
+  };
+}
+
+/** The most frequent key; null: there are too few records to tell, or none has a key. */
+export function hotKeyOf(records: readonly { readonly key?: string | null }[]): HotKey | null {
+  const byKey = Map.groupBy(
+    records.flatMap(({ key }) => key ?? []),
+    (key) => key,
+  );
+  const [most] = [...byKey.values()].sort((a, b) => b.length - a.length);
+  if (most === undefined || records.length < 20) return null;
+  return { key: most[0], share: most.length / records.length };
+}
+
+/** Whether the time behind grows, as a sentence. */
+export function trendOf(lagMs: number | null, history: LagHistory | null): string {
+  if (lagMs !== null && lagMs < behindMs) return "Keeps up";
+  const samples = recent(history).filter((sample) => sample.lagMs !== null);
+  if (lagMs === null || samples.length < 2) return "Not measured yet";
+  const [first, last] = [samples[0], samples.at(-1)!];
+  const slope = (last.lagMs! - first.lagMs!) / (last.at - first.at);
+  if (slope > 0.02) return `Falls behind, ${duration(slope * 60_000)} more each minute`;
+  if (slope < -0.02) return `Catches up, done in ${duration(lagMs / -slope)}`;
+  return "Neither catches up nor falls behind";
+}

@@ -1,0 +1,129 @@
+// Consumer groups, of the cluster or of one topic: the one that is furthest behind first.
+
+import { href, param, withParams } from "../address.ts";
+import { furthestBehind } from "../diagnosis.ts";
+import { count, counted } from "../format.ts";
+import { Find, Lag, Pager, pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
+import { useAnswer, useDebounced } from "../polling.ts";
+import { v1 } from "../request.ts";
+import { useScan } from "../scan.ts";
+import type { GroupRow, List } from "../shapes.ts";
+
+export function GroupsPage() {
+  return (
+    <div class="page">
+      <header class="top">
+        <h1>Groups</h1>
+        <Find label="Find a group" />
+      </header>
+      <GroupTable topic={null} />
+    </div>
+  );
+}
+
+export function GroupTable({ topic }: { readonly topic: string | null }) {
+  const find = useDebounced(param("find"));
+  const query = { lag: true, topic, contains: find };
+  const isScanning = param("behind") !== "";
+  const path = v1(["groups"], { ...query, after: param("after"), limit: pageRows });
+  const groups = useAnswer<List<GroupRow>>(isScanning ? null : path);
+  if (isScanning) return <FurthestBehind path={v1(["groups"], query)} topic={topic} />;
+  const { items = [], next = null } = groups.value ?? {};
+  const rows = ranked(items, topic);
+  return (
+    <>
+      <Pending answer={groups} />
+      {(next !== null || param("after") !== "") && (
+        <p class="scope">
+          Pages go by name.{" "}
+          <a class="link" href={withParams({ behind: "all", after: null })}>
+            Find the furthest behind of all
+          </a>
+        </p>
+      )}
+      <Table label="Groups" columns={columns} rows={rows} keyOf={({ name }) => name} />
+      {groups.value?.items.length === 0 && (
+        <p class="empty">
+          {find === ""
+            ? "No consumer group yet. The first consumer that joins one makes it, and it appears here."
+            : "No group has such a name."}
+        </p>
+      )}
+      <Pager next={next} />
+    </>
+  );
+}
+
+const ranked = (items: readonly GroupRow[], topic: string | null): readonly GroupRow[] =>
+  topic === null ? furthestBehind(items) : readersOf(topic, { items, next: null });
+
+/** Costs the node a look at every group, so the reader asks for it. */
+function FurthestBehind({ path, topic }: { readonly path: string; readonly topic: string | null }) {
+  const { items, seen, isComplete, problem } = useScan<GroupRow>(path, (rows) =>
+    ranked(rows, topic).slice(0, pageRows),
+  );
+  return (
+    <>
+      <Pending answer={{ value: items, problem }} />
+      <p class="scope">
+        The furthest behind of{" "}
+        {isComplete ? `all ${counted(seen, "group")}` : `${counted(seen, "group")} so far`}.{" "}
+        <a class="link" href={withParams({ behind: null })}>
+          {isComplete ? "Back to pages" : "Stop"}
+        </a>
+      </p>
+      <Table label="Groups" columns={columns} rows={items} keyOf={({ name }) => name} />
+    </>
+  );
+}
+
+const columns: readonly Column<GroupRow>[] = [
+  {
+    title: "Group",
+    class: "name",
+    cell: ({ name }) => (
+      <a href={href("groups", name)}>{name.trim() === "" ? `"${name}"` : name}</a>
+    ),
+  },
+  { title: "Behind", cell: ({ lagMs }) => <Lag ms={lagMs} /> },
+  {
+    title: "Waiting",
+    class: "number",
+    rank: ({ lag = 0 }) => lag,
+    cell: ({ lag }) => lag !== undefined && count(lag),
+  },
+  {
+    title: "Members",
+    class: "number",
+    rank: ({ members = 0 }) => members,
+    cell: ({ members }) => (members === 0 ? <span class="warn">none</span> : members),
+  },
+  { title: "State", class: "wide", cell: ({ state }) => <i>{state}</i> },
+  {
+    title: "Topics",
+    class: "wide spaced",
+    cell: ({ topics = [] }) => [
+      topics.slice(0, 3).map(({ topic }) => (
+        <a key={topic} href={href("topics", topic)}>
+          {topic}
+        </a>
+      )),
+      topics.length > 3 && <i>and {topics.length - 3} more</i>,
+    ],
+  },
+];
+
+/** One page of the groups that read any of the topics. */
+export function useGroupsOf(topics: readonly string[]): List<GroupRow> | null {
+  const path = v1(["groups"], { lag: true, topic: topics });
+  return useAnswer<List<GroupRow>>(topics.length === 0 ? null : path, 4_000).value;
+}
+
+/** Those of the groups that read the topic, with their lag in it alone; furthest behind first. */
+export function readersOf(topic: string, groups: List<GroupRow> | null): readonly GroupRow[] {
+  const readers = groups?.items.flatMap((group) => {
+    const own = group.topics?.find((one) => one.topic === topic);
+    return own === undefined ? [] : [{ ...group, lag: own.lag, lagMs: own.lagMs }];
+  });
+  return furthestBehind(readers ?? []);
+}

@@ -1,0 +1,69 @@
+// One topic: its heading, and the tab that the address names.
+
+import { WriteRecord } from "../actions/write.tsx";
+import { href, param, path } from "../address.ts";
+import { bytes, rate } from "../format.ts";
+import { actionHref } from "../parts/action-dialog.tsx";
+import { Breadcrumb, Fact, Missing } from "../parts/layout.tsx";
+import { Icon } from "../parts/marks.tsx";
+import { useAnswer } from "../polling.ts";
+import { v1 } from "../request.ts";
+import { rateNow } from "../series.ts";
+import type { Stats, Topic } from "../shapes.ts";
+import { GroupTable } from "./groups.tsx";
+import { TopicPartitions } from "./topic-partitions.tsx";
+import { TopicRecords } from "./topic-records.tsx";
+import { TopicSettings } from "./topic-settings.tsx";
+
+const tabs = ["Records", "Partitions", "Groups", "Settings"] as const;
+
+export function TopicPage({ name }: { readonly name: string }) {
+  const { value: topic, problem } = useAnswer<Topic>(v1(["topics", name]), 5_000);
+  const stats = useAnswer<Stats>(topic && v1(["stats"], { topic: name })).value;
+  if (topic === null) return <Missing title={name}>{problem?.message ?? "Loading"}</Missing>;
+  const tab = tabs.find((one) => one.toLowerCase() === path.value[2]) ?? "Records";
+  const own = stats?.items.at(0);
+  return (
+    <div class={tab === "Records" ? "page whole" : "page"}>
+      <header class="top">
+        <Breadcrumb section="Topics" name={name} />
+        <p class="facts">
+          {own && (
+            <>
+              <span>
+                <b>{rate(rateNow(own.written.records, 1_000))}</b> records/s
+              </span>
+              <Fact n={own.kept} of="record" />
+              <span>
+                <b>{bytes(own.bytes)}</b>
+              </span>
+            </>
+          )}
+          <Fact n={topic.partitions} of="partition" />
+          <Fact n={topic.replicationFactor} of="replica" />
+        </p>
+        {!topic.internal && (
+          <a class="button primary" href={actionHref("write")}>
+            <Icon name="plus" /> Write
+          </a>
+        )}
+      </header>
+      <nav class="tabs" aria-label="Topic">
+        {tabs.map((one, i) => (
+          <a
+            key={one}
+            href={i === 0 ? href("topics", name) : href("topics", name, one.toLowerCase())}
+            aria-current={one === tab ? "page" : undefined}
+          >
+            {one}
+          </a>
+        ))}
+      </nav>
+      {tab === "Records" && <TopicRecords key={topic.topicId} topic={topic} stats={stats} />}
+      {tab === "Partitions" && <TopicPartitions topic={topic} stats={own} />}
+      {tab === "Groups" && <GroupTable topic={name} />}
+      {tab === "Settings" && <TopicSettings topic={topic} stats={own} />}
+      {param("do") === "write" && <WriteRecord topic={name} />}
+    </div>
+  );
+}

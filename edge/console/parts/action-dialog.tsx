@@ -1,0 +1,132 @@
+// The one way in which the console changes anything: a form, what it will do in words, the request as curl, one button.
+//
+// Promise: a request is sent once, on the reader's click. What cannot be undone asks for a name to be typed. A refusal is
+// shown in the node's words, and an unknown outcome is called so.
+
+import { signal } from "@preact/signals";
+import { useEffect, useState } from "preact/hooks";
+import { go, setParams, withParams } from "../address.ts";
+import { changes } from "../polling.ts";
+import { curlOf, send, type ApiRequest, type Problem } from "../request.ts";
+import { visible } from "../visible-text.ts";
+import { Field, Modal } from "./form.tsx";
+import { Copy, type Parent } from "./layout.tsx";
+
+/** The address of a form on this page: `do` names it, `on` what it is about. */
+export const actionHref = (action: string, on: string | number | null = null): string =>
+  withParams({ do: action, on });
+
+export const closeAction = (): void => setParams({ do: null, on: null });
+
+interface Outcome {
+  readonly text: string;
+  /** Of what was made. */
+  readonly link?: string;
+  /** The page to go to. */
+  readonly next?: string;
+}
+
+interface ActionProps<T> extends Parent {
+  /** Of the dialog and of its button. */
+  readonly title: string;
+  /** What will happen, or why nothing can. */
+  readonly effect: string;
+  /** null: the form is not complete. */
+  readonly request: ApiRequest | null;
+  /** The name that must be typed. */
+  readonly confirm?: string | undefined;
+  readonly done: (answer: T) => Outcome;
+}
+
+export function ActionDialog<T>({
+  title,
+  effect,
+  request,
+  confirm,
+  done,
+  children,
+}: ActionProps<T>) {
+  const [typed, setTyped] = useState("");
+  const { isSending, problem, perform } = useSending({ title, done });
+  const isConfirmed = confirm === undefined || typed.trim() === visible(confirm).trim();
+  const isReady = request !== null && isConfirmed && !isSending;
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (isReady) void perform(request, event.currentTarget as Element);
+  };
+  return (
+    <Modal class="action" label={title} close={closeAction}>
+      <form onSubmit={submit}>
+        <h2>{title}</h2>
+        {children}
+        <p class="effect">{effect}</p>
+        {confirm !== undefined && (
+          <Field label={`Type ${confirm} to confirm`} value={typed} set={setTyped} />
+        )}
+        {problem !== null && (
+          <p class="problem" role="alert">
+            {failure(problem)}
+          </p>
+        )}
+        <footer>
+          {request !== null && <Copy text={curlOf(request, location.origin)}>curl</Copy>}
+          <button type="button" class="button" onClick={closeAction}>
+            {isSending ? "Close" : "Cancel"}
+          </button>
+          <button
+            class={confirm === undefined ? "button primary" : "button danger"}
+            disabled={!isReady}
+          >
+            {title}
+          </button>
+        </footer>
+      </form>
+    </Modal>
+  );
+}
+
+/** The outcome is told also when the form was closed before it came. */
+function useSending<T>({ title, done }: Pick<ActionProps<T>, "title" | "done">) {
+  const [isSending, setSending] = useState(false);
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const perform = async (request: ApiRequest, form: Element): Promise<void> => {
+    setSending(true);
+    setProblem(null);
+    try {
+      notice.value = done(await send<T>(request));
+      if (!form.isConnected) return;
+      closeAction();
+      if (notice.value.next !== undefined) go(notice.value.next);
+    } catch (thrown) {
+      if (form.isConnected) setProblem(thrown as Problem);
+      else notice.value = { text: `${title}: ${failure(thrown as Problem)}` };
+    } finally {
+      setSending(false);
+      changes.value += 1;
+    }
+  };
+  return { isSending, problem, perform };
+}
+
+const failure = ({ message, isOutcomeUnknown }: Problem): string =>
+  isOutcomeUnknown ? `${message}. It may have been done: look before you try again.` : message;
+
+const notice = signal<Outcome | null>(null);
+
+/** What the last action did. */
+export function Notice() {
+  const shown = notice.value;
+  useEffect(() => {
+    const timer = setTimeout(() => (notice.value = null), 8_000);
+    return () => clearTimeout(timer);
+  }, [shown]);
+  return (
+    <div role="status">
+      {shown !== null && (
+        <p class="notice">
+          {shown.text} {shown.link !== undefined && <a href={shown.link}>Open</a>}
+        </p>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,81 @@
+// The cluster as every page knows it: who is up, in the corner; and a banner when the page's own node is gone.
+
+import { signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import { withParams } from "../address.ts";
+import { dateTime } from "../format.ts";
+import { pause, useAnswer } from "../polling.ts";
+import { get, v1 } from "../request.ts";
+import type { Cluster } from "../shapes.ts";
+import { toggleTheme } from "../theme.ts";
+import { Icon } from "./marks.tsx";
+
+/** As it was told last; null: not yet. */
+export const cluster = signal<Cluster | null>(null);
+/** When the node answered last; null: it answers. */
+const silentSince = signal<number | null>(null);
+
+/** "node 2 (iad)" */
+export function nodeName(id: number): string {
+  const region = cluster.value?.nodes.find(({ nodeId }) => nodeId === id)?.region ?? null;
+  return region === null ? `node ${id}` : `node ${id} (${region})`;
+}
+
+export const isDown = (id: number): boolean =>
+  cluster.value?.nodes.find(({ nodeId }) => nodeId === id)?.state === "down";
+
+export function NodeList() {
+  const { value } = useAnswer<Cluster>(v1(["cluster"]));
+  useEffect(() => void (cluster.value = value), [value]);
+  const isKnown = value !== null && silentSince.value === null;
+  return (
+    <div class="cluster">
+      <ul aria-label="Nodes">
+        {value?.nodes.slice(0, 9).map(({ nodeId, region, state }) => (
+          <li key={nodeId}>
+            <i class={`lamp ${isKnown ? state : ""}`} /> node {nodeId} <i>{region}</i>
+            <em>
+              {state === "down" ? "down" : nodeId === value.controller.leader && "controller"}
+            </em>
+          </li>
+        ))}
+      </ul>
+      <p>
+        {isKnown ? `node ${value.nodeId} answers` : "Connecting"}
+        <button class="quiet" onClick={toggleTheme} aria-label="Light or dark">
+          <Icon name="moon" />
+        </button>
+      </p>
+    </div>
+  );
+}
+
+export function ConnectionBanner() {
+  useEffect(() => void watchNode(), []);
+  if (silentSince.value === null) return null;
+  const { nodeId: own, nodes = [] } = cluster.value ?? {};
+  const others = nodes.filter(
+    ({ nodeId, state, http }) =>
+      nodeId !== own && state === "up" && /^https?:\/\//.test(http ?? ""),
+  );
+  return (
+    <p class="banner" role="alert">
+      <b>The node does not answer.</b> This page is as of{" "}
+      {dateTime(silentSince.value).slice(11, 19)} and goes on when the node is back.
+      {others.slice(0, 3).map(({ nodeId, http }) => (
+        <a key={nodeId} href={new URL(withParams({}), http!).href}>
+          Open on {nodeName(nodeId)}
+        </a>
+      ))}
+    </p>
+  );
+}
+
+/** /livez waits for no other node, so a short timeout finds a node that hangs, too. */
+async function watchNode(): Promise<never> {
+  for (let heardAt = Date.now(); ; await pause(1_000)) {
+    const answer = await get("/livez", AbortSignal.timeout(5_000)).catch(() => null);
+    if (answer !== null) heardAt = Date.now();
+    silentSince.value = answer === null ? heardAt : null;
+  }
+}

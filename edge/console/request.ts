@@ -1,0 +1,87 @@
+// Requests to the node: the same /v1 that everybody uses, so that each can be shown as a curl command.
+//
+// Promise: a request is sent once and settles within its time; what a stranger wrote cannot leave the quotes of a command.
+
+import { invisible } from "./visible-text.ts";
+
+export interface ApiRequest {
+  readonly method: "GET" | "POST" | "PATCH" | "DELETE";
+  /** With its query. */
+  readonly path: string;
+  readonly body?: unknown;
+}
+
+/** The node's refusal in its own words, or `unreachable`. */
+export class Problem extends Error {
+  readonly code: string;
+  readonly retryable: boolean;
+  /** The change that was asked for may have been made. */
+  readonly isOutcomeUnknown: boolean;
+
+  constructor(json: { code: string; detail: string; retryable: boolean; sideEffects: string }) {
+    super(json.detail);
+    this.code = json.code;
+    this.retryable = json.retryable;
+    this.isOutcomeUnknown = json.sideEffects === "unknown";
+  }
+}
+
+type Value = string | number | boolean;
+export type Query = Readonly<Record<string, Value | readonly Value[] | null>>;
+
+/** v1(["topics", name], { limit: 5 }); parameters that are null or "" are left out. */
+export function v1(parts: readonly (string | number)[], query: Query = {}): string {
+  const pairs = Object.entries(query).flatMap(([name, values]) =>
+    [values ?? []]
+      .flat()
+      .filter((value) => value !== "")
+      .map((value) => `${name}=${encodeURIComponent(value)}`),
+  );
+  const path = `/v1/${parts.map((part) => encodeURIComponent(part)).join("/")}`;
+  return pairs.length === 0 ? path : `${path}?${pairs.join("&")}`;
+}
+
+/** A little longer than the node gives a write. */
+const timeoutMs = 35_000;
+
+/** The answer's JSON. Rejects with Problem and nothing else. */
+export async function send<T>(
+  { method, path, body }: ApiRequest,
+  signal?: AbortSignal,
+): Promise<T> {
+  const timeout = AbortSignal.timeout(timeoutMs);
+  const init: RequestInit = { method, cache: "no-store" };
+  init.signal = signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
+  if (body !== undefined) {
+    init.headers = { "content-type": "application/json" };
+    init.body = JSON.stringify(body);
+  }
+  try {
+    const answer = await fetch(path, init);
+    if (answer.ok) return (await answer.json()) as T;
+    // Anything else is a proxy's answer for a node that is gone.
+    if (answer.headers.get("content-type")?.includes("problem+json"))
+      throw new Problem(await answer.json());
+  } catch (thrown) {
+    if (thrown instanceof Problem) throw thrown;
+  }
+  const detail = "The node does not answer";
+  throw new Problem({ code: "unreachable", detail, retryable: true, sideEffects: "unknown" });
+}
+
+export const get = <T>(path: string, signal?: AbortSignal): Promise<T> =>
+  send({ method: "GET", path }, signal);
+
+/** One line for a POSIX shell, without a quote or a control character inside its quotes. */
+export function curlOf({ method, path, body }: ApiRequest, origin: string): string {
+  const words = ["curl", `'${origin}${path.replaceAll("'", "%27")}'`];
+  if (method === "PATCH" || method === "DELETE") words.push("-X", method);
+  if (body !== undefined) {
+    const json = JSON.stringify(body).replaceAll("'", escaped).replaceAll(invisible, escaped);
+    words.push("--json", `'${json}'`);
+  }
+  return words.join(" ");
+}
+
+const escaped = (text: string): string =>
+  text.replaceAll(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);

@@ -1,0 +1,21 @@
+// The console in Chromium against real nodes: `npm run test:console [-- -t NAME]`. No part of `npm test`.
+//
+// With SCREENS=folder, each page that is checked for accessibility is also saved there: light, dark and on a phone.
+
+import { afterAll, setDefaultTimeout, test } from "bun:test";
+import { chromiumPath, closeBrowser } from "./visit.ts";
+
+setDefaultTimeout(300_000);
+afterAll(closeBrowser);
+
+if (chromiumPath === null) {
+  console.warn("SKIPPED: the console's tests need chromium on PATH, or its path in CHROMIUM");
+  test.skip("the console in Chromium", () => {});
+} else {
+  await import("./tour.ts");
+  await import("./records.ts");
+  await import("./actions.ts");
+  await import("./hostile.ts");
+  await import("./failures.ts");
+  await import("./scale.ts");
+}

@@ -1,0 +1,62 @@
+// Nodes that die and topics that go under an open page; and the other runtime.
+
+import { test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startCluster } from "../../../src/testing/index.ts";
+import { startNodeProcess } from "../../durability/node-process.ts";
+import { ask, visit } from "./visit.ts";
+
+const values = ".window .value";
+
+test("a page whose node dies says so, offers the others, and goes on without a gap", async () => {
+  await using cluster = await startCluster();
+  await cluster.send("orders", { value: "before" });
+  await using tab = await visit(cluster.node(3), "topics/orders");
+  await tab.sees(values, ["before"]);
+  await tab.sees(".cluster", "node 3 answers");
+
+  await cluster.kill(3);
+  await tab.sees(".banner", "The node does not answer");
+  await tab.sees(".state", ["Reconnecting"]);
+  await tab.isAccessible("node-gone");
+  await tab.click("Write");
+  await tab.click("Write record");
+  await tab.sees("dialog .problem", "It may have been done");
+  await tab.click("Cancel");
+  await cluster.send("orders", { value: "meanwhile" });
+  await cluster.restart(3);
+  await cluster.send("orders", { value: "after" });
+  await tab.sees(values, ["after", "meanwhile", "before"]);
+  await tab.sees(".banner", []);
+  await tab.sees(".cluster .lamp.up", ["", "", ""]);
+
+  await cluster.kill(3);
+  await tab.click("Open on node 1");
+  await tab.sees(".cluster", "node 1 answers");
+  await tab.sees(values, ["after", "meanwhile", "before"]);
+  await tab.click("Cluster");
+  await tab.sees(".facts", "1 under-replicated");
+  await tab.sees("tbody", /orders-0.*3 \(down\)/);
+  await tab.isAccessible("node-down");
+});
+
+test("a node on Deno serves it too; a topic that is made anew is shown anew", async () => {
+  const root = join(import.meta.dir, "../../..");
+  const data = mkdtempSync(join(tmpdir(), "rivulet-console-"));
+  using _ = { [Symbol.dispose]: () => rmSync(data, { recursive: true, force: true }) };
+  // As `npm install` does.
+  Bun.spawnSync([process.execPath, join(root, "edge/console/build.ts")]);
+  const command = [join(root, "node_modules/deno/deno"), "run", "-A", join(root, "src/main.ts")];
+  await using node = await startNodeProcess({ data, command });
+  await ask(node, "PUT /v1/topics/orders", {});
+  await using tab = await visit(node, "topics/orders?do=write");
+  await tab.enter({ Value: "first life" });
+  await tab.click("Write record");
+  await tab.sees(values, ["first life"]);
+  await ask(node, "DELETE /v1/topics/orders");
+  await tab.sees(".page > .empty", /orders/);
+  await ask(node, "POST /v1/topics/orders/records", { records: [{ value: "second life" }] });
+  await tab.sees(values, ["second life"]);
+});
