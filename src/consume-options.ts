@@ -31,6 +31,14 @@ export const consumeOptions = {
     unit: "",
     why: "Stop at the end of the topic as it is now, instead of waiting for more",
   },
+  uncommitted: {
+    flag: "uncommitted",
+    env: null,
+    kind: "flag",
+    default: false,
+    unit: "",
+    why: "Records of open and aborted transactions too",
+  },
   where: {
     flag: "where",
     env: null,

@@ -295,7 +295,7 @@ function servicesOf(
   const { topics, shutdown } = of;
   const sessions = new Sessions(world, topics, controller);
   const admin = new TopicAdmin({ ...needs, ...of, sessions });
-  const transactions = transactionVerbs({ topics, admin, shutdown, levels: host.levels });
+  const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
   const room = new WaitRoom(options.waitersMax ?? limits.waitersMax);
   return {
     room,

@@ -9,6 +9,7 @@ import type { Levels } from "../levels.ts";
 import { noSerial } from "../partition/transaction-rules.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../transactions/requests.ts";
 import type { TopicPartitions } from "../transactions/transaction-record.ts";
+import type { World } from "../world.ts";
 import type { Where } from "./broker.ts";
 import {
   askCoordinator,
@@ -22,11 +23,12 @@ import {
   type CoordinatorsParts,
 } from "./coordinators.ts";
 import { verbs } from "./partition-verbs.ts";
-import type { AddedPartitions, TransactionVerbs } from "./transactions.ts";
+import type { AddedPartitions, ListedTransaction, TransactionVerbs } from "./transactions.ts";
 import { unknownPartition } from "./unknown-names.ts";
 
 interface TransactionParts extends CoordinatorsParts {
   readonly levels: Levels;
+  readonly world: World;
 }
 
 export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
@@ -47,15 +49,7 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
     },
     end: (request, where) => ask(parts, { kind: "end", ...request }, where),
     describe: (transactionalId, where) => ask(parts, { kind: "describe", transactionalId }, where),
-    async list(where = "anywhere") {
-      const request: RequestOf<"list"> = { kind: "list", transactionalId: "" };
-      const told = await askEveryCoordinator<Extract<AnswerOf<"list">, { ok: true }>>(
-        parts.topics.byName(transactionsTopic),
-        request,
-        where,
-      );
-      return "ok" in told ? told : told.flatMap(({ transactions }) => transactions);
-    },
+    list: (where = "anywhere") => list(parts, where),
     coordinatorOf: async (id) =>
       refuseLevel(parts) ?? (await coordinatorOf(parts, transactionsTopic, id)),
     async writeMarker({ topic, partition }, marker, where) {
@@ -67,6 +61,31 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       return refusal ?? (await log.atLeader(verbs.endTransaction, { ...marker, serial: noSerial }));
     },
   };
+}
+
+type Page = Extract<AnswerOf<"list">, { readonly ok: true }>;
+
+/** Other requests have their turn between two pages. */
+async function list(
+  parts: TransactionParts,
+  where: Where,
+): Promise<readonly ListedTransaction[] | Refusal> {
+  const first: RequestOf<"list"> = { kind: "list", transactionalId: "" };
+  const told = await askEveryCoordinator<Page>(
+    parts.topics.byName(transactionsTopic),
+    first,
+    where,
+  );
+  if ("ok" in told) return told;
+  const pages = [...told];
+  for (const { next } of pages) {
+    if (next === null) continue;
+    await new Promise<void>((resolve) => parts.world.defer(resolve));
+    const page = await ask(parts, { kind: "list", transactionalId: next }, where);
+    if (!page.ok) return page;
+    pages.push(page);
+  }
+  return pages.flatMap(({ transactions }) => transactions);
 }
 
 async function addPartitions(

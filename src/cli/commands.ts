@@ -231,6 +231,7 @@ export const commands: readonly Command[] = [
       "max",
       "untilEnd",
       "where",
+      "uncommitted",
       "printAs",
       "keySeparator",
       "json",

@@ -136,7 +136,12 @@ class Printer {
 async function readToEnd(client: Client, call: Invocation, printer: Printer): Promise<void> {
   const [topic] = call.positionals;
   const where = call.options.where ?? undefined;
-  const wanted = { where, maxRecords: pageRecords, maxBytes: pageBytes };
+  const wanted = {
+    where,
+    isolation: isolationOf(call),
+    maxRecords: pageRecords,
+    maxBytes: pageBytes,
+  };
   let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
   const ends = new Map(
     page.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
@@ -170,6 +175,7 @@ async function follow(
   const consumer = client.consume(positionals[0], {
     ...startOf(call, "latest"),
     where: call.options.where ?? undefined,
+    isolation: isolationOf(call),
     onGap: (gap) =>
       terminal.say(`Records are missing, retention took them: ${JSON.stringify(gap)}`),
   });
@@ -205,6 +211,7 @@ async function followInGroup(
   const consumer = client.group(group ?? "").consume(positionals[0], {
     ...(from === null ? {} : { from }),
     ...(untilEnd ? { idleMs } : {}),
+    isolation: isolationOf(call),
     signal: interrupt.signal,
   });
   try {
@@ -238,3 +245,6 @@ function positionOf(from: string): Start {
     `--from must be earliest, latest, an offset or a time such as 2026-01-31T12:00:00Z, got "${from}"`,
   );
 }
+
+const isolationOf = ({ options }: Invocation) =>
+  options.uncommitted ? ("uncommitted" as const) : undefined;

@@ -539,9 +539,8 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#waiters.ready(this.#role.term, this.identity.nodeId);
   }
 
-  /** A damaged log cannot be replayed, and nobody asks this replica for its state. */
-  async load(): Promise<void> {
-    if (this.#damage !== null) return;
+  async load(): Promise<Fault | null> {
+    if (this.#damage !== null) return this.#damage.fault;
     try {
       await this.#log.feed.load();
     } catch (error) {
@@ -550,11 +549,12 @@ export class HostedReplica implements Replica, LivenessListener {
       // A damaged state is in no list of the journal. Elected, this replica would never become ready.
       if (error.code === "storage_damaged" && !this.#log.isSoleVoter)
         this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
-      return;
+      return error;
     }
     this.#log.starts.cut();
     this.#passBarriers();
     this.#becomeReady();
+    return null;
   }
 
   /** Steps down, and tells that the entries from `index` on may or may not come to be. */

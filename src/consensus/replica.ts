@@ -162,8 +162,8 @@ export interface Replica {
    *  {leader: node id}) as soon as another leader is known. Rejects with a Fault: storage_full, storage_failed,
    *  storage_damaged, shutting_down, unknown_topic_or_partition (removed). */
   lead(): Promise<Term>;
-  /** Restores and replays the state machine, without an election. Resolves also where that fails: appliedIndex tells. */
-  load(): Promise<void>;
+  /** Restores and replays the state machine, without an election. Resolves to why that failed, or null. */
+  load(): Promise<Fault | null>;
   /** Node id of the leader once one is known; the own id when this replica leads and is ready. Wakes the replica, so
    *  that an election happens. Rejects with request_timed_out, and like lead(). */
   leader(timeoutMs: number): Promise<number>;

@@ -9,7 +9,7 @@
 
 import { int64At } from "../bytes/big-endian.ts";
 import type { Replica } from "../consensus/replica.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { refusalOf, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt, markerAt } from "../records/control-batch.ts";
@@ -29,6 +29,9 @@ export interface CommittedReaderParts {
 }
 
 type Read = FetchedBatches | Refusal;
+
+/** Aborted transactions of one read: their list must fit into the head of a call between nodes. */
+const listedMax = 5_000;
 
 /** First offset of the oldest open transaction, else the high watermark. While the state is not loaded, a lower bound. */
 export function lastStableOffset(replica: Replica, state: PartitionState): number {
@@ -57,11 +60,11 @@ export class CommittedReader {
 
   async #loadAndFetch(from: LogFetch): Promise<Read> {
     const { replica } = this.#parts;
-    await replica.load();
-    if (isLoaded(replica) || from.offset < lastStableOffset(replica, this.#parts.state))
+    const fault = await replica.load();
+    if (fault === null || from.offset < lastStableOffset(replica, this.#parts.state))
       return await this.#fetch(from);
-    const detail = `Cannot tell what is committed in ${replica.logId}: its state cannot be loaded. Uncommitted reads need none`;
-    return refuse("storage_damaged", detail);
+    const detail = `Cannot tell what is committed, which isolation=uncommitted does not ask: ${fault.message}`;
+    return { ...refusalOf(fault), detail };
   }
 
   #fetch(from: LogFetch): Read | Promise<Read> {
@@ -77,7 +80,7 @@ export class CommittedReader {
     const { aborted } = this.#parts.state;
     if (from.offset < aborted.completeFrom && read.batches.some(isTransactionData))
       return this.#withForgotten(read, from);
-    return aborted.all.length === 0 ? read : { ...read, aborted: aborted.among(read.batches) };
+    return aborted.all.length === 0 ? read : listing(read, aborted);
   }
 
   /** The batches are read again behind the scan: of those that compaction has left, the scan has seen the markers. */
@@ -87,9 +90,7 @@ export class CommittedReader {
     const found = await this.#scan(from.offset, end);
     if ("ok" in found) return found;
     const read = await this.#parts.reader.fetch(from, end);
-    return read.ok
-      ? { ...read, aborted: new AbortedTransactions(found).among(read.batches) }
-      : read;
+    return read.ok ? listing(read, new AbortedTransactions(found)) : read;
   }
 
   /** Reads on until every transaction with a batch before `end` has met its marker. */
@@ -118,4 +119,10 @@ export class CommittedReader {
     }
     return found;
   }
+}
+
+function listing(read: FetchedBatches, known: AbortedTransactions): FetchedBatches {
+  const aborted = known.among(read.batches);
+  if (aborted.length <= listedMax) return { ...read, aborted };
+  return listing({ ...read, batches: read.batches.slice(0, listedMax) }, known);
 }

@@ -58,6 +58,7 @@ interface Memory {
   readonly parked: Map<string, Parked[]>;
   /** By transactional id: where markers are missing, once some are written. */
   readonly left: Map<string, readonly TopicPartitions[]>;
+  /** By weightOf(). */
   ids: number;
   openPartitions: number;
 }
@@ -75,6 +76,8 @@ type DeadlineKind = "timeout" | "markers" | "parked" | "sweep";
 
 /** Tombstones of one sweep. */
 const sweptMax = 1_000;
+/** Ids of one answer to `list`: the longest must fit into a call between nodes. */
+const listedMax = 250;
 
 export function transactionMachine(given: {
   readonly newProducerId: () => number;
@@ -143,6 +146,10 @@ class Turn implements Decision<Transactions>, Circumstances {
     return Array.from(states.keys(), (id) => [id, states.get(id)!]);
   }
 
+  idsAfter(id: string): Iterable<string> {
+    return this.#at.states.keysFrom(`${id}\0`);
+  }
+
   /** A deadline is never taken back, which costs more than one that comes in vain: expire() looks at the state. */
   remind(kind: DeadlineKind, id: string, inMs: number): void {
     this.deadlines.push([`${kind}/${id}`, this.#at.now + inMs]);
@@ -152,7 +159,7 @@ class Turn implements Decision<Transactions>, Circumstances {
 function takeOver(turn: Turn): void {
   remindOfSweep(turn);
   for (const [id, state] of turn.all()) {
-    turn.memory.ids += 1;
+    turn.memory.ids += weightOf(id);
     turn.memory.openPartitions += countPartitions(state.topics);
     if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
     if (isPrepared(state)) turn.remind("markers", id, 0);
@@ -173,7 +180,7 @@ function decide(turn: Turn, request: TransactionRequest, ticket: Ticket): void {
       turn.confirm = true;
       return tell(describe(turn, request));
     case "list":
-      return tell({ ok: true, transactions: turn.all().map(([id, state]) => listed(id, state)) });
+      return tell(list(turn, request));
   }
 }
 
@@ -184,8 +191,10 @@ function change(turn: Turn, { request, ticket }: Parked): void {
   if (request.kind === "end" && request.awaitMarkers === true && isPrepared(state))
     return park(turn, { request, ticket, answer });
   // A leader that was deposed without hearing of it would fence a living producer, or take an old outcome for the one that
-  // is asked for. An old serial does no harm: partitions refuse it.
-  if (state === undefined && !(answer.ok && request.kind === "addPartitions")) turn.confirm = true;
+  // is asked for. An old serial for a write does no harm: partitions refuse it.
+  const isForWrite =
+    request.kind === "addPartitions" && (request.verifyOnly || request.version === 2);
+  if (state === undefined && !(answer.ok && isForWrite)) turn.confirm = true;
   turn.answers.push([ticket, answer]);
 }
 
@@ -230,7 +239,7 @@ function refusePartitions(
 /** Writes the state down, and begins what follows from it. */
 function write(turn: Turn, id: string, state: TransactionState): void {
   const before = turn.state(id);
-  if (before === undefined) turn.memory.ids += 1;
+  if (before === undefined) turn.memory.ids += weightOf(id);
   turn.memory.openPartitions += countPartitions(state.topics) - countPartitions(before?.topics);
   turn.records.push({ transactionalId: id, state: { ...state, updateTime: turn.time } });
   if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
@@ -309,7 +318,7 @@ function sweep(turn: Turn): void {
     if (!isAtRest || turn.time - state.updateTime < turn.settings.idExpirationMs) continue;
     if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
     turn.records.push({ transactionalId, state: null });
-    turn.memory.ids -= 1;
+    turn.memory.ids -= weightOf(transactionalId);
   }
   remindOfSweep(turn);
 }
@@ -327,7 +336,19 @@ function describe(turn: Turn, { transactionalId: id }: RequestOf<"describe">): T
   return { ok: true, ...listed(id, state), producerEpoch, timeoutMs, topics };
 }
 
+function list(turn: Turn, { transactionalId: after }: RequestOf<"list">): TransactionAnswer {
+  const transactions: ListedTransaction[] = [];
+  for (const id of turn.idsAfter(after)) {
+    transactions.push(listed(id, turn.state(id)!));
+    if (transactions.length === listedMax) return { ok: true, transactions, next: id };
+  }
+  return { ok: true, transactions, next: null };
+}
+
 function listed(transactionalId: string, state: TransactionState): ListedTransaction {
   const { producerId, status, startTime } = state;
   return { transactionalId, producerId, status, startTime };
 }
+
+/** A long id takes the memory of several. */
+const weightOf = (id: string): number => Math.ceil(id.length / 128);

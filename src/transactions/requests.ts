@@ -62,8 +62,11 @@ interface Exchanges {
     answer: ListedTransaction &
       Producer & { readonly timeoutMs: number; readonly topics: readonly TopicPartitions[] };
   };
-  /** Of one partition of the log: all that it coordinates. */
-  list: { request: object; answer: { readonly transactions: readonly ListedTransaction[] } };
+  /** Of one partition of the log: a page of its ids behind the one that is named; `next` null: the last. */
+  list: {
+    request: object;
+    answer: { readonly transactions: readonly ListedTransaction[]; readonly next: string | null };
+  };
   /** The coordinator's own node has tried to write the markers; `left`: where it could not. */
   markersWritten: {
     request: { readonly serial: number; readonly left: readonly TopicPartitions[] };

@@ -7,6 +7,7 @@ import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recov
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import type { HostOptions } from "../../src/consensus/host.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
+import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
 import { batchOf, valuesIn } from "./batches.ts";
@@ -31,6 +32,16 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   /** What the node answers; null: it died meanwhile. */
   whileAlive<T>(answer: Promise<T>): Promise<T | null> {
     return Promise.race([answer, this.#death.promise]);
+  }
+
+  /** Cuts the logs of the topic that it leads behind their last record, as coordinators do with long ones. */
+  async cutLogs(topic: string): Promise<void> {
+    const topicId = this.broker.topics.named(topic)?.topicId;
+    for (const replica of Array.from(this.host.led())) {
+      const { logId, ready, commitIndex, highWatermark: offset, confirmedTerm: prevTerm } = replica;
+      if (ready && logId.startsWith(`${topicId}/`))
+        await replica.advanceLogStart({ index: logIndex(commitIndex + 1), offset, prevTerm });
+    }
   }
 
   override crash(): void {

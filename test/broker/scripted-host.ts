@@ -91,7 +91,7 @@ class ScriptedReplica implements Replica {
     return Promise.resolve(1);
   }
   load() {
-    return Promise.resolve();
+    return Promise.resolve(null);
   }
   readBarrier() {
     return Promise.resolve({ ok: true } as const);

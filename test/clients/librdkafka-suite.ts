@@ -1,6 +1,6 @@
 // librdkafka's own test suite against a fresh node, as a table.
 //
-//   bun test/clients/librdkafka-suite.ts LIBRDKAFKA [NUMBER...]
+//   [NODES=3] bun test/clients/librdkafka-suite.ts LIBRDKAFKA [NUMBER...]
 //
 // LIBRDKAFKA is a checkout whose tests are built (`./configure && make && make -C tests build`). Each test runs in a process
 // of its own. Those that want what the node does not speak yet are not run, and the table says what that is.
@@ -9,7 +9,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { apis } from "../../src/kafka/api-table.ts";
-import { startBroker } from "../../src/testing/index.ts";
+import { startCluster } from "../../src/testing/index.ts";
 import { suiteText, type SuiteRow } from "./suite-table.ts";
 
 const [, , checkout, ...numbers] = process.argv;
@@ -19,6 +19,8 @@ const tests = join(checkout, "tests");
 /** Some wait for timeouts of their own, one after the other, for ten minutes. */
 const testMsMax = 1_200_000;
 const atOnce = 6;
+/** 0103 wants three replicas. */
+const nodes = Number(process.env["NODES"] ?? 1);
 
 /** What a test's source says that it needs, and the API by which a node would have it. */
 const needs: readonly (readonly [api: string, source: RegExp, what: string])[] = [
@@ -66,7 +68,8 @@ async function run(number: string, conf: string): Promise<Omit<SuiteRow, "test">
   const text = Bun.stripANSI(out + err);
   const skipped = /SKIPPED?\W+(.*)/i.exec(text)?.[1] ?? "";
   if (code === 0) {
-    const isRun = text.includes("PASSED");
+    // The run as a whole passes also when its only test is skipped.
+    const isRun = new RegExp(`^\\| ${number}_\\w+ +\\| +PASSED`, "m").test(text);
     return isRun ? { outcome: "passed", why: "" } : { outcome: "not run", why: skipped };
   }
   const fault = /TEST FAILURE[\s\S]*?\n(?:###[^\n]*\n)?([^\n]+)/.exec(text)?.[1] ?? "";
@@ -78,7 +81,7 @@ const folder = mkdtempSync(join(tmpdir(), "librdkafka-suite-"));
 const conf = join(folder, "test.conf");
 const rows: SuiteRow[] = [];
 {
-  await using broker = await startBroker({ settings: { "num.partitions": "4" } });
+  await using broker = await startCluster({ nodes, settings: { "num.partitions": "4" } });
   writeFileSync(
     conf,
     `metadata.broker.list=${broker.kafka}\ntest.topic.random=true\ntest.timeout.multiplier=3\n`,

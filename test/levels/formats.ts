@@ -5,6 +5,7 @@
 // Promise: a new command or packet without a sample does not pass the type check, nor does a new field of a command.
 
 import { newMessage } from "../../raft/index.ts";
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import { commandRows, encodeCommand, type Command } from "../../src/cluster/commands.ts";
@@ -25,12 +26,15 @@ import { firstRange, Levels, thisProgram } from "../../src/levels.ts";
 import { encodeCommand as encodeFence, encodeDataMeta } from "../../src/partition/entry-meta.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
+import { buildControlBatch, controlBatchBytes } from "../../src/records/control-batch.ts";
+import { encodeRecord } from "../../src/transactions/transaction-record.ts";
 import { encodeHello, encodeHelloAnswer } from "../../src/transport/handshake.ts";
 import { id } from "../cluster/states.ts";
 import { batchOf } from "../partition/batches.ts";
 import { encodeBlocks } from "../../src/consensus/wire/block-pages.ts";
 import { cleanedBlock } from "../../src/journal/block.ts";
 import { packCopy } from "../../src/journal/control-rows.ts";
+import { transactionalBatch } from "../transactions/writer.ts";
 
 /** With every field that may be left out, and nothing null. */
 type Whole<T> = T extends object
@@ -172,6 +176,7 @@ function records(): Readonly<Record<string, Uint8Array>> {
   return {
     "receipts of keyed records": receipts,
     "state of a partition": partitionState(receipts),
+    ...transactionFormats(),
     "fence token": encodeFence({ kind: "fence", token: "t" }),
     "state of a replica": bytes,
     "snapshot for a follower": encodeSnapshotData({ ...facts, transfer: 6, number: 4, bytes }),
@@ -190,6 +195,28 @@ function partitionState(receipts: Uint8Array): Uint8Array {
   const data = { kind: entryKinds.data, meta: receipts, batch, offsetCount: 1 };
   fold.apply({ ...entry, ...data, index: logIndex(2) });
   return fold.snapshot();
+}
+
+/** Of one transaction that was aborted. */
+function transactionFormats(): Readonly<Record<string, Uint8Array>> {
+  const producer = { producerId: 7, producerEpoch: 1 };
+  const marker = new Uint8Array(controlBatchBytes);
+  buildControlBatch(marker, { ...producer, type: "abort", coordinatorEpoch: 2, timestamp: 3 });
+  const batch = privateSlice(Buffer.concat([transactionalBatch("x", producer, 0), marker]));
+  const meta = encodeDataMeta({ receipts: [], serials: [9] }, 0)!;
+  const entry = { ...noopPayload(offset(0), 1_000), term: term(1), index: logIndex(1) };
+  const fold = new PartitionState();
+  fold.apply({ ...entry, kind: entryKinds.data, meta, batch, offsetCount: 2 });
+  const others = { previousProducerId: 6, previousEpoch: 0, nextProducerId: 8 };
+  const numbers = { timeoutMs: 3, startTime: 4, updateTime: 5, version: 2, serial: 9 };
+  const topics = [{ topic: "a", topicId, partitions: [1] }];
+  const state = { ...producer, ...others, ...numbers, topics, status: "PrepareAbort" } as const;
+  const { key, value } = encodeRecord({ transactionalId: "t", state });
+  return {
+    "serials of markers": meta,
+    "state of a partition with transactions": fold.snapshot(),
+    "state of a transactional id": Buffer.concat([key, value!]),
+  };
 }
 
 /** The controller's snapshot after all of the commands. */

@@ -69,8 +69,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: an abort is listed without its marker",
     file: "src/partition/committed-reader.ts",
-    find: "aborted: aborted.among(read.batches)",
-    replace: "aborted: aborted.all",
+    find: "aborted = known.among(read.batches)",
+    replace: "aborted = known.all",
     test: "test/transactions/partition.test.ts",
   },
   {

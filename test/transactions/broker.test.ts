@@ -53,15 +53,13 @@ test("of two commits of an offset the later in the log wins, whenever their mark
 });
 
 test("pending offsets outlive a cut of the log and a restart, and go with their group", async () => {
-  const { call, writerOf, offset, commit, restart } = await started();
+  const { cluster, call, writerOf, offset, commit, restart } = await started();
   const [a, b] = [await writerOf("a"), await writerOf("b")];
   await a.commitOffset("g", 1);
   await b.commitOffset("g", 2);
   await a.end("commit");
   expect(await offset()).toBe("1 unstable");
-  must(
-    await call(({ records }) => records.deleteRecords(offsetsTopic, "g".charCodeAt(0) % 50, -1)),
-  );
+  await cluster.until(cluster.node(1).cutLogs(offsetsTopic));
   await restart();
   await b.end("commit");
   expect(await offset()).toBe("2");
@@ -129,4 +127,37 @@ test("nothing of a transaction is written before the cluster's level has them", 
   ])
     expect(answer).toMatchObject({ code: "unsupported_version" });
   expect(cluster.broker(1).topics.named(transactionsTopic)).toBeNull();
+});
+
+test("the ids of one coordinator are listed over several pages", async () => {
+  const { cluster } = await started();
+  const { transactions } = cluster.broker(1);
+  // "Aa" and "BB" have one hash.
+  const ids = Array.from({ length: 512 }, (_, n) =>
+    n.toString(2).padStart(9, "0").replaceAll("0", "Aa").replaceAll("1", "BB"),
+  );
+  const request = { timeoutMs: 1, current: null };
+  await cluster.until(
+    Promise.all(ids.map((transactionalId) => transactions.init({ transactionalId, ...request }))),
+  );
+  expect(await cluster.until(transactions.list())).toMatchObject(
+    ids.map((transactionalId) => ({ transactionalId })),
+  );
+});
+
+test("a batch whose verification a marker overtakes opens nothing", async () => {
+  const { cluster, call, writerOf } = await started();
+  const a = await writerOf("a");
+  const { transactions, records } = cluster.broker(1);
+  const add = transactions.addPartitions.bind(transactions);
+  transactions.addPartitions = async (request) => {
+    const added = await add({ ...request, verifyOnly: false });
+    await transactions.end({ ...request, outcome: "abort", awaitMarkers: true });
+    return added;
+  };
+  const late = Object.assign(new Writer(call, { transactionalId: "a", version: 1 }), {
+    producer: a.producer,
+  });
+  expect(await late.prepare("late")()).toMatchObject({ code: "coordinator_not_available" });
+  expect(records.bounds(topic)).toMatchObject([{ lastStableOffset: 1, highWatermark: 1 }]);
 });

@@ -5,6 +5,7 @@ import { Kafka, logLevel, Partitioners, type Producer } from "kafkajs";
 import { mediaTypes } from "../../edge/contract/names.ts";
 import { eachBatch } from "../../src/records/batch-layout.ts";
 import { startBroker } from "../../src/testing/index.ts";
+import { runLine } from "../cli/memory-terminal.ts";
 import { EventReader } from "../edge/events.ts";
 
 const broker = await startBroker();
@@ -140,4 +141,16 @@ test("a second instance fences the first, whose records no consumer gets", async
   await last.promise;
   await consumer.disconnect();
   expect(values).toEqual(["committed", "plain", "successor"]);
+});
+
+test.each([
+  ["--until-end", "committed"],
+  ["--until-end --uncommitted", "aborted committed open plain"],
+  ["--from earliest --max 1 --uncommitted", "aborted"],
+  ["--group cli --max 1 --uncommitted", "aborted"],
+])("rivulet consume %s", async (flags, wanted) => {
+  const topic = flags.replaceAll(/\W/g, "");
+  await mixed(topic);
+  const { out } = await runLine(`consume ${topic} ${flags}`, { env: { RIVULET_URL: broker.url } });
+  expect(out.match(/aborted|committed|open|plain/g)?.join(" ")).toBe(wanted);
 });

@@ -146,6 +146,7 @@ test("aborts that memory has no room for are read from the log", async () => {
     asked.push(log.write(`${n}`, n, n), log.end(n === 5 ? "commit" : "abort", n));
   await log.codes(...asked, log.end("abort", 1, { producerId: 8 }));
   expect(await log.committed()).toEqual(["11:5"]);
+  expect((await log.fetch()).aborted!.length).toBeLessThanOrEqual(5_000);
   expect([
     await log.committed(0, 1),
     await log.committed(9, 1),

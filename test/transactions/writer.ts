@@ -18,9 +18,15 @@ export type Call = <A extends Answer>(ask: (broker: Broker) => Promise<A>) => Pr
 
 export const topic = "t";
 
+/** Of one record with a key of its own, which compaction keeps. */
 export function transactionalBatch(value: string, of: Producer, baseSequence: number): Uint8Array {
   const records = [
-    { key: null, value: Buffer.from(value), headers: [], timestamp: 1_700_000_000_000 },
+    {
+      key: Buffer.from(`${value}/${baseSequence}`),
+      value: Buffer.from(value),
+      headers: [],
+      timestamp: 1_700_000_000_000,
+    },
   ];
   const bytes = new Uint8Array(batchBytes(records));
   const producer = { id: of.producerId, epoch: of.producerEpoch, baseSequence };
@@ -44,12 +50,16 @@ export class Writer {
     return this.#become(await this.#call(({ transactions }) => transactions.init(request)));
   }
 
-  /** One record to each of the partitions, in one request. */
-  async send(value: string, partitions: readonly number[] = [0]): Promise<Answer> {
+  /** One record to each of the partitions, in each of so many requests at once. */
+  async send(value: string, partitions: readonly number[] = [0], requests = 1): Promise<Answer> {
     const added = await this.add({
       partitions: partitions.map((partition) => ({ topic, partition })),
     });
-    return added.ok ? await this.prepare(value, partitions)() : added;
+    if (!added.ok) return added;
+    const answers = await Promise.all(
+      Array.from({ length: requests }, () => this.prepare(value, partitions)()),
+    );
+    return answers.find(({ ok }) => !ok) ?? answers[0];
   }
 
   /** The request of send(), to be sent whenever and however often. */

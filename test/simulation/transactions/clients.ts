@@ -4,13 +4,15 @@
 // and has batches that arrive after their transaction. Promise: every request goes to any living node, until its answer is
 // final. Left to others: what must hold (ledger.ts), faults (simulation.ts).
 
-import type { Broker, ReadConsistency } from "../../../src/broker/broker.ts";
+import type { Broker, FetchedPartition, ReadConsistency } from "../../../src/broker/broker.ts";
 import { visibleBatches } from "../../../src/broker/fetch.ts";
 import type { InTransaction } from "../../../src/broker/transactions.ts";
 import { codes, refuse, type Code } from "../../../src/errors.ts";
-import { nextOffsetAt } from "../../../src/records/batch-layout.ts";
+import { inspectBatch, nextOffsetAt } from "../../../src/records/batch-layout.ts";
+import { markerAt } from "../../../src/records/control-batch.ts";
 import { valuesIn } from "../../broker/batches.ts";
 import type { BrokerCluster } from "../../broker/broker-cluster.ts";
+import { must } from "../../broker/harness.ts";
 import { fetchOffset, topic, Writer, type Answer, type Call } from "../../transactions/writer.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { Attempt, TransactionLedger } from "./ledger.ts";
@@ -22,11 +24,13 @@ export const groupsOf = (transactionalId: string) => [
   `${transactionalId}-b`,
 ];
 
-/** What a producer hears that was fenced, or timed out. */
-const fencings: ReadonlySet<Code> = new Set([
+/** What ends an instance: mostly it was fenced, or timed out. */
+const endings: ReadonlySet<Code> = new Set([
   "producer_fenced",
   "invalid_producer_epoch",
   "invalid_txn_state",
+  // Of two requests at once the second came first.
+  "out_of_order_sequence_number",
 ]);
 const died = refuse("node_unreachable", "The node has died");
 
@@ -82,7 +86,8 @@ export class Clients {
     const [part] = fetched.partitions;
     // A read of a node that has died may end after the next one.
     if (part.ok && part.batches.length > 0 && reader.offset === offset) {
-      const names = visibleBatches(part).flatMap((batch) => valuesIn(batch));
+      const batches = this.#chance(0.5) ? visibleBatches(part) : keptByKafkaClient(part);
+      const names = batches.flatMap((batch) => valuesIn(batch));
       for (const name of names) this.#ledger.shown(name);
       reader.seen.push(...names);
       reader.offset = nextOffsetAt(part.batches.at(-1)!, 0);
@@ -120,8 +125,9 @@ export class Clients {
     do {
       const first = this.#cluster.world.below(partitions.length);
       const chosen = partitions.filter((one) => one === first || this.#chance(0.5));
-      yield () => writer.send(attempt.name, chosen);
-      attempt.records += chosen.length;
+      const requests = this.#chance(0.1) ? 2 : 1;
+      yield () => writer.send(attempt.name, chosen, requests);
+      attempt.records += requests * chosen.length;
     } while (this.#chance(0.5));
     for (const groupId of groupsOf(attempt.transactionalId))
       yield () => writer.commitOffset(groupId, attempt.step + 1);
@@ -145,7 +151,7 @@ export class Clients {
   }
 
   #goesOn(answer: Answer): boolean {
-    if (answer.ok || answer === died || fencings.has(answer.code)) return answer.ok;
+    if (answer.ok || answer === died || endings.has(answer.code)) return answer.ok;
     throw new Violation("refusals", `${answer.code}: ${answer.detail}`);
   }
 
@@ -163,4 +169,16 @@ export class Clients {
   #chance(share: number): boolean {
     return this.#cluster.world.random() < share;
   }
+}
+
+/** It knows only where an aborted transaction begins, and drops its producer's batches until it meets the marker. */
+function keptByKafkaClient({ batches, aborted = [] }: FetchedPartition): readonly Uint8Array[] {
+  const [ahead, dropped] = [[...aborted], new Set<number>()];
+  return batches.filter((batch) => {
+    while (ahead.length > 0 && ahead[0].firstOffset < nextOffsetAt(batch, 0))
+      dropped.add(ahead.shift()!.producerId);
+    const { control, transactional, producerId } = must(inspectBatch(batch));
+    if (control && markerAt(batch, 0).type === "abort") dropped.delete(producerId);
+    return !control && !(transactional && dropped.has(producerId));
+  });
 }

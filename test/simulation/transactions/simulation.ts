@@ -21,11 +21,20 @@ const producers = [
   { transactionalId: "three", version: 1 },
 ] as const;
 const faultsPerSeed = 8;
+/** Markers and aborted records vanish under the readers. */
+const compacting = {
+  "log.cleanup.policy": "compact",
+  "log.cleaner.backoff.ms": "700",
+  "log.cleaner.max.compaction.lag.ms": "100",
+};
 
 /** Runs one seed. Throws with the seed in the message when something does not hold. */
 export async function simulateTransactions(seed: number) {
   try {
-    const cluster = await BrokerCluster.of([3, 3, 4, 1][seed % 4], { seed });
+    const cluster = await BrokerCluster.of([3, 3, 4, 1][seed % 4], {
+      seed,
+      settings: seed % 3 === 1 ? compacting : {},
+    });
     return await cluster.until(new Simulation(cluster).run(), 600_000);
   } catch (error) {
     throw new Error(`Seed ${seed}: ${String(error)}`, { cause: error });
@@ -86,7 +95,8 @@ class Simulation {
     };
     const link = [victim.nodeId, other.nodeId] as const;
     await this.#pick([
-      () => this.#restart([victim]),
+      () => this.#killAtRecord(victim),
+      () => this.#killAtRecord(victim),
       () => this.#restart([victim]),
       () => this.#restart(nodes),
       () => during(() => network.isolate(victim.nodeId)),
@@ -107,6 +117,15 @@ class Simulation {
     await Promise.all(nodes.map((node) => node.start()));
   }
 
+  /** Right behind the commit of some transaction's next step. */
+  async #killAtRecord(node: BrokerNode): Promise<void> {
+    const committed = Promise.withResolvers<void>();
+    const stop = node.broker.topics.subscribe(transactionsTopic, committed.resolve);
+    await Promise.race([committed.promise, this.#clients.sleep(3_000)]);
+    stop();
+    await this.#restart([node]);
+  }
+
   async #moveLeaders({ broker }: BrokerNode): Promise<void> {
     for (const { place } of broker.cluster.replicas())
       if (place !== null)
@@ -114,10 +133,8 @@ class Simulation {
   }
 
   /** Coordinators' states are saved as they are, and what comes back begins from there. */
-  async #cutLogs({ broker }: BrokerNode): Promise<void> {
-    for (const { place } of broker.cluster.replicas())
-      if (place?.topic === offsetsTopic || place?.topic === transactionsTopic)
-        await broker.records.deleteRecords(place.topic, place.partition, -1);
+  async #cutLogs(node: BrokerNode): Promise<void> {
+    for (const name of [offsetsTopic, transactionsTopic]) await node.cutLogs(name);
     await this.#restart([this.#pick(this.#cluster.nodes)]);
   }
 
