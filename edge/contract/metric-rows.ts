@@ -62,6 +62,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
     "Losses that are known, by replica: found at the start or by a read",
   ),
   rivulet_journal_damaged_rows_met_total: counter("Losses that were met since the start"),
+  rivulet_journal_ranges_mended_total: counter(
+    "Damaged ranges that were fetched again from a peer",
+  ),
   rivulet_journal_files: gauge("Flat files of the journal"),
   rivulet_journal_files_sealed_total: counter("Flat files whose entries were sealed"),
   rivulet_journal_compactor_deaths_total: counter("Threads that seal and died; another one began"),

@@ -23,6 +23,7 @@ export const journalMetricNames = {
   sealed_pages_read: "journal_sealed_pages_read_total",
   damage: "journal_damage",
   damaged_rows_met: "journal_damaged_rows_met_total",
+  ranges_mended: "journal_ranges_mended_total",
   files: "journal_files",
   files_sealed: "journal_files_sealed_total",
   compactor_deaths: "journal_compactor_deaths_total",

@@ -50,6 +50,7 @@ import {
   decodeInitialConfiguration,
   isInitialConfiguration,
 } from "./wire/initial-configuration.ts";
+import { Mending } from "./mending.ts";
 
 /** A stop does not wait longer for writes: a disk that is full may take them much later, or never. */
 const closeMsMax = 5_000;
@@ -152,13 +153,16 @@ export class Host implements ReplicaHost {
     const newest = transport === undefined ? 0 : times.reduce((a, b) => Math.max(a, b), 0);
     const clock = new AgreedClock({ world, newest, onFault: options.onClock ?? (() => undefined) });
     this.#damage = new DamageReports(journal, options.keep ?? null);
+    const sender = new MessageSender(transport ?? null, catchUp);
+    const onEnd = (mended: LocalReplicaId) => this.#replicas.get(mended)?.lookForDamage();
     this.#context = {
       world,
       clock,
       journal,
       quota: new AppendQuota(journal),
       schedule: new SnapshotSchedule(),
-      sender: new MessageSender(transport ?? null, catchUp),
+      sender,
+      mending: new Mending({ world, journal, sender, nodeId, onEnd }),
       catchUp,
       nodeId,
       liveness: transport === undefined ? null : this.#watchNodes({ ...options, transport, clock }),
@@ -247,9 +251,7 @@ export class Host implements ReplicaHost {
     }
     const { nodeId } = this.#context;
     if (isStatePacket(packet)) {
-      const mark = decodeStatePacket(packet, nodeId);
-      if (mark.ok) this.#addressee(mark.logId, mark.to)?.onState(mark, partIn(packet, mark));
-      else this.#counters.packetsRefused += 1;
+      this.#onStatePacket(packet);
       return;
     }
     const decoded = decodeMessage(packet, { nodeId, slabs: this.#slabs });
@@ -370,6 +372,16 @@ export class Host implements ReplicaHost {
     const identity = { nodeId: this.#context.nodeId, incarnation };
     const { fault } = damageOf(this.#context, state.replica)!;
     this.#damage.found({ logId, identity, fault }, null);
+  }
+
+  #onStatePacket(packet: InPacket): void {
+    const { nodeId, mending } = this.#context;
+    const mark = decodeStatePacket(packet, nodeId);
+    if (!mark.ok) return void (this.#counters.packetsRefused += 1);
+    const part = partIn(packet, mark);
+    if (mark.of !== "range") this.#addressee(mark.logId, mark.to)?.onState(mark, part);
+    else if (part === null) void mending.answer(mark, this.#numbers.get(mark.logId));
+    else mending.take(mark, part);
   }
 
   #onWelcome({ from, head }: InPacket): void {

@@ -44,7 +44,7 @@ import type {
   StateMachine,
 } from "./replica.ts";
 import type { StateStore } from "./state-store.ts";
-import { damageOf, deposed, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
+import { deposed, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
 import type { LivenessListener } from "./liveness/node-liveness.ts";
 import type { StateMark } from "./wire/state-packets.ts";
 import type { InitialConfiguration } from "./wire/initial-configuration.ts";
@@ -585,7 +585,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** Of a sole voter none: what is whole here is all there is, and learners get it from nobody else. */
   #findDamage(): FoundDamage | null {
-    return this.#log.isSoleVoter ? null : damageOf(this.#context, this.number);
+    return this.#log.isSoleVoter ? null : this.#context.mending.damageOf(this.number, this.#log);
   }
 
   /** Others have what is not whole here: until this replica is replaced it does not lead, and votes only if it may. */

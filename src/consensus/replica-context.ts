@@ -12,6 +12,7 @@ import type { MessageSender } from "./wire/message-sender.ts";
 import type { SnapshotSchedule } from "./snapshot-schedule.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
 import type { LivenessListener, NodeLiveness } from "./liveness/node-liveness.ts";
+import type { Mending } from "./mending.ts";
 
 /** What the host calls of a replica that has told it so. */
 export interface Scheduled {
@@ -30,6 +31,7 @@ export interface ReplicaContext {
   readonly schedule: SnapshotSchedule;
   readonly sender: MessageSender;
   readonly catchUp: CatchUp;
+  readonly mending: Mending;
   readonly nodeId: number;
   /** What is known of the other nodes; null: this node is alone. */
   readonly liveness: NodeLiveness<LivenessListener> | null;

@@ -13,6 +13,7 @@
 //   part         log, index, first offset: number,         a part of a state, which stands as the batch
 //                records: 1 for the last
 //   damage       log, index, first offset, records         [last index, what was wrong]
+//   mended       log                                       (first index, last index) are whole again
 //   drop         log                                       the log ends
 //   cleaned      log, index: the number of its segments    how far it is compacted (cleaning/cleaned.ts)
 //   reserved     log                                       this number is taken, by a copy that is being received
@@ -45,6 +46,7 @@ export const rowKinds = {
   cleaned: 42,
   reserved: 43,
   copied: 44,
+  mended: 45,
 } as const;
 
 /** Added to the kind of an entry that is written again. */

@@ -261,6 +261,20 @@ export interface Copies {
   /** Null while the log is being cleaned. */
   send(replica: LocalReplicaId): OutgoingCopy | null;
   receive(replica: LocalReplicaId, head: CopyHead): IncomingCopy;
+  /** About a MiB of blocks from the range's first entry on, as they were appended; none if that is not here so. Never rejects. */
+  readRange(replica: LocalReplicaId, range: IndexRange): Promise<readonly Block[]>;
+  /** All its damaged entries are committed and not cleaned, and the log is large enough to be worth mending. */
+  isMendable(replica: LocalReplicaId): boolean;
+  /** Puts what `fetch` brings, a peer's readRange(), in the place of the damaged entries. Rejects with a Fault. */
+  mend(
+    replica: LocalReplicaId,
+    fetch: (range: IndexRange) => Promise<readonly Block[]>,
+  ): Promise<void>;
+}
+
+export interface IndexRange {
+  readonly index: number;
+  readonly endIndex: number;
 }
 
 export interface Journal {

@@ -1,4 +1,5 @@
-// Blocks from one node's journal into another's: a copy of the compacted part of a log, for a replica that lacks some of it.
+// Blocks from one node's journal into another's: a copy of the compacted part of a log, for a replica that lacks some of it;
+// or a range that is damaged. One that was cleaned is never mended by itself: it would be of another version.
 //
 //   sender     send(): no pass runs until release() --> read(), page by page
 //   receiver   receive(): row `reserved` --> add(): segments under the reserved number --> rows `reset` and `copied`, one write
@@ -9,15 +10,17 @@
 
 import { Fault } from "../errors.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
-import { blocksOfEntries, type Block } from "./block.ts";
-import { controlRow } from "./control-rows.ts";
-import type { Copies, CopyHead, IncomingCopy, OutgoingCopy } from "./journal.ts";
+import { blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
+import { controlRow, packNumbers } from "./control-rows.ts";
+import type { Copies, CopyHead, IncomingCopy, IndexRange, OutgoingCopy } from "./journal.ts";
 import type { LogCleanerParts } from "./cleaning/log-cleaner.ts";
 import { blockInPlaceOf } from "./lost-entries.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 
 export class LogCopies implements Copies {
   readonly #parts: LogCleanerParts;
+  /** Ranges, since the start. */
+  mended = 0;
 
   constructor(parts: LogCleanerParts) {
     this.#parts = parts;
@@ -30,7 +33,7 @@ export class LogCopies implements Copies {
     const epochs = log.epochs.filter(({ index }) => index <= cleaned.index);
     // Numbers of jobs mean nothing on another node.
     const rewritten = { ...cleaned.rewritten, job: 0 };
-    log.copiesSent += 1;
+    log.cleaningHolds += 1;
     return {
       head: { start, epochs, lastTime, cleaned: { ...cleaned, rewritten } },
       version: (log.version ??= Math.floor(this.#parts.world.random() * 2 ** 48)),
@@ -45,7 +48,7 @@ export class LogCopies implements Copies {
         if (log.sealedAs !== sealedAs) throw misfit(log, "the log was replaced meanwhile");
         return blocks;
       },
-      release: () => void (log.copiesSent -= 1),
+      release: () => void (log.cleaningHolds -= 1),
     };
   }
 
@@ -53,7 +56,61 @@ export class LogCopies implements Copies {
     return new Incoming(this.#parts, this.#log(replica), head);
   }
 
-  async #read(log: ReplicaLog, range: { index: number; endIndex: number }): Promise<Block[]> {
+  async readRange(replica: LocalReplicaId, range: IndexRange): Promise<readonly Block[]> {
+    try {
+      const blocks = await this.#read(this.#log(replica), range);
+      return blocks.some(isCleanedBlock) ? [] : blocks;
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      return [];
+    }
+  }
+
+  isMendable(replica: LocalReplicaId): boolean {
+    const { damagedRanges, cleaned, hardState, liveBytes, isBeingCleaned } = this.#log(replica);
+    if (isBeingCleaned || liveBytes < this.#parts.settings.mendedLogBytesMin) return false;
+    return damagedRanges.every(
+      ({ firstIndex, lastIndex }) => firstIndex > cleaned.index && lastIndex <= hardState.commit,
+    );
+  }
+
+  async mend(replica: LocalReplicaId, fetch: Fetch): Promise<void> {
+    const log = this.#log(replica);
+    const { sealedAs } = log;
+    log.cleaningHolds += 1;
+    try {
+      // Those that are found meanwhile may not be mendable.
+      for (const range of log.damagedRanges.slice()) await this.#mendRange(log, range, fetch);
+    } finally {
+      log.cleaningHolds -= 1;
+      if (log.sealedAs !== sealedAs) log.replaced.push(sealedAs);
+      this.#parts.compactor.died(log);
+    }
+  }
+
+  async #mendRange(log: ReplicaLog, range: DamagedRange, fetch: Fetch): Promise<void> {
+    const { seal, compactor, writer, settings } = this.#parts;
+    const { firstIndex, lastIndex } = range;
+    const endIndex = lastIndex + 1;
+    const blocks: Block[] = [];
+    await seal(log, lastIndex);
+    if (log.rows.first <= lastIndex) throw misfit(log, "its damaged entries cannot be sealed");
+    for (let index = Math.max(firstIndex, log.logStart.index); index < endIndex;) {
+      for (const block of await fetch({ index, endIndex })) {
+        if (block.firstIndex !== index || block.lastIndex > lastIndex || !isOwn(log, block))
+          throw misfit(log, `a peer has other entries at ${index}`);
+        blocks.push(block);
+        index = block.lastIndex + 1;
+      }
+      if (index === endIndex || bytesOf(blocks) >= settings.cleanedFileBytes)
+        await compactor.adopt(log.sealedName, blocks.splice(0));
+    }
+    const row = controlRow("mended", { meta: packNumbers([firstIndex, lastIndex]) });
+    await writer.note([{ log: log.replica, row }]);
+    this.mended += 1;
+  }
+
+  async #read(log: ReplicaLog, range: IndexRange): Promise<Block[]> {
     const { reading, settings } = this.#parts;
     const page = await reading.read(log, {
       replica: log.replica,
@@ -73,6 +130,17 @@ export class LogCopies implements Copies {
     throw new Fault("unknown_topic_or_partition", `Cannot copy log ${replica}: it was dropped`);
   }
 }
+
+type Fetch = Parameters<Copies["mend"]>[1];
+
+/** Entries with the same index and term are the same on every replica (Raft's log matching), unless they were cleaned. */
+function isOwn(log: ReplicaLog, block: Block): boolean {
+  if (isCleanedBlock(block) || block.firstIndex <= log.cleaned.index) return false;
+  return entriesOf(block).every(({ index, term }) => log.termAt(index) === term);
+}
+
+const bytesOf = (blocks: readonly Block[]): number =>
+  blocks.reduce((sum, { batches }) => sum + batches.length, 0);
 
 /** Pages of 1 MiB, with the default size of a file. */
 const pagesPerFile = 16;
@@ -137,8 +205,7 @@ class Incoming implements IncomingCopy {
     }
     const { index, offset } = this.head.cleaned;
     const isLast = this.#last?.lastIndex === index && this.#last.nextOffset === offset;
-    const bytes = this.#blocks.reduce((sum, { batches }) => sum + batches.length, 0);
-    if (!isLast && bytes < settings.cleanedFileBytes) return;
+    if (!isLast && bytesOf(this.#blocks) < settings.cleanedFileBytes) return;
     await compactor.adopt({ log: this.number, logId: this.#log.logId }, this.#blocks.splice(0));
     this.isWhole = isLast;
   }

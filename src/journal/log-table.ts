@@ -72,6 +72,8 @@ export class LogTable {
         return log === undefined ? undefined : this.#part(log, row, place);
       case rowKinds.damage:
         return log === undefined ? undefined : this.#damage(log, row);
+      case rowKinds.mended:
+        return log?.noteMended(unpackNumbers(row.meta));
       case rowKinds.cleaned:
         // A pass may end after a copy has taken the place of what it cleaned.
         return this.sealedAs(row.index)?.noteCleaned(cleanedOf(unpackNumbers(row.meta)));

@@ -368,6 +368,7 @@ class OpenJournal implements Journal {
       sealed_pages_read: this.#reading.counters.sealedPages,
       damage: this.#damageAtOpen + this.#damageMet,
       damaged_rows_met: this.#damageMet,
+      ranges_mended: this.copies.mended,
       files: this.#wal.files.length,
       files_sealed: this.#files.sealed,
       compaction_passes: this.cleaner.counters.passes,

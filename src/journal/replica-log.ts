@@ -94,8 +94,9 @@ export class ReplicaLog implements ReplicaState {
   readonly replaced: number[] = [];
   cleaned = neverCleaned;
   isBeingCleaned = false;
-  /** Copies that are on their way to peers, and the version that they were told; null since the blocks changed. */
-  copiesSent = 0;
+  /** Copies on their way to peers, and mending: no pass begins meanwhile. */
+  cleaningHolds = 0;
+  /** What peers were told with a copy; null since the blocks changed. */
   version: number | null = null;
   /** Everything behind sealedIndex. */
   rows = new RowTable(1);
@@ -144,6 +145,19 @@ export class ReplicaLog implements ReplicaState {
     this.damage.push(damageOf(this, range));
     this.packed = null;
     return true;
+  }
+
+  /** Segments have these entries whole again; both inclusive. */
+  noteMended([first, last]: readonly number[]): void {
+    this.#forgetDamage(({ firstIndex, lastIndex }) => firstIndex >= first && lastIndex <= last);
+    this.packed = null;
+    // A read that is under way may have met the old block.
+    this.generation++;
+  }
+
+  #forgetDamage(isOver: (range: DamagedRange) => boolean): void {
+    this.damagedRanges = this.damagedRanges.filter((range) => !isOver(range));
+    this.damage = this.damagedRanges.map((range) => damageOf(this, range));
   }
 
   /** The log starts behind the range: nobody misses it. */
@@ -266,8 +280,7 @@ export class ReplicaLog implements ReplicaState {
     this.tail.trimBelow(start.index);
     this.rows.trimBelow(start.index);
     while (this.epochs.length > 1 && this.epochs[1].index <= start.index) this.epochs.shift();
-    this.damagedRanges = this.damagedRanges.filter((range) => !this.#isPassed(range));
-    this.damage = this.damagedRanges.map((range) => damageOf(this, range));
+    this.#forgetDamage((range) => this.#isPassed(range));
   }
 
   /** Up to `index` segments hold the log. */

@@ -18,6 +18,8 @@ export interface JournalSettings {
   readonly fileMsMax: number;
   /** Batch bytes that compaction, or a copy from a peer, gathers in memory for one segment. */
   readonly cleanedFileBytes: number;
+  /** A smaller log is not mended: replacing its replica costs no more. */
+  readonly mendedLogBytesMin: number;
 }
 
 /** Defaults; each may be overridden. The free-space mark follows the file size: one file to write on, one to seal, one
@@ -36,6 +38,7 @@ export function journalSettings(given: Partial<JournalSettings>): JournalSetting
     freeBytesMin: 3 * fileBytesMax,
     fileMsMax: 3_600_000,
     cleanedFileBytes: 16 * 1024 * 1024,
+    mendedLogBytesMin: 1024 * 1024,
     ...given,
     fileBytesMax,
   };

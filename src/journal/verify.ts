@@ -74,6 +74,8 @@ class Verification {
   readonly #damage: Damage[] = [];
   readonly #harmless: string[] = [];
   readonly #logIds = new Map<number, string>();
+  /** Of segments, until a later one turns out to hold the same entries. */
+  #sealedDamage: SegmentDamage[] = [];
   #entries = 0;
 
   constructor(dir: string, onProgress: (progress: VerifyProgress) => void) {
@@ -103,6 +105,8 @@ class Verification {
       done(file);
     }
     segments?.forget(sealed.map(({ segment }) => segment));
+    for (const one of this.#sealedDamage)
+      this.#damage.push(sealedDamage(`segments/${one.file}.db`, one));
     const found = { damage: this.#damage, harmless: this.#harmless };
     return { files, entries: this.#entries, bytes: bytesTotal, ...found };
   }
@@ -189,9 +193,23 @@ class Verification {
 
   #verifySpan(files: SegmentFiles, name: string, span: Span): void {
     if (span.lastIndex < span.firstIndex) return;
+    this.#sealedDamage = this.#sealedDamage.flatMap((one) => this.#leftOf(one, span));
     for (const item of blocksOf(files, { ...span, file: name }, { index: span.firstIndex }))
-      if (isDamage(item)) this.#damage.push(sealedDamage(`segments/${name}.db`, item));
+      if (isDamage(item)) this.#sealedDamage.push(item);
       else this.#entries += item.lastIndex - item.firstIndex + 1;
+  }
+
+  /** What of the damage still counts: a later job mends or cleans from the lowest index on. */
+  #leftOf(found: SegmentDamage, later: Span): SegmentDamage[] {
+    const { log, file, firstIndex, lastIndex } = found;
+    if (later.log !== log || later.firstIndex > firstIndex || later.lastIndex < firstIndex)
+      return [found];
+    if (later.lastIndex < lastIndex)
+      return [{ ...found, firstIndex: later.lastIndex + 1, firstOffset: later.nextOffset }];
+    this.#harmless.push(
+      `segments/${file}.db: entry ${lastIndex} is bad there, and a later segment has it`,
+    );
+    return [];
   }
 
   #verifyState(files: SegmentFiles, name: string, of: { span: Span; index: number }): void {

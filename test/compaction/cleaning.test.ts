@@ -93,6 +93,15 @@ test("an old segment does not stand in for a cleaned one that is lost", () => {
   expect(() => log.pages()).toThrow("no segment has them");
 });
 
+test("damage that a pass meets is named, also while memory still has the entry", () => {
+  const log = new KeyedLog();
+  for (let i = 0; i < 30; i++) log.put(["a", `v${i}`]);
+  log.time.run(2_000);
+  log.store.flip({ log: 0, index: 3 });
+  expect(() => log.clean()).toThrow("index 3");
+  expect(log.state.damage).toMatchObject([{ index: 3 }]);
+});
+
 test("OffsetMap equals a Map until it is full, and then still follows the keys that it has", () => {
   const random = new Stream(1);
   const [map, model] = [new OffsetMap({ bytesMax: 50_000, seed: 7 }), new Map<string, number>()];

@@ -184,7 +184,13 @@ export class KeyedLog {
 
   #open(): void {
     const world = (this.world = new ProcessWorld(this.time, this.#random));
-    const sizes = { fileRowsMax: 60, cleanedFileBytes: 400, cacheBytesMax: 0, freeBytesMin: 0 };
+    const sizes = {
+      fileRowsMax: 60,
+      cleanedFileBytes: 400,
+
+      freeBytesMin: 0,
+      mendedLogBytesMin: 0,
+    };
     this.journal = this.wait(
       openJournal({ world, store: this.store, slabs: createSlabPool(), ...sizes }),
     );

@@ -155,6 +155,8 @@ const packets: Readonly<Record<keyof typeof packetKinds, () => readonly Uint8Arr
   statePart: () => [bytesOf(encodeStatePacket(statePart, Uint8Array.of(1, 2, 3)))],
   copyPart: () => [copyHead, copyPage].map((part) => bytesOf(encodeStatePacket(copyPart, part))),
   copyWanted: () => [bytesOf(encodeStatePacket(copyPart, null))],
+  rangePart: () => [bytesOf(encodeStatePacket({ ...statePart, of: "range" }, copyPage))],
+  rangeWanted: () => [bytesOf(encodeStatePacket({ ...statePart, of: "range" }, null))],
   stateWanted: () => [bytesOf(encodeStatePacket(statePart, null))],
   reach: () => {
     const told = { bootId: 1, durable: 2, recalledBootId: 3, recalled: 4 };

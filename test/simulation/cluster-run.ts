@@ -16,7 +16,7 @@ const { values } = parseArgs({
     faults: { type: "string" },
     /** Of each consumer group; left out: there are none. */
     members: { type: "string" },
-    /** With one more log, which is compacted. */
+    /** With one more log, which is compacted; and damaged ranges are mended. */
     compacted: { type: "boolean", default: false },
     /** Every seed runs twice, and must give the same trace. */
     twice: { type: "boolean", default: false },
@@ -36,6 +36,7 @@ const sums = {
   changes: 0,
   crashes: 0,
   copies: 0,
+  mended: 0,
 };
 const faultSums = new Map<FaultKind, number>();
 const healed: number[] = [];
@@ -110,7 +111,7 @@ healed.sort((a, b) => a - b);
 console.log(
   `${count} seeds from ${first}: ${failed} failed; ${(hours * 60).toFixed(1)} virtual minutes in ${(minutes * 60).toFixed(0)} s, ` +
     `${(hours / minutes).toFixed(2)} simulated hours a minute; ${sums.acknowledged} records acknowledged, ${sums.reads} reads, ` +
-    `${sums.elections} elections, ${sums.changes} changes of configuration, ${sums.crashes} crashes, ${sums.copies} copies of compacted logs`,
+    `${sums.elections} elections, ${sums.changes} changes of configuration, ${sums.crashes} crashes, ${sums.copies} copies of compacted logs, ${sums.mended} ranges mended`,
 );
 console.log(
   `healed in ${((healed[healed.length >> 1] ?? 0) / 1000).toFixed(1)} s (median), ${((healed.at(-1) ?? 0) / 1000).toFixed(1)} s (longest); faults: ${byKind.join(", ") || "none"}`,

@@ -6,6 +6,7 @@
 // Left to others: planting and running (mutants.ts, mutant-victim.ts).
 
 import type { FaultKind } from "./cluster/scenario.ts";
+import { compactionMutants } from "./compaction-mutants.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
@@ -423,6 +424,7 @@ export const mutants: readonly Mutant[] = [
   ...hostMutants,
   ...journalMutants,
   ...nodeMutants,
+  ...compactionMutants,
   ...drawnMutants,
   ...testedMutants,
   ...transactionMutants,

@@ -27,6 +27,9 @@ const rows = {
   /** state-packets.ts: the head or a page of a copy of a compacted log, and the word for the next one. */
   copyPart: { byte: 9, since: 2 },
   copyWanted: { byte: 10, since: 2 },
+  /** state-packets.ts: blocks in place of damaged ones, and the question for them. */
+  rangePart: { byte: 11, since: 2 },
+  rangeWanted: { byte: 12, since: 2 },
 } as const;
 
 type Rows = typeof rows;

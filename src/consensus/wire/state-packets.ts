@@ -17,6 +17,8 @@ import { malformed, refusePacket, type PacketRefusal } from "./packet-refusal.ts
 const kinds = {
   state: { part: packetKinds.statePart, wanted: packetKinds.stateWanted },
   copy: { part: packetKinds.copyPart, wanted: packetKinds.copyWanted },
+  /** mending.ts: `number` entries from `index` on are wanted. */
+  range: { part: packetKinds.rangePart, wanted: packetKinds.rangeWanted },
 } as const;
 type Subject = keyof typeof kinds;
 

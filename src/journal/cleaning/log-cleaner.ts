@@ -46,7 +46,7 @@ export class LogCleaner implements Cleaner {
 
   async due(replica: LocalReplicaId, policy: CleaningPolicy): Promise<number | null> {
     const log = this.#parts.table.logs.get(replica);
-    if (log === undefined || log.copiesSent > 0) return null;
+    if (log === undefined || log.cleaningHolds > 0) return null;
     const hasExpired = expiredOffset(log.cleaned, policy) > log.logStart.offset;
     const otherwise = hasExpired ? log.cleaned.index + 1 : null;
     const dirtyOffset = Math.max(log.cleaned.dirtyOffset, log.logStart.offset);
@@ -75,8 +75,9 @@ export class LogCleaner implements Cleaner {
     } catch (error) {
       const index = error instanceof Fault ? error.members["index"] : null;
       if (typeof index !== "number") throw error;
-      // Entries that were deleted meanwhile are no damage. Others become known as such by a read.
+      // Entries that were deleted meanwhile are no damage. Others become known as such by a read of the disk.
       if (log.dropped || index < log.logStart.index) return;
+      log.tail.evictBelow(index + 1);
       await this.#entryAt(log, { index: logIndex(index) });
       throw error;
     }
@@ -112,7 +113,7 @@ export class LogCleaner implements Cleaner {
 
   async #pass(log: ReplicaLog, policy: CleaningPolicy, turn: () => Promise<void>): Promise<void> {
     const { world, segments, writer, compactor } = this.#parts;
-    if (log.dropped || log.copiesSent > 0) return;
+    if (log.dropped || log.cleaningHolds > 0) return;
     const job = this.#jobOf(log, policy);
     const note = (cleaned: Cleaned): Promise<void> =>
       writer.note([{ log: log.replica, row: cleanedRow(job.log, cleaned) }]);

@@ -47,6 +47,7 @@ export interface ClusterResult {
   readonly crashes: number;
   /** Of compacted logs. */
   readonly copies: number;
+  readonly mended: number;
   readonly faults: ReadonlyMap<FaultKind, number>;
   /** From the end of the faults until everybody agreed, virtual ms. */
   readonly healedMs: number;
@@ -64,7 +65,7 @@ export interface ClusterOptions {
   readonly restMsMax?: number;
   /** Members of each consumer group; left out: there are no groups. */
   readonly members?: number;
-  /** One more log, which is compacted. */
+  /** One more log, which is compacted; and damaged ranges of all logs are mended. */
   readonly compacted?: boolean;
   readonly onTrace?: (line: string) => void;
 }
@@ -90,6 +91,7 @@ export class Cluster {
   readonly #nemesis: Nemesis;
   readonly #consumers: Consumers | null;
   readonly #table: Table | null;
+  readonly #mends: boolean;
   readonly #onTrace: ((line: string) => void) | undefined;
   #hash = 0;
   #failure: { readonly error: unknown } | null = null;
@@ -111,6 +113,7 @@ export class Cluster {
       ...(restMsMax && { restMsMax }),
     });
     this.#onTrace = onTrace;
+    this.#mends = options.compacted === true;
     const world = new ProcessWorld(this.time, this.#stream("network"));
     this.network = new MemoryNetwork(world, { delay: this.scenario.delay });
     this.#nemesis = new Nemesis(this, this.#stream("faults"));
@@ -209,7 +212,7 @@ export class Cluster {
     const copies = scenario.faults.includes("older-folder");
     const disk = new NodeDisk(
       { lineage: this.#lineages, time, random: this.#stream(`disk ${id}`) },
-      { slowness: diskSlowness, fileRowsMax, cacheBytesMax, copies },
+      { slowness: diskSlowness, fileRowsMax, cacheBytesMax, copies, mends: this.#mends },
     );
     const node = new SimulatedNode(id, {
       time,
@@ -554,6 +557,7 @@ export class Cluster {
       changes: sum(invariants.map((one) => one.changes)),
       crashes: this.#crashes,
       copies: sum([...this.nodes.values()].map((node) => node.copies)),
+      mended: sum([...this.nodes.values()].map((node) => node.disk.mended)),
       faults: this.#nemesis.counts,
       healedMs,
       hash: this.#hash.toString(16),

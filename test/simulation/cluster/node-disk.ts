@@ -25,6 +25,8 @@ export interface DiskSettings {
   /** Older copies may be put back: some are kept. */
   readonly copies: boolean;
   readonly cacheBytesMax: number;
+  /** Also tiny logs are mended; else a damaged replica is always replaced. */
+  readonly mends: boolean;
 }
 
 /** Entries that a fault took from a disk for good. They excuse the replica that held them, and nobody beside it. */
@@ -88,6 +90,11 @@ export class NodeDisk {
     return this.#journal?.healthState === "failed";
   }
 
+  /** Ranges that the running process has mended. */
+  get mended(): number {
+    return this.#journal?.metrics()["ranges_mended"] ?? 0;
+  }
+
   async open(world: ProcessWorld): Promise<Journal> {
     this.slabs = createSlabPool();
     this.#world = world;
@@ -99,6 +106,7 @@ export class NodeDisk {
       fileRowsMax: this.#settings.fileRowsMax,
       cacheBytesMax: this.#settings.cacheBytesMax,
       cleanedFileBytes: 500,
+      mendedLogBytesMin: this.#settings.mends ? 0 : Infinity,
       freeBytesMin: 0,
     });
     const copy = this.#copies.at(-1);

@@ -215,6 +215,13 @@ export class SimulatedNode {
       if (replica.ready) void partition.applyRetention(keep);
   }
 
+  /** As after megabytes of records: damage is mended only where no replay needs it. */
+  saveStates(): void {
+    const life = this.#life;
+    if (life === null || life.stopping || life.world.paused) return;
+    for (const { replica } of life.hosted.values()) replica.states.save().catch(() => undefined);
+  }
+
   /** A pass of the broker's compaction over a partition of this process. */
   async clean(
     partition: Partition,

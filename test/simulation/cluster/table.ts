@@ -29,6 +29,7 @@ export class Table {
   readonly #parts: TableParts;
   readonly #cleaning = new Set<Partition>();
   #isHealed = false;
+  #deletedBefore = 0;
   /** A majority has lost what was committed: offsets mean other records since. */
   #isLost = false;
 
@@ -43,6 +44,7 @@ export class Table {
     this.#every(random.pick([100, 400]), (node, partition) => this.#cleanOnce(node, partition));
     this.#every(200, (node, partition) => this.#read(node, partition));
     this.#every(300, (_, { replica }) => replica.leader(1_000));
+    this.#every(300, async (node) => node.saveStates());
     if (random.chance(0.3)) this.#every(1_000, (_, partition) => this.#delete(partition));
     const invariants = new GroupInvariants(this.logId, {
       now: () => epochMs + time.now,
@@ -67,6 +69,7 @@ export class Table {
       left = found.map(({ offset }) => offset).join();
       const wanted = this.model.compacted(partition.bounds().logStartOffset);
       if (this.#isLost || left === wanted.join()) return true;
+      await this.#parts.time.sleep(400);
     }
     throw new Violation("liveness", `node ${node.id} does not clean its table: ${left}`);
   }
@@ -95,7 +98,9 @@ export class Table {
 
   async #delete(partition: Partition): Promise<void> {
     if (this.#isHealed || !partition.replica.ready) return;
-    await partition.deleteRecords(this.#parts.random.below(partition.bounds().highWatermark));
+    const before = this.#parts.random.below(partition.bounds().highWatermark);
+    this.#deletedBefore = Math.max(this.#deletedBefore, before);
+    await partition.deleteRecords(before);
   }
 
   async #cleanOnce(node: SimulatedNode, partition: Partition): Promise<void> {
@@ -110,6 +115,8 @@ export class Table {
   /** Null: the replica refuses. */
   async #read(node: SimulatedNode, partition: Partition): Promise<ModelRecord[] | null> {
     const { logStartOffset: start, highWatermark: end } = partition.bounds();
+    if (start > this.#deletedBefore)
+      throw new Violation("newest record", `nobody deleted up to ${start}`);
     const state = node.stored(partition);
     if (state === null) return null;
     const { cleaned } = state;

@@ -1,0 +1,122 @@
+// Damaged entries are fetched again from a peer, so that one bad block does not cost a copy of the whole log.
+//
+//   damage --> "entries 812 to 840?" --> a peer's blocks --> a new segment --> row `mended`
+//                       nobody has them, or for too long nobody answers --> the replica is damaged, and is replaced
+//
+// Meanwhile the replica goes on, also as leader, as it did before anybody noticed: it never sends or serves what it cannot
+// read. Promise: one attempt at a time for a log, none after a failed one. Left to others: which ranges can be mended, and
+// whether the blocks are this log's (journal/log-copies.ts).
+
+import { Fault } from "../errors.ts";
+import type { Block } from "../journal/block.ts";
+import type { IndexRange } from "../journal/journal.ts";
+import type { LocalReplicaId } from "../quantities.ts";
+import type { DurableLog } from "./durable-log.ts";
+import { raftIdOf } from "./identity.ts";
+import type { ReplicaContext } from "./replica-context.ts";
+import { damageOf, type FoundDamage } from "./replica-faults.ts";
+import { decodeBlocks, encodeBlocks } from "./wire/block-pages.ts";
+import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
+
+const answerMsMax = 2_000;
+/** How often a silent peer is asked for one page: after a start it may not be connected yet. */
+const roundsMax = 3;
+
+export interface MendingParts extends Pick<
+  ReplicaContext,
+  "world" | "journal" | "sender" | "nodeId"
+> {
+  /** An attempt is over: what is still damaged should be looked at again. */
+  readonly onEnd: (replica: LocalReplicaId) => void;
+}
+
+/** Who asks for which log, and whom, the one that answered last first; Raft ids. */
+interface Asker extends Pick<StateMark, "logId" | "from"> {
+  readonly peers: number[];
+}
+
+export class Mending {
+  readonly #parts: MendingParts;
+  readonly #attempts = new WeakMap<DurableLog, "under way" | "failed">();
+  /** By the number of their question. */
+  readonly #waiting = new Map<number, (page: Uint8Array | null) => void>();
+  #questions = 0;
+
+  constructor(parts: MendingParts) {
+    this.#parts = parts;
+  }
+
+  /** Why the replica must be replaced. Null: it is whole, or being mended, which this call begins. */
+  damageOf(replica: LocalReplicaId, log: DurableLog): FoundDamage | null {
+    const { journal } = this.#parts;
+    const found = damageOf(this.#parts, replica);
+    const attempt = this.#attempts.get(log);
+    if (found?.votes !== true || attempt === "failed") return found;
+    const { damage, snapshotIndex } = journal.state(replica);
+    // A replay cannot wait for them.
+    const applied = Math.max(snapshotIndex, log.feed.applied);
+    if (damage.some(({ lastIndex }) => (lastIndex ?? 0) > applied)) return found;
+    if (!journal.copies.isMendable(replica)) return found;
+    if (attempt === undefined) void this.#mend(replica, log);
+    return null;
+  }
+
+  /** A peer's answer; the bytes are borrowed. */
+  take({ transfer }: StateMark, page: Uint8Array): void {
+    this.#waiting.get(transfer)?.(new Uint8Array(page));
+  }
+
+  /** Answers a peer's question, also for a log that is not open here; with no blocks if this node lacks them. */
+  async answer(question: StateMark, replica: LocalReplicaId | undefined): Promise<void> {
+    const { journal, sender } = this.#parts;
+    const { logId, from, to, index, number } = question;
+    const range = { index, endIndex: index + number };
+    const blocks = replica === undefined ? [] : await journal.copies.readRange(replica, range);
+    const mark = { ...question, from: to, to: from };
+    sender.sendState(from, encodeStatePacket(mark, encodeBlocks(logId, blocks)));
+  }
+
+  async #mend(replica: LocalReplicaId, log: DurableLog): Promise<void> {
+    const { journal, nodeId, onEnd } = this.#parts;
+    const { logId, incarnation } = journal.state(replica);
+    const from = raftIdOf({ nodeId, incarnation });
+    const asker = { logId, from, peers: log.configurations.peersOf(from) };
+    this.#attempts.set(log, "under way");
+    try {
+      await journal.copies.mend(replica, (range) => this.#fetch(asker, range));
+      this.#attempts.delete(log);
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      this.#attempts.set(log, "failed");
+    }
+    onEnd(replica);
+  }
+
+  async #fetch({ logId, from, peers }: Asker, { index, endIndex }: IndexRange): Promise<Block[]> {
+    const question = { of: "range", logId, from, index, number: endIndex - index } as const;
+    const left = new Set(peers);
+    for (let round = 0; round < roundsMax; round += 1)
+      for (const to of left) {
+        const page = await this.#ask({ ...question, to, transfer: ++this.#questions });
+        if (page === null) continue;
+        left.delete(to);
+        if (page.length === 0) continue;
+        peers.unshift(...peers.splice(peers.indexOf(to), 1));
+        return decodeBlocks(logId, page);
+      }
+    throw new Fault("storage_damaged", `Cannot mend ${logId}: no peer gives entry ${index}`);
+  }
+
+  /** Null: no answer came. */
+  async #ask(question: StateMark): Promise<Uint8Array | null> {
+    const { world, sender } = this.#parts;
+    const { promise, resolve } = Promise.withResolvers<Uint8Array | null>();
+    const timer = world.setTimer(answerMsMax, () => resolve(null));
+    this.#waiting.set(question.transfer, resolve);
+    sender.sendAnswer(question.to, encodeStatePacket(question, null));
+    const page = await promise;
+    timer.cancel();
+    this.#waiting.delete(question.transfer);
+    return page;
+  }
+}

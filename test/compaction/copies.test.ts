@@ -1,0 +1,133 @@
+// A copy of a compacted log from one journal into another, packet by packet.
+
+import { expect, test } from "bun:test";
+import { CopyStore } from "../../src/consensus/copy-store.ts";
+import { raftIdOf } from "../../src/consensus/identity.ts";
+import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
+import { encodeBlocks } from "../../src/consensus/wire/block-pages.ts";
+import { decodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
+import { packCopy } from "../../src/journal/control-rows.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
+import type { OutPacket } from "../../src/transport/transport.ts";
+import { committed, KeyedLog } from "./keyed-log.ts";
+
+const [from, to] = [1, 2].map((nodeId) => raftIdOf({ nodeId, incarnation: 1 }));
+const logId = "table/0";
+
+/** A leader with ten cleaned blocks of one key each, and a follower that has nothing. */
+class Pair {
+  readonly leader = new KeyedLog(1);
+  readonly follower = new KeyedLog(2, this.leader);
+  readonly store: CopyStore;
+  #wanted = { number: 0, index: 0 };
+  #transfer = 0;
+
+  constructor() {
+    for (let i = 0; i < 10; i++) this.leader.put([`k${i}`, "x".repeat(400)]);
+    this.leader.clean();
+    const { world, journal, replica } = this.follower;
+    const sendAnswer = (_: number, { head }: OutPacket): void => {
+      const mark = decodeStatePacket({ from: 2, head, body: new Uint8Array(0) }, 1);
+      if (mark.ok) this.#wanted = mark;
+    };
+    const context = { world, journal, sender: { sendAnswer } } as unknown as ReplicaContext;
+    this.store = new CopyStore({ context, replica, installs: () => false });
+  }
+
+  /** One sending, which is cut off after so many pages. Returns the indexes that were asked for. */
+  send(pagesMax = Infinity, lost: "skip" | "fail" = "fail"): number[] {
+    const { leader, store } = this;
+    const copy = leader.journal.copies.send(leader.replica)!;
+    const mark = { of: "copy", logId, from, to, transfer: ++this.#transfer, index: 0 } as const;
+    const asked: number[] = [];
+    leader.wait(store.take({ ...mark, number: 0 }, packCopy(copy.version, copy.head)));
+    while (asked.length < pagesMax && this.#wanted.index <= copy.head.cleaned.index) {
+      const { number, index } = this.#wanted;
+      asked.push(index);
+      const page = encodeBlocks(logId, leader.wait(copy.read(index, { lost })));
+      leader.wait(store.take({ ...mark, number }, page));
+    }
+    copy.release();
+    return asked;
+  }
+
+  async install(): Promise<void> {
+    const { index, offset: at } = this.leader.state.cleaned;
+    expect(this.store.holds({ from, index })).toBe(true);
+    const { journal, replica } = this.follower;
+    const copy = this.store.detach()!;
+    const reset = { index: logIndex(index + 1), prevTerm: term(1), offset: offset(at) };
+    await journal.enqueue({ replica, reset, copy, hardState: committed(index) });
+    await copy.close();
+  }
+}
+
+test("a copy that was cut off goes on where it was, and the log goes on behind it", () => {
+  const pair = new Pair();
+  const { follower } = pair;
+  expect(pair.send(4)).toEqual([1, 2, 3, 4]);
+  expect(pair.send()).toEqual([5, 6, 7, 8, 9, 10]);
+  follower.wait(pair.install());
+  for (let start = 0; start < 3; start++) {
+    follower.crash();
+    follower.put([`k${start}`, "newer"]);
+    expect(follower.clean()).toEqual(follower.model.compacted(0));
+  }
+});
+
+test("a copy begins anew when the log was cleaned meanwhile: else a deleted key would be back", () => {
+  const pair = new Pair();
+  pair.leader.put(["k0", null], ["last", "1"]);
+  pair.send(4);
+  pair.leader.clean({ tombstoneMs: 0 });
+  pair.send();
+  pair.follower.wait(pair.install());
+  pair.follower.check();
+});
+
+test("a log is not cleaned while it is sent, nor sent while it is cleaned", () => {
+  const { leader } = new Pair();
+  const send = () => leader.journal.copies.send(leader.replica);
+  leader.put(["k0", "newer"]);
+  const passing = leader.pass();
+  const copy = send()!;
+  leader.wait(passing);
+  expect(leader.state.cleaned.index).toBe(10);
+  copy.release();
+  void leader.pass();
+  leader.time.runUntil(() => leader.state.cleaned.index === 11, 10_000);
+  expect(send()).toBeNull();
+});
+
+test("an unfinished copy is deleted after a minute of silence", () => {
+  const pair = new Pair();
+  pair.send(4);
+  const { files } = pair.follower.store.segments;
+  expect(files.list()).not.toEqual([]);
+  pair.follower.time.run(61_000);
+  expect(files.list()).toEqual([]);
+});
+
+test("after a crash an unfinished copy belongs to no log, and is deleted", () => {
+  const pair = new Pair();
+  const { follower } = pair;
+  pair.send();
+  follower.crash();
+  follower.journal.createReplica({ logId: "other/0", incarnation: 1 });
+  follower.time.run(5_000);
+  expect(follower.state.lastIndex).toBe(logIndex(0));
+  expect(follower.store.segments.files.list()).toEqual([]);
+});
+
+test("a cleaned block that is damaged is not mended; a sole voter sends the rest without it", () => {
+  const pair = new Pair();
+  const { leader, follower } = pair;
+  leader.store.flip({ log: 0, index: 3 });
+  expect(() => pair.send()).toThrow("fails its sum");
+  expect(leader.journal.copies.isMendable(leader.replica)).toBe(false);
+  pair.send(Infinity, "skip");
+  follower.wait(pair.install());
+  expect(follower.pages(1e6).flatMap((page) => page.map((one) => one.offset))).toEqual([
+    0, 1, 3, 4, 5, 6, 7, 8, 9,
+  ]);
+});
