@@ -16,7 +16,7 @@ import type { Topic } from "./topics.ts";
 const fewBytesRounds = 4;
 
 export interface CompactionParts extends Omit<RetentionParts, "controller" | "nodeId"> {
-  readonly host: Pick<ReplicaHost, "clock" | "levels">;
+  readonly host: Pick<ReplicaHost, "clock" | "levels" | "replica">;
 }
 
 interface Candidate {
@@ -51,7 +51,7 @@ export class Compaction {
 
   /** All ends are found before the first pass, so that one new flat file serves the whole round. */
   async #round(): Promise<void> {
-    const { journal, logs } = this.#parts;
+    const { journal, logs, host } = this.#parts;
     const due = new Map<Candidate, number>();
     for (const candidate of this.#candidates())
       await this.#attempt(candidate, async (policy) => {
@@ -61,8 +61,11 @@ export class Compaction {
     for (const [candidate, endIndex] of due)
       await this.#attempt(candidate, async (policy) => {
         const partition = await logs.host(candidate.state.logId);
-        if (partition === null || this.#stopped) return;
-        await cleanReplica(journal, partition.replica, { ...policy, endIndex });
+        await partition?.replica.load();
+        const isHere = partition?.replica === host.replica(candidate.state.logId);
+        if (partition === null || !isHere || this.#stopped) return;
+        const stableOffset = partition.bounds().lastStableOffset;
+        await cleanReplica(journal, partition.replica, { ...policy, endIndex, stableOffset });
       });
   }
 
@@ -107,14 +110,15 @@ export class Compaction {
 
   /** By the topic's configs as they are now; null: it is not to be cleaned. */
   #policyOf({ topic, state }: Candidate): CleaningPolicy | null {
-    const { host, logs, settings } = this.#parts;
+    const { host, settings } = this.#parts;
     const { compaction } = topic.settings;
     if (compaction === null || topic.deleted || this.#stopped) return null;
     if (host.clock.fault !== null || !host.levels.writes("compaction", 2)) return null;
     return {
       ...compaction,
       now: host.clock.now(),
-      stableOffset: logs.bounds(state.logId).lastStableOffset,
+      // Only a partition that is open and loaded knows of open transactions.
+      stableOffset: state.nextOffset,
       endIndex: Infinity,
       fewBytesWaitMs: fewBytesRounds * settings.cleanerBackoffMs,
       keyBytesMax: settings.cleanerKeyBytesMax,

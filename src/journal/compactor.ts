@@ -129,8 +129,19 @@ export class Compactor {
 
   /** Segments.adopt(), with the segments open. */
   async adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
+    this.checkRoom(blocks.reduce((sum, { batches }) => sum + batches.length, 0));
     await this.#ready();
     await this.#parts.segments.adopt(name, blocks);
+  }
+
+  /** Throws storage_full unless a segment of so many bytes leaves the flat files ample room. */
+  checkRoom(bytes: number): void {
+    const [free, wanted] = [this.#parts.freeBytes(), 4 * bytes];
+    if (free >= wanted) return;
+    throw new Fault(
+      "storage_full",
+      `Cannot write a segment: ${free} bytes are free, wanted ${wanted}`,
+    );
   }
 
   async #ready(): Promise<void> {

@@ -1,7 +1,7 @@
 // `rivulet verify DIR`: every byte of a stopped node's journal, compared with its sums.
 //
 //   flat files   the scan of a start, but over all batches
-//   segments     heads, blocks and parts of states
+//   segments     heads, blocks and parts of states; and that they hold all that the logs have sealed
 //
 // Promise: nothing in the folder is changed; damage is named by file, log, index and offset where an entry can be
 // named, else by file. Left to others: naming topics (log ids hold the topic's id), what to do about damage.
@@ -25,12 +25,13 @@ import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
 import { readNow, type ByteRange, type FileReading } from "./frame-reader.ts";
-import { LogTable } from "./log-table.ts";
+import { LogTable, nowhere as unplaced } from "./log-table.ts";
 import { LibsqlFiles, partSum, type SegmentFiles, type Span } from "./segment-file.ts";
 import type { SegmentDamage } from "./segments.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { firstFrameNumber, scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
+import type { ReplicaLog } from "./replica-log.ts";
 
 export interface VerifyReport {
   readonly dir: string;
@@ -76,6 +77,13 @@ class Verification {
   readonly #logIds = new Map<number, string>();
   /** Of segments, until a later one turns out to hold the same entries. */
   #sealedDamage: SegmentDamage[] = [];
+  /** The logs, by the newest checkpoint and the rows behind it; null when rows are lost. */
+  #table: LogTable | null = null;
+  readonly #spans: Span[] = [];
+  /** "log/index/number" of every part of a state that was seen. */
+  readonly #parts = new Set<string>();
+  /** Segments that cannot be read, with the reason. */
+  readonly #unreadable = new Map<string, string>();
   #entries = 0;
 
   constructor(dir: string, onProgress: (progress: VerifyProgress) => void) {
@@ -105,6 +113,7 @@ class Verification {
       done(file);
     }
     segments?.forget(sealed.map(({ segment }) => segment));
+    this.#verifyComplete();
     for (const one of this.#sealedDamage)
       this.#damage.push(sealedDamage(`segments/${one.file}.db`, one));
     const found = { damage: this.#damage, harmless: this.#harmless };
@@ -146,6 +155,7 @@ class Verification {
   }
 
   #follow(file: string, item: Frame | LostFrames): void {
+    if (item.kind === "lost") this.#table = null;
     if (item.kind === "lost")
       return this.#fileDamage(file, `no flush can be read in bytes ${item.position}-${item.end}`);
     if (item.copies === 1)
@@ -153,13 +163,17 @@ class Verification {
     for (const head of item.heads) {
       if (head.kind === rowKinds.log) this.#logIds.set(head.log, unpackIdentity(head).logId);
       if (head.kind === rowKinds.checkpoint) this.#learn(head);
+      else this.#table?.follow(head.log, head, unplaced);
+      if (head.kind === rowKinds.part)
+        this.#parts.add(`${head.log}/${head.index}/${head.baseOffset}`);
       if (entryKindOf(head.kind) !== null) this.#entries++;
     }
     for (const { head, detail } of item.damaged) this.#damage.push(this.#place(file, head, detail));
   }
 
   #learn(checkpoint: RowHead): void {
-    const table = new LogTable();
+    if (checkpoint.index === 0) this.#table = null;
+    const table = (this.#table ??= new LogTable());
     followCheckpoint(table, checkpoint);
     for (const { replica, logId } of table.logs.values()) this.#logIds.set(replica, logId);
   }
@@ -178,6 +192,22 @@ class Verification {
     this.#damage.push({ file, ...nobody, offsetCount: 0, detail });
   }
 
+  /** A node that stops while it seals, merges or compacts leaves a segment without a head. That is damage only if something is missing. */
+  #verifyComplete(): void {
+    const logs = [...(this.#table?.logs.values() ?? [])];
+    const spans = Map.groupBy(this.#spans, ({ log }) => log);
+    const holes = logs.flatMap((log) => holesOf(log, spans.get(log.sealedAs) ?? []));
+    const hasState = ({ replica, state }: ReplicaLog): boolean =>
+      state?.parts.every((_, i) => this.#parts.has(`${replica}/${state.index}/${i}`)) ?? true;
+    const isComplete = this.#table !== null && holes.length === 0 && logs.every(hasState);
+    for (const [file, detail] of this.#unreadable)
+      if (isComplete)
+        this.#harmless.push(`${file} is unfinished or unreadable, and nothing in it is needed`);
+      else this.#fileDamage(file, detail);
+    if (this.#unreadable.size === 0)
+      this.#damage.push(...holes.map((hole) => sealedDamage("segments", hole)));
+  }
+
   #verifySegment(files: SegmentFiles, name: string): void {
     const file = `segments/${name}.db`;
     try {
@@ -185,9 +215,10 @@ class Verification {
       for (const span of spans) this.#verifySpan(files, name, span);
       for (const { span, index } of states)
         this.#verifyState(files, name, { span: spans.find(({ id }) => id === span)!, index });
+      this.#spans.push(...spans);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      this.#fileDamage(file, error.message);
+      this.#unreadable.set(file, error.message);
     }
   }
 
@@ -216,6 +247,7 @@ class Verification {
     const { log, logId, id } = of.span;
     const seed = seedOf(logId);
     for (const part of files.open(name)!.parts(id, of.index)) {
+      this.#parts.add(`${log}/${of.index}/${part.part}`);
       if (partSum(seed, part) === part.sum) continue;
       const detail = `part ${part.part} of the state at entry ${of.index} fails its sum`;
       const place = { file: `segments/${name}.db`, replica: localReplicaId(log) };
@@ -223,6 +255,30 @@ class Verification {
       this.#damage.push({ ...place, logId, ...nowhere, detail });
     }
   }
+}
+
+/** Sealed entries that none of the log's spans has. */
+function holesOf(log: ReplicaLog, spans: readonly Span[]): SegmentDamage[] {
+  const { logStart, sealedIndex, flatOffset } = log;
+  const end = {
+    firstIndex: sealedIndex + 1,
+    lastIndex: Infinity,
+    firstOffset: flatOffset,
+    nextOffset: 0,
+  };
+  const holes: SegmentDamage[] = [];
+  let next: { firstIndex: number; firstOffset: number } = {
+    firstIndex: logStart.index,
+    firstOffset: logStart.offset,
+  };
+  for (const span of [...spans, end].sort((a, b) => a.firstIndex - b.firstIndex)) {
+    const hole = { ...next, lastIndex: span.firstIndex - 1, nextOffset: span.firstOffset };
+    if (hole.lastIndex >= hole.firstIndex)
+      holes.push({ ...log.sealedName, ...hole, file: "", detail: "no segment has them" });
+    if (span.lastIndex >= next.firstIndex)
+      next = { firstIndex: span.lastIndex + 1, firstOffset: span.nextOffset };
+  }
+  return holes;
 }
 
 function sealedDamage(file: string, found: SegmentDamage): Damage {

@@ -144,12 +144,14 @@ const folder = mkdtempSync(join(tmpdir(), "rivulet-compaction-"));
 try {
   const address = `127.0.0.1:${await freePort("127.0.0.1")}`;
   const args = ["--kafka", address, "--config", "log.cleaner.backoff.ms=50"];
-  const node = await startNodeProcess({ data: join(folder, "rivulet"), args });
-  const rows = await measure("Rivulet", { address, pid: node.pid }).finally(() => node.stop());
+  await using node = await startNodeProcess({ data: join(folder, "rivulet"), args });
+  const rows = await measure("Rivulet", { address, pid: node.pid });
+  await node.stop();
   const classes = hasKafka() && !report.smoke ? kafkaClasses() : null;
   if (typeof classes === "string") {
     const kafka = await startKafka(classes, join(folder, "kafka"));
-    rows.push(...(await measure("Kafka", kafka).finally(() => kafka.stop())));
+    await using _ = { [Symbol.asyncDispose]: () => kafka.stop() };
+    rows.push(...(await measure("Kafka", kafka)));
   }
   const notes = [
     "written a byte: from the first append to the end of the pass, for a byte of values",

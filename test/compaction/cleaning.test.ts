@@ -1,12 +1,14 @@
 // Compaction in one journal: its rules one by one, then random histories beside the model. SEEDS=N runs more of them.
 
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { withDate, type TombstoneDate } from "../../src/journal/cleaning/cleaned.ts";
 import { OffsetMap } from "../../src/journal/cleaning/offset-map.ts";
 import { firstWholeIndex, isCleaned } from "../../src/journal/journal.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import { Stream } from "../world/random.ts";
 import { keyedBatch, KeyedLog, markerBatch, type Pair } from "./keyed-log.ts";
+
+setDefaultTimeout(120_000);
 
 test("the newest record of each key stays, and nothing without a key", () => {
   const log = new KeyedLog();

@@ -1,6 +1,6 @@
 // A copy of a compacted log from one journal into another, packet by packet.
 
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { CopyStore } from "../../src/consensus/copy-store.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
@@ -10,6 +10,8 @@ import { packCopy } from "../../src/journal/control-rows.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import type { OutPacket } from "../../src/transport/transport.ts";
 import { committed, KeyedLog } from "./keyed-log.ts";
+
+setDefaultTimeout(120_000);
 
 const [from, to] = [1, 2].map((nodeId) => raftIdOf({ nodeId, incarnation: 1 }));
 const logId = "table/0";

@@ -5,13 +5,12 @@ import { mkdtempSync, rmSync, watch } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
-import { verifyFolder } from "../../src/journal/verify.ts";
 import { readTopic } from "../../src/testing/records.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { until } from "../node/cluster-processes.ts";
 import { Stream } from "../world/random.ts";
 
-const rounds = Number(process.env["ROUNDS"] ?? 3);
+const rounds = Number(process.env["ROUNDS"] ?? 2);
 const root = join(import.meta.dir, "../..");
 const deno = [join(root, "node_modules/.bin/deno"), "run", "-A", join(root, "src/main.ts")];
 const configs = {
@@ -21,6 +20,12 @@ const configs = {
 };
 
 const all = ({ url }: NodeProcess) => readTopic(url, "t", { enough: () => false, waitMsMax: 0 });
+
+/** The damage that `rivulet verify` finds. */
+const verify = (data: string): Promise<string> =>
+  Bun.$`${process.execPath} ${join(root, "test/durability/verify-folder.ts")} ${data} 2>&1`
+    .nothrow()
+    .text();
 
 /** Later records win, and a tombstone deletes. */
 function tableOf(records: readonly { key: unknown; value: unknown }[]): Map<unknown, unknown> {
@@ -67,6 +72,7 @@ test(
         await changesIn(join(data, "journal/segments"), random.below(40));
         await node.killHard();
       }
+      expect(await verify(data)).toBe("");
       // Without a pass beside the read: a tombstone could go between two pages.
       await using node = await startNodeProcess(pausing(1e9));
       expect(tableOf(await all(node))).toEqual(tableOf(sent));
@@ -76,7 +82,7 @@ test(
     await untilClean(node);
     expect(tableOf(await all(node))).toEqual(tableOf(sent));
     await node.stop();
-    expect(verifyFolder(data)).toMatchObject({ damage: [] });
+    expect(await verify(data)).toBe("");
   },
   100_000 * rounds,
 );

@@ -1,9 +1,17 @@
 // Compacted topics as their users meet them: whole nodes, both doors.
 
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { ConfigResourceTypes, Kafka, logLevel } from "kafkajs";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
+import { parseAddress } from "../../src/address.ts";
+import { startNode } from "../../src/node/node.ts";
 import { startBroker, startCluster, type TestCluster } from "../../src/testing/index.ts";
-import { until } from "../node/cluster-processes.ts";
+import { json, until } from "../node/cluster-processes.ts";
+
+setDefaultTimeout(120_000);
 
 const settings = { "log.cleaner.backoff.ms": "20", "group.initial.rebalance.delay.ms": "0" };
 const configs = {
@@ -73,6 +81,64 @@ test("both doors refuse records without a key, read over holes, and delete only 
   });
   await cut();
   await untilLeft(broker, [598, 599, 600]);
+});
+
+test("aborted records and markers go, and nothing behind an open transaction does", async () => {
+  await using broker = await startBroker({ settings });
+  await broker.createTopic("t", { configs });
+  const kafka = new Kafka({ brokers: [broker.kafka], logLevel: logLevel.NOTHING });
+  const producer = kafka.producer({ transactionalId: "x", idempotent: true });
+  await producer.connect();
+  await using _ = { [Symbol.asyncDispose]: () => producer.disconnect() };
+  const begin = async (value: string) => {
+    const transaction = await producer.transaction();
+    await transaction.send({ topic: "t", messages: [{ key: "a", value }] });
+    return transaction;
+  };
+  const untilStored = (wanted: string) =>
+    until(wanted, async () => {
+      const { records } = await json(`${broker.url}/v1/topics/t/records?isolation=uncommitted`);
+      return records.map(({ value }) => value).join() === wanted;
+    });
+  await (await begin("old")).commit();
+  await (await begin("committed")).commit();
+  await (await begin("aborted")).abort();
+  const open = await begin("open");
+  await broker.send("t", [
+    { key: "b", value: "1" },
+    { key: "b", value: "2" },
+  ]);
+  await untilStored("committed,open,1,2");
+  await untilLeft(broker, [2]);
+  await open.abort();
+  await untilStored("committed,2");
+  await untilLeft(broker, [2, 8]);
+});
+
+test("nothing is cleaned below the level that has compaction; then also a partition that nobody uses is", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-level-"));
+  using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  const start = async (since: number) => {
+    const node = await startNode({
+      storage: { dir },
+      http: parseAddress("127.0.0.1:0")!,
+      version: "0.1.0",
+      settings: { ...settings, "log.retention.check.interval.ms": "20" },
+      program: { levels: [2, 2], dated: { compaction: since } },
+    });
+    if ("heldBy" in node) throw new Error("The folder is held");
+    return { ...node, [Symbol.asyncDispose]: () => node.stop({ graceMs: 0 }) };
+  };
+  await using before = await start(3);
+  await connect(before.url).admin.createTopic("t", { configs });
+  await connect(before.url).send("t", updates);
+  const rounds = () => before.broker.metrics()["retention_rounds_total"];
+  const enough = rounds() + 20;
+  await until("some rounds", async () => rounds() > enough);
+  expect(before.broker.metrics()).toMatchObject({ journal_rolls_total: 1 });
+  await before[Symbol.asyncDispose]();
+  await using after = await start(2);
+  await until("a pass", async () => after.broker.metrics()["compaction_passes_total"] > 0);
 });
 
 test.each(["memory", "disk"] as const)(

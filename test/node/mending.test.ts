@@ -34,7 +34,9 @@ test("a flipped bit and a lost segment are mended from peers, and the replica st
   while (bytes.includes("record-3-")) bytes[bytes.indexOf("record-3-")] ^= 1;
   writeFileSync(flipped, bytes);
   rmSync(segmentWith(second, "record-15-")!);
-  expect(verifyFolder(second.data)).toMatchObject({ damage: [{ baseOffset: 3 }] });
+  expect(verifyFolder(second.data)).toMatchObject({
+    damage: [{ detail: "no segment has them" }, { baseOffset: 3 }],
+  });
 
   await cluster.restart(second);
   await until(

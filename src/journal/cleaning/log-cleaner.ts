@@ -55,7 +55,7 @@ export class LogCleaner implements Cleaner {
     if (first === null) return otherwise;
     const endIndex = await this.#cleanableEnd(log, first.index, policy);
     if (endIndex <= first.index) return otherwise;
-    const ageMs = policy.now - first.time;
+    const ageMs = Math.max(0, policy.now - first.time);
     if (hasExpired || ageMs >= policy.lagMsMax) return endIndex;
     const [clean, all] = await this.#bytesBelow(log, [first.index, endIndex]);
     // The last pass had more keys than room, or did not get to its end.
@@ -69,6 +69,7 @@ export class LogCleaner implements Cleaner {
     const { table, compactor, seal } = this.#parts;
     const log = table.logs.get(replica);
     if (log === undefined) return;
+    compactor.checkRoom(Math.min(log.liveBytes, this.#parts.settings.cleanedFileBytes));
     await seal(log, policy.endIndex - 1);
     try {
       await compactor.inBackground((turn) => this.#pass(log, policy, turn));
@@ -125,7 +126,11 @@ export class LogCleaner implements Cleaner {
         if (end !== undefined) await note((cleaned = { ...cleaned, ...end }));
         await turn();
       });
-      if (outcome === null) return;
+      if (outcome === null) {
+        // The marker that it waits for may lie in a flat file.
+        if (log.sealedIndex < log.snapshotIndex) writer.roll();
+        return;
+      }
       const { dirtyOffset, tombstoneOffset, firstJob } = outcome;
       const time = Math.floor(policy.now + world.monotonic() - began);
       const tombstones = datesAfter(job, { offset: tombstoneOffset + 1, time });

@@ -228,6 +228,7 @@ export class SimulatedNode {
     policy: Omit<CleaningPolicy, "now" | "stableOffset">,
   ): Promise<void> {
     const { host, journal, stopping } = this.#life!;
+    await partition.replica.load();
     if (stopping || this.partition(partition.logId) !== partition) return;
     const at = { now: host!.clock.now(), stableOffset: partition.bounds().lastStableOffset };
     await cleanReplica(journal!, partition.replica, { ...policy, ...at });
