@@ -56,7 +56,8 @@ export class ConnectionTable<Connection extends ListedConnection> {
       this.#emptied = resolve;
     });
     for (const connection of this.#connections) connection.finish();
-    if (this.#connections.size > 0) {
+    // No timer without a grace: those of a node that a test has killed never fire.
+    if (this.#connections.size > 0 && graceMs > 0) {
       const timer = this.#world.setTimer(graceMs, this.#emptied);
       await emptied;
       timer.cancel();

@@ -2,7 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import type { KafkaOptions } from "../../src/node/kafka-options.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
-import { startBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { requestBytes, WireClient } from "./wire-client.ts";
 
 const first = await startBroker();
 afterAll(() => first[Symbol.asyncDispose]());
@@ -34,4 +35,27 @@ test("a port that was asked for must be free", async () => {
     members: { port: "kafka" },
     cause: { code: "EADDRINUSE" },
   });
+});
+
+test("a node that a test kills ends a connection whose request it will never answer", async () => {
+  await using cluster = await startCluster({
+    nodes: 1,
+    settings: { "group.initial.rebalance.delay.ms": "60000" },
+  });
+  await using client = await WireClient.connect(cluster.kafka);
+  const protocols = [{ name: "any", metadata: new Uint8Array(0) }];
+  const body = {
+    groupId: "g",
+    sessionTimeoutMs: 60_000,
+    memberId: "",
+    protocolType: "any",
+    protocols,
+  };
+  const versions = requestBytes({ name: "ApiVersions", version: 0, body: {} });
+  await client.send(
+    Buffer.concat([versions, requestBytes({ name: "JoinGroup", version: 0, body })]),
+  );
+  await client.frame();
+  await cluster.kill(1);
+  expect(await client.frame()).toBeNull();
 });
