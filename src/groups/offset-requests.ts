@@ -136,7 +136,10 @@ function refusalOf(turn: Turn, request: Commit): Refusal | null {
   const classic = turn.memory.classic.get(groupId);
   if (classic === undefined || classic.members.size === 0) {
     if (generation < 0) return null;
-    if (state !== undefined) return notMember(groupId, memberId);
+    const isKnown =
+      (state ?? offsetsState(turn.states, groupId)) !== undefined ||
+      pendingOffsets(turn.states).some(({ key }) => key.group === groupId);
+    if (isKnown) return notMember(groupId, memberId);
     const detail = `There is no group ${groupId} in generation ${generation}`;
     return refuse(knowsEpochs ? "group_id_not_found" : "illegal_generation", detail);
   }
