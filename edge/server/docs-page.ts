@@ -1,10 +1,11 @@
-// GET /docs: the OpenAPI document as a page that a person reads. No script, no file from elsewhere, nothing written
-// twice.
+// GET /docs: first steps (docs-examples.ts), then the OpenAPI document as a page that a person reads. No file from elsewhere.
 //
-// Promise: all that the page says comes out of the document; every text is escaped; it is readable without colours and
+// Promise: the reference comes out of the document; every text is escaped; it is readable without colours and
 // on a narrow screen. Routes by topic id are named once, not listed again.
 
+import { createHash } from "node:crypto";
 import type { Schema } from "../contract/json-schema.ts";
+import { curlLine, examples, examplesScript, type Example } from "./docs-examples.ts";
 
 interface Parameter {
   readonly name: string;
@@ -40,7 +41,23 @@ interface Shown {
 /** The whole page for somebody who found the node at any address: `page(url)`. */
 export function docsPage(document: ShownDocument): (url: string) => string {
   const pieces = pageOf(document).split(anyUrl);
-  return (url) => pieces.join(escape(url));
+  return (url) => pieces.join(escape(url.replaceAll("'", "%27")));
+}
+
+/** The page's Content-Security-Policy: its own script and style by their hashes, and requests to this node. */
+export function docsPolicy(): string {
+  const hash = (text: string) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
+  return [
+    "default-src 'none'",
+    `script-src ${hash(examplesScript)}`,
+    `style-src ${hash(style)}`,
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'",
+  ].join("; ");
 }
 
 function pageOf(document: ShownDocument): string {
@@ -50,11 +67,15 @@ function pageOf(document: ShownDocument): string {
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <title>${escape(info.title)} ${escape(info.version)}: HTTP</title><style>${style}</style></head>
-<body><nav><h2>Routes</h2>${shown.map(link).join("")}<h2>Shapes</h2>${schemas.map(([name]) => `<a href="#${escape(name)}">${escape(name)}</a>`).join("")}</nav>
+<body><nav><h2>First steps</h2>${examples.map((one) => `<a href="#${idOf(one)}">${escape(one.title)}</a>`).join("")}<h2>Routes</h2>${shown.map(link).join("")}<h2>Shapes</h2>${schemas.map(([name]) => `<a href="#${escape(name)}">${escape(name)}</a>`).join("")}</nav>
 <main><h1>${escape(info.title)} <small>${escape(info.version)}</small></h1>
-<p>${escape(info.summary)}. This page is <a href="/v1/openapi.json">/v1/openapi.json</a> in words.
+<p>${escape(info.summary)}. The <a href="/console/">console</a> shows what is in it.</p>
+<h2>First steps</h2>
+<p>Paste a line into a terminal, or run it here. They create a real topic and group, both named <code>docs-example</code>.</p>
+${examples.map(exampleSection).join("\n")}
+<h2>Routes</h2>
+<p>This is <a href="/v1/openapi.json">/v1/openapi.json</a> in words.
 Every route under <code>/v1/topics/{topic}</code> exists a second time under <code>/v1/topic-ids/{topicId}</code>.</p>
-<pre>${escape(firstSteps)}</pre>
 <p>Every route takes ${everywhere(shown)
     .map((name) => `<code>${escape(name)}</code>`)
     .join(
@@ -63,20 +84,28 @@ Every route under <code>/v1/topics/{topic}</code> exists a second time under <co
 ${shown.map((one) => section(one, everywhere(shown))).join("\n")}
 <h2>Shapes</h2>
 ${schemas.map(([name, schema]) => `<section id="${escape(name)}"><h3>${escape(name)}</h3>${schemaText(schema)}</section>`).join("\n")}
-</main></body></html>
+</main><script type="module">${examplesScript}</script></body></html>
 `;
 }
 
 /** Stands for the node's address in what is written once. */
 const anyUrl = "\0";
 
-const firstSteps = `curl --json '{"records":[{"key":"o-1","value":"hello"}]}' ${anyUrl}/v1/topics/orders/records
-curl ${anyUrl}/v1/topics/orders/records
-curl -N '${anyUrl}/v1/topics/orders/tail?from=earliest'`;
+const idOf = ({ title }: Example): string => title.toLowerCase().replaceAll(" ", "-");
+
+function exampleSection(example: Example): string {
+  const { title, about, route, path, body } = example;
+  const data = body === undefined ? "" : ` data-body="${escape(JSON.stringify(body))}"`;
+  return `<section id="${idOf(example)}" data-path="${escape(path)}"${data}><h3>${escape(title)}</h3>
+<p>${escape(about)} <a href="#${route}">Reference</a></p>
+<div class="line"><pre>${escape(curlLine(example, anyUrl))}</pre><button hidden>Run</button></div>
+<pre role="log" tabindex="0" aria-label="${escape(title)}: answer"></pre></section>`;
+}
 
 function operationsOf({ paths }: ShownDocument): readonly Shown[] {
   return Object.entries(paths)
     .filter(([path]) => !path.startsWith("/v1/topic-ids/"))
+    .sort(([a], [b]) => rankOf(a) - rankOf(b))
     .flatMap(([path, operations]) =>
       Object.entries(operations).map(([method, operation]) => ({
         method: method.toUpperCase(),
@@ -85,6 +114,10 @@ function operationsOf({ paths }: ShownDocument): readonly Shown[] {
       })),
     );
 }
+
+/** Records come first, what operators ask last. */
+const rankOf = (path: string): number =>
+  ["/v1/topics", "/v1/groups", "/v1/", "/"].findIndex((start) => path.startsWith(start));
 
 /** Names of the parameters that all routes have. */
 function everywhere(shown: readonly Shown[]): readonly string[] {
@@ -188,11 +221,12 @@ function escape(text: string): string {
 }
 
 const style = `
-:root{color-scheme:light dark;--line:#8884;--dim:light-dark(#5b6270,#a3aab8)}
+:root{color-scheme:light dark;--line:#8884;--dim:light-dark(#5b6270,#a3aab8);--accent:light-dark(#00708a,#45c2d9);--sheet:light-dark(#fff,#12181b);background:var(--sheet);color:light-dark(#10181b,#e9eff0)}
+a{color:var(--accent)}
 *{box-sizing:border-box}
 body{margin:0;font:15px/1.5 system-ui,sans-serif;display:grid;grid-template-columns:19rem minmax(0,1fr)}
 nav{position:sticky;top:0;height:100vh;overflow:auto;padding:1rem;border-right:1px solid var(--line);font-size:13px}
-nav a{display:block;padding:.15rem 0;color:inherit;text-decoration:none;overflow-wrap:anywhere}
+nav a{display:block;padding:.2rem 0;color:inherit;text-decoration:none;overflow-wrap:anywhere}
 nav a:hover{text-decoration:underline}
 nav h2{font-size:.8rem;text-transform:uppercase;color:var(--dim);margin:1rem 0 .3rem}
 main{padding:1rem 2rem 6rem;max-width:60rem}
@@ -207,7 +241,12 @@ td:first-child{width:13rem}
 td:nth-child(2):not(:last-child){width:7rem;color:var(--dim)}
 td p{margin:0;color:var(--dim)}
 td i{color:var(--dim);font-style:normal;font-size:.9em}
-pre{background:#8882;padding:1rem;overflow:auto;border-radius:6px}
+pre{margin:0;padding:.75rem;white-space:pre-wrap;overflow-wrap:anywhere}
+.line{display:flex;align-items:start;margin-top:.6rem;border-radius:8px;background:light-dark(#edf0ef,#1a2226)}
+.line pre{flex:1}
+button{margin:6px;width:4rem;height:2rem;border:0;border-radius:6px;font:600 13px system-ui,sans-serif;color:var(--sheet);background:var(--accent);cursor:pointer}
+[role=log]{margin-top:.5rem;max-height:16rem;overflow:auto;border:1px solid var(--line);border-radius:8px}
+[role=log]:empty{display:none}
 code,pre{font:13px/1.5 ui-monospace,monospace}
 b{font:700 11px ui-monospace,monospace;padding:.1rem .35rem;border-radius:4px;color:#fff;background:#666}
 b.GET{background:#2563a8}b.POST{background:#24794a}b.PUT{background:#9a5b13}b.PATCH{background:#7a4a9c}b.DELETE{background:#a83232}

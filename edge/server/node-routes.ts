@@ -6,7 +6,7 @@ import { mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { redirectToConsole } from "./console.ts";
-import { docsPage, type ShownDocument } from "./docs-page.ts";
+import type { ShownDocument } from "./docs-page.ts";
 import { metricsPage } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
 import { route, type Route } from "./route.ts";
@@ -112,12 +112,10 @@ export const nodeRoutes: readonly Route[] = [
   }),
 ];
 
-function docs(call: RouteContext): HttpAnswer {
-  // The page needs nothing from anywhere, and may ask for nothing.
-  call.setHeader(
-    "content-security-policy",
-    "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; frame-ancestors 'none'",
-  );
+/** Loaded when it is first asked for: a start does not pay for it. */
+async function docs(call: RouteContext): Promise<HttpAnswer> {
+  const { docsPage, docsPolicy } = await import("./docs-page.ts");
+  call.setHeader("content-security-policy", docsPolicy());
   page ??= docsPage(JSON.parse(openApiText(call)) as ShownDocument);
   return respond(
     call.context,
@@ -135,7 +133,7 @@ function isReady(call: RouteContext): HttpAnswer {
 }
 
 let text: string | null = null;
-let page: ReturnType<typeof docsPage> | null = null;
+let page: ((url: string) => string) | null = null;
 
 /** Built when it is first asked for: a node that nobody asks pays nothing. */
 function openApiText(call: RouteContext): string {

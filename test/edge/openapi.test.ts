@@ -23,7 +23,9 @@ test("GET /docs says every route and shape of the document, and needs nothing fr
   const node = await openDoor();
   const host = { host: "log.test:8080" };
   const { text, headers, status } = await node.ask("GET /docs", undefined, host);
-  expect(text).toContain("curl http://log.test:8080/v1/topics/orders/records\n");
+  expect(text).toContain("curl &#39;http://log.test:8080/v1/topics/docs-example/records");
+  for (const [, id] of text.matchAll(/href="#([^"]+)"/g))
+    expect([id, text.includes(` id="${id}"`)]).toEqual([id, true]);
   expect([status, headers.get("content-type")]).toEqual([200, "text/html; charset=utf-8"]);
   for (const [path, operations] of Object.entries(document.paths)) {
     if (path.startsWith("/v1/topic-ids/")) continue;
@@ -34,8 +36,9 @@ test("GET /docs says every route and shape of the document, and needs nothing fr
   for (const name of Object.keys(document.components.schemas)) {
     expect(text).toContain(`<section id="${name}">`);
   }
-  expect(text).not.toMatch(/<script|<link|<img|@import|url\(|src=|undefined|\[object/);
+  expect(text).not.toMatch(/<link|<img|@import|url\(|src=|undefined|\[object/);
   expect(headers.get("content-security-policy")).toContain("default-src 'none'");
+  expect(headers.get("content-security-policy")).not.toContain("unsafe");
   await node.close();
 });
 
