@@ -43,17 +43,21 @@ export function stringEnd(text: string, start: number): number {
   return -1;
 }
 
-const escapes: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
+const escapes = new Map(Object.entries({ b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" }));
 
 /** What a JSON string says. An unknown escape is its character: a thrown error for each would let a record cost seconds. */
 export function unquote(quoted: string): string {
   const inner = quoted.slice(1, -1);
-  if (!inner.includes("\\")) return inner;
-  return inner.replaceAll(/\\(u[\da-fA-F]{4}|.)/gs, (_, escape: string) =>
-    escape.length === 1
-      ? (escapes[escape] ?? escape)
-      : String.fromCharCode(Number.parseInt(escape.slice(1), 16)),
-  );
+  let [text, done] = ["", 0];
+  for (let at = inner.indexOf("\\"); at >= 0; at = inner.indexOf("\\", done)) {
+    const letter = inner.charAt(at + 1);
+    const code = letter === "u" ? Number(`0x${inner.slice(at + 2, at + 6)}`) : Number.NaN;
+    text +=
+      inner.slice(done, at) +
+      (code >= 0 ? String.fromCharCode(code) : (escapes.get(letter) ?? letter));
+    done = at + (code >= 0 ? 6 : 2);
+  }
+  return text + inner.slice(done);
 }
 
 function tokenEnd(text: string, start: number): number {

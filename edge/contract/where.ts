@@ -15,7 +15,7 @@
 import { compareDecimals, parseDecimal } from "./decimal.ts";
 import { someField, stringEnd, unquote } from "./json-field.ts";
 
-export const whereLimits = { charsMax: 1_024, termsMax: 16, searchCharsMax: 128 } as const;
+export const whereLimits = { charsMax: 1_024, termsMax: 8, searchCharsMax: 128 } as const;
 
 /** null: there is none, or its bytes are no UTF-8. */
 export interface WhereRecord {
@@ -107,7 +107,11 @@ function comparison(wanted: string, holds: Test<number>): Test<string> {
   const number = parseDecimal(wanted);
   const text = plain(wanted);
   if (number === null) return (found) => holds(Number(found > text) - Number(found < text));
+  const rounded = Number(wanted);
   return (found) => {
+    // Rounding keeps the order, so most numbers are ruled out without a look at their digits.
+    const distance = Number(found) - rounded;
+    if (Math.abs(distance) > 0 && !holds(distance)) return false;
     const other = parseDecimal(found);
     return other !== null && holds(compareDecimals(other, number));
   };

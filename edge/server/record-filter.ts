@@ -9,7 +9,7 @@
 // (record-reader.ts).
 
 import { murmur2 } from "../../src/bytes/murmur2.ts";
-import { decodeUtf8, encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { cutUtf8, decodeUtf8, encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { parseWhere, type WhereRecord } from "../contract/where.ts";
@@ -40,6 +40,8 @@ export const filterFields = {
 
 /** Each is looked for among all headers of each record. */
 const headersMax = 16;
+/** `where` sees so much of a key, of a value, and of all headers: a record may unpack to 64 MiB, and is matched in one go. */
+const searchedBytesMax = 1_048_576;
 
 export interface RecordFilter {
   /** What it asks for, the same for the same wishes. */
@@ -113,11 +115,18 @@ class DecodedRecord implements WhereRecord {
   }
 
   get headers(): WhereRecord["headers"] {
-    return (this.#headers ??= this.#cursor.headers().map(([name, value]) => [name, textOf(value)]));
+    let bytes = 0;
+    return (this.#headers ??= this.#cursor
+      .headers()
+      .filter(
+        ([name, value]) => (bytes += 2 + name.length + (value?.length ?? 0)) <= searchedBytesMax,
+      )
+      .map(([name, value]) => [name, textOf(value)]));
   }
 }
 
-const textOf = (bytes: Uint8Array | null): string | null => bytes && decodeUtf8(bytes);
+const textOf = (bytes: Uint8Array | null): string | null =>
+  bytes && decodeUtf8(cutUtf8(bytes, searchedBytesMax));
 
 interface WantedHeader {
   readonly name: string;

@@ -4,7 +4,7 @@
 // base64; as=json gives the stored text itself, digit for digit. Cost: about five strings a record.
 
 import { Buffer } from "node:buffer";
-import { decodeUtf8 } from "../../src/bytes/unicode.ts";
+import { cutUtf8, decodeUtf8 } from "../../src/bytes/unicode.ts";
 import { limits } from "../../src/limits.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { isJson } from "./json-reader.ts";
@@ -32,10 +32,7 @@ export function recordText(
 
 function valueMember(bytes: Uint8Array | null, as: ShownAs): string {
   if (as === "preview" && bytes !== null && bytes.length > previewBytesMax) {
-    let end = previewBytesMax;
-    // Not inside a character, or text would come as base64.
-    while (end > previewBytesMax - 3 && (bytes[end] & 0xc0) === 0x80) end -= 1;
-    return `${bytesMember("value", bytes.subarray(0, end), as)},"valueBytes":${bytes.length}`;
+    return `${bytesMember("value", cutUtf8(bytes, previewBytesMax), as)},"valueBytes":${bytes.length}`;
   }
   if (as === "json" && bytes !== null && bytes.length <= limits.jsonValueCharsMax) {
     const text = decodeUtf8(bytes);

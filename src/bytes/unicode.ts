@@ -33,6 +33,14 @@ export function utf16Of(bytes: Uint8Array): "utf-16le" | "utf-16be" | null {
   return bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : null;
 }
 
+/** A view of at most the first bytesMax that does not end inside a character. */
+export function cutUtf8(bytes: Uint8Array, bytesMax: number): Uint8Array {
+  if (bytes.length <= bytesMax) return bytes;
+  let end = bytesMax;
+  while (end > Math.max(0, bytesMax - 3) && (bytes[end] & 0xc0) === 0x80) end -= 1;
+  return bytes.subarray(0, end);
+}
+
 /** Bytes that the text takes in UTF-8. A lone surrogate counts three, as its replacement does. */
 export function utf8Length(text: string): number {
   return Buffer.byteLength(text, "utf8");

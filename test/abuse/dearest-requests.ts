@@ -104,7 +104,7 @@ export const dearReads: readonly Dear[] = [
   { name: "a wide topic by time", path: `${toWide}?timestamp=1` },
   { name: "a key that nobody has", path: "/v1/topics/small/records?key=nobody" },
   { name: "headers that nobody has", path: `/v1/topics/small/records?${filters(16)}` },
-  { name: "16 terms", path: `/v1/topics/small/records?where=${"-a.b:1+".repeat(15)}nobody` },
+  { name: "8 terms", path: `/v1/topics/small/records?where=${"-a.b:1+".repeat(7)}nobody` },
   { name: "a wide topic backwards", path: `${toWide}?before=latest&last=10000` },
   { name: "a search backwards", path: "/v1/topics/small/records?before=latest&where=nobody" },
   { name: "a histogram", path: "/v1/topics/wide/histogram?buckets=1000" },

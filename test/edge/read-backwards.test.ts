@@ -119,6 +119,11 @@ test("a long search comes in pages that say how far it is", async () => {
   expect(pages.flatMap(numbersOf)).toEqual([0]);
 }, 60_000);
 
+test("a filter sees the first MiB of a value", async () => {
+  const path = await topicOf([[{ value: `first${"€".repeat(400_000)}last` }]]);
+  expect((await pagesOf(path, "where=first+-last")).flatMap(numbersOf)).toEqual([0]);
+});
+
 test("begins before an offset or a time, and endCursor gives the rest", async () => {
   const path = await topicOf([letters]);
   for (const before of ["2&partition=0", new Date(start + 2).toISOString()]) {

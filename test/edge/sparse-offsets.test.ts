@@ -11,7 +11,10 @@ test("a compacted topic is read backwards by records, and a hole has no value", 
   const kept = [2_999, 2_500, 8, 7];
   for (let first = 0; first < 3_000; first += 500) {
     const offsets = Array.from({ length: 500 }, (_, i) => first + i);
-    await client.send("t", offsets.map((n) => ({ key: String(kept.includes(n) ? n : kept[0]), value: { n } })));
+    await client.send(
+      "t",
+      offsets.map((n) => ({ key: String(kept.includes(n) ? n : kept[0]), value: { n } })),
+    );
   }
   while ((await client.read("t")).records.length > kept.length) await Bun.sleep(20);
 

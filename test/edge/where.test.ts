@@ -55,7 +55,7 @@ test.each([
   ["state!=paid", "-field:value"],
   ["state==paid", "field:value"],
   ["a OR b", "has no OR"],
-  ["a ".repeat(17), "at most 16 terms"],
+  ["a ".repeat(9), "at most 8 terms"],
 ])("%s is refused", (text, why) => {
   expect(outcome(text)).toContain(why);
 });
