@@ -46,7 +46,6 @@ export function docsPage(document: ShownDocument): (url: string) => string {
 
 /** The page's Content-Security-Policy: its own script and style by their hashes, and requests to this node. */
 export function docsPolicy(): string {
-  const hash = (text: string) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
   return [
     "default-src 'none'",
     `script-src ${hash(examplesScript)}`,
@@ -59,6 +58,8 @@ export function docsPolicy(): string {
     "trusted-types 'none'",
   ].join("; ");
 }
+
+const hash = (text: string) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
 
 function pageOf(document: ShownDocument): string {
   const { info, components } = document;

@@ -15,6 +15,7 @@ if (chromiumPath === null) {
   await import("./tour.ts");
   await import("./records.ts");
   await import("./actions.ts");
+  await import("./docs.ts");
   await import("./hostile.ts");
   await import("./failures.ts");
   await import("./scale.ts");
