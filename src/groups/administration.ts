@@ -11,6 +11,7 @@ import {
   configuredGroups,
   groupIds,
   groupIdsFrom,
+  groupIdsReading,
   groupState,
   offsetsState,
   type ConsumerState,
@@ -41,14 +42,18 @@ export function listGroups(turn: Turn, query?: GroupQuery): AnswerOf<"listGroups
 
 /** A page from each place that knows groups, merged. Cost: the groups on them, and those that a filter passes over. */
 function pageOf(turn: Turn, query: GroupQuery): readonly ListedGroup[] {
-  const { prefix, after, limit } = query;
+  const { prefix, after, topics, limit } = query;
   const first = after > prefix ? after : prefix;
   const found = new Map<string, ListedGroup>();
-  for (const ids of [
-    groupIdsFrom(turn.states, "group", first),
-    groupIdsFrom(turn.states, "offsets", first),
-    [...turn.memory.classic.keys()].filter((id) => id >= first).sort(),
-  ]) {
+  const sources =
+    topics.length > 0
+      ? [groupIdsReading(turn.states, new Set(topics), first)]
+      : [
+          groupIdsFrom(turn.states, "group", first),
+          groupIdsFrom(turn.states, "offsets", first),
+          [...turn.memory.classic.keys()].filter((id) => id >= first).sort(),
+        ];
+  for (const ids of sources) {
     let count = 0;
     for (const id of ids) {
       if (count === limit || !id.startsWith(prefix)) break;
@@ -62,10 +67,8 @@ function pageOf(turn: Turn, query: GroupQuery): readonly ListedGroup[] {
 }
 
 function matching(turn: Turn, id: string, query: GroupQuery): ListedGroup | null {
-  const { contains, topics, type, state } = query;
+  const { contains, type, state } = query;
   if (!id.toLowerCase().includes(contains)) return null;
-  const own = offsetsState(turn.states, id)?.topics;
-  if (topics.length > 0 && !topics.some((topic) => own?.has(topic))) return null;
   const one = listed(turn, id);
   const isInState = state === "" || state.toLowerCase() === one.state.toLowerCase();
   return isInState && (type === "" || type === one.type) ? one : null;

@@ -120,6 +120,24 @@ export function* groupIdsFrom(
   }
 }
 
+/** Groups with offsets in any of the topics, in order of name from `first` on. Cost: a look at each group's topics. */
+export function* groupIdsReading(
+  states: ReadStates<GroupState>,
+  topics: ReadonlySet<string>,
+  first: string,
+): Generator<string, void, undefined> {
+  const prefix = offsetsKey("");
+  for (const key of states.keysFrom(prefix + first)) {
+    const state = states.get(key);
+    if (state?.type !== "offsets") return;
+    for (const topic of state.topics.keys()) {
+      if (!topics.has(topic)) continue;
+      yield key.slice(prefix.length);
+      break;
+    }
+  }
+}
+
 export const blankConsumer: ConsumerState = {
   type: "consumer",
   group: { epoch: 0, metadataHash: 0, rebalanceReason: "", rebalanceTime: -1 },
