@@ -26,6 +26,15 @@ export const limits = {
   messageBytesMax: 1_048_588,
   /** Records in one JSON request. */
   recordsPerRequestMax: 10_000,
+  /** One atomic commit sent as lines, which lie in memory until the last has come. */
+  commitRecordsMax: 100_000,
+  commitBytesMax: 32 * MiB,
+  /** What one atomic commit writes to; it may have as many conditions as partitions. */
+  commitTopicsMax: 100,
+  commitPartitionsMax: 1_000,
+  commitBatchesMax: 4_000,
+  /** Atomic commits that one node works on at once. */
+  commitsUnderWayMax: 2_000,
   /** Record batches in one request over HTTP. */
   batchesPerRequestMax: 1_000,
   /** Headers of one record. */

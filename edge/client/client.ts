@@ -8,6 +8,14 @@
 // Promise: no dependency, nothing of a runtime but what the web platform has; connect() itself asks nothing.
 
 import { Admin, type CallOptions } from "./admin.ts";
+import {
+  commit,
+  encode,
+  type AtomicOptions,
+  type AtomicReceipt,
+  type AtomicRecord,
+  type Fence,
+} from "./atomic.ts";
 import { Consumer } from "./consumer.ts";
 import { Group } from "./group.ts";
 import { defaultEnvironment, type Environment, type Fetch } from "./environment.ts";
@@ -23,7 +31,7 @@ import {
   type ReadOptions,
 } from "./reading.ts";
 import type { ConsumeOptions } from "./tail-follower.ts";
-import { Transport } from "./transport.ts";
+import { segment, Transport } from "./transport.ts";
 import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk } from "./writing.ts";
 
 export type {
@@ -36,13 +44,14 @@ export type {
   TopicConfig,
   TopicOptions,
 } from "./admin.ts";
+export type { AtomicOptions, AtomicReceipt, AtomicRecord, Fence } from "./atomic.ts";
 export type { ClusterView } from "./cluster-view.ts";
 export type { Consumer } from "./consumer.ts";
 export type { ConsumeOptions, Gap } from "./tail-follower.ts";
 export type { Fetch } from "./environment.ts";
 export { clientCodes, RivuletError } from "./errors.ts";
 export type { Problem, Receipt, SideEffects } from "./errors.ts";
-export type { Group } from "./group.ts";
+export type { Group, Output } from "./group.ts";
 export type { GroupConsumer, GroupOptions, GroupTopics } from "./group-consumer.ts";
 export type { GroupRecord } from "./group-record.ts";
 export type { GroupLag, GroupView, LagHistory } from "./group-view.ts";
@@ -148,6 +157,29 @@ export class Client {
     const ask = writeAsk({ topic, partition: partition ?? null, body, headers, query, signal });
     const places = placesOf(await this.#transport.request(ask), list.length);
     return (Array.isArray(records) ? places : places[0]) as Receipt | readonly Receipt[];
+  }
+
+  /** Commits records of any topics, and what the options name, all or nothing; one receipt a record, in order. At most 100,000
+   *  records and 32 MiB. Rejects with RivuletError: with `sideEffects` "none" nothing was committed, else perhaps all. */
+  async atomically(
+    records: readonly AtomicRecord[],
+    options: AtomicOptions = {},
+  ): Promise<readonly AtomicReceipt[]> {
+    if (!Array.isArray(records))
+      throw new TypeError("Wanted: atomically([{ topic, value }], options)");
+    return await commit(this.#transport, records.map(encode), options);
+  }
+
+  /** Makes the caller the only writer under the id: commits with an earlier fence are complete by now, or are refused. */
+  async raiseFence(id: string, { signal }: CallOptions = {}): Promise<Fence> {
+    const path = `/v1/transactions/fences/${segment(id)}`;
+    const { json } = await this.#transport.request({
+      method: "POST",
+      path,
+      repeatable: true,
+      signal,
+    });
+    return { id, epoch: (json as Fence).epoch };
   }
 
   /** For many records: batches, back-pressure, flush(). */

@@ -7,6 +7,7 @@
 // twice. Who dies is dropped when its session ends, and what it had not committed comes again elsewhere: at most the work of
 // one heartbeat. Left to others: who reads which partition (the node).
 
+import { commit, type Encoded } from "./atomic.ts";
 import type { LinkedSignal } from "./attempt.ts";
 import { pause } from "./environment.ts";
 import { awaited, RivuletError } from "./errors.ts";
@@ -53,9 +54,12 @@ interface Answered {
 }
 
 const pollMs = 20_000;
+/** So much output is committed without waiting for the rest of the poll; each record counts 200 more. */
+const outputCharsMax = 2_000_000;
 
 export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefined> {
   readonly #transport: Transport;
+  readonly #group: string;
   readonly #path: string;
   readonly #options: GroupOptions;
   readonly #wants: object;
@@ -68,6 +72,9 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   #current: GroupRecord | null = null;
   /** Of the last answer, by partition. */
   readonly #done = new Map<string, Done>();
+  /** Of what is done, and not committed yet. While there is any, the group hears of no progress but with it. */
+  #output: Encoded[] = [];
+  #outputChars = 0;
   /** Some of the last answer was given back. */
   #isPartial = false;
   #heartbeat: Promise<void> | null = null;
@@ -93,6 +100,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       sessionTimeoutMs,
     };
     this.#transport = transport;
+    this.#group = group;
     this.#path = `/v1/groups/${segment(group)}/`;
     this.#options = options;
     this.#life = transport.linked(signal);
@@ -115,6 +123,16 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       }
       return await this.#leave();
     });
+  }
+
+  /** @internal The record in hand is done, and these are committed with it. */
+  finishWith(output: readonly Encoded[]): void {
+    this.#finish();
+    for (const one of output) {
+      this.#output.push(one);
+      this.#outputChars += one.text.length + 200;
+    }
+    if (this.#outputChars > outputCharsMax) this.#giveBack();
   }
 
   /** The record in hand is finished, then the iteration ends: what is done is committed, the rest goes to others at once. */
@@ -141,7 +159,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   }
 
   /** The token, and what of its records is done: all, unless it says more. */
-  get #said(): Readonly<Record<string, unknown>> {
+  get #said(): { readonly token: string | undefined; readonly done?: readonly Done[] } {
     const isAll = this.#records.length === 0 && this.#current === null && !this.#isPartial;
     return { token: this.#token, ...(isAll ? {} : { done: [...this.#done.values()] }) };
   }
@@ -166,6 +184,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     const waitMs = Math.ceil(Math.min(pollMs, Math.max(0, this.#idleIn)));
     const said = this.#token === undefined ? {} : this.#said;
     try {
+      await this.#commitOutput();
       const answer = await this.#ask("poll", { ...this.#wants, ...said, waitMs }, signal);
       this.#takeAnew(answer.token);
       this.#failures = 0;
@@ -174,6 +193,28 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     } catch (thrown) {
       if (!signal.aborted) await this.#recover(thrown);
     }
+  }
+
+  /** If it fails the member leaves, and the next one reads on where the group stands: that tells whether it counted. */
+  async #commitOutput(): Promise<void> {
+    const output = this.#output.splice(0);
+    const { token, done } = this.#said;
+    if (output.length === 0 || token === undefined) return;
+    try {
+      await commit(this.#transport, output, {
+        offsets: { group: this.#group, token, offsets: done },
+      });
+    } catch (thrown) {
+      this.#takeAnew(undefined);
+      await this.#ask("leave", { token, done: false }).catch(() => undefined);
+      throw thrown;
+    }
+  }
+
+  /** The next poll comes behind the record in hand. */
+  #giveBack(): void {
+    this.#isPartial = true;
+    this.#records = [];
   }
 
   async #recover(thrown: unknown): Promise<void> {
@@ -190,6 +231,8 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#token = token;
     this.#records = [];
     this.#done.clear();
+    this.#output = [];
+    this.#outputChars = 0;
     this.#isPartial = false;
   }
 
@@ -204,14 +247,12 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   async #beat(delayMs: number): Promise<void> {
     let nextMs = delayMs;
     try {
-      const done = [...this.#done.values()];
+      const hasOutput = this.#output.length > 0;
+      const done = hasOutput ? [] : [...this.#done.values()];
       const answer = await this.#ask("heartbeat", { token: this.#token, done });
       this.#token = answer.token;
       nextMs = answer.heartbeatMs;
-      if ((answer.wantedBack ?? []).length > 0) {
-        this.#isPartial = true;
-        this.#records = [];
-      }
+      if (hasOutput || (answer.wantedBack ?? []).length > 0) this.#giveBack();
     } catch (thrown) {
       if (isFenced(thrown)) return this.#takeAnew(undefined);
     }
@@ -227,16 +268,13 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
 
   async #leave(): Promise<Result> {
     await this.#rest();
+    this.#life.release();
+    await this.#commitOutput().catch(unlessFenced);
     const said = this.#said;
     const isMember = this.#token !== undefined;
     this.#takeAnew(undefined);
     this.#current = null;
-    this.#life.release();
-    if (isMember)
-      await this.#ask("leave", said).catch((thrown: unknown) => {
-        // Others have its partitions already.
-        if (!isFenced(thrown)) throw thrown;
-      });
+    if (isMember) await this.#ask("leave", said).catch(unlessFenced);
     return over;
   }
 
@@ -256,6 +294,11 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     });
     return answer.json as Answered;
   }
+}
+
+/** For a member that leaves: if it is fenced, others have its partitions already. */
+function unlessFenced(thrown: unknown): void {
+  if (!isFenced(thrown)) throw thrown;
 }
 
 const isFenced = (thrown: unknown): boolean =>

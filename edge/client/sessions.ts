@@ -16,13 +16,18 @@ export class Sessions {
     return session === undefined ? {} : { [headerNames.session]: sessionText(session) };
   }
 
-  heard(ask: { readonly method: string; readonly path: string }, answer: Response): void {
+  heard(
+    ask: { readonly method: string; readonly path: string; readonly topics?: readonly string[] },
+    answer: Response,
+  ): void {
     // A new topic is named by its answer.
     const topic = topicOf(answer.headers.get("location") ?? ask.path);
-    const text = answer.headers.get(headerNames.session) ?? "";
-    // Older nodes answer with something else.
-    if (/^[\da-f-]{36}/.test(text))
-      this.#byTopic.set(topic, mergeSessions(this.#byTopic.get(topic) ?? null, parseSession(text)));
+    for (const [at, text] of (answer.headers.get(headerNames.session) ?? "").split(",").entries()) {
+      const name = ask.topics?.[at] ?? topic;
+      // Older nodes answer with something else.
+      if (name !== "" && /^[\da-f-]{36}/.test(text))
+        this.#byTopic.set(name, mergeSessions(this.#byTopic.get(name) ?? null, parseSession(text)));
+    }
     // A read has no other condition.
     if (answer.status === 412 && ask.method === "GET") this.#byTopic.delete(topic);
   }

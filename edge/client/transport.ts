@@ -37,6 +37,8 @@ export interface Ask {
   /** Twice does no more than once. */
   readonly repeatable: boolean;
   readonly signal?: AbortSignal | undefined;
+  /** Those that its body writes to, in order of first appearance. */
+  readonly topics?: readonly string[];
   /** How long the node may wait before it answers, ms. */
   readonly waitMs?: number;
   /** An answer below 400 that is a failure all the same. */

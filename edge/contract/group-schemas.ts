@@ -1,7 +1,7 @@
 // JSON shapes of consumer groups: rows of components/schemas (schemas.ts), and what bodies are once they were checked.
 
 import { limits } from "../../src/limits.ts";
-import { answer, listOf, ref, type Schema } from "./json-schema.ts";
+import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
 import { offsetSchema, partitionSchema } from "./basic-schemas.ts";
 import { isolationSchema } from "./isolation.ts";
 
@@ -66,9 +66,6 @@ const heartbeatMs: Schema = {
   description: "How soon the member should be heard again",
 };
 const lag: Schema = { type: "integer", minimum: 0, description: "Records behind this answer" };
-
-const request = (properties: Readonly<Record<string, Schema>>, required: readonly string[] = []) =>
-  ({ type: "object", properties, required, additionalProperties: false }) as const;
 
 const textOrNull: Schema = { type: ["string", "null"] };
 const count: Schema = { type: "integer", minimum: 0 };

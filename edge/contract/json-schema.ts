@@ -41,3 +41,9 @@ export function answer(
   const required = Object.keys(properties).filter((name) => !optional.includes(name));
   return { type: "object", properties, required };
 }
+
+/** An object that has no other fields. */
+export const request = (
+  properties: Readonly<Record<string, Schema>>,
+  required: readonly string[] = [],
+) => ({ type: "object", properties, required, additionalProperties: false }) as const;

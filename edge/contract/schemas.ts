@@ -9,6 +9,7 @@ import { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./
 import { groupShapes, type GroupBodies } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
 import { statsShapes } from "./stats-schemas.ts";
+import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 
@@ -468,6 +469,12 @@ export const shapes = {
   Live: answer({ live: { type: "boolean" } }),
   ...groupShapes,
   ...statsShapes,
+  ...transactionShapes,
+  TransactionRecord: {
+    ...recordWritten,
+    properties: { ...recordWritten.properties, topic: topicSchema },
+    required: ["topic"],
+  },
 } as const satisfies Record<string, Schema>;
 
 export type ShapeName = keyof typeof shapes;

@@ -44,6 +44,7 @@ import { statsRoutes } from "./stats.ts";
 import { Steps } from "./steps.ts";
 import { Turns } from "./turns.ts";
 import { topicRoutes } from "./topics.ts";
+import { transactionRoutes } from "./transactions.ts";
 import { endTurn, openRequest, traceparentOf, type RequestContext } from "./request-context.ts";
 import { writeRoutes } from "./write.ts";
 
@@ -79,6 +80,7 @@ export const routes: readonly Route[] = [
   ...clusterRoutes,
   ...producerRoutes,
   ...groupRoutes,
+  ...transactionRoutes,
   ...statsRoutes,
   ...withTopicIds([
     ...writeRoutes,

@@ -192,17 +192,27 @@ export class GroupMember {
 
   /** Any offsets of partitions that it has. */
   async commit(topics: readonly OfTopic<PartitionOffset>[]): Promise<Refusal | null> {
-    const places = topics.flatMap(({ topic, topicId, partitions }) =>
-      partitions.map(({ partition }) => ({ topic, topicId, partition })),
-    );
+    const request = this.commitRequest(topics);
+    if ("ok" in request) return request;
+    const answer = await askGroup(this.#call, request);
+    return answer.ok ? refusedPlace(answer.topics) : fenced(answer, placesOf(topics));
+  }
+
+  /** The offsets behind the records that it has in hand. */
+  get positions(): readonly OfTopic<PartitionOffset>[] {
+    return offsetsOf(this.#held.filter(({ start, next }) => next > start));
+  }
+
+  /** What the coordinator is asked by commit(), or in a transaction. */
+  commitRequest(topics: readonly OfTopic<PartitionOffset>[]): RequestOf<"commitOffsets"> | Refusal {
     const held = new Set(this.#held.map(keyOf));
-    const strange = places.find((place) => !held.has(keyOf(place)));
+    const strange = placesOf(topics).find((place) => !held.has(keyOf(place)));
     if (strange !== undefined) {
       const { topic, partition } = strange;
       const detail = `Cannot commit ${topic}-${partition}: the token does not have it`;
       return refuse("fenced_member_epoch", detail, { members: { topic, partition } });
     }
-    const answer = await askGroup(this.#call, {
+    return {
       kind: "commitOffsets",
       groupId: this.#call.group,
       memberId: this.#memberId,
@@ -210,8 +220,7 @@ export class GroupMember {
       instanceId: null,
       knowsEpochs: true,
       topics,
-    });
-    return answer.ok ? refusedPlace(answer.topics) : fenced(answer, places);
+    };
   }
 
   /** Assigned partitions whose position is not known yet. */
@@ -262,9 +271,7 @@ export class GroupMember {
     readonly done: readonly Held[];
     readonly owned: readonly OfTopic<number>[];
   }): Promise<AnswerOf<"poll">> {
-    const done = byTopic(of.done, ({ partition, next: offset }) => {
-      return { partition, offset, leaderEpoch: -1, metadata: "" };
-    });
+    const done = offsetsOf(of.done);
     const owned = of.owned.map(({ topicId, partitions }) => ({ topicId, partitions }));
     return askGroup(this.#call, { ...this.#words(), kind: "poll", done, owned });
   }
@@ -335,6 +342,18 @@ function subscriptionFault(call: RouteContext, { topics, pattern }: Wants): Refu
   if (topics === undefined || topics.some((topic) => mayRead(call, topic))) return null;
   const detail = `${call.principal.name} may read none of ${topics.join(", ")}`;
   return refuse("topic_authorization_failed", detail);
+}
+
+export function placesOf(topics: readonly OfTopic<PartitionOffset>[]) {
+  return topics.flatMap(({ topic, topicId, partitions }) =>
+    partitions.map(({ partition }) => ({ topic, topicId, partition })),
+  );
+}
+
+function offsetsOf(held: readonly Held[]): readonly OfTopic<PartitionOffset>[] {
+  return byTopic(held, ({ partition, next: offset }) => {
+    return { partition, offset, leaderEpoch: -1, metadata: "" };
+  });
 }
 
 function byTopic<T>(held: readonly Held[], of: (one: Held) => T): readonly OfTopic<T>[] {

@@ -54,16 +54,36 @@ async function commit(
   offsets: readonly Offset[],
   token?: string,
 ): Promise<Refusal | null> {
+  const topics = await checkOffsets(call, offsets);
+  if ("ok" in topics) return topics;
+  if (token !== undefined) {
+    const member = await GroupMember.of(call, { token });
+    return "ok" in member ? member : await member.commit(topics);
+  }
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  const kind = "commitOffsets";
+  const told = await askGroup(call, { kind, groupId: call.group, ...nobody, topics });
+  return told.ok ? refusedPlace(told.topics) : told;
+}
+
+/** The offsets by topic, if the caller may read the topics and their logs reach so far. */
+export async function checkOffsets(
+  call: RouteContext,
+  offsets: readonly Offset[],
+): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
   const forbidden = offsets.find(({ topic }) => !mayRead(call, topic));
   if (forbidden !== undefined) return notReadable(call, forbidden.topic);
-  const unknown = offsets.find(({ topic }) => call.services.broker.topics.named(topic) === null);
+  const isUnknown = ({ topic }: Offset): boolean =>
+    call.services.broker.topics.named(topic) === null;
+  if (offsets.some(isUnknown)) await call.services.broker.cluster.catchUp();
+  const unknown = offsets.find(isUnknown);
   if (unknown !== undefined) return unknownTopic(call, unknown.topic);
   const fault = await offsetFault(
     call,
     offsets.map(({ topic, partition, offset }) => ({ topic, partition, next: offset })),
   );
   if (fault !== null) return fault;
-  const topics = Array.from(
+  return Array.from(
     Map.groupBy(offsets, ({ topic }) => topic),
     ([topic, ones]) => ({
       topic,
@@ -73,14 +93,6 @@ async function commit(
       }),
     }),
   );
-  if (token !== undefined) {
-    const member = await GroupMember.of(call, { token });
-    return "ok" in member ? member : await member.commit(topics);
-  }
-  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
-  const kind = "commitOffsets";
-  const told = await askGroup(call, { kind, groupId: call.group, ...nobody, topics });
-  return told.ok ? refusedPlace(told.topics) : told;
 }
 
 function notReadable({ principal }: RouteContext, topic: string): Refusal {

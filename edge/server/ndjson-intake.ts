@@ -47,6 +47,7 @@ export class LineIntake {
   /** The begun line, in pieces. */
   #rest: Uint8Array[] = [];
   #restBytes = 0;
+  #heldBytes = 0;
   #over: "no" | "end" | Refusal = "no";
   #arrived: () => void = () => undefined;
   #taken: () => void = () => undefined;
@@ -78,6 +79,12 @@ export class LineIntake {
         this.#arrived = resolve;
       });
     }
+  }
+
+  /** The reader keeps so much of the lines that it has taken: it counts towards limits.heldBytesMax. */
+  hold(bytes: number): void {
+    this.#heldBytes = bytes;
+    this.#tellKept();
   }
 
   /** Reads no more: next() gives what is here in whole lines, then the reason. Idempotent. */
@@ -157,7 +164,7 @@ export class LineIntake {
   #tellKept(): void {
     const { decoded, windowBytes } = this.#progress;
     const decoder = decoded === 0 ? 0 : decoderBytes + windowBytes;
-    this.#body?.keep(this.#aheadBytes + this.#restBytes + decoder);
+    this.#body?.keep(this.#aheadBytes + this.#restBytes + this.#heldBytes + decoder);
   }
 
   /** The last line may lack its end. */

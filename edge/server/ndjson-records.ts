@@ -29,7 +29,7 @@ export interface LineBatch {
 const batchBytesWorked = 4 * 1_048_576;
 
 /** Lines that are read before others have their turn: a millisecond. */
-const linesPerStep = 1_000;
+export const linesPerStep = 1_000;
 
 /** A record in a batch costs no more than alone: its distances from the first one are longer numbers. */
 const distanceBytes = 16;
@@ -145,7 +145,7 @@ export class LineRecords {
   }
 }
 
-function isBlank(text: string): boolean {
+export function isBlank(text: string): boolean {
   return !(text.charCodeAt(0) > 0x20) && text.trim() === "";
 }
 
@@ -157,7 +157,7 @@ function tooLarge(bytes: number, bytesMax: number): Refusal {
 const newline = 0x0a;
 
 /** Bytes of whole lines, taken apart one at a time: all of them at once would take ten times their bytes. */
-class Block {
+export class Block {
   readonly length: number;
   /** The usual case decodes the block at once; null: some line is not UTF-8. */
   readonly #text: string | null;

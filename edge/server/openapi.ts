@@ -83,7 +83,7 @@ function requestBody(route: Route): Json {
     type,
     shape === null ? {} : { schema: ref(shape) },
   ]);
-  const takesRecords = route.bodies !== undefined && mediaTypes.lines in route.bodies;
+  const takesRecords = route.bodies?.[mediaTypes.lines] === "RecordWritten";
   return {
     ...(takesRecords ? { description: aboutRecords } : {}),
     required: route.id !== "ensureTopic",

@@ -108,7 +108,7 @@ export function checkRecords(
       const detail = `the path says partition ${call.partition}, the record ${partition}`;
       errors.push({ index, code: "invalid_record", detail });
     } else if (partition >= view.partitions) {
-      const { detail } = unknownPartition(call.topic, partition, view);
+      const { detail } = unknownPartition(view.name, partition, view);
       errors.push({ index, code: "unknown_topic_or_partition", detail });
     }
   }

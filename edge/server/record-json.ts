@@ -10,12 +10,15 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { NewRecord, RecordHeader } from "../../src/records/batch-builder.ts";
 import { shapes } from "../contract/schemas.ts";
+import { commitFields } from "../contract/transaction-schemas.ts";
 import { JsonFault, JsonReader, TooLong } from "./json-reader.ts";
 import type { InputError } from "./problem.ts";
 import { clipped, unknownName } from "./validate.ts";
 
 /** A record as it came in: `timestamp` -1 and `partition` -1 where the body names none. */
 export interface RecordInput extends NewRecord {
+  /** Only in an atomic commit. */
+  topic?: string;
   partition: number;
   /** It brought its own timestamp. */
   dated: boolean;
@@ -31,8 +34,17 @@ export const errorsMax = 100;
 /** Thrown within a parser at the last fault that is told. */
 const enoughFaults = Symbol("enough faults");
 
+/** In a "commit" each record names its topic, there may be none, and the body has more members. */
+type Form = "write" | "commit";
+
+/** `members`: those beside the records, each as `"name":JSON`. */
 export type RecordsInput =
-  { readonly ok: true; readonly records: readonly RecordInput[] } | Refusal;
+  | {
+      readonly ok: true;
+      readonly records: readonly RecordInput[];
+      readonly members?: readonly string[];
+    }
+  | Refusal;
 
 /** Text that is read before others have their turn: half a millisecond; where each character is a value, two. One record
  *  is read in one turn: one of a megabyte may take 20 ms. */
@@ -45,9 +57,13 @@ type Step = () => Promise<void>;
  *  in `messageBytesMax`. A long text is read in steps. */
 export function parseRecords(
   text: string,
-  { messageBytesMax, step }: { readonly messageBytesMax: number; readonly step: Step },
+  {
+    messageBytesMax,
+    step,
+    form = "write",
+  }: { readonly messageBytesMax: number; readonly step: Step; readonly form?: Form },
 ): RecordsInput | Promise<RecordsInput> {
-  const parser = new RecordsParser(text, messageBytesMax);
+  const parser = new RecordsParser(text, messageBytesMax, form);
   const turn = (): RecordsInput | null => orRefusal(() => parser.body(), notTheBody);
   return turn() ?? restInSteps(turn, step);
 }
@@ -64,8 +80,9 @@ async function restInSteps(turn: () => RecordsInput | null, step: Step): Promise
 export function parseRecord(
   text: string,
   messageBytesMax: number,
+  form: Form = "write",
 ): { readonly ok: true; readonly record: RecordInput } | Refusal {
-  const parser = new RecordsParser(text, messageBytesMax);
+  const parser = new RecordsParser(text, messageBytesMax, form);
   return orRefusal(() => parser.line(), notTheLine);
 }
 
@@ -108,7 +125,12 @@ export function decodeBase64(text: string): Uint8Array | null {
 }
 
 const noHeaders: readonly RecordHeader[] = [];
-const fieldNames = Object.keys(shapes.RecordWritten.properties ?? {});
+/** `topic` is the last, so that a field has the same bit in both forms. */
+const fieldNames = Object.keys(shapes.TransactionRecord.properties);
+const namesOf = {
+  write: { fields: fieldNames.slice(0, -1), members: ["records"] },
+  commit: { fields: fieldNames, members: ["records", ...Object.keys(commitFields)] },
+};
 const bit = (name: string): number => 1 << fieldNames.indexOf(name);
 const valueFields = bit("value") | bit("valueJson") | bit("valueBase64");
 const keyFields = bit("key") | bit("keyJson") | bit("keyBase64");
@@ -124,13 +146,18 @@ class RecordsParser {
   readonly #textMax: number;
   readonly #records: RecordInput[] = [];
   readonly #errors: InputError[] = [];
+  readonly #members: string[] = [];
+  readonly #isCommit: boolean;
+  readonly #names: (typeof namesOf)[Form];
   #headers = 0;
   #place: "start" | "body" | "records" | "end" = "start";
   /** Nothing was read yet of the object or list that is open. */
   #first = true;
   #seen = false;
 
-  constructor(text: string, messageBytesMax: number) {
+  constructor(text: string, messageBytesMax: number, form: Form) {
+    this.#isCommit = form === "commit";
+    this.#names = namesOf[form];
     this.#reader = new JsonReader(text);
     this.#reader.passMark();
     this.#reader.rawMax = Math.min(messageBytesMax, limits.jsonValueCharsMax);
@@ -161,6 +188,7 @@ class RecordsParser {
       else this.#member();
     }
     reader.finish();
+    if (this.#isCommit) return true;
     if (!this.#seen) this.#error("records is missing: a list of records is wanted");
     else if (this.#records.length === 0 && this.#errors.length === 0)
       this.#error("records is empty: at least one record is wanted");
@@ -182,7 +210,11 @@ class RecordsParser {
       this.#seen = true;
       if (reader.kind() === "list") return this.#enter("records");
       this.#error("records must be a list");
-    } else this.#error(unknownName("field of the body", name, ["records"]));
+    } else if (this.#names.members.includes(name)) {
+      if (this.#members.some((one) => one.startsWith(`"${name}"`))) reader.fail(`"${name}" once`);
+      this.#members.push(`"${name}":${reader.raw()}`);
+      return;
+    } else this.#error(unknownName("field of the body", name, this.#names.members));
     reader.raw();
   }
 
@@ -211,10 +243,14 @@ class RecordsParser {
   }
 
   #outcome(): RecordsInput {
-    if (this.#errors.length === 0) return { ok: true, records: this.#records };
+    if (this.#errors.length === 0)
+      return { ok: true, records: this.#records, members: this.#members };
     const count = `${this.#errors.length}${this.#errors.length === errorsMax ? " or more" : ""}`;
     const detail = `Cannot write records: ${count} fault(s), the first: ${this.#errors[0].detail}`;
-    return invalidRecords(this.#seen ? detail : `${detail}. ${ownJson}`, this.#errors);
+    return invalidRecords(
+      this.#seen || this.#isCommit ? detail : `${detail}. ${ownJson}`,
+      this.#errors,
+    );
   }
 
   #record(): void {
@@ -242,6 +278,7 @@ class RecordsParser {
     if (this.#headers > limits.headersPerRequestMax)
       reader.fail(`at most ${limits.headersPerRequestMax} headers in all records`);
     if (count(seen & valueFields) !== 1) this.#error(valueCount(seen), index);
+    if (this.#isCommit && (seen & bit("topic")) === 0) this.#error("topic is missing", index);
     if (count(seen & keyFields) > 1) this.#error("only one of key, keyJson, keyBase64", index);
   }
 
@@ -249,9 +286,9 @@ class RecordsParser {
   #field(record: RecordInput, index: number, seen: number): number {
     const reader = this.#reader;
     const name = reader.name();
-    const at = fieldNames.indexOf(name);
+    const at = this.#names.fields.indexOf(name);
     if (at < 0) {
-      this.#error(unknownName("field", name, fieldNames), index);
+      this.#error(unknownName("field", name, this.#names.fields), index);
       reader.raw();
       return seen;
     }
@@ -333,6 +370,13 @@ const readers: Readonly<Record<string, FieldReader>> = {
   },
   keyBase64: (reader, record) => readBase64(reader, (bytes) => (record.key = bytes)),
   headers: readHeaders,
+  topic(reader, record) {
+    const isText = reader.kind() === "text";
+    record.topic = isText ? reader.string() : reader.raw();
+    return isText && record.topic.length <= limits.topicNameCharsMax
+      ? null
+      : "must be a topic's name";
+  },
   timestamp: (reader, record) =>
     readInteger(reader, "ms since the Unix epoch", (ms) => {
       record.timestamp = ms;

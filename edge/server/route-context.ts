@@ -5,6 +5,7 @@ import {
   anonymous,
   theCluster,
   thePublic,
+  type Action,
   type Principal,
   type Resource,
 } from "../../src/authorize.ts";
@@ -35,9 +36,10 @@ interface PathValues {
   readonly group: string;
   readonly partition: number;
   readonly node: number;
+  readonly transactionalId: string;
 }
 
-const noPath: PathValues = { topic: "", group: "", partition: -1, node: -1 };
+const noPath: PathValues = { topic: "", group: "", partition: -1, node: -1, transactionalId: "" };
 
 /** NDJSON has no registered media type, so tools use all of these. */
 const namesOfLines = /^application\/(?:x-)?(?:ndjson|jsonl|json-?lines)$/;
@@ -54,6 +56,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   readonly group: string;
   readonly partition: number;
   readonly node: number;
+  readonly transactionalId: string;
   /** How fresh a read must be; undefined: as the leader has it. */
   consistency: ReadConsistency | undefined;
   /** What the caller has seen of the topic, by the session that it brought. */
@@ -74,8 +77,23 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.group = parts.path.group;
     this.partition = parts.path.partition;
     this.node = parts.path.node;
+    this.transactionalId = parts.path.transactionalId;
     const header = this.header as { readonly [headerNames.consistency]?: ReadConsistency };
     this.consistency = header[headerNames.consistency];
+  }
+
+  /** null: the caller may. */
+  forbidden(action: Action, resource: Resource): Refusal | null {
+    if (this.services.options.authorize(this.principal, action, resource)) return null;
+    const name = "name" in resource ? ` ${resource.name}` : "";
+    const detail = `${this.principal.name} may not ${action} ${resource.type}${name}`;
+    return refuse(authorizationCodes[resource.type], detail);
+  }
+
+  /** The same call, about a group that its body names. */
+  inGroup(group: string): RouteContext {
+    const parts = { route: this.route, path: { ...noPath, group }, query: {}, header: {} };
+    return new RouteContext(this.services, this.context, parts);
   }
 
   /** Of a read; undefined: committed. */
@@ -180,32 +198,35 @@ export function openRoute(
     query: query.values,
     header: header.values,
   });
-  const resource = resourceOf(route, call);
-  if (services.options.authorize(call.principal, route.action, resource)) return call;
-  const name = "name" in resource ? ` ${resource.name}` : "";
-  const detail = `${call.principal.name} may not ${route.action} ${resource.type}${name}`;
-  return refuse(authorizationCodes[route.resource], detail);
+  if (route.resource === "named_in_body") return call;
+  return call.forbidden(route.action, resourceOf(route.resource, call)) ?? call;
 }
 
 const authorizationCodes = {
   topic: "topic_authorization_failed",
   group: "group_authorization_failed",
+  transactional_id: "transactional_id_authorization_failed",
   cluster: "cluster_authorization_failed",
   public: "cluster_authorization_failed",
 } as const;
 
-function resourceOf(route: Route, { topic, group }: PathValues): Resource {
-  switch (route.resource) {
+function resourceOf(
+  type: Resource["type"],
+  { topic, group, transactionalId }: PathValues,
+): Resource {
+  switch (type) {
     case "topic":
       return { type: "topic", name: topic };
     case "group":
       return { type: "group", name: group };
+    case "transactional_id":
+      return { type, name: transactionalId };
     case "cluster":
       return theCluster;
     case "public":
       return thePublic;
     default:
-      return unreachable(route.resource);
+      return unreachable(type);
   }
 }
 
@@ -221,8 +242,11 @@ function parsePath(
     const node = wholeNumber(segments[4], nodeIdSchema, "node in the path");
     return typeof node === "number" ? { ...noPath, node } : node;
   }
-  const name = decodeSegment(segments[3]);
-  if (name === null) return badPath(`"${clipped(segments[3])}" is not percent-encoded UTF-8`);
+  const isFence = route.resource === "transactional_id";
+  const segment = segments[isFence ? 4 : 3];
+  const name = decodeSegment(segment);
+  if (name === null) return badPath(`"${clipped(segment)}" is not percent-encoded UTF-8`);
+  if (isFence) return { ...noPath, transactionalId: name };
   if (route.path.includes("{group}")) return { ...noPath, group: name };
   let topic = name;
   if (route.path.startsWith("/v1/topic-ids/")) {

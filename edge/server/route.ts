@@ -5,7 +5,7 @@
 // Promise: a handler sees only values that its declaration let through.
 
 import type { Answering } from "../http/message.ts";
-import type { Action } from "../../src/authorize.ts";
+import type { Action, Resource } from "../../src/authorize.ts";
 import type { ShapeName } from "../contract/schemas.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -51,11 +51,12 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   /** operationId of the document and label of the metrics. */
   readonly id: string;
   readonly method: Method;
-  /** "{topic}", "{topicId}", "{partition}", "{group}" and "{node}" are parameters. */
+  /** "{topic}", "{topicId}", "{partition}", "{group}", "{id}" and "{node}" are parameters. */
   readonly path: string;
   readonly summary: string;
   readonly action: Action;
-  readonly resource: "topic" | "group" | "cluster" | "public";
+  /** "named_in_body": the handler asks about each resource that it finds there. */
+  readonly resource: Resource["type"] | "named_in_body";
   /** What it asks for is a leader's to do: a caller may want to be sent there (forwarding.ts). */
   readonly redirects?: true;
   readonly query: Q;

@@ -4,6 +4,7 @@
 // Refusals are returned per item, faults are thrown (errors.ts). Every call takes the principal's decision as made:
 // the door has called authorize() before.
 
+import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
@@ -560,6 +561,7 @@ export interface Broker {
   readonly records: RecordVerbs;
   readonly groups: GroupVerbs;
   readonly transactions: TransactionVerbs;
+  readonly atomic: AtomicVerbs;
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
   status(): BrokerStatus;

@@ -194,6 +194,7 @@ async function openController(of: {
 }
 
 interface BuildNeeds extends Needs {
+  readonly slabs: SlabPool;
   readonly settings: BrokerSettings;
   readonly partitions: Partitions;
   readonly logs: PartitionLogs;

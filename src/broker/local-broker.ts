@@ -3,6 +3,9 @@
 // Promise: after close() has begun, nothing new is taken and what is under way is answered. Left to others: the verbs
 // (verbs.ts) and everything behind them.
 
+import { AtomicCommits } from "./atomic/atomic-commits.ts";
+import type { AtomicVerbs } from "./atomic/atomic.ts";
+import type { SlabPool } from "../bytes/slab.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import type { MemberService } from "../cluster/member-service.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
@@ -37,6 +40,7 @@ import type { WaitRoom } from "./wait-room.ts";
 
 export interface BrokerParts {
   readonly world: World;
+  readonly slabs: SlabPool;
   /** Of the whole broker: nothing is taken once it is over. */
   readonly shutdown: Shutdown;
   readonly journal: Journal;
@@ -81,6 +85,7 @@ export class LocalBroker implements Broker {
   readonly records: RecordVerbs;
   readonly groups: GroupVerbs;
   readonly transactions: TransactionVerbs;
+  readonly atomic: AtomicVerbs;
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
   readonly #parts: BrokerParts;
@@ -96,6 +101,7 @@ export class LocalBroker implements Broker {
     this.transactions = parts.transactions;
     this.cluster = clusterVerbs(parts);
     this.stats = parts.stats;
+    this.atomic = new AtomicCommits({ world: parts.world, slabs: parts.slabs, broker: this });
   }
 
   /** Another node asks to become a member of this one's cluster. */

@@ -38,6 +38,11 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       return refuseLevel(parts) === null;
     },
     init: (request, where) => ask(parts, { kind: "init", ...request }, where),
+    raiseFence: (transactionalId) => ask(parts, { kind: "raiseFence", transactionalId }),
+    async begin({ partitions = [], groupId, ...request }) {
+      const topics = await topicsOf(parts, { partitions, groupId });
+      return "ok" in topics ? topics : await ask(parts, { kind: "begin", ...request, topics });
+    },
     addPartitions: (request, where) => addPartitions(parts, request, where),
     async commitOffsets(of, commit, where = "anywhere") {
       const { producerId, producerEpoch, version } = of;
@@ -102,7 +107,7 @@ async function addPartitions(
 
 async function topicsOf(
   { topics, admin }: TransactionParts,
-  { partitions = [], groupId }: AddedPartitions,
+  { partitions = [], groupId }: Pick<AddedPartitions, "partitions" | "groupId">,
 ): Promise<readonly TopicPartitions[] | Refusal> {
   const found: TopicPartitions[] = [];
   for (const [name, places] of Map.groupBy(partitions, ({ topic }) => topic)) {
@@ -130,15 +135,18 @@ async function ask<K extends RequestKind>(
   return await askCoordinator(log, { request, changesNothing: isRepeatable(request) }, where);
 }
 
-/** A second `init` fences the first, and a second `end` of version 1 may meet the next transaction. */
+/** A second `init` fences the first, and a second `end` of version 1 may meet the next transaction. An atomic commit
+ *  repeats its `end` itself: it must know whether an answer was lost. */
 function isRepeatable({
   kind,
   version,
+  receipts,
 }: {
   readonly kind: RequestKind;
   readonly version?: number;
+  readonly receipts?: string;
 }): boolean {
-  return kind === "end" ? version === 2 : kind !== "init";
+  return kind === "end" ? version === 2 && receipts === undefined : kind !== "init";
 }
 
 function refuseLevel({ levels }: TransactionParts): Refusal | null {

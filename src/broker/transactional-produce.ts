@@ -39,9 +39,11 @@ export function verifyProduce(
     if (log.here?.isInTransaction(producerId, producerEpoch) !== true) unverified.set(log, append);
   }
   if (producer === null || unverified.size === 0) return null;
-  const { version } = transaction;
+  const { version, serial } = transaction;
   const asked = { partitions: [...unverified.values()], verifyOnly: version === 1 };
   const logs = new Set(unverified.keys());
+  if (serial !== undefined)
+    return Promise.resolve({ ok: true, verification: { serial, version }, logs });
   return transactions.addPartitions({ ...transaction, ...producer, ...asked }).then((added) => {
     if (added.ok) return { ok: true, verification: { serial: added.serial, version }, logs };
     return codes[added.code].retryable ? { ok: true, verification: undefined, logs } : added;

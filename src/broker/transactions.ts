@@ -21,6 +21,8 @@ export type { ListedTransaction, Producer, TransactionVersion };
 export interface InTransaction {
   readonly transactionalId: string;
   readonly version: TransactionVersion;
+  /** From `begin`, which has added the partitions: the coordinator is not asked again. */
+  readonly serial?: number;
 }
 
 export interface TopicPartition {
@@ -31,7 +33,7 @@ export interface TopicPartition {
 export interface AddedPartitions extends InTransaction, Producer {
   readonly partitions?: readonly TopicPartition[];
   /** Adds the partition that holds this group's offsets. */
-  readonly groupId?: string;
+  readonly groupId?: string | undefined;
   /** Adds nothing: transaction_abortable unless all of them belong to the open transaction. */
   readonly verifyOnly?: boolean;
 }
@@ -42,6 +44,12 @@ export interface TransactionVerbs {
   /** The cluster's level has transactions. */
   readonly isEnabled: boolean;
   init(request: Omit<RequestOf<"init">, "kind">, where?: Where): Promise<AnswerOf<"init">>;
+  /** Both for atomic commits (src/broker/atomic). */
+  raiseFence(transactionalId: string): Promise<AnswerOf<"raiseFence">>;
+  begin(
+    request: Omit<RequestOf<"begin">, "kind" | "topics"> &
+      Pick<AddedPartitions, "partitions" | "groupId">,
+  ): Promise<AnswerOf<"begin">>;
   /** All of them or none, in one record. Refuses also unknown_topic_or_partition. */
   addPartitions(request: AddedPartitions, where?: Where): Promise<AnswerOf<"addPartitions">>;
   /** A group's offsets, which count when the transaction commits; `where` is about the group's coordinator. */

@@ -9,6 +9,8 @@
 
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { InternalIds, internalPrefix, isInternalId } from "./internal-ids.ts";
 import type {
   ListedTransaction,
   RequestOf,
@@ -25,11 +27,13 @@ import {
 } from "./transaction-record.ts";
 import {
   addPartitions,
+  begin,
   completed,
   countPartitions,
   end,
   init,
   isPrepared,
+  raiseFence,
   timedOut,
   type Circumstances,
   type Transition,
@@ -61,9 +65,10 @@ interface Memory {
   /** By weightOf(). */
   ids: number;
   openPartitions: number;
+  readonly internal: InternalIds;
 }
 
-type Change = RequestOf<"init"> | RequestOf<"addPartitions"> | RequestOf<"end">;
+type Change = Exclude<TransactionRequest, { kind: "markersWritten" | "describe" | "list" }>;
 
 interface Parked {
   readonly ticket: Ticket;
@@ -101,7 +106,13 @@ export function transactionMachine(given: {
     },
     recordsOf: (transactionalId, state) => [{ transactionalId, state }],
     takeOver(at) {
-      const memory: Memory = { parked: new Map(), left: new Map(), ids: 0, openPartitions: 0 };
+      const memory: Memory = {
+        parked: new Map(),
+        left: new Map(),
+        ids: 0,
+        openPartitions: 0,
+        internal: new InternalIds(),
+      };
       return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
     },
     decide: (request, at, ticket) => decided(at, (turn) => decide(turn, request, ticket)),
@@ -158,7 +169,8 @@ class Turn implements Decision<Transactions>, Circumstances {
 
 function takeOver(turn: Turn): void {
   remindOfSweep(turn);
-  for (const [id, state] of turn.all()) {
+  for (const [id, state] of turn.all().toSorted(([, a], [, b]) => a.updateTime - b.updateTime)) {
+    if (isInternalId(id) && isAtRest(state)) turn.memory.internal.add(id, state);
     turn.memory.ids += weightOf(id);
     turn.memory.openPartitions += countPartitions(state.topics);
     if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
@@ -170,6 +182,8 @@ function decide(turn: Turn, request: TransactionRequest, ticket: Ticket): void {
   const tell = (answer: TransactionAnswer): void => void turn.answers.push([ticket, answer]);
   switch (request.kind) {
     case "init":
+    case "raiseFence":
+    case "begin":
     case "addPartitions":
     case "end":
       return change(turn, { request, ticket });
@@ -199,6 +213,10 @@ function change(turn: Turn, { request, ticket }: Parked): void {
 }
 
 function transitionOf(turn: Turn, request: Change): Transition {
+  if (isInternalId(request.transactionalId) && !isOfAtomicCommit(request)) {
+    const detail = `Transactional ids that begin with ${internalPrefix} are the nodes' own`;
+    return { answer: refuse("transactional_id_authorization_failed", detail) };
+  }
   const before = turn.state(request.transactionalId);
   if (isPrepared(before)) return { answer: "later" };
   if (request.kind === "end") return end(before, request, turn);
@@ -206,12 +224,26 @@ function transitionOf(turn: Turn, request: Change): Transition {
     const refusal = refuseInit(turn, request);
     return refusal === null ? init(before, request, turn) : { answer: refusal };
   }
-  const added = addPartitions(before, request, turn);
+  if (request.kind === "raiseFence") {
+    const refusal = refuseInit(turn, { ...request, timeoutMs: 1 });
+    return refusal === null ? raiseFence(before, request, turn) : { answer: refusal };
+  }
+  const added =
+    request.kind === "begin"
+      ? begin(before, request, { at: turn, idle: turn.memory.internal.idle.at(-1) })
+      : addPartitions(before, request, turn);
   const refusal = added.state === undefined ? null : refusePartitions(turn, added.state);
   return refusal === null ? added : { answer: refusal };
 }
 
-function refuseInit(turn: Turn, { transactionalId, timeoutMs }: RequestOf<"init">): Refusal | null {
+function isOfAtomicCommit(request: Change): boolean {
+  return request.kind === "begin" || (request.kind === "end" && request.receipts !== undefined);
+}
+
+function refuseInit(
+  turn: Turn,
+  { transactionalId, timeoutMs }: Pick<RequestOf<"init">, "transactionalId" | "timeoutMs">,
+): Refusal | null {
   const { idCharsMax, timeoutMsMax, idsMax } = turn.settings;
   if (transactionalId === "" || transactionalId.length > idCharsMax)
     return refuse("invalid_request", `A transactional id has 1 to ${idCharsMax} characters`);
@@ -241,9 +273,24 @@ function write(turn: Turn, id: string, state: TransactionState): void {
   const before = turn.state(id);
   if (before === undefined) turn.memory.ids += weightOf(id);
   turn.memory.openPartitions += countPartitions(state.topics) - countPartitions(before?.topics);
+  if (isInternalId(id) && state.status === "Ongoing") beginInternal(turn, id);
   turn.records.push({ transactionalId: id, state: { ...state, updateTime: turn.time } });
   if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
   if (isPrepared(state)) sendMarkers(turn, id, state);
+}
+
+/** It has taken the last idle producer, and the oldest ids make room for it. */
+function beginInternal({ memory: { internal }, settings, records }: Turn, id: string): void {
+  internal.idle.pop();
+  internal.delete(id);
+  for (const transactionalId of internal.evict(settings.internalIdsMax))
+    records.push({ transactionalId, state: null });
+}
+
+function completeInternal({ internal }: Memory, id: string, state: TransactionState): void {
+  const { producerId, producerEpoch, serial } = state;
+  internal.idle.push({ producerId, producerEpoch, serial });
+  internal.add(id, state);
 }
 
 function remindOfTimeout(turn: Turn, id: string, { startTime, timeoutMs }: TransactionState): void {
@@ -268,6 +315,7 @@ function markersWritten(turn: Turn, request: RequestOf<"markersWritten">): void 
   }
   turn.memory.left.delete(id);
   write(turn, id, completed(state));
+  if (isInternalId(id)) completeInternal(turn.memory, id, completed(state));
   for (const parked of unpark(turn, id))
     if (parked.answer?.ok !== true) change(turn, parked);
     else turn.immediateAnswers.push([parked.ticket, { ...parked.answer, isComplete: true }]);
@@ -314,10 +362,13 @@ function expire(turn: Turn, name: string): void {
 /** Ids that nobody has used for long go. */
 function sweep(turn: Turn): void {
   for (const [transactionalId, state] of turn.all()) {
-    const isAtRest = state.status !== "Ongoing" && !isPrepared(state);
-    if (!isAtRest || turn.time - state.updateTime < turn.settings.idExpirationMs) continue;
+    const lifeMs = isInternalId(transactionalId)
+      ? limits.idempotencyKeyAgeMsMax
+      : turn.settings.idExpirationMs;
+    if (!isAtRest(state) || turn.time - state.updateTime < lifeMs) continue;
     if (turn.records.length === sweptMax) return turn.remind("sweep", "", 100);
     turn.records.push({ transactionalId, state: null });
+    turn.memory.internal.delete(transactionalId);
     turn.memory.ids -= weightOf(transactionalId);
   }
   remindOfSweep(turn);
@@ -339,6 +390,7 @@ function describe(turn: Turn, { transactionalId: id }: RequestOf<"describe">): T
 function list(turn: Turn, { transactionalId: after }: RequestOf<"list">): TransactionAnswer {
   const transactions: ListedTransaction[] = [];
   for (const id of turn.idsAfter(after)) {
+    if (isInternalId(id) && isAtRest(turn.state(id)!)) continue;
     transactions.push(listed(id, turn.state(id)!));
     if (transactions.length === listedMax) return { ok: true, transactions, next: id };
   }
@@ -350,5 +402,8 @@ function listed(transactionalId: string, state: TransactionState): ListedTransac
   return { transactionalId, producerId, status, startTime };
 }
 
-/** A long id takes the memory of several. */
-const weightOf = (id: string): number => Math.ceil(id.length / 128);
+const isAtRest = (state: TransactionState): boolean =>
+  state.status !== "Ongoing" && !isPrepared(state);
+
+/** A long id takes the memory of several; internal ones have a bound of their own. */
+const weightOf = (id: string): number => (isInternalId(id) ? 0 : Math.ceil(id.length / 128));

@@ -34,6 +34,22 @@ interface Exchanges {
     };
     answer: Producer;
   };
+  /** As `init`, for atomic commits: they must show the answer from now on. Any `init` shuts them out. */
+  raiseFence: { request: object; answer: { readonly fenceEpoch: number } };
+  /** Begins an atomic commit with one record. One that is open gets a second to end, and is then aborted. Refuses
+   *  producer_fenced, idempotency_key_reused. */
+  begin: {
+    request: {
+      readonly topics: readonly TopicPartitions[];
+      readonly timeoutMs: number;
+      /** null: the id is an internal one. */
+      readonly fenceEpoch: number | null;
+      /** "": there is no idempotency key. */
+      readonly bodyHash: string;
+    };
+    /** Unless `receipts` is empty it was committed before, and nothing has begun. */
+    answer: Producer & { readonly serial: number; readonly receipts: string };
+  };
   /** Begins a transaction if none is open. Refuses producer_fenced, invalid_producer_id_mapping. */
   addPartitions: {
     request: Producer & {
@@ -52,6 +68,8 @@ interface Exchanges {
       readonly version: TransactionVersion;
       /** The answer waits until every partition has its marker, a second at most. */
       readonly awaitMarkers?: boolean;
+      /** Of atomic commits alone: what a later `begin` is told in place of beginning; "": nothing. */
+      readonly receipts?: string;
     };
     /** Who writes the next transaction; `isComplete`: every partition has its marker. */
     answer: Producer & { readonly isComplete: boolean };

@@ -10,6 +10,8 @@ export const transactionDefaults = {
   idCharsMax: 1_024,
   /** Of one of the topic's 50 partitions; they lie in memory, some 250 B and the name each. */
   idsMax: 20_000,
+  /** Beside them: ids of atomic commits that are over (internal-ids.ts), 200,000 in a cluster. */
+  internalIdsMax: 4_000,
   /** Of one transaction: all of them stand in each of its records ... */
   partitionsMax: 10_000,
   /** ... and of all that are open at one of the topic's 50 partitions. */

@@ -61,6 +61,11 @@ const valueFields = {
   previousEpoch: int16({ tag: 10_000, default: -1 }),
   /** Of its newest transaction; each has a larger one (partition/transaction-rules.ts). */
   serial: int64({ tag: 10_001 }),
+  /** What atomic commits must show; 0: the id is no fence. Apart from the producer's epoch, which each commit raises. */
+  fenceEpoch: int64({ tag: 10_002 }),
+  /** Both of an atomic commit with an idempotency key, else empty; the receipts only once it is committed. */
+  bodyHash: string({ tag: 10_003 }),
+  receipts: string({ tag: 10_004 }),
 };
 
 export type TopicPartitions = Read<typeof topicFields>;

@@ -9,6 +9,7 @@
 // requests in the Prepare states, which wait, and all bounds (machine.ts).
 
 import { refuse, type Refusal } from "../errors.ts";
+import type { IdleProducer } from "./internal-ids.ts";
 import type { Producer, RequestOf, TransactionAnswer } from "./requests.ts";
 import type { Status, TopicPartitions, TransactionState } from "./transaction-record.ts";
 
@@ -20,6 +21,9 @@ export interface Circumstances {
   readonly time: number;
   readonly newProducerId: () => number;
 }
+
+/** So long an open atomic commit is taken to be alive by the next one with its id. */
+const graceMs = 1_000;
 
 export interface Transition {
   /** Left out: as it was. */
@@ -36,26 +40,80 @@ export function init(
   const { timeoutMs, current } = request;
   const empty = { status: "Empty", timeoutMs, topics: [], startTime: -1 } as const;
   if (before === undefined) {
-    const producer = { producerId: at.newProducerId(), producerEpoch: 0, nextProducerId: -1 };
-    const state = {
-      ...empty,
-      ...producer,
-      ...noPrevious,
-      updateTime: at.time,
-      version: 0,
-      serial: 0,
-    };
+    const state = { ...unused(at), timeoutMs };
     return { state, answer: { ok: true, ...producerOf(state) } };
   }
   if (current !== null && !isCurrent(before, current)) {
     const isRepeat = isPrevious(before, current) && before.status !== "Ongoing";
     return { answer: isRepeat ? { ok: true, ...producerOf(before) } : fenced(request, before) };
   }
-  const next = { ...raised(before, at), ...(current === null && noPrevious) };
+  const next = { ...raised(before, at), ...(current === null && noPrevious), fenceEpoch: 0 };
   // Its records would be committed with the next transaction's.
   if (before.status === "Ongoing") return { state: prepared(next, "abort"), answer: "later" };
   const state = { ...completed(next), ...empty };
   return { state, answer: { ok: true, ...producerOf(state) } };
+}
+
+export function raiseFence(
+  before: TransactionState | undefined,
+  request: RequestOf<"raiseFence">,
+  at: Circumstances,
+): Transition {
+  const taken = init(before, { ...request, kind: "init", timeoutMs: 0, current: null }, at);
+  if (taken.answer === "later") return taken;
+  // At least the time, so that an id that expired does not give out an old epoch again.
+  const fenceEpoch = Math.max(taken.state!.serial + 1, at.time);
+  const state = { ...taken.state!, fenceEpoch, serial: fenceEpoch };
+  return { state, answer: { ok: true, fenceEpoch } };
+}
+
+/** Every end raises the producer's epoch, so nobody else has the one that is answered. `idle`: for an internal id. */
+export function begin(
+  before: TransactionState | undefined,
+  request: RequestOf<"begin">,
+  { at, idle }: { readonly at: Circumstances; readonly idle: IdleProducer | undefined },
+): Transition {
+  const { transactionalId, fenceEpoch, bodyHash, timeoutMs, topics } = request;
+  if (fenceEpoch !== null && (fenceEpoch === 0 || before?.fenceEpoch !== fenceEpoch)) {
+    const detail = `Fence ${transactionalId} is not in epoch ${fenceEpoch}: it was raised since, or has expired`;
+    return { answer: refuse("producer_fenced", detail) };
+  }
+  if (before !== undefined && before.receipts !== "") {
+    if (before.bodyHash === bodyHash) return { answer: begunOf(before) };
+    const detail = "The Idempotency-Key was used for another commit";
+    return { answer: refuse("idempotency_key_reused", detail) };
+  }
+  if (before?.status === "Ongoing")
+    return Math.abs(at.time - before.startTime) < graceMs
+      ? { answer: "later" }
+      : { state: timedOut(before, at), answer: "later" };
+  const from = fenceEpoch === null ? { ...unused(at), ...idle } : before!;
+  const begun = { startTime: at.time, serial: Math.max(from.serial + 1, at.time), version: 2 };
+  const state = { ...from, ...begun, status: "Ongoing", topics, timeoutMs, bodyHash } as const;
+  return { state, answer: begunOf(state) };
+}
+
+function begunOf(state: TransactionState): TransactionAnswer {
+  return { ok: true, ...producerOf(state), serial: state.serial, receipts: state.receipts };
+}
+
+function unused({ newProducerId, time }: Circumstances): TransactionState {
+  return {
+    ...noPrevious,
+    producerId: newProducerId(),
+    producerEpoch: 0,
+    nextProducerId: -1,
+    status: "Empty",
+    topics: [],
+    timeoutMs: 0,
+    startTime: -1,
+    updateTime: time,
+    version: 0,
+    serial: 0,
+    fenceEpoch: 0,
+    bodyHash: "",
+    receipts: "",
+  };
 }
 
 export function addPartitions(
@@ -118,10 +176,10 @@ export function end(
   at: Circumstances,
 ): Transition {
   if (before === undefined) return { answer: notCurrent(request, before) };
-  const { transactionalId, outcome, version } = request;
+  const { transactionalId, outcome, version, receipts = "" } = request;
   const ending = endingOf(before, request);
   if (ending === "prepare")
-    return ended(prepared(version === 1 ? before : raised(before, at), outcome));
+    return ended(prepared(version === 1 ? before : { ...raised(before, at), receipts }, outcome));
   if (ending === "raise") return ended(completed(prepared(raised(before, at), outcome)));
   if (ending === "done") return { answer: ended(before).answer };
   if (ending === "fenced") return { answer: notCurrent(request, before) };

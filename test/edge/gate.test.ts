@@ -191,6 +191,7 @@ describe("routes", () => {
       },
     });
     const id = "00000000-0000-4000-8000-000000000000";
+    const ofTopic = JSON.stringify({ records: [{ topic: "t", value: "" }] });
     for (const route of routes) {
       expect([route.id, route.action.length > 0, route.resource.length > 0]).toEqual([
         route.id,
@@ -207,7 +208,9 @@ describe("routes", () => {
       );
       const response = await door.send(`${route.method} ${path}?${query.join("&")}`, {
         headers: { "content-type": "application/json" },
-        ...(route.method === "GET" ? {} : { body: unread() }),
+        ...(route.method === "GET"
+          ? {}
+          : { body: route.resource === "named_in_body" ? ofTopic : unread() }),
       });
       // By id the topic must be known to be named: that one is refused before.
       expect([route.id, response.status]).toEqual([
@@ -217,7 +220,10 @@ describe("routes", () => {
     }
     const named = routes.filter(({ path }) => !path.includes("{topicId}"));
     expect(asked.map(([action, { type }]) => [action, type])).toEqual(
-      named.map(({ action, resource }) => [action, resource]),
+      named.map(({ action, resource }) => [
+        action,
+        resource === "named_in_body" ? "topic" : resource,
+      ]),
     );
     expect(door.broker.topics.named("t")).toBeNull();
   });

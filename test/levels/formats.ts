@@ -212,7 +212,15 @@ function transactionFormats(): Readonly<Record<string, Uint8Array>> {
   const others = { previousProducerId: 6, previousEpoch: 0, nextProducerId: 8 };
   const numbers = { timeoutMs: 3, startTime: 4, updateTime: 5, version: 2, serial: 9 };
   const topics = [{ topic: "a", topicId, partitions: [1] }];
-  const state = { ...producer, ...others, ...numbers, topics, status: "PrepareAbort" } as const;
+  const atomic = { fenceEpoch: 0, bodyHash: "", receipts: "" };
+  const state = {
+    ...producer,
+    ...others,
+    ...numbers,
+    ...atomic,
+    topics,
+    status: "PrepareAbort",
+  } as const;
   const { key, value } = encodeRecord({ transactionalId: "t", state });
   return {
     "serials of markers": meta,

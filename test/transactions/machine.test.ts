@@ -15,7 +15,14 @@ const epoch = (producerEpoch: number): Producer => ({ producerId: 7, producerEpo
 const at = { time: 0, newProducerId: () => 8 };
 
 function stateIn(status: Status, producerEpoch = 5): TransactionState {
-  const previous = { previousProducerId: 7, previousEpoch: producerEpoch - 1, nextProducerId: -1 };
+  const previous = {
+    previousProducerId: 7,
+    previousEpoch: producerEpoch - 1,
+    fenceEpoch: 0,
+    bodyHash: "",
+    receipts: "",
+    nextProducerId: -1,
+  };
   const times = { timeoutMs: 1, startTime: 0, updateTime: 0 };
   return {
     ...epoch(producerEpoch),

@@ -1,0 +1,179 @@
+// POST /v1/transactions: records in many partitions, a group's progress and conditions, all or nothing; and its fences.
+//
+// Promise: nothing is written and no topic is created unless the caller may do all that the body names. Left to others: the
+// body (transaction-body.ts), the commit (src/broker/atomic).
+
+import { createHash } from "node:crypto";
+import type { Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
+import { topicsFor } from "../../src/broker/atomic/plan.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
+import { headerNames, mediaTypes } from "../contract/names.ts";
+import { sessionText } from "../contract/session.ts";
+import type { CommitFields } from "../contract/transaction-schemas.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import { GroupMember, placesOf } from "./group-member.ts";
+import { checkOffsets } from "./group-offsets.ts";
+import { fenced } from "./group-requests.ts";
+import { checkRecords } from "./placement.ts";
+import { countExpired } from "./receipts.ts";
+import { errorsMax, invalidRecords } from "./record-json.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+import { readTransaction, type TopicRecord, type TransactionBody } from "./transaction-body.ts";
+
+export const transactionRoutes: readonly Route[] = [
+  route({
+    id: "commitTransaction",
+    method: "POST",
+    path: "/v1/transactions",
+    summary: "Commit records to many partitions and a group's progress: all of it or nothing",
+    action: "write",
+    resource: "named_in_body",
+    query: {},
+    headers: {
+      [headerNames.idempotencyKey]: {
+        schema: {
+          type: "string",
+          pattern: "^[!-~]{1,255}$",
+          description:
+            "The same key with the same body is committed once, and answered alike at any node. Not with a fence",
+        },
+      },
+    },
+    bodies: { [mediaTypes.json]: "Transaction", [mediaTypes.lines]: "TransactionLine" },
+    answers: {
+      200: {
+        description: "All is committed; receipts in request order",
+        shape: "TransactionAnswer",
+        headers: [
+          headerNames.topicCreated,
+          headerNames.recordsExpired,
+          headerNames.idempotencyReplayed,
+          headerNames.idempotencyExpires,
+        ],
+      },
+    },
+    async handle(call) {
+      const committed = await commit(call, call.header[headerNames.idempotencyKey]);
+      return committed.ok ? answer(call, committed) : call.refuse(committed);
+    },
+  }),
+  route({
+    id: "raiseTransactionFence",
+    method: "POST",
+    path: "/v1/transactions/fences/{id}",
+    summary: "Become the only writer under an id: commits with an older epoch are refused",
+    action: "write",
+    resource: "transactional_id",
+    query: {},
+    headers: {},
+    answers: {
+      200: {
+        description: "Every commit under an older epoch is complete, or never will be",
+        shape: "TransactionFence",
+      },
+    },
+    async handle(call) {
+      const { broker, options } = call.services;
+      const raised = await broker.atomic.raiseFence(call.transactionalId, options.requestTimeoutMs);
+      if (!raised.ok) return call.refuse(raised);
+      return call.json(200, { id: raised.id, epoch: raised.epoch });
+    },
+  }),
+];
+
+async function commit(call: RouteContext, key: string | undefined): Promise<Committed | Refusal> {
+  const { broker, options } = call.services;
+  const hash = key === undefined ? null : createHash("sha256");
+  const body = await readTransaction(call, hash);
+  if ("ok" in body) return body;
+  const refusal = refuseBody(call, body);
+  if (refusal !== null) return refusal;
+  const offsets = body.offsets && (await offsetsOf(call, body.offsets));
+  if (offsets !== undefined && "ok" in offsets) return offsets;
+  const invalid = await refuseRecords(call, body.records);
+  if (invalid !== null) return invalid;
+  const bodyHash = new Uint8Array(hash?.digest().subarray(0, 16) ?? []);
+  const committed = await broker.atomic.commit({
+    ...body,
+    offsets,
+    idempotency: key === undefined ? undefined : { principal: call.principal.name, key, bodyHash },
+    timeoutMs: options.requestTimeoutMs,
+  });
+  if (committed.ok || offsets === undefined || body.offsets?.token === undefined) return committed;
+  return fenced(committed, placesOf(offsets.topics));
+}
+
+function refuseBody(call: RouteContext, body: TransactionBody): Refusal | null {
+  const { records, offsets, conditions = [], fence } = body;
+  if (records.length === 0 && offsets === undefined && fence === undefined)
+    return refuse("invalid_request", "There is nothing to commit: records or offsets are wanted");
+  const written = new Set(records.map(({ topic }) => topic));
+  const refusals = [
+    ...Array.from(written, (name) => call.forbidden("write", { type: "topic", name })),
+    ...conditions.map(({ topic: name }) => call.forbidden("describe", { type: "topic", name })),
+    offsets && call.forbidden("read", { type: "group", name: offsets.group }),
+    fence && call.forbidden("write", { type: "transactional_id", name: fence.id }),
+  ];
+  return refusals.find(Boolean) ?? null;
+}
+
+async function offsetsOf(
+  of: RouteContext,
+  { group, token, offsets }: NonNullable<CommitFields["offsets"]>,
+): Promise<GroupOffsets | Refusal> {
+  const call = of.inGroup(group);
+  const given = offsets && (await checkOffsets(call, offsets));
+  if (given !== undefined && "ok" in given) return given;
+  if (token === undefined) {
+    if (given === undefined) return refuse("invalid_request", "offsets wants token or offsets");
+    // With instanceId null Kafka lets a transaction move the offsets of a group that has members.
+    const outsider = { memberId: "", generation: -1, instanceId: "", knowsEpochs: true };
+    return { groupId: group, ...outsider, topics: given };
+  }
+  const member = await GroupMember.of(call, { token });
+  if ("ok" in member) return member;
+  const topics = given ?? member.positions;
+  const refusals = topics.map(({ topic: name }) => call.forbidden("read", { type: "topic", name }));
+  return refusals.find(Boolean) ?? member.commitRequest(topics);
+}
+
+/** Tells what a plain write tells: faults by the record's index, a new topic, records that retention takes at once. */
+async function refuseRecords(
+  call: RouteContext,
+  records: readonly TopicRecord[],
+): Promise<Refusal | null> {
+  const views = await topicsFor(call.services.broker, records);
+  if ("ok" in views) return views;
+  let expired = 0;
+  const errors = [];
+  for (const [topic, places] of Map.groupBy(records.keys(), (at) => records[at].topic)) {
+    const view = views.get(topic)!;
+    const own = places.map((at) => records[at]);
+    if (view.created) call.setHeader(headerNames.topicCreated, "true");
+    expired += countExpired(own, view, call.services.world);
+    for (const error of checkRecords(call, view, own))
+      errors.push({ ...error, index: places[error.index!] });
+  }
+  if (expired > 0) call.setHeader(headerNames.recordsExpired, String(expired));
+  if (errors.length === 0) return null;
+  return invalidRecords(`Cannot write records: ${errors[0].detail}`, errors.slice(0, errorsMax));
+}
+
+/** Proxies refuse longer headers. */
+const sessionCharsMax = 4_000;
+
+function answer(call: RouteContext, committed: Committed): HttpAnswer {
+  const { receipts, seen, duplicate, idempotencyExpires } = committed;
+  call.services.metrics.recordsWritten += receipts.length;
+  if (duplicate) call.setHeader(headerNames.idempotencyReplayed, "true");
+  if (idempotencyExpires !== null)
+    call.setHeader(headerNames.idempotencyExpires, String(idempotencyExpires));
+  const exact = Array.from(seen, ([topicId, own]) => {
+    const offsets = own && new Map(own.map(({ partition, offset }) => [partition, offset]));
+    return sessionText({ topicId, offsets });
+  }).join(",");
+  const session = exact.length <= sessionCharsMax ? exact : [...seen.keys()].join(",");
+  if (session !== "") call.setHeader(headerNames.session, session);
+  return call.json(200, { receipts });
+}

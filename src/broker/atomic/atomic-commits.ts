@@ -1,0 +1,134 @@
+// Atomic commits on one node: an ordinary write where that is enough, else a transaction under one of three kinds of id.
+//
+//   with a fence               the fence's id
+//   with an idempotency key    __rivulet/key/HASH of principal and key: every node comes to the same
+//   else                       __rivulet/node/RANDOM, which this node uses for one commit at a time
+//
+// Left to others: placing records (plan.ts), the transaction's steps (attempt.ts).
+
+import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
+import type { SeenOffset } from "../broker.ts";
+import { refuse, type Refusal } from "../../errors.ts";
+import { limits } from "../../limits.ts";
+import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
+import { internalPrefix } from "../../transactions/internal-ids.ts";
+import type { AtomicCommit, AtomicReceipt, AtomicVerbs, Committed } from "./atomic.ts";
+import { Attempt, interrupted, retryUntil, type Outcome } from "./attempt.ts";
+import { partsOf, receiptsOf } from "./layout.ts";
+import { about, isOneWrite, planOf, type AtomicNeeds, type Plan } from "./plan.ts";
+
+/** How long an answer waits for older transactions that keep committed readers from its records. Other atomic commits end
+ *  within milliseconds; a Kafka producer may take minutes. */
+const visibleMsMax = 500;
+
+export class AtomicCommits implements AtomicVerbs {
+  readonly #needs: AtomicNeeds;
+  /** Ids of this node that no commit is using. */
+  readonly #idle: string[] = [];
+  #underWay = 0;
+
+  constructor(needs: AtomicNeeds) {
+    this.#needs = needs;
+  }
+
+  async commit(request: AtomicCommit): Promise<Committed | Refusal> {
+    if (this.#underWay >= limits.commitsUnderWayMax)
+      return refuse("overloaded", `${this.#underWay} commits are under way`, { retryAfterMs: 100 });
+    this.#underWay += 1;
+    try {
+      const plan = await planOf(this.#needs, request);
+      if ("ok" in plan) return plan;
+      if (isOneWrite(plan)) return await this.#writeOne(plan);
+      const outcome = await this.#transact(plan);
+      return outcome.ok ? await this.#committed(plan, outcome) : outcome;
+    } finally {
+      this.#underWay -= 1;
+    }
+  }
+
+  async raiseFence(id: string, timeoutMs: number): ReturnType<AtomicVerbs["raiseFence"]> {
+    const { world, broker } = this.#needs;
+    const raised = await retryUntil(world, world.monotonic() + timeoutMs, () =>
+      broker.transactions.raiseFence(id),
+    );
+    return raised.ok ? { ok: true, id, epoch: raised.fenceEpoch } : raised;
+  }
+
+  async #writeOne(plan: Plan): Promise<Committed | Refusal> {
+    const { parts, idempotency, placement, timeoutMs } = plan;
+    const [{ topic, topicId, partition, records, conditions }] = parts;
+    const batch = this.#needs.slabs.allocate(batchBytes(records));
+    buildBatch(batch.bytes, records);
+    const [outcome] = await this.#needs.broker.records.produce({
+      appends: [{ topic, partition, batch, conditions }],
+      acks: "all",
+      timeoutMs,
+      trusted: true,
+      idempotency: idempotency && { ...idempotency, partitionCount: placement.counts[0] },
+    });
+    batch.release();
+    if (!outcome.ok) return about(parts[0], outcome);
+    const { baseOffset, recordCount, logAppendTime, duplicate, idempotencyExpires } = outcome;
+    const time = outcome.maxTimestamp ?? placement.time;
+    const first = duplicate ? partsOf(plan.records, { ...placement, time }) : parts;
+    const receipts = receiptsOf(first, [[[baseOffset, recordCount, logAppendTime]]]);
+    const seen = new Map([[topicId, [{ partition, offset: baseOffset + recordCount }]]]);
+    return { ok: true, receipts, seen, duplicate, idempotencyExpires };
+  }
+
+  async #transact(plan: Plan): Promise<Outcome | Refusal> {
+    const { world } = this.#needs;
+    const given = plan.fence?.id ?? idOfKey(plan);
+    const id = given ?? this.#idle.pop() ?? internalId("node", world.randomBytes(16));
+    const of = { id, deadline: world.monotonic() + plan.timeoutMs };
+    let outcome = await new Attempt(this.#needs, plan, of).run();
+    // The next beginning tells whether the fence was raised, or another request with the key has committed.
+    if (outcome === interrupted) outcome = await new Attempt(this.#needs, plan, of).run();
+    if (given === undefined) this.#idle.push(id);
+    return outcome;
+  }
+
+  async #committed(plan: Plan, { written, duplicate }: Outcome): Promise<Committed> {
+    const parts = duplicate ? partsOf(plan.records, written) : plan.parts;
+    const receipts = receiptsOf(parts, written.batches);
+    const lasts = parts.map(({ places }) => receipts[places.at(-1)!]);
+    const shown = await Promise.all(lasts.map((last) => this.#awaitVisible(last)));
+    const topicIds = new Map(plan.parts.map(({ topic, topicId }) => [topic, topicId]));
+    const seen = new Map<string, readonly SeenOffset[] | null>();
+    for (const [topic, own] of Map.groupBy(shown, (_, at) => lasts[at].topic))
+      seen.set(topicIds.get(topic)!, own.every((one) => one !== null) ? own : null);
+    const idempotencyExpires =
+      plan.idempotency === undefined ? null : written.time + limits.idempotencyKeyAgeMsMax;
+    return { ok: true, receipts, seen, duplicate, idempotencyExpires };
+  }
+
+  /** The high watermark at which committed readers see the record; null: its leader does not tell. */
+  async #awaitVisible({ topic, partition, offset }: AtomicReceipt): Promise<SeenOffset | null> {
+    const { records } = this.#needs.broker;
+    const bounds = await records.currentBounds(topic, [partition]);
+    if ("ok" in bounds || bounds.length === 0) return null;
+    if (bounds[0].lastStableOffset > offset) return { partition, offset: bounds[0].highWatermark };
+    const positions = [{ topic, partition, offset, maxBytes: 1 }];
+    const read = await records.fetch({
+      positions,
+      maxBytes: 1,
+      minBytes: 1,
+      maxWaitMs: visibleMsMax,
+    });
+    if ("ok" in read) return null;
+    read.release();
+    const [one] = read.partitions;
+    return one.ok ? { partition, offset: one.highWatermark } : null;
+  }
+}
+
+function idOfKey({ idempotency }: AtomicCommit): string | undefined {
+  if (idempotency === undefined) return undefined;
+  const hash = createHash("sha256").update(`${idempotency.principal}\n${idempotency.key}`);
+  return internalId("key", hash.digest().subarray(0, 16));
+}
+
+function internalId(kind: "key" | "node", bytes: Uint8Array): string {
+  return `${internalPrefix}${kind}/${Buffer.from(bytes).toString("base64url")}`;
+}

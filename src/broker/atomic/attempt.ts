@@ -1,0 +1,219 @@
+// One attempt at an atomic commit: a Kafka transaction that begins and ends within the call.
+//
+//   flush 1                      2                                   3                      4
+//   begin, with all partitions | batches and offsets, side by side | commit, with receipts | markers
+//
+// Promise: each attempt has a producer epoch of its own, so nothing of one is committed by another; a refusal says sideEffects
+// "unknown" only if the request to commit may have arrived. Left to others: what is left open when this node dies (the
+// coordinator aborts it when the id is used again, or at its timeout).
+//
+// Why not three flushes (December 2026): a batch that is written beside the first record may be the only one of the two that
+// survives. No coordinator would send its marker, and committed readers would wait for ever.
+
+import { Buffer } from "node:buffer";
+import type { Producer } from "../transactions.ts";
+import { unknownPartition, unknownTopic } from "../unknown-names.ts";
+import { codes, refuse, type Code, type Refusal } from "../../errors.ts";
+import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
+import type { World } from "../../world.ts";
+import type { Condition } from "./atomic.ts";
+import type { Written, WrittenBatch } from "./layout.ts";
+import { about, type AtomicNeeds, type Plan, type PlannedPart } from "./plan.ts";
+
+/** So long a commit whose node has died holds up committed readers; a large one has a millisecond more for each KiB. */
+const transactionMs = 10_000;
+const retryMs = 50;
+
+/** What partitions and the coordinator say of a transaction that was aborted by somebody else. */
+const abortedCodes: ReadonlySet<Code> = new Set([
+  "producer_fenced",
+  "invalid_producer_epoch",
+  "invalid_producer_id_mapping",
+  "invalid_txn_state",
+]);
+
+/** What Attempt.run() returns, by identity, when that has happened. */
+export const interrupted = refuse(
+  "concurrent_transactions",
+  "The commit was aborted: it took too long, or another came with the same fence or Idempotency-Key",
+);
+
+export interface Outcome {
+  readonly ok: true;
+  readonly written: Written;
+  readonly duplicate: boolean;
+}
+
+type Open = Producer & { readonly serial: number };
+
+export class Attempt {
+  readonly #needs: AtomicNeeds;
+  readonly #plan: Plan;
+  readonly #id: string;
+  readonly #deadline: number;
+
+  /** `deadline`: monotonic ms. */
+  constructor(needs: AtomicNeeds, plan: Plan, of: { id: string; deadline: number }) {
+    this.#needs = needs;
+    this.#plan = plan;
+    this.#id = of.id;
+    this.#deadline = of.deadline;
+  }
+
+  async run(): Promise<Outcome | Refusal> {
+    const { conditions = [], idempotency, fence, parts, offsets, bytes } = this.#plan;
+    // An abort leaves markers, which move the log ends that others expect: what fails already touches no partition.
+    const unmet = await this.#check(conditions);
+    if (unmet !== null && idempotency === undefined && fence === undefined) return nothing(unmet);
+    const begun = await this.#retry(() =>
+      this.#needs.broker.transactions.begin({
+        transactionalId: this.#id,
+        timeoutMs: transactionMs + Math.floor(bytes / 1_024),
+        fenceEpoch: fence?.epoch ?? null,
+        bodyHash: Buffer.from(idempotency?.bodyHash ?? []).toString("base64url"),
+        ...(unmet === null && { partitions: parts, groupId: offsets?.groupId }),
+      }),
+    );
+    if (!begun.ok) return nothing(begun);
+    if (begun.receipts !== "")
+      return { ok: true, written: JSON.parse(begun.receipts) as Written, duplicate: true };
+    const { producerId, producerEpoch, serial } = begun;
+    const open = { producerId, producerEpoch, serial };
+    const written = unmet ?? (await this.#write(open));
+    if (!("ok" in written)) return await this.#commit(open, written);
+    await this.#retry(() => this.#end(open, "abort"));
+    return abortedCodes.has(written.code) ? interrupted : nothing(written);
+  }
+
+  async #write(open: Open): Promise<Written | Refusal> {
+    const { parts, placement, unwritten } = this.#plan;
+    const [ofOffsets, ...ofParts] = await Promise.all([
+      this.#writeOffsets(open),
+      ...parts.map((part) => this.#writePart(open, part)),
+    ]);
+    // Checked behind the writes: of two commits that each write where the other expects no change, at most one passes.
+    const refusal =
+      ofOffsets ?? ofParts.find((one) => "ok" in one) ?? (await this.#check(unwritten));
+    return refusal ?? { ...placement, batches: ofParts as WrittenBatch[][] };
+  }
+
+  async #writePart(open: Open, part: PlannedPart): Promise<WrittenBatch[] | Refusal> {
+    const { broker, slabs, world } = this.#needs;
+    const { topic, topicId, partition } = part;
+    const producer = { id: open.producerId, epoch: open.producerEpoch, baseSequence: 0 };
+    const written: WrittenBatch[] = [];
+    for (const records of part.batches) {
+      // A new topic of the same name would get no marker.
+      if (broker.topics.withId(topicId) === null) return unknownTopic(topic);
+      const batch = slabs.allocate(batchBytes(records));
+      buildBatch(batch.bytes, records, { producer, transactional: true });
+      const conditions = written.length === 0 ? part.conditions : undefined;
+      const [outcome] = await broker.records.produce({
+        appends: [{ topic, partition, batch, conditions }],
+        acks: "all",
+        timeoutMs: Math.min(this.#plan.timeoutMs, transactionMs),
+        trusted: true,
+        transaction: { transactionalId: this.#id, version: 2, serial: open.serial },
+      });
+      batch.release();
+      if (!outcome.ok) return about(part, outcome);
+      written.push([outcome.baseOffset, records.length, outcome.logAppendTime]);
+      producer.baseSequence += records.length;
+      if (world.monotonic() > this.#deadline)
+        return refuse("request_timed_out", `The records took over ${this.#plan.timeoutMs} ms`);
+    }
+    return written;
+  }
+
+  async #writeOffsets(open: Open): Promise<Refusal | null> {
+    const { offsets } = this.#plan;
+    if (offsets === undefined) return null;
+    const answer = await this.#needs.broker.groups.ask(
+      { kind: "commitOffsets", ...offsets, transaction: { ...open, version: 2 } },
+      { where: "anywhere" },
+    );
+    if (!answer.ok) return answer;
+    for (const { topic, partitions } of answer.topics)
+      for (const { partition, code } of partitions)
+        if (code !== null) return about({ topic, partition }, refuse(code, codes[code].title));
+    return null;
+  }
+
+  /** The first of the conditions that does not hold now. */
+  async #check(conditions: readonly Condition[]): Promise<Refusal | null> {
+    const refusals = await Promise.all(conditions.map((one) => check(this.#needs, one)));
+    return refusals.find((refusal) => refusal !== null) ?? null;
+  }
+
+  /** Asks until every partition has its marker. */
+  async #commit(open: Open, written: Written): Promise<Outcome | Refusal> {
+    const receipts = this.#plan.idempotency === undefined ? "" : JSON.stringify(written);
+    const heard = { committed: false, unknown: false };
+    const answer = await this.#retry(async () => {
+      const ended = await this.#end(open, "commit", receipts);
+      heard.committed ||= ended.ok;
+      heard.unknown ||= !ended.ok && ended.sideEffects === "unknown";
+      return ended.ok && !ended.isComplete ? incomplete : ended;
+    });
+    // An id goes on to its next transaction only when the markers of this one are written.
+    const isOver = !answer.ok && abortedCodes.has(answer.code);
+    if (answer.ok || (isOver && heard.committed)) return { ok: true, written, duplicate: false };
+    if (heard.committed) return incomplete;
+    if (isOver) return heard.unknown ? lost : interrupted;
+    return heard.unknown ? { ...answer, sideEffects: "unknown" } : answer;
+  }
+
+  #end({ producerId, producerEpoch }: Open, outcome: "commit" | "abort", receipts = "") {
+    const who = { transactionalId: this.#id, producerId, producerEpoch, version: 2 } as const;
+    return this.#needs.broker.transactions.end({ ...who, outcome, receipts, awaitMarkers: true });
+  }
+
+  #retry<A extends Answer>(ask: () => Promise<A>): Promise<A> {
+    return retryUntil(this.#needs.world, this.#deadline, ask);
+  }
+}
+
+async function check({ broker }: AtomicNeeds, condition: Condition): Promise<Refusal | null> {
+  const { topic, partition, expectedOffset } = condition;
+  if (partition >= (broker.topics.named(topic)?.partitions ?? 0)) await broker.cluster.catchUp();
+  const bounds = await broker.records.currentBounds(topic, [partition], "linearizable");
+  if ("ok" in bounds) return bounds;
+  if (bounds.length === 0) return unknownPartition(topic, partition);
+  const currentOffset = bounds[0].logEndOffset;
+  if (currentOffset === expectedOffset) return null;
+  const detail = `The log end must be ${expectedOffset}, found ${currentOffset}`;
+  const members = { expectedOffset, currentOffset };
+  return about(condition, refuse("expected_offset_mismatch", detail, { members }));
+}
+
+type Answer = { readonly ok: true } | Refusal;
+
+/** Asks again while the refusal is retryable and `deadline` (monotonic ms) has not passed. */
+export async function retryUntil<A extends Answer>(
+  world: World,
+  deadline: number,
+  ask: () => Promise<A>,
+): Promise<A> {
+  for (;;) {
+    const answer = await ask();
+    if (answer.ok || !codes[answer.code].retryable || answer.code === "shutting_down")
+      return answer;
+    if (world.monotonic() >= deadline) return answer;
+    await new Promise<void>((resolve) => void world.setTimer(retryMs, resolve));
+  }
+}
+
+/** Whatever a step has written, nobody will commit it. */
+const nothing = (refusal: Refusal): Refusal => ({ ...refusal, sideEffects: "none" });
+
+const incomplete = refuse(
+  "request_timed_out",
+  "It is committed, but a partition that cannot be reached does not show its part yet",
+  { sideEffects: "unknown" },
+);
+
+const lost = refuse(
+  "coordinator_not_available",
+  "The coordinator's answer was lost: all of it was committed, or nothing",
+  { sideEffects: "unknown" },
+);

@@ -1,0 +1,142 @@
+// An atomic commit before anything is written: checked against limits and topics, its records placed and cut into batches.
+
+import { Buffer } from "node:buffer";
+import type { Broker, TopicView } from "../broker.ts";
+import { unknownPartition } from "../unknown-names.ts";
+import { murmur2 } from "../../bytes/murmur2.ts";
+import type { SlabPool } from "../../bytes/slab.ts";
+import { isInternalTopic } from "../../cluster/topic-names.ts";
+import { refuse, type Refusal } from "../../errors.ts";
+import { limits } from "../../limits.ts";
+import { batchBytes } from "../../records/batch-builder.ts";
+import type { World } from "../../world.ts";
+import type { AtomicCommit, AtomicRecord, Condition } from "./atomic.ts";
+import { batchesOf, nameOf, partsOf, type Part, type Placement } from "./layout.ts";
+
+export interface AtomicNeeds {
+  readonly world: World;
+  readonly slabs: SlabPool;
+  readonly broker: Pick<Broker, "topics" | "records" | "groups" | "transactions" | "cluster">;
+}
+
+export interface PlannedPart extends Part {
+  readonly topicId: string;
+  readonly batches: readonly (readonly AtomicRecord[])[];
+  /** Of its first batch. */
+  readonly conditions: Pick<Condition, "expectedOffset"> | undefined;
+}
+
+export interface Plan extends AtomicCommit {
+  readonly placement: Placement;
+  readonly parts: readonly PlannedPart[];
+  /** Conditions on partitions to which nothing is written. */
+  readonly unwritten: readonly Condition[];
+  /** Of all batches. */
+  readonly bytes: number;
+}
+
+export async function planOf(needs: AtomicNeeds, request: AtomicCommit): Promise<Plan | Refusal> {
+  const views = refuseRequest(request) ?? (await topicsFor(needs.broker, request.records));
+  if ("ok" in views) return views;
+  const placement = await placementOf(needs, request, [...views.values()]);
+  if ("ok" in placement) return placement;
+  const placed = partsOf(request.records, placement);
+  if (placed.length > limits.commitPartitionsMax)
+    return tooMany(`${limits.commitPartitionsMax} partitions, got ${placed.length}`);
+  const unwritten = new Map(request.conditions?.map((one) => [nameOf(one), one]));
+  const parts: PlannedPart[] = [];
+  let bytes = 0;
+  for (const part of placed) {
+    const { topicId, partitions, maxMessageBytes } = views.get(part.topic)!;
+    if (part.partition >= partitions) return unknownPartition(part.topic, part.partition);
+    const batches = batchesOf(part.records, maxMessageBytes);
+    for (const size of batches.map(batchBytes)) {
+      bytes += size;
+      if (size <= maxMessageBytes) continue;
+      const detail = `Cannot append a record of ${size} bytes: max.message.bytes is ${maxMessageBytes}`;
+      return about(part, refuse("message_too_large", detail));
+    }
+    const condition = unwritten.get(nameOf(part));
+    unwritten.delete(nameOf(part));
+    const conditions = condition && { expectedOffset: condition.expectedOffset };
+    parts.push({ ...part, topicId, batches, conditions });
+  }
+  // Each has its numbers in the coordinator's record.
+  if (parts.flatMap(({ batches }) => batches).length > limits.commitBatchesMax)
+    return tooMany(`${limits.commitBatchesMax} batches of max.message.bytes`);
+  return { ...request, placement, parts, unwritten: [...unwritten.values()], bytes };
+}
+
+function refuseRequest({ conditions = [], fence, idempotency }: AtomicCommit): Refusal | null {
+  if (new Set(conditions.map(nameOf)).size < conditions.length)
+    return refuse("invalid_request", "conditions names a partition twice");
+  if (fence === undefined || idempotency === undefined) return null;
+  const detail =
+    "Either Idempotency-Key or a fence, not both: after a lost answer raise the fence again, then read what was committed";
+  return refuse("invalid_request", detail);
+}
+
+/** The records' topics by name, in order of first appearance; they are created as by any write. */
+export async function topicsFor(
+  { topics, cluster }: AtomicNeeds["broker"],
+  records: readonly AtomicRecord[],
+): Promise<ReadonlyMap<string, TopicView> | Refusal> {
+  const highest = new Map<string, number>();
+  for (const { topic, partition } of records)
+    highest.set(topic, Math.max(partition, highest.get(topic) ?? -1));
+  if (highest.size > limits.commitTopicsMax)
+    return tooMany(`${limits.commitTopicsMax} topics, got ${highest.size}`);
+  const views = new Map<string, TopicView>();
+  for (const [name, partition] of highest) {
+    if (isInternalTopic(name))
+      return refuse("invalid_topic_exception", `Cannot write to ${name}: the node itself does`);
+    // The partition may have been added through another node a moment ago.
+    if (partition >= (topics.named(name)?.partitions ?? Infinity)) await cluster.catchUp();
+    const view = await topics.forWrite(name);
+    if ("ok" in view) return { ...view, sideEffects: "none" };
+    views.set(name, view);
+  }
+  return views;
+}
+
+/** A repeat of what was an ordinary write must go to the partition that remembers its key. */
+async function placementOf(
+  { world, broker }: AtomicNeeds,
+  { records, idempotency }: AtomicCommit,
+  views: readonly TopicView[],
+): Promise<Placement | Refusal> {
+  const chooser = idempotency === undefined ? world.randomBytes(4) : Buffer.from(idempotency.key);
+  const rest = { time: Math.floor(world.now()), seed: murmur2(chooser) >>> 1 };
+  if (idempotency === undefined || views.length !== 1)
+    return { ...rest, counts: views.map(({ partitions }) => partitions) };
+  const count = await broker.records.countForKey({
+    ...idempotency,
+    topic: views[0].name,
+    partitionsOf: (n) => [partsOf([records[0]], { ...rest, counts: [n] })[0].partition],
+  });
+  return typeof count === "number" ? { ...rest, counts: [count] } : count;
+}
+
+/** One batch is atomic without a transaction. With an idempotency key every repeat must come to the same answer here, so
+ *  records that share a partition by chance do not count: the topic may have grown since the first try. */
+export function isOneWrite(plan: Plan): boolean {
+  const { parts, unwritten, offsets, fence, idempotency, placement, records } = plan;
+  if (offsets !== undefined || fence !== undefined || unwritten.length > 0) return false;
+  if (parts.length !== 1 || parts[0].batches.length > 1) return false;
+  if (idempotency === undefined || placement.counts[0] === 1) return true;
+  if (records[0].partition < 0 && parts[0].conditions !== undefined) return false;
+  return records.every((record) => isPlacedAlike(record, records[0]));
+}
+
+function isPlacedAlike(a: AtomicRecord, b: AtomicRecord): boolean {
+  if (a.partition >= 0 || b.partition >= 0) return a.partition === b.partition;
+  return a.key === null || b.key === null ? a.key === b.key : Buffer.compare(a.key, b.key) === 0;
+}
+
+/** The refusal of one partition, saying which. */
+export function about(place: Pick<Part, "topic" | "partition">, refusal: Refusal): Refusal {
+  const members = { ...refusal.members, topic: place.topic, partition: place.partition };
+  return { ...refusal, detail: `${nameOf(place)}: ${refusal.detail}`, members };
+}
+
+const tooMany = (what: string): Refusal => refuse("invalid_request", `One commit may have ${what}`);
