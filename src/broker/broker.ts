@@ -238,6 +238,7 @@ export interface PartitionBounds {
   readonly highWatermark: number;
   /** The log end, in-flight appends included (>= highWatermark). */
   readonly logEndOffset: number;
+  /** Committed reads end before it. From bounds() a lower bound: only a loaded state knows what is open. */
   readonly lastStableOffset: number;
 }
 

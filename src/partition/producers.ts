@@ -15,7 +15,6 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { hasOpen, noSerial, type TransactionMarker } from "./transaction-rules.ts";
 
 /** Sequences are int32 and wrap from 2^31 - 1 to 0. */
 const sequenceCount = 2 ** 31;
@@ -67,7 +66,7 @@ interface Written {
   readonly maxTimestamp: number;
   readonly time: number;
   /** What the batch says, if it is a marker. */
-  readonly marker?: Pick<TransactionMarker, "serial" | "coordinatorEpoch">;
+  readonly marker?: { readonly serial: number; readonly coordinatorEpoch: number };
 }
 
 /** A producer as others are told of it. */
@@ -88,6 +87,11 @@ export type SequenceVerdict<T> =
   | { readonly kind: "append" }
   | { readonly kind: "duplicate"; readonly batch: WrittenBatch<T> }
   | { readonly kind: "refused"; readonly refusal: Refusal };
+
+/** The producer has a transaction open. */
+export function hasOpen(state: ProducerState | undefined): boolean {
+  return state?.transaction !== undefined && state.transaction.firstOffset >= 0;
+}
 
 /** Last sequence of a batch; wraps like Kafka's DefaultRecordBatch.incrementSequence. */
 export function lastSequenceOf(batch: ProducerBatch): number {
@@ -144,7 +148,7 @@ export function nextProducerState<T>(
 }
 
 function nextTransaction(
-  before: ProducerTransaction = { firstOffset: -1, endedSerial: noSerial, coordinatorEpoch: -1 },
+  before: ProducerTransaction = { firstOffset: -1, endedSerial: -1, coordinatorEpoch: -1 },
   { marker, baseOffset }: Written,
 ): ProducerTransaction {
   if (marker === undefined)

@@ -11,7 +11,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { NewMarker } from "../records/control-batch.ts";
-import type { ProducerBatch, ProducerState } from "./producers.ts";
+import { hasOpen, type ProducerBatch, type ProducerState } from "./producers.ts";
 
 /** The coordinator's confirmation that a partition belongs to a producer's transaction. */
 export interface Verification {
@@ -36,10 +36,6 @@ export const noSerial = -1;
 /** Whether the producer has a transaction open in that epoch: its further batches need no verification. */
 export function isOpenIn(state: ProducerState | undefined, producerEpoch: number): boolean {
   return state?.epoch === producerEpoch && hasOpen(state);
-}
-
-export function hasOpen(state: ProducerState | undefined): boolean {
-  return state?.transaction !== undefined && state.transaction.firstOffset >= 0;
 }
 
 /** Why a batch whose epoch and sequence are in order may not be appended; null: it may. */

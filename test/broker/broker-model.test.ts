@@ -64,7 +64,13 @@ class Life {
         logEndOffset: values.length,
         lastStableOffset: values.length,
       }));
-      expect(must(broker.records.bounds(name))).toEqual(wanted);
+      // Of a log that was not opened since the start the last stable offset is not known.
+      const unopened = wanted.map((one) => ({
+        ...one,
+        lastStableOffset: expect.any(Number) as number,
+      }));
+      expect(must(broker.records.bounds(name))).toEqual(unopened);
+      expect(must(await broker.records.currentBounds(name))).toEqual(wanted);
       const positions = logs.map(({ start }, partition) => at(partition, start));
       const fetched = must(await broker.records.fetch(fetchOf(name, ...positions)));
       fetched.partitions.forEach((partition, p) => {

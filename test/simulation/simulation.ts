@@ -223,7 +223,8 @@ class Simulation {
   ): Promise<string[]> {
     const records: string[] = [];
     for (let offset = bounds.logStartOffset; offset < bounds.highWatermark;) {
-      const found = await partition.fetch({ offset, maxBytes: 100_000 });
+      // As the start found it: a committed read would replay the log first.
+      const found = await partition.fetch({ offset, maxBytes: 100_000, isolation: "uncommitted" });
       if (!found.ok) throw new Error(`Cannot read ${offset}: ${found.detail}`);
       const page = recordsIn(found.batches);
       found.release();
