@@ -276,11 +276,11 @@ function membersOf(
   { world, access, controller, journal, options: { nodeId } }: BuildNeeds,
   reachable: (nodeId: number) => boolean,
 ): { readonly members: MemberService; readonly recovery: Recovery | null } {
-  const known = { controller, nodeId, reachable, recovery: access?.recovery ?? 0 };
+  const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
   const members = new MemberService({ ...known, world });
   if (access?.onOrder === undefined) return { members, recovery: null };
   const { calls, onOrder } = access;
-  return { members, recovery: new Recovery({ ...known, journal, calls, onOrder }) };
+  return { members, recovery: new Recovery({ ...known, calls, onOrder }) };
 }
 
 /** What takes requests about records. */

@@ -48,7 +48,8 @@ export class LeaderFinder {
   /** Node id -> until when it is passed over, monotonic ms. */
   readonly #passedOver = new Map<number, number>();
   #searching: Promise<Refusal | null> | null = null;
-  #news = Promise.withResolvers<void>();
+  /** Who waits for the search. A race with a promise that lives long would keep each of them. */
+  readonly #waiting = new Set<(refusal: null) => void>();
   /** A search found nobody. */
   #isMissed = false;
   /** Searches begun. */
@@ -106,11 +107,9 @@ export class LeaderFinder {
     }
   }
 
-  /** The replica here may have heard of another leader: who searches looks again. */
+  /** The replica here may have heard of another leader, or the node stops: who searches looks again. */
   heard(): void {
-    if (this.#searching === null) return;
-    this.#news.resolve();
-    this.#news = Promise.withResolvers<void>();
+    if (this.#waiting.size > 0) for (const wake of this.#waiting) wake(null);
   }
 
   /** Another node than `from` may be able to do what that one refused. */
@@ -199,11 +198,13 @@ export class LeaderFinder {
   }
 
   async #atMost(ms: number, work: Promise<Refusal | null>): Promise<Refusal | null> {
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = this.#parts.world.setTimer(ms, resolve);
-    const first = await Promise.race([work, late, this.#news.promise, this.#parts.shutdown.over]);
+    const { promise: woken, resolve } = Promise.withResolvers<null>();
+    const timer = this.#parts.world.setTimer(ms, () => resolve(null));
+    this.#waiting.add(resolve);
+    const first = await Promise.race([work, woken]);
+    this.#waiting.delete(resolve);
     timer.cancel();
-    return first ?? null;
+    return first;
   }
 
   #nobody(timeoutMs: number): Refusal {

@@ -119,8 +119,9 @@ export class PartitionLog {
     this.host(null);
   }
 
-  /** The node stops: no leader is asked for advances any more. */
+  /** The node stops: no leader is waited for or asked for advances any more. */
   stop(): void {
+    this.finder.heard();
     this.#watch.stop();
   }
 

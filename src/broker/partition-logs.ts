@@ -163,6 +163,8 @@ export class PartitionLogs {
       this.#logs.get(logId)?.end();
       this.#logs.delete(logId);
     }
+    // Judged afterwards: an opening may put a successor in the place of the replica that is gone.
+    await this.#opening.get(logId)?.catch(() => undefined);
     const held = this.incarnationOf(logId);
     if (held === null || assignments.isGone(logId, held)) await this.#drop(logId);
   }
@@ -266,7 +268,6 @@ export class PartitionLogs {
   }
 
   async #drop(logId: string): Promise<void> {
-    await this.#opening.get(logId)?.catch(() => undefined);
     this.#logs.get(logId)?.host(null);
     await this.#parts.partitions.remove(logId);
   }

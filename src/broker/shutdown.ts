@@ -1,21 +1,13 @@
 // The end of a part's life, told once to everything that works and waits in it.
 //
-// Promise: `over` settles when close() is called; from then on nothing new begins, and idle() waits for what had begun.
+// Promise: after close() nothing new begins, and idle() waits for what had begun.
 // Left to others: what to end.
 
 import { refuse, type Refusal } from "../errors.ts";
 
 export class Shutdown {
-  readonly over: Promise<void>;
   #isOver = false;
-  readonly #end: () => void;
   readonly #underWay = new Set<Promise<unknown>>();
-
-  constructor() {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.over = promise;
-    this.#end = resolve;
-  }
 
   get isOver(): boolean {
     return this.#isOver;
@@ -24,7 +16,6 @@ export class Shutdown {
   /** Idempotent. */
   close(): void {
     this.#isOver = true;
-    this.#end();
   }
 
   /** Does the work unless the end has come; idle() waits for it. */

@@ -37,6 +37,8 @@ export interface ClusterAccess {
 export interface RouteTarget {
   readonly levels: Levels;
   replica(): Replica;
+  /** Ids of the cluster's nodes, as far as the metadata here tells. */
+  nodes(): Iterable<number>;
   /** Proposes here, where this node leads, and settles with the outcome and its log index. */
   propose(command: Command): Promise<Outcome>;
   /** What came of the command at told.index, once that is applied here; a refusal after timeoutMs. */
@@ -61,6 +63,9 @@ const elsewhere: ReadonlySet<Code> = new Set([
 export class ControllerRoute {
   readonly #access: ClusterAccess;
   readonly #target: RouteTarget;
+  /** Who leads, as the last refusal said; 0: it did not. */
+  #named = 0;
+  #guesses = 0;
 
   constructor(access: ClusterAccess, target: RouteTarget) {
     this.#access = access;
@@ -74,21 +79,28 @@ export class ControllerRoute {
 
   /** Settles when the command is applied here. Never rejects. */
   submit(command: Command): Promise<Applied> {
-    return this.#send(command, (told, timeoutMs) => this.#target.applied(told, timeoutMs));
+    return this.#send(command, {
+      findLeader: (timeoutMs) => this.#findLeader(timeoutMs),
+      settle: (told, timeoutMs) => this.#target.applied(told, timeoutMs),
+    });
   }
 
   /** Settles when the command is applied where the controller is led: for a node whose own replica applies nothing.
    *  Never rejects. */
   submitElsewhere(command: Command): Promise<Applied> {
-    return this.#send(command, (told) => Promise.resolve(told));
+    return this.#send(command, {
+      findLeader: () => Promise.resolve(this.#guessLeader()),
+      settle: (told) => Promise.resolve(told),
+    });
   }
 
-  async #send(command: Command, settle: Settle): Promise<Applied> {
+  async #send(command: Command, way: Way): Promise<Applied> {
     const { world } = this.#access;
     const deadline = world.monotonic() + submitMsMax;
     let pause: number = pauseMs.first;
     for (;;) {
-      const outcome = await this.#try(command, deadline, settle);
+      const outcome = await this.#try(command, deadline, way);
+      if (!outcome.ok) this.#named = Number(outcome.members?.leader ?? 0);
       if (outcome.ok || !mayTryAgain(outcome, command)) return outcome;
       if (deadline - world.monotonic() <= pause) return this.#inVain(outcome);
       await this.#pause(pause * (0.5 + world.random() / 2));
@@ -100,11 +112,11 @@ export class ControllerRoute {
   async #try(
     command: Command,
     deadline: number,
-    settle: Settle,
+    { findLeader, settle }: Way,
   ): Promise<Applied & { readonly final?: true }> {
     const { world, nodeId } = this.#access;
     const left = (): number => deadline - world.monotonic();
-    const leader = await this.#findLeader(left());
+    const leader = await findLeader(left());
     if (typeof leader !== "number") return isElection(leader) ? leader : { ...leader, final: true };
     if (leader !== nodeId) return await this.#ask({ leader, command, timeoutMs: left(), settle });
     const { applied } = await this.#target.propose(command);
@@ -119,6 +131,18 @@ export class ControllerRoute {
     } catch (thrown) {
       return refusalOf(thrown);
     }
+  }
+
+  /** No leader speaks to a replica that has a successor, so the other nodes are asked in turn. */
+  #guessLeader(): number | Refusal {
+    const { nodeId, reachable } = this.#access;
+    const { role, members, ready } = this.#target.replica();
+    if (ready) return nodeId;
+    const voters = members.voters.map((voter) => voter.nodeId);
+    const known = new Set([this.#named, role.leaderId, ...voters, ...this.#target.nodes()]);
+    const others = [...known].filter((other) => other > 0 && other !== nodeId && reachable(other));
+    if (others.length === 0) return this.#notLeader(0);
+    return others[0] === this.#named ? others[0] : others[this.#guesses++ % others.length];
   }
 
   async #ask(of: {
@@ -183,6 +207,11 @@ export type CommandResult = Applied & { readonly index: number };
 
 /** What a command that another node committed comes to here. */
 type Settle = (told: CommandResult, timeoutMs: number) => Promise<Applied>;
+
+interface Way {
+  readonly findLeader: (timeoutMs: number) => Promise<number | Refusal>;
+  readonly settle: Settle;
+}
 
 function mayTryAgain(refusal: Refusal & { readonly final?: true }, command: Command): boolean {
   if (refusal.final === true || !elsewhere.has(refusal.code)) return false;

@@ -114,7 +114,7 @@ export class Controller implements StateMachine {
       ? await host.open(controllerLogId, controller)
       : host.create(controllerLogId, controller, access?.initialMembers);
     controller.#replica = replica;
-    if (access !== null) controller.#sit(access);
+    if (access !== null) controller.#openRoute(access);
     if (!replica.damaged) {
       if (controller.alone) await replica.lead();
       else
@@ -150,42 +150,43 @@ export class Controller implements StateMachine {
 
   /** Term of the newest committed entry. */
   get term(): Term {
-    return this.#leader().confirmedTerm;
+    return this.replica.confirmedTerm;
   }
 
   /** Changes can be submitted: this node leads, or knows who does. */
   get ready(): boolean {
-    const replica = this.#leader();
+    const replica = this.replica;
     return replica.ready || (!this.alone && replica.role.leaderId !== 0);
   }
 
   /** This node leads the controller, and its state holds everything that was ever acknowledged. */
   get leads(): boolean {
-    return this.#leader().ready;
+    return this.replica.ready;
   }
 
   /** This node is the only voter: it decides by itself. */
   get alone(): boolean {
-    const { members, identity } = this.#leader();
+    const { members, identity } = this.replica;
     const [voter] = members.voters;
     return members.voters.length === 1 && isSame(voter, identity);
   }
 
   /** Node id of the controller's leader, 0 when unknown. */
   get leaderId(): number {
-    return this.#leader().role.leaderId;
+    return this.replica.role.leaderId;
   }
 
   /** The controller's leader is known and can be asked. */
   get reachesLeader(): boolean {
     const { leaderId } = this;
     if (leaderId === 0) return false;
-    const here = leaderId === this.#leader().identity.nodeId;
+    const here = leaderId === this.replica.identity.nodeId;
     return here || this.#route?.reaches(leaderId) === true;
   }
 
   get replica(): Replica {
-    return this.#leader();
+    assert(this.#replica !== null, "The controller is used before it is open");
+    return this.#replica;
   }
 
   /** Hears of every change from now on, until the answer is called. */
@@ -207,7 +208,7 @@ export class Controller implements StateMachine {
     const over = (): void => {
       this.#recovering = false;
     };
-    const replica = this.#leader();
+    const replica = this.replica;
     const led = this.alone ? replica.lead() : replica.leader(followMsMax);
     led.then(over, over);
   }
@@ -216,13 +217,12 @@ export class Controller implements StateMachine {
    *  while this node was away, or came back from an older copy of its folder: it begins with nothing, as the one of a
    *  node that joins. */
   wanted(incarnation: number): void {
-    if (incarnation > this.#leader().identity.incarnation)
-      void this.#renew(() => Promise.resolve(incarnation));
+    if (incarnation > this.replica.identity.incarnation) void this.#renew();
   }
 
   /** The replica here is damaged: the others give it another incarnation. */
   replaceDamaged(): void {
-    void this.#renew((access) => this.#replaced(access));
+    void this.#renew();
   }
 
   /** Submits the command, wherever the controller is led; settles when it is applied here, or with a refusal
@@ -275,7 +275,7 @@ export class Controller implements StateMachine {
   }
 
   onReady(_term: Term): void {
-    for (const listener of this.#roleListeners) listener(this.#leader().role);
+    for (const listener of this.#roleListeners) listener(this.replica.role);
   }
 
   onFlushed(_index: LogIndex, _term: Term): void {}
@@ -286,27 +286,23 @@ export class Controller implements StateMachine {
     this.#passed();
   }
 
-  #leader(): Replica {
-    assert(this.#replica !== null, "The controller is used before it is open");
-    return this.#replica;
-  }
-
-  #sit(access: ControllerAccess): void {
+  #openRoute(access: ControllerAccess): void {
     this.#access = access;
     this.#route = new ControllerRoute(access, {
       levels: this.#levels,
-      replica: () => this.#leader(),
+      replica: () => this.replica,
+      nodes: () => this.#state.nodes.keys(),
       propose: (command) => this.#submitHere(command),
       applied: (told, timeoutMs) => this.#appliedHere({ told, timeoutMs, access }),
     });
   }
 
   /** One at a time. What fails is noticed again, by the reconciler or by the peer that speaks to the replica. */
-  async #renew(incarnationFor: (access: ControllerAccess) => Promise<number>): Promise<void> {
+  async #renew(): Promise<void> {
     if (this.#access === null || this.#renewing) return;
     this.#renewing = true;
     try {
-      await this.#beginAnew(await incarnationFor(this.#access));
+      await this.#beginAnew(await this.#replaced(this.#access));
       for (;;) {
         const arrived = await this.#arrive();
         if (arrived.ok || arrived.code !== "request_timed_out") return;
@@ -329,11 +325,11 @@ export class Controller implements StateMachine {
 
   /** Waits until the replica that began anew has everything, and goes on with its state. */
   async #arrive(): Promise<Refusal | { readonly ok: true }> {
-    const first = await this.#leader().readBarrier(joinMsMax);
+    const first = await this.replica.readBarrier(joinMsMax);
     if (!first.ok || this.#coming === null) return first;
     const replaced = await this.#replaceMissing(this.#coming);
     if (!replaced.ok) return replaced;
-    const barrier = await this.#leader().readBarrier(joinMsMax);
+    const barrier = await this.replica.readBarrier(joinMsMax);
     const coming = this.#coming;
     if (!barrier.ok || coming === null) return barrier;
     this.#coming = null;
@@ -347,11 +343,11 @@ export class Controller implements StateMachine {
    *  made anew as what they were, they would vote again. With fewer than three that does no harm
    *  (consensus/recollection.ts). */
   async #replaceMissing(state: ClusterState): Promise<Refusal | { readonly ok: true }> {
-    const here = new Set(this.#host.logIds());
     for (const command of replacements(state, this.#access!.nodeId)) {
       const { topicId, partition } = command;
       const { length } = state.topicById(topicId)?.assignments[partition] ?? [];
-      if (length < 3 || here.has(logIdOf(command))) continue;
+      const isHere = this.#host.incarnationOf(logIdOf(command)) === command.replica.incarnation;
+      if (length < 3 || isHere) continue;
       // A cluster that works in an older level cannot say it yet.
       if (levelRefusal(command, this.#levels) !== null) continue;
       const outcome = await this.#route!.submitElsewhere(command);
@@ -371,7 +367,7 @@ export class Controller implements StateMachine {
 
   /** The leader may be a node that joined while this one was away. */
   async #learnPeers({ calls, nodeId, reachable, connect }: ControllerAccess): Promise<void> {
-    const { voters, learners } = this.#leader().members;
+    const { voters, learners } = this.replica.members;
     const others = [...voters, ...learners].map((member) => member.nodeId);
     const to = others.find((other) => other !== nodeId && reachable(other));
     const peers = to === undefined ? [] : await askForPeers(calls, to);
@@ -381,14 +377,18 @@ export class Controller implements StateMachine {
   /** The incarnation that the others give to this node's replica instead of its damaged one. Rejects with
    *  storage_damaged when nobody does. */
   async #replaced(access: ControllerAccess): Promise<number> {
-    const { nodeId, incarnation } = this.#leader().identity;
-    const command = { kind: "replaceControllerReplica", nodeId, incarnation } as const;
+    let command = { kind: "replaceControllerReplica", ...this.replica.identity } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
       await this.#learnPeers(access);
       const replaced = await this.#route!.submitElsewhere(command);
-      if (replaced.ok && replaced.change.kind === "nodeChanged")
-        return replaced.change.node.controllerIncarnation;
+      if (replaced.ok && replaced.change.kind === "nodeChanged") {
+        const { controllerIncarnation: incarnation } = replaced.change.node;
+        if (incarnation !== replaced.change.before?.controllerIncarnation) return incarnation;
+        // It was given before, and may have voted in a folder that was newer than this one.
+        command = { ...command, incarnation };
+        continue;
+      }
       // Each try waits for a leader by itself.
       if (!replaced.ok && isElection(replaced) && access.world.monotonic() < deadline) continue;
       const why = replaced.ok ? "the answer names no node" : replaced.detail;
@@ -403,12 +403,12 @@ export class Controller implements StateMachine {
     const { world, nodeId } = access;
     const waitMs = replica === "known" ? followMsMax : joinMsMax;
     const deadline = world.monotonic() + waitMs;
-    const barrier = await this.#leader().readBarrier(waitMs);
+    const barrier = await this.replica.readBarrier(waitMs);
     if (!barrier.ok) await this.#recollect(world);
-    if (this.#leader().damaged) return;
+    if (this.replica.damaged) return;
     // Metadata that names an earlier replica of this node is older than the node: it would make partitions' replicas
     // anew that have voted, and lost it.
-    const { incarnation } = this.#leader().identity;
+    const { incarnation } = this.replica.identity;
     const here = (): boolean =>
       (this.#state.nodes.get(nodeId)?.controllerIncarnation ?? 0) >= incarnation ||
       this.#state.removedNodes.has(nodeId);
@@ -424,8 +424,8 @@ export class Controller implements StateMachine {
   async #recollect(world: World): Promise<void> {
     const known = (): boolean =>
       this.#misfit !== null ||
-      this.#leader().damaged ||
-      this.#appliedIndex >= this.#leader().commitIndex;
+      this.replica.damaged ||
+      this.#appliedIndex >= this.replica.commitIndex;
     if (await this.#until(known, world, joinMsMax)) return;
     throw new Fault(
       "request_timed_out",
@@ -436,7 +436,7 @@ export class Controller implements StateMachine {
   /** Proposes here; settles when it is applied. Never rejects. */
   async #submitHere(command: Command): Promise<Outcome> {
     try {
-      const replica = this.#leader();
+      const replica = this.replica;
       const term = replica.ready ? replica.role.term : await replica.lead();
       // A leader may know of a lower level than who asked it: it has yet to apply the rise.
       const refusal = levelRefusal(command, this.#levels);

@@ -18,6 +18,8 @@ import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import type { JoinAnswer, JoinRequest, Removing } from "./membership.ts";
 import { soleHoldings } from "./placement.ts";
+import type { Journal } from "../journal/journal.ts";
+import { cutDamagedMetadata } from "./damaged-metadata.ts";
 
 /** How long removeNode() waits for the end before it answers that the node is draining. */
 const removeMsMax = 5_000;
@@ -29,6 +31,7 @@ const namedMax = 20;
 export interface MemberServiceParts {
   readonly world: World;
   readonly controller: Controller;
+  readonly journal: Journal;
   readonly nodeId: number;
   /** How often the cluster was recovered, as this node knows. */
   readonly recovery: number;
@@ -49,6 +52,8 @@ export class MemberService {
     const { clusterId, renews = null, holds = false, recovery = 0, ...told } = request;
     const fault = this.#joinFault(clusterId, recovery);
     if (fault !== null) return fault;
+    const cut = await cutDamagedMetadata(controller, this.#parts.journal);
+    if (!cut.ok) return cut;
     const former = this.#former(request, renews);
     if (former !== null) return await this.#renew(former, holds);
     const applied = await controller.submit({ kind: "joinNode", ...told });

@@ -17,7 +17,7 @@ import { damageOf } from "../consensus/replica-faults.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { Calls } from "../transport/calls.ts";
-import { initialMembersOf, logIdOf } from "./initial-members.ts";
+import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
 import type { RecoveryOrder } from "./recovery-order.ts";
@@ -134,6 +134,7 @@ export class Recovery {
           partitions.push({ logId, topic: name, partition, best: bestOf(copies) });
       }
     }
+    if (!isLed) partitions.push(...unheardOf(told, partitions, state));
     if (isLed && partitions.length === 0) return nothingLost(silent);
     const best = bestOf(copiesOf(told, controllerLogId));
     const own = { logId: controllerLogId, best };
@@ -218,6 +219,22 @@ const stillLed = new Fault(
 
 function copiesOf(told: ReadonlyMap<number, Copies>, logId: string): readonly Copy[] {
   return [...told.values()].flatMap(({ copies }) => copies.get(logId) ?? []);
+}
+
+/** Partitions that survivors hold and this node's metadata, which may be behind theirs, does not name. */
+function unheardOf(
+  told: ReadonlyMap<number, Copies>,
+  known: readonly RecoveryRow[],
+  state: Controller["state"],
+): readonly RecoveryRow[] {
+  const logIds = new Set([...told.values()].flatMap(({ copies }) => [...copies.keys()]));
+  for (const { logId } of known) logIds.delete(logId);
+  return [...logIds].flatMap((logId) => {
+    const place = placeOf(logId);
+    if (place === null || state.deleted.has(place.topicId)) return [];
+    const topic = state.topicById(place.topicId)?.name ?? place.topicId;
+    return { logId, topic, partition: place.partition, best: bestOf(copiesOf(told, logId)) };
+  });
 }
 
 function nothingLost(silent: ReadonlySet<number>): Refusal {

@@ -220,6 +220,11 @@ export class Host implements ReplicaHost {
     return [...this.#numbers.keys()];
   }
 
+  incarnationOf(logId: string): number | null {
+    const number = this.#numbers.get(logId);
+    return number === undefined ? null : this.#journal.state(number).incarnation;
+  }
+
   replica(logId: string): Replica | null {
     return this.#open(logId);
   }

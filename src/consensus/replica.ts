@@ -200,6 +200,8 @@ export interface ReplicaHost {
   open(logId: string, machine: StateMachine): Promise<Replica>;
   /** Log ids that the journal holds. */
   logIds(): readonly string[];
+  /** Of the log's replica that the journal holds; null: it holds none. */
+  incarnationOf(logId: string): number | null;
   /** The open replica of a log. */
   replica(logId: string): Replica | null;
   /** Open replicas that lead. */

@@ -88,3 +88,21 @@ test("a partition that alone has lost its majority goes on with its best copy, a
     expect(await cluster.until(cluster.read(node.nodeId, "t", options))).toEqual(all);
   expect(cluster.broker(1).status().warnings).toEqual([]);
 });
+
+test("a topic that the asked survivor has not heard of goes on too", async () => {
+  const cluster = await BrokerCluster.of(5);
+  cluster.network.isolate(2);
+  const topic = { name: "t", partitions: 1, replicationFactor: 5 };
+  await cluster.until(cluster.broker(1).topics.create(topic), 60_000);
+  expect(await cluster.until(cluster.append(1, "t", ["a"]))).toMatchObject({ ok: true });
+  for (const lost of [3, 4, 5]) cluster.node(lost).crash();
+  await cluster.world.run(5_000);
+  cluster.network.heal();
+  await cluster.world.run(3_000);
+  const { names, clusterId } = cluster.node(2).broker.controller.state;
+  expect(names).toEqual([]);
+  await cluster.until(cluster.broker(2).cluster.recover(clusterId!));
+  for (const node of cluster.living) node.crash();
+  await cluster.until(Promise.all([cluster.node(1).start(), cluster.node(2).start()]), 60_000);
+  expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual(["a"]);
+});

@@ -137,6 +137,10 @@ export class ScriptedHost implements ReplicaHost {
   open(logId: string, machine: StateMachine): Promise<Replica> {
     return Promise.resolve(this.#replica(logId, machine));
   }
+  incarnationOf(logId: string): number | null {
+    return this.logIds().includes(logId) ? 1 : null;
+  }
+
   logIds(): readonly string[] {
     return [...this.logs.keys()];
   }

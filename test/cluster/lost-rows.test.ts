@@ -74,7 +74,8 @@ test("a node whose replica of the metadata was given up while it was down begins
   await cluster.topic("a");
   await cluster.world.until(victim.start());
   const successor = cluster.any.state.nodes.get(victim.nodeId)!.controllerIncarnation;
-  const current = () => victim.controller.replica.identity.incarnation === successor;
+  // Not that one itself: the node cannot tell whether a newer folder of its own has used it.
+  const current = () => victim.controller.replica.identity.incarnation > successor;
   await cluster.eventually("its successor", current, 10_000);
   await cluster.eventually("the topic", () => victim.state.topic("a") !== null, 10_000);
   await cluster.members("1 2 3");

@@ -127,7 +127,14 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       .map(({ logId }) => logId);
     const logs = { logs: this, damaged: damaged.filter((one) => one !== "controller") };
     const reconciler = new Reconciler({ world, controller, host, nodeId, ...logs });
-    const members = new MemberService({ world, controller, nodeId, reachable, recovery: 0 });
+    const members = new MemberService({
+      world,
+      journal: process.journal,
+      controller,
+      nodeId,
+      reachable,
+      recovery: 0,
+    });
     return { controller, members, planner, reconciler, peers };
   }
 

@@ -336,6 +336,7 @@ function watch(
       note(logId, machine, host.create(logId, machine, initialMembers)),
     open: async (logId, machine) => note(logId, machine, await host.open(logId, machine)),
     logIds: () => host.logIds(),
+    incarnationOf: (logId) => host.incarnationOf(logId),
     replica: (logId) => host.replica(logId),
     led: () => host.led(),
     unfit: null,

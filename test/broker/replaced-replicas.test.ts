@@ -1,0 +1,80 @@
+// Replicas that begin anew: each is one that never voted, comes up by itself, and ends with what the others have.
+
+import { expect, test } from "bun:test";
+
+// Loaded now: the broker loads it at its first use, for which virtual time does not wait.
+import "../../src/groups/machine.ts";
+import { entryKinds } from "../../src/journal/journal.ts";
+import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+const incarnations = ({ journal }: BrokerNode): number[] =>
+  [...journal.replicas()].map(({ incarnation }) => incarnation);
+
+test.each(["remember its disk", "were restarted"])(
+  "a folder that is put back a second time takes no incarnation again, when its peers %s",
+  async (peers) => {
+    const cluster = await BrokerCluster.of(3);
+    must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    const [first, second, node] = cluster.nodes;
+    node.crash();
+    const copy = node.store.copy();
+    await cluster.until(node.start());
+    for (const value of ["b", "c"]) {
+      must(await cluster.until(cluster.append(1, "t", [value])));
+      await cluster.world.run(1_000);
+      const used = Math.max(...incarnations(node));
+      node.crash();
+      if (value === "c" && peers === "were restarted") {
+        for (const peer of [first, second]) peer.crash();
+        await cluster.until(Promise.all([first.start(), second.start()]));
+      }
+      node.store = copy.copy();
+      await cluster.until(node.start(), 10_000);
+      await cluster.world.run(10_000);
+      expect(incarnations(node).map((one) => one > used)).toEqual([true, true]);
+    }
+    first.crash();
+    expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
+  },
+);
+
+test("a coordinator's replica that is asked for while its predecessor is still on the disk opens", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).groups.coordinatorOf("")));
+  const { topicId, assignments } = cluster
+    .node(1)
+    .broker.controller.state.topic("__consumer_offsets")!;
+  const [logId, node] = [`${topicId}/0`, cluster.node(3)];
+  await cluster.world.run(1_000);
+  node.crash();
+  const { controller } = cluster.node(1).broker;
+  const replica = assignments[0].find(({ nodeId }) => nodeId === 3)!;
+  must(
+    await cluster.until(
+      controller.submit({ kind: "replaceReplica", topicId, partition: 0, replica }),
+    ),
+  );
+  const successor = controller.state.nextIncarnation - 1;
+  await cluster.world.run(5_000);
+  await cluster.until(node.start().then(() => node.broker.wanted(logId, successor)));
+  await cluster.eventually(
+    "the successor",
+    () => node.host.replica(logId)?.identity.incarnation === successor,
+    5_000,
+  );
+});
+
+test("a node that joins knows a topic whose command is damaged on the only disk", async () => {
+  const cluster = await BrokerCluster.of(1);
+  const first = cluster.node(1);
+  must(await cluster.until(first.broker.topics.create({ name: "t" })));
+  await cluster.until(first.broker.close());
+  first.crash();
+  const created = first.store.entries().findLast(({ kind }) => kind === entryKinds.command)!;
+  await cluster.until(first.start());
+  expect(first.store.flip(created)).toBe(true);
+  const second = await cluster.join();
+  expect(second.broker.controller.state.names).toEqual(["t"]);
+});
