@@ -395,7 +395,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Give up the records that only lost nodes have, including acknowledged ones",
+    why: "Give up the records that only lost nodes or files have, including acknowledged ones",
   },
   clusterId: {
     flag: "cluster-id",

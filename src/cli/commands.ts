@@ -51,6 +51,7 @@ export const commands: readonly Command[] = [
       "hosts",
       "corsOrigins",
       "durability",
+      "acceptLoss",
       "config",
       "configFile",
       "stopTimeoutMs",

@@ -133,7 +133,7 @@ async function startOrExplain(
   call: Invocation,
   { address, kafka, peer, settings, log, lost }: StartContext & { readonly lost: Fault | null },
 ): Promise<RunningNode> {
-  const { data, corsOrigins, durability } = call.options;
+  const { data, corsOrigins, durability, acceptLoss } = call.options;
   const hosts = call.options.hosts.map((name) => name.toLowerCase());
   try {
     const storage = { dir: data };
@@ -146,6 +146,7 @@ async function startOrExplain(
       hosts,
       corsOrigins,
       durability,
+      acceptLoss,
       settings,
       log,
     };

@@ -6,7 +6,6 @@
 //
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
-import type { SlabPool } from "../bytes/slab.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { makeSoleVoter, standAside } from "./sole-survivor.ts";
 import { Fault } from "../errors.ts";
@@ -32,7 +31,7 @@ export interface RecoveryOrder {
 /** The host is not open yet. */
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
-  ground: { readonly journal: Journal; readonly slabs: SlabPool; readonly nodeId: number },
+  ground: { readonly journal: Journal; readonly nodeId: number },
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
@@ -41,7 +40,7 @@ export async function obeyOrder(
   for (const [logId, incarnation] of alone) {
     const replica = { nodeId: ground.nodeId, incarnation };
     const records = logId !== controllerLogId;
-    await makeSoleVoter(ground, { logId, replica, records });
+    await makeSoleVoter(ground.journal, { logId, replica, records });
   }
 }
 

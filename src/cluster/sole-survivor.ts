@@ -8,13 +8,11 @@
 // passes over. Promise: durable when it resolves; done twice it only jumps twice. Left to others: whether it may be
 // done at all.
 
-import type { SlabPool } from "../bytes/slab.ts";
-import { entryKinds, type HardState, type Journal, type LogEntry } from "../journal/journal.ts";
-import { logIndex, offset, term, type LocalReplicaId } from "../quantities.ts";
-import { writeEmptyBatch } from "../records/batch-builder.ts";
-import { batchHeaderBytes, stampBatch } from "../records/batch-layout.ts";
+import { type HardState, type Journal } from "../journal/journal.ts";
+import { logIndex, term, type LocalReplicaId } from "../quantities.ts";
 import { encodeConfiguration, nobody, soleVoter } from "../consensus/configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
+import { emptyEntry } from "../journal/lost-entries.ts";
 
 /** Far more than a cluster that lost its majority can have answered unseen. */
 export const offsetsPassedOver = 1_000_000;
@@ -29,7 +27,7 @@ export async function standAside(journal: Journal, replica: LocalReplicaId): Pro
 
 /** The host is not open yet. `records`: the log keeps records, so that its offsets jump. */
 export async function makeSoleVoter(
-  { journal, slabs }: { readonly journal: Journal; readonly slabs: SlabPool },
+  journal: Journal,
   of: { readonly logId: string; readonly replica: ReplicaIdentity; readonly records: boolean },
 ): Promise<void> {
   const { logId, replica: identity, records } = of;
@@ -45,24 +43,7 @@ export async function makeSoleVoter(
   const index = logIndex(lastIndex + (records ? 1 : 0));
   const state = soleVoter(raftIdOf(identity));
   const configuration = encodeConfiguration({ state, index, changes: [] });
-  if (!records) {
-    await journal.enqueue({ replica, hardState, configuration });
-    return;
-  }
-  const batch = slabs.allocate(batchHeaderBytes);
-  writeEmptyBatch(batch.bytes, offsetsPassedOver);
-  stampBatch(batch.bytes, 0, { baseOffset: nextOffset, leaderEpoch: at });
-  const entry: LogEntry = {
-    index,
-    term: at,
-    kind: entryKinds.data,
-    baseOffset: offset(nextOffset),
-    offsetCount: offsetsPassedOver,
-    time: lastTime,
-    maxTimestamp: -1,
-    meta: null,
-    batch,
-  };
-  await journal.enqueue({ replica, entries: [entry], hardState, configuration });
-  batch.release();
+  const jump = { index, term: at, baseOffset: nextOffset, offsetCount: offsetsPassedOver };
+  const entries = records ? [emptyEntry({ ...jump, time: lastTime })] : [];
+  await journal.enqueue({ replica, entries, hardState, configuration });
 }

@@ -1,19 +1,18 @@
 // The Worker that makes, merges and deletes segments (segment-keeper.ts), a step at a time, so that a merge can stop for a
 // flat file that waits.
 
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../assert.ts";
 import { Fault } from "../errors.ts";
 import { serveVerbs } from "./worker-port.ts";
 import { openCatalogue } from "./catalogue.ts";
-import type { FlatFile } from "./flat-source.ts";
 import { LibsqlFiles } from "./segment-file.ts";
 import { SegmentKeeper } from "./segment-keeper.ts";
 import type { Dead, LivingLog, SealJob, Sealed } from "./segments.ts";
 import type { CleanResult, LogName } from "./segments.ts";
 import type { Block } from "./block.ts";
 import type { CleanEnd, CleanJob, CleanSteps } from "./cleaning/clean-pass.ts";
+import { openFlatFile } from "./flat-file.ts";
 
 /** What a step came to. Only a pass of compaction tells something before it is done. */
 export type StepAnswer<T> = IteratorResult<CleanEnd | void, T>;
@@ -36,7 +35,7 @@ const verbs = {
       keeper = new SegmentKeeper({
         files: new LibsqlFiles(folders.segments),
         catalogue: openCatalogue(folders.catalogue),
-        openFlat: (name) => openFlat(join(folders.flat, name)),
+        openFlat: (name) => openFlatFile(join(folders.flat, name)),
       });
       return keeper.open(logs);
     }),
@@ -63,15 +62,6 @@ function opened(): SegmentKeeper {
 function step<T>(job: Iterator<CleanEnd | void, T> | null): StepAnswer<T> {
   assert(job !== null, "Cannot go on with a job: none is under way");
   return storageFaults(() => job.next());
-}
-
-function openFlat(path: string): FlatFile {
-  const fd = openSync(path, "r");
-  return {
-    bytes: fstatSync(fd).size,
-    read: (into, position) => readSync(fd, into, 0, into.length, position),
-    close: () => closeSync(fd),
-  };
 }
 
 /** Errors of the file system as Faults. */

@@ -12,7 +12,7 @@ import { batchFault, type RowHead } from "./frame.ts";
 import type { Part } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
 import type { SealJob, SealRange, SegmentDamage } from "./segments.ts";
-import { readNow } from "./frame-reader.ts";
+import { type FileReading, readNow } from "./frame-reader.ts";
 import { scanWal } from "./wal-scan.ts";
 
 /** A flat file that this thread reads at once. */
@@ -58,7 +58,8 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
   return { logs, damage, close: () => files.forEach((file) => file.close()) };
 }
 
-function eachHead(file: FlatFile, endNumber: number, take: (head: RowHead) => void): void {
+/** The heads of all frames below `endNumber` that can be read, in order. */
+export function eachHead(file: FlatFile, endNumber: number, take: (head: RowHead) => void): void {
   const { bytes } = file;
   const scan = scanWal({
     bytes,
@@ -68,7 +69,11 @@ function eachHead(file: FlatFile, endNumber: number, take: (head: RowHead) => vo
       if (item.kind === "frame") item.heads.forEach(take);
     },
   });
-  readNow(scan, ({ position, length }) => {
+  readFlat(file, scan);
+}
+
+export function readFlat<T>(file: FlatFile, reading: FileReading<T>): T {
+  return readNow(reading, ({ position, length }) => {
     const into = new Uint8Array(length);
     return into.subarray(0, file.read(into, position));
   });

@@ -39,7 +39,8 @@ export async function inPlaceOfLost(
   const entries = Array.from({ length: count }, (_, i): LogEntry => {
     const index = logIndex(lo + i);
     const firstOffset = index === lost.index ? lost.baseOffset! : nextOffset;
-    return standIn(journal, { replica, index, firstOffset, nextOffset, time });
+    const place = { index, term: journal.term(replica, index)!, baseOffset: offset(firstOffset) };
+    return emptyEntry({ ...place, offsetCount: nextOffset - firstOffset, time });
   });
   return { entries, release: () => undefined };
 }
@@ -67,23 +68,15 @@ async function whatFollows(
   return { nextOffset: nextOffset ?? end, time: lastTime };
 }
 
-function standIn(
-  journal: Journal,
-  of: {
-    readonly replica: LocalReplicaId;
-    readonly index: LogEntry["index"];
-    readonly firstOffset: number;
-    readonly nextOffset: number;
-    readonly time: number;
-  },
+/** An entry that takes its offsets and has no record. Its batch is private memory. */
+export function emptyEntry(
+  place: Pick<LogEntry, "index" | "term" | "baseOffset" | "offsetCount" | "time">,
 ): LogEntry {
-  const { replica, index, firstOffset, nextOffset, time } = of;
-  const term = journal.term(replica, index)!;
-  const offsetCount = nextOffset - firstOffset;
-  const place = { index, term, baseOffset: offset(firstOffset), offsetCount };
-  const nothing = { time, maxTimestamp: -1, meta: null };
+  const { term, baseOffset, offsetCount } = place;
+  const nothing = { maxTimestamp: -1, meta: null };
   if (offsetCount === 0) return { ...place, ...nothing, kind: entryKinds.noop, batch: null };
-  return { ...place, ...nothing, kind: entryKinds.data, batch: privateSlice(emptyBatch(of, term)) };
+  const bytes = emptyBatch({ firstOffset: baseOffset, nextOffset: baseOffset + offsetCount }, term);
+  return { ...place, ...nothing, kind: entryKinds.data, batch: privateSlice(bytes) };
 }
 
 /** The same for a lost range of a compacted log; `last` is of its last entry. */

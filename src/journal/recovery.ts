@@ -272,7 +272,7 @@ function otherFormat(name: string): Fault {
 function newestLost(name: string): Fault {
   const detail =
     `Cannot open the journal: ${name}, its newest file, is missing or has no whole checkpoint, so nobody can tell where the ` +
-    "logs ended; restore the folder from a copy; a member of a cluster rather starts without its journal/ folder, and takes " +
-    "everything from the others";
+    "logs ended. Restore the folder from a copy, or go on with what is left: rivulet start --accept-loss. A member of a " +
+    "cluster rather starts without its journal/ folder, and takes everything from the others";
   return new Fault("storage_damaged", detail, { members: { file: name } });
 }

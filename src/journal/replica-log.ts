@@ -192,6 +192,12 @@ export class ReplicaLog implements ReplicaState {
         `got ${index} at ${baseOffset}`,
     );
     this.rows.push({ ...place, kind, baseOffset, maxTimestamp: entry.maxTimestamp });
+    this.endWith(entry);
+  }
+
+  /** The entry is the last one now, wherever it lies. */
+  endWith(entry: Omit<LogEntry, "kind" | "meta" | "batch">): void {
+    const { index, baseOffset } = entry;
     if (entry.term !== this.lastTerm || this.epochs.length === 0)
       this.epochs.push({ term: entry.term, index, offset: baseOffset });
     this.lastIndex = index;

@@ -6,15 +6,7 @@
 // Promise: nothing in the folder is changed; damage is named by file, log, index and offset where an entry can be
 // named, else by file. Left to others: naming topics (log ids hold the topic's id), what to do about damage.
 
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  openSync,
-  readdirSync,
-  readSync,
-  statSync,
-} from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
 import { lockFolder, type LockOwner } from "./folder-lock.ts";
@@ -24,14 +16,16 @@ import { seedOf } from "./block.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
-import { readNow, type ByteRange, type FileReading } from "./frame-reader.ts";
 import { LogTable, nowhere as unplaced } from "./log-table.ts";
+import type { FileReading } from "./frame-reader.ts";
 import { LibsqlFiles, partSum, type SegmentFiles, type Span } from "./segment-file.ts";
 import type { SegmentDamage } from "./segments.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { firstFrameNumber, scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
+import { openFlatFile } from "./flat-file.ts";
+import { readFlat } from "./flat-source.ts";
 
 export interface VerifyReport {
   readonly dir: string;
@@ -129,6 +123,10 @@ class Verification {
     if (newest.bytes > 0)
       this.#fileDamage(walName(walNumber(newest.name)! + 1), "the newest flat file is missing");
     const used = files.filter(({ bytes }) => bytes > 0);
+    const spare = files.find(({ name }) => name > (used.at(-1)?.name ?? ""));
+    const before = spare === undefined ? 0 : walNumber(spare.name)! - 1;
+    if (before > 0 && used.at(-1)?.name !== walName(before))
+      this.#fileDamage(walName(before), "the newest flat file is missing");
     const firsts = used.map(({ name, bytes }) => this.#read(name, firstFrameNumber(bytes)));
     for (const [i, file] of used.entries()) {
       const endNumber = Math.min(Infinity, ...firsts.slice(i + 1).flatMap((first) => first ?? []));
@@ -142,15 +140,11 @@ class Verification {
   }
 
   #read<T>(name: string, reading: FileReading<T>): T {
-    const fd = openSync(join(this.#dir, name), "r");
+    const file = openFlatFile(join(this.#dir, name));
     try {
-      const { size } = fstatSync(fd);
-      return readNow(reading, ({ position, length }: ByteRange) => {
-        const bytes = new Uint8Array(Math.min(length, size - position));
-        return bytes.subarray(0, readSync(fd, bytes, 0, bytes.length, position));
-      });
+      return readFlat(file, reading);
     } finally {
-      closeSync(fd);
+      file.close();
     }
   }
 

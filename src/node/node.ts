@@ -80,6 +80,8 @@ export interface NodeOptions {
   /** "full": what is acknowledged is on the disk. "os": in the operating system's hands; only for a node that is alone.
    *  */
   readonly durability?: "full" | "os";
+  /** Go on with what is left, should the newest flat file be lost (accept-loss.ts). */
+  readonly acceptLoss?: boolean;
   /** Broker settings under Kafka's names. */
   readonly settings?: ConfigValues;
   readonly log?: Log;
@@ -158,6 +160,8 @@ async function startOnce(
   const begun: Begun = { peers: null, broker: null };
   let membership: Membership | null = null;
   try {
+    if (options.acceptLoss === true)
+      await (await import("./accept-loss.ts")).acceptLoss(opened, world, log);
     const settled = await settleMembership(opened, places, needs);
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
     membership = { ...settled, identity: known };
@@ -288,7 +292,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   tellDamage(journal, log);
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
-    await obeyOrder(order, { journal, slabs, nodeId });
+    await obeyOrder(order, { journal, nodeId });
     orderObeyed(dir, order);
   }
   if (peers !== null) await refuseEmpty(journal, identity);

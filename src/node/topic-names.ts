@@ -8,26 +8,40 @@ import { join } from "node:path";
 import { openSqlite } from "../journal/sqlite.ts";
 import { readModelFile } from "./data-folder.ts";
 
+export interface StoredTopic {
+  readonly topicId: string;
+  readonly name: string;
+  readonly partitions: number;
+}
+
 export function topicNames(dir: string): ReadonlyMap<string, string> {
+  return new Map(storedTopics(dir).map(({ topicId, name }) => [topicId, name]));
+}
+
+export function storedTopics(dir: string): readonly StoredTopic[] {
   const copy = mkdtempSync(join(tmpdir(), "rivulet-names-"));
   try {
     const file = join(copy, "state.db");
     for (const suffix of ["", "-wal"])
       if (existsSync(readModelFile(dir) + suffix))
         copyFileSync(readModelFile(dir) + suffix, file + suffix);
-    return existsSync(file) ? read(file) : new Map();
+    return existsSync(file) ? read(file) : [];
   } catch {
-    return new Map();
+    return [];
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
 }
 
-function read(file: string): ReadonlyMap<string, string> {
+function read(file: string): readonly StoredTopic[] {
   const connection = openSqlite(file, "rw");
   try {
-    const rows = connection.prepare("SELECT topic_id, name FROM topics").all([]);
-    return new Map(rows.map(([id, name]) => [String(id), String(name)]));
+    const rows = connection.prepare("SELECT topic_id, name, partition_count FROM topics").all([]);
+    return rows.map(([id, name, count]) => ({
+      topicId: String(id),
+      name: String(name),
+      partitions: Number(count),
+    }));
   } finally {
     connection.close();
   }

@@ -37,6 +37,10 @@ import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantitie
 import { systemWorld as world } from "../../src/world.ts";
 import { contentOf, entryOf, releaseAll } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
+import { openFlatFile } from "../../src/journal/flat-file.ts";
+import { flatFile } from "../../src/journal/memory-store.ts";
+import { offsetsSkipped, salvage, type SalvageParts } from "../../src/journal/salvage.ts";
+import { LibsqlFiles } from "../../src/journal/segment-file.ts";
 
 // Real files and Workers on a machine that others use too.
 setDefaultTimeout(30_000);
@@ -46,6 +50,7 @@ const slabs = createSlabPool();
 /** The flat files, whatever they lie on. */
 interface Ground {
   store(): Store;
+  readers(): Pick<SalvageParts, "files" | "openFlat">;
   names(): string[];
   read(name: string): Uint8Array;
   write(name: string, bytes: Uint8Array): void;
@@ -57,6 +62,10 @@ function folder(): Ground {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-table-"));
   return {
     store: () => folderStore({ dir, slabs }),
+    readers: () => ({
+      files: new LibsqlFiles(join(dir, "segments")),
+      openFlat: (name) => openFlatFile(join(dir, name)),
+    }),
     names: () =>
       readdirSync(dir)
         .filter((name) => walNumber(name) !== null && statSync(join(dir, name)).size > 0)
@@ -73,6 +82,10 @@ function simulated(): Ground {
   const { files } = store.disk;
   return {
     store: () => store,
+    readers: () => ({
+      files: store.segments.files,
+      openFlat: (name) => flatFile(store.disk, name),
+    }),
     names: () => [...files].flatMap(([name, { length }]) => (length > 0 ? [name] : [])).sort(),
     read: (name) => files.get(name)!.read(0, files.get(name)!.length),
     write(name, bytes) {
@@ -389,6 +402,27 @@ async function withBadState(ground: Ground, firstIndex: number): Promise<Journal
 
 for (const [kind, make] of Object.entries({ "real files": folder, "a simulated disk": simulated }))
   describe(`a log without peers, on ${kind}`, () => {
+    test("the newest flat file is missing and the loss is accepted: it goes on, far behind", async () => {
+      const ground = make();
+      await written(ground);
+      ground.remove(ground.names().at(-1)!);
+      const { disk } = ground.store();
+      const ends = await salvage({
+        world,
+        disk,
+        ...ground.readers(),
+        metadataLogId: "a/0",
+        logIds: [],
+      });
+      await disk.close();
+      expect([...ends]).toEqual([["b/0", 5]]);
+      const journal = await open(ground);
+      expect(await served(journal, a)).toEqual(all.slice(0, 5));
+      expect(journal.state(b)).toMatchObject({ nextOffset: 5 + offsetsSkipped, damage: [] });
+      await journal.close();
+      ground.end();
+    });
+
     test("a part of its newest state is bad: it is replayed from its start", async () => {
       const ground = make();
       const journal = await withBadState(ground, 1);

@@ -108,4 +108,11 @@ export const journalMutants: readonly Mutant[] = [
     replace: "",
     test: "test/journal/journal-faults.test.ts",
   },
+  {
+    id: "offsets of a lost flat file are given again",
+    file: "src/journal/salvage.ts",
+    find: "offsetCount: offsetsSkipped",
+    replace: "offsetCount: 0",
+    test: "test/journal/recovery-table.test.ts",
+  },
 ];

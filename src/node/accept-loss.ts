@@ -1,0 +1,56 @@
+// `rivulet start --accept-loss`: a node that runs alone goes on without its newest flat file (journal/salvage.ts).
+//
+// Promise: a journal that can be opened is left as it is; where each partition's records end is written to the log.
+
+import { join } from "node:path";
+import { controllerLogId } from "../cluster/controller.ts";
+import { logIdOf } from "../cluster/initial-members.ts";
+import { Fault } from "../errors.ts";
+import { openFlatFile } from "../journal/flat-file.ts";
+import { recover } from "../journal/recovery.ts";
+import { offsetsSkipped, salvage } from "../journal/salvage.ts";
+import { LibsqlFiles } from "../journal/segment-file.ts";
+import type { World } from "../world.ts";
+import { isMember, journalFolder } from "./data-folder.ts";
+import type { Log } from "./logs.ts";
+import type { Opened } from "./storage.ts";
+import { storedTopics } from "./topic-names.ts";
+
+/** Before the journal is opened. Rejects with invalid_config for a member of a cluster, and as salvage() does. */
+export async function acceptLoss(
+  { dir, identity, store: { disk } }: Opened,
+  world: World,
+  log: Log,
+): Promise<void> {
+  if (identity !== null && isMember(identity))
+    throw new Fault(
+      "invalid_config",
+      "--accept-loss is for a node that never had --peer. A member takes what it has lost from the others; if most are gone: rivulet cluster recover",
+    );
+  const fault = await recover(disk, world.monotonic()).catch((thrown: unknown) => thrown);
+  if (dir === null || !(fault instanceof Fault) || fault.code !== "storage_damaged") {
+    log.write("warn", "No flat file is lost, so --accept-loss changes nothing: leave it out");
+    return;
+  }
+  const names = new Map<string, string>();
+  for (const { topicId, name, partitions } of storedTopics(dir))
+    for (let partition = 0; partition < partitions; partition++)
+      names.set(logIdOf({ topicId, partition }), `${name}-${partition}`);
+  const folder = journalFolder(dir);
+  const ends = await salvage({
+    world,
+    disk,
+    files: new LibsqlFiles(join(folder, "segments")),
+    openFlat: (name) => openFlatFile(join(folder, name)),
+    metadataLogId: controllerLogId,
+    logIds: names.keys(),
+  });
+  for (const [logId, fromOffset] of ends) {
+    const facts = {
+      partition: names.get(logId) ?? logId,
+      fromOffset,
+      nextOffset: fromOffset + offsetsSkipped,
+    };
+    log.write("warn", "Records may be lost", facts);
+  }
+}

@@ -1,0 +1,91 @@
+// A node that runs alone has lost its newest flat file: it refuses to start, and goes on when a person accepts the loss.
+
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { offsetsSkipped } from "../../src/journal/salvage.ts";
+import { storedTopics } from "../../src/node/topic-names.ts";
+import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
+import { until } from "../journal/folder-journal.ts";
+import { verifyFolder } from "../../src/journal/verify.ts";
+
+setDefaultTimeout(90_000);
+
+const root = mkdtempSync(join(tmpdir(), "rivulet-accept-loss-"));
+const whole = join(root, "whole");
+const args = ["--config", "num.partitions=2"];
+
+async function write({ url }: NodeProcess, partition: number, body: string): Promise<number> {
+  const request = { method: "POST", headers: { "content-type": "text/plain" }, body };
+  const answer = await fetch(`${url}/v1/topics/t/partitions/${partition}/records`, request);
+  return ((await answer.json()) as { receipts: { offset: number }[] }).receipts[0].offset;
+}
+
+async function read({ url }: NodeProcess): Promise<string[]> {
+  const answer = await fetch(`${url}/v1/topics/t/partitions/0/records`);
+  return ((await answer.json()) as { records: { value: string }[] }).records.map(
+    ({ value }) => value,
+  );
+}
+
+// The first life's file is sealed in the second, which writes to wal-2.
+beforeAll(async () => {
+  await using first = await startNodeProcess({ data: whole, args });
+  await write(first, 0, "sealed");
+  await until(() => storedTopics(whole).length === 1);
+  await first.stop();
+  await using second = await startNodeProcess({ data: whole });
+  await until(() => !existsSync(join(whole, "journal", "wal-0000000001")));
+  for (const partition of [0, 1]) await write(second, partition, "newest");
+  await second.stop();
+});
+afterAll(() => rmSync(root, { recursive: true }));
+
+const newest = (journal: string): string => join(journal, "wal-0000000002");
+
+function spoilCheckpoint(journal: string): void {
+  const bytes = readFileSync(newest(journal));
+  const secondCopy = bytes.readUInt32LE(32) + bytes.readDoubleLE(40);
+  for (const copy of [0, secondCopy]) bytes[copy + 20] ^= 1;
+  writeFileSync(newest(journal), bytes);
+}
+
+function keepSegments(journal: string): void {
+  for (const name of readdirSync(journal)) if (name !== "segments") rmSync(join(journal, name));
+}
+
+test.each([
+  ["its newest flat file", (journal: string) => rmSync(newest(journal)), ["sealed"]],
+  ["all files but its segments", keepSegments, ["sealed"]],
+  ["its newest checkpoint", spoilCheckpoint, ["sealed", "newest"]],
+])(
+  "a node that has lost %s keeps the rest, and gives no offset twice",
+  async (name, lose, left) => {
+    const data = join(root, name);
+    cpSync(whole, data, { recursive: true });
+    lose(join(data, "journal"));
+    expect(verifyFolder(data)).toMatchObject({ damage: [{ index: null }] });
+    expect(await startNodeProcess({ data }).then((node) => node.stop(), String)).toContain(
+      "--accept-loss",
+    );
+    await using node = await startNodeProcess({ data, args: ["--accept-loss"] });
+    expect(await write(node, 0, "after")).toBe(left.length + offsetsSkipped);
+    expect(await write(node, 1, "after")).toBe(left.length - 1 + offsetsSkipped);
+    expect(node.output()).toContain(`"partition":"t-0","fromOffset":${left.length}`);
+    await node.killHard();
+    // Said once too often it changes nothing.
+    await using again = await startNodeProcess({ data, args: ["--accept-loss"] });
+    expect(await write(again, 0, "again")).toBe(left.length + offsetsSkipped + 1);
+    expect(await read(again)).toEqual([...left, "after", "again"]);
+    expect(await (await fetch(`${again.url}/readyz`)).json()).toMatchObject({ warnings: [] });
+  },
+);
