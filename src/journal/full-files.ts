@@ -66,6 +66,8 @@ export class FullFiles {
           if (part?.file === file.number) state.parts[i] = null;
         });
     }
+    // What lies below a start that is not durable yet was left out, and would be missed after a crash.
+    await this.#parts.writer.syncStarts();
     await wal.remove([file]);
     this.sealed++;
   }

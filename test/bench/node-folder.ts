@@ -84,3 +84,17 @@ export function failOnRefusals(result: LoadResult): void {
   const refused = refusals(result);
   if (refused !== "") throw new Error(`The node refused posts: ${refused}`);
 }
+
+/** One record into each partition, so that none has an empty log. */
+export async function writeToEach(
+  url: string,
+  { name, partitions }: { readonly name: string; readonly partitions: number },
+): Promise<void> {
+  const records = Array.from({ length: partitions }, (_, partition) => ({ partition, value: "x" }));
+  const response = await fetch(`${url}${pathOf(name)}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ records }),
+  });
+  if (response.status !== 200) throw new Error(`Cannot write: ${await response.text()}`);
+}

@@ -3,7 +3,7 @@
 
 import type { NodeProcess } from "../durability/node-process.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
-import { createTopic, fill, inFolder, startEcho, timedStart } from "./node-folder.ts";
+import { createTopic, fill, inFolder, startEcho, timedStart, writeToEach } from "./node-folder.ts";
 import { allocatedBytes, usageOf } from "./process-usage.ts";
 import { quantile, type BenchReport, type BenchRow } from "./report.ts";
 
@@ -59,7 +59,7 @@ function folders({ gigabytes, partitions }: StartSizes): readonly Folder[] {
       what: `${partitions} partitions`,
       async prepare(url) {
         await createTopic(url, { name: "many", partitions });
-        await writeToEach(url, partitions);
+        await writeToEach(url, { name: "many", partitions });
       },
     },
     {
@@ -71,17 +71,6 @@ function folders({ gigabytes, partitions }: StartSizes): readonly Folder[] {
       },
     },
   ];
-}
-
-/** One record into each partition, so that none has an empty log. */
-async function writeToEach(url: string, partitions: number): Promise<void> {
-  const records = Array.from({ length: partitions }, (_, partition) => ({ partition, value: "x" }));
-  const response = await fetch(`${url}/v1/topics/many/records`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ records }),
-  });
-  if (response.status !== 200) throw new Error(`Cannot write: ${await response.text()}`);
 }
 
 interface Repeat {

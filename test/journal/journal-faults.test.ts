@@ -425,3 +425,18 @@ test("segments of a deleted log go, also when the first try finds the disk full"
   expect(await segmentsLater()).toBe(0);
   await journal.close();
 });
+
+test("a flat file stays until the log start that lets it go is durable", async () => {
+  const one = await rig(null, { fileRowsMax: 3 });
+  const { journal, store, world } = one;
+  const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
+  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
+  await journal.enqueue({ replica, hardState: { term: term(1), vote: 1, commit: logIndex(3) } });
+  store.disk.append = () => new Promise(() => undefined);
+  void journal.trim(replica, { index: logIndex(4), prevTerm: term(1), offset: offset(3) });
+  world.advance(5_000);
+  await settle();
+  const again = await rig(store.crash("power"));
+  expect(await read(again, replica, 1, 4)).toEqual([1, 2, 3]);
+  await again.journal.close();
+});

@@ -115,4 +115,33 @@ export const journalMutants: readonly Mutant[] = [
     replace: "offsetCount: 0",
     test: "test/journal/recovery-table.test.ts",
   },
+  {
+    id: "a disk that is full while a file begins stops the journal for good",
+    file: "src/journal/writer.ts",
+    find: "      this.#stop(asFault(error));\n    }\n    return true;",
+    replace: "      this.#fail(asFault(error));\n    }\n    return true;",
+    test: "test/journal/promises.test.ts",
+  },
+  {
+    id: "damage spreads to the entries behind it",
+    file: "src/journal/flat-source.ts",
+    find: "if (problem === null) builder",
+    replace: "if (problem === null && this.#damage.length === 0) builder",
+    test: "test/journal/promises.test.ts",
+  },
+  {
+    id: "a segment that the catalogue does not know is deleted",
+    file: "src/journal/segment-keeper.ts",
+    find: "for (const log of logs) this.#deaths.died(log);",
+    replace:
+      "for (const log of logs) this.#deaths.died(log);\nthis.#files.remove(found.filter((name) => !inCatalogue.has(name)));",
+    test: "test/journal/segments.test.ts",
+  },
+  {
+    id: "a flat file goes before its row is durable",
+    file: "src/journal/full-files.ts",
+    find: "await this.#parts.writer.syncStarts();",
+    replace: "",
+    test: "test/journal/journal-faults.test.ts",
+  },
 ];

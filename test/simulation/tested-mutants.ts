@@ -300,4 +300,18 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     replace: "if (isLed) partitions.push(...",
     test: "test/broker/recovery.test.ts",
   },
+  {
+    id: "producer ids can be guessed",
+    file: "src/broker/producer-ids.ts",
+    find: "world.randomBytes(7)",
+    replace: "world.randomBytes(2)",
+    test: "test/broker/broker-edges.test.ts",
+  },
+  {
+    id: "a first node without its disk forms a second cluster",
+    file: "src/node/founding.ts",
+    find: "!this.#needs.isAlone()",
+    replace: "this.#needs.isAlone()",
+    test: "test/node/founding.test.ts",
+  },
 ];
