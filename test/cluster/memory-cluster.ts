@@ -151,7 +151,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     const held = [...this.journal.replicas()].find((one) => one.logId === logId);
     this.crash();
     const [entry] = this.#commandsOf(held?.replica);
-    return entry !== undefined && this.store.flip(entry);
+    return entry !== undefined && entry.withCheckpoint !== true && this.store.flip(entry);
   }
 
   /** The process ends, and with it the newest `rows` commands of the group and whatever was written after them, as if

@@ -34,6 +34,8 @@ export interface StoredEntry {
   readonly baseOffset: number;
   /** An entry without a batch stands in heads alone, which exist twice: it is harmed with the rest of its flush. */
   readonly batchBytes: number;
+  /** Its flush is a file's first: without that the journal does not open. */
+  readonly withCheckpoint?: boolean;
 }
 
 /** One copy of an entry. */
@@ -140,9 +142,18 @@ export class SimulatedStore implements Store {
       this.#frames(name).flatMap(({ heads, ...frame }) =>
         heads.filter(isEntry).map((head) => {
           const { log, index, baseOffset, batchPosition, batchBytes } = head;
+          const kind = entryKindOf(head.kind)!;
           const places = batchBytes > 0 ? [batchPosition + (batchBytes >> 1)] : bothCopies(frame);
           const flip = () => places.forEach((place) => this.disk.flip(name, place));
-          return { log, index, baseOffset, batchBytes, kind: entryKindOf(head.kind)!, flip };
+          return {
+            log,
+            index,
+            baseOffset,
+            batchBytes,
+            kind,
+            withCheckpoint: frame.position === 0,
+            flip,
+          };
         }),
       ),
     );
