@@ -134,7 +134,8 @@ export class Applier {
     const { journal, replica, machine, onLogStart } = this.#parts;
     const generation = this.#generation;
     const { snapshotIndex: index, logStart } = journal.state(replica);
-    if (index === 0) return this.#restoredTo(logIndex(logStart.index - 1));
+    // A compacted log lacks a state only after an accepted loss (journal/salvage.ts).
+    if (index === 0) return this.#restoredTo(logIndex(firstWholeIndex(journal.state(replica)) - 1));
     let start = logStart;
     const sink = machine.restore(index);
     for (let number = 0, last = false; !last; number += 1) {

@@ -17,7 +17,7 @@ import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.t
 import type { Disk } from "./disk.ts";
 import { eachHead, flatSources, readFlat, type FlatFile } from "./flat-source.ts";
 import type { LogRow, RowHead } from "./frame.ts";
-import type { LogEntry } from "./journal.ts";
+import { firstWholeIndex, isCleaned, type LogEntry } from "./journal.ts";
 import { LogTable } from "./log-table.ts";
 import { emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
@@ -182,20 +182,23 @@ function addLog(table: LogTable, number: number, logId: string): ReplicaLog {
 }
 
 function extend(log: ReplicaLog, entry: LogEntry): void {
-  const { index, baseOffset } = entry;
-  if (index <= log.lastIndex) return;
+  const { baseOffset, offsetCount, firstIndex: index = entry.index } = entry;
   if (log.lastIndex === 0 && index > 1)
     log.reset({ index, prevTerm: entry.term, offset: baseOffset });
-  log.endWith(entry);
+  log.endWith({ ...entry, index });
+  if (!isCleaned(entry)) return;
+  log.lastIndex = entry.index;
+  log.cleaned = { ...log.cleaned, index: entry.index, offset: baseOffset + offsetCount };
 }
 
 /** Null: a part is lost, or the log does not reach from there to its end. */
 function wholeState(
-  { replica, logId, logStart, lastIndex }: ReplicaLog,
+  log: ReplicaLog,
   index: number,
   { files, catalogue }: { readonly files: SegmentFiles; readonly catalogue: Catalogue },
 ): StoredState | null {
-  if (index < logStart.index - 1 || index > lastIndex) return null;
+  const { replica, logId, lastIndex } = log;
+  if (index < firstWholeIndex(log) - 1 || index > lastIndex) return null;
   const whole = new Set<number>();
   let count = -1;
   for (const { file, span } of catalogue.stateFiles(replica, index))

@@ -17,6 +17,8 @@ import { storedTopics } from "../../src/node/topic-names.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { until } from "../journal/folder-journal.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
+import { Database } from "bun:sqlite";
+import { connect } from "../../edge/client/client.ts";
 
 setDefaultTimeout(90_000);
 
@@ -89,3 +91,26 @@ test.each([
     expect(await (await fetch(`${again.url}/readyz`)).json()).toMatchObject({ warnings: [] });
   },
 );
+
+test("a compacted topic goes on, and is compacted on, though its saved state is lost too", async () => {
+  const data = join(root, "compacted");
+  const cleaning = ["--config", "log.cleaner.backoff.ms=50"];
+  const overwrite = async (node: NodeProcess, key: string, left: readonly string[]) => {
+    for (const value of ["old", key]) await connect(node.url).send("t", { key, value });
+    while ((await read(node)).includes("old")) await Bun.sleep(20);
+    expect(await read(node)).toEqual([...left, key]);
+  };
+  await using first = await startNodeProcess({ data, args: cleaning });
+  const configs = { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0" };
+  await connect(first.url).admin.createTopic("t", { configs });
+  await overwrite(first, "a", []);
+  await first.stop();
+  keepSegments(join(data, "journal"));
+  const segments = join(data, "journal", "segments");
+  for (const name of readdirSync(segments)) {
+    using segment = new Database(join(segments, name));
+    segment.run("DELETE FROM state");
+  }
+  await using second = await startNodeProcess({ data, args: [...cleaning, "--accept-loss"] });
+  await overwrite(second, "b", ["a"]);
+});
