@@ -11,6 +11,7 @@ import { settle } from "../world/real-time.ts";
 import { StillWorld, type VirtualWorld } from "../world/virtual-world.ts";
 import { contentOf, entryOf, releaseAll, type EntryPlan } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
+import { CannotOpen } from "../../src/journal/segment-file.ts";
 
 interface Rig {
   readonly world: VirtualWorld;
@@ -408,17 +409,13 @@ test("entries that are sealed while segments are asked for an age are not passed
 });
 
 test("segments of a deleted log go, also when the first try finds the disk full", async () => {
-  const one = await rig(null, { fileRowsMax: 3 });
-  const { journal, store, world } = one;
-  const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
+  const { journal, store, world, replica } = await withFullFile();
   const segmentsLater = async (): Promise<number> => {
     await settle();
     world.advance(5_000);
     await settle();
     return store.segments.files.list().length;
   };
-  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
-  await journal.enqueue({ replica, hardState: { term: term(1), vote: 1, commit: logIndex(3) } });
   expect(await segmentsLater()).toBe(1);
   store.segments.failNext("drop", "storage_full");
   await journal.drop(replica);
@@ -427,11 +424,8 @@ test("segments of a deleted log go, also when the first try finds the disk full"
 });
 
 test("a flat file stays until the log start that lets it go is durable", async () => {
-  const one = await rig(null, { fileRowsMax: 3 });
-  const { journal, store, world } = one;
-  const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
-  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
-  await journal.enqueue({ replica, hardState: { term: term(1), vote: 1, commit: logIndex(3) } });
+  const { journal, store, world, replica } = await withFullFile();
+  await settle();
   store.disk.append = () => new Promise(() => undefined);
   void journal.trim(replica, { index: logIndex(4), prevTerm: term(1), offset: offset(3) });
   world.advance(5_000);
@@ -439,4 +433,45 @@ test("a flat file stays until the log start that lets it go is durable", async (
   const again = await rig(store.crash("power"));
   expect(await read(again, replica, 1, 4)).toEqual([1, 2, 3]);
   await again.journal.close();
+});
+
+/** Three committed entries in a flat file that is full, and not sealed yet. */
+async function withFullFile(): Promise<Rig & { readonly replica: LocalReplicaId }> {
+  const one = await rig(null, { fileRowsMax: 3, cacheBytesMax: 0 });
+  const replica = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
+  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
+  await one.journal.enqueue({
+    replica,
+    hardState: { term: term(1), vote: 1, commit: logIndex(3) },
+  });
+  return { ...one, replica };
+}
+
+test("sealing leaves out the damaged entry alone; a segment that cannot be opened adds no damage", async () => {
+  const one = await withFullFile();
+  const { journal, store, world, replica } = one;
+  store.flip({ log: replica, index: 1 });
+  world.advance(5_000);
+  await settle();
+  expect(await read(one, replica, 2, 4)).toEqual([2, 3]);
+  store.segments.files.open = () => {
+    throw new CannotOpen("storage_failed", "No descriptor is left");
+  };
+  expect((await faultOf(read(one, replica, 2))).code).toBe("storage_failed");
+  expect(journal.state(replica).damage).toMatchObject([{ index: 1, lastIndex: 1 }]);
+  await journal.close();
+});
+
+test("a disk that is full while the next file begins stops the journal until there is room", async () => {
+  const one = await rig(null, { fileRowsMax: 3 });
+  const { journal, store, world } = one;
+  const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
+  store.disk.failNext("create", "storage_full");
+  await write(one, replica, [planAt(1), planAt(2), planAt(3)]);
+  await settle();
+  expect(journal.healthState).toBe("full");
+  world.advance(1_000);
+  await settle();
+  expect(journal.healthState).toBe("ok");
+  await journal.close();
 });

@@ -92,14 +92,16 @@ test.each([
   },
 );
 
+/** Writes the key twice, and waits until compaction has removed the first record. */
+async function overwrite(node: NodeProcess, key: string, left: readonly string[]): Promise<void> {
+  for (const value of ["old", key]) await connect(node.url).send("t", { key, value });
+  while ((await read(node)).includes("old")) await Bun.sleep(20);
+  expect(await read(node)).toEqual([...left, key]);
+}
+
 test("a compacted topic goes on, and is compacted on, though its saved state is lost too", async () => {
   const data = join(root, "compacted");
   const cleaning = ["--config", "log.cleaner.backoff.ms=50"];
-  const overwrite = async (node: NodeProcess, key: string, left: readonly string[]) => {
-    for (const value of ["old", key]) await connect(node.url).send("t", { key, value });
-    while ((await read(node)).includes("old")) await Bun.sleep(20);
-    expect(await read(node)).toEqual([...left, key]);
-  };
   await using first = await startNodeProcess({ data, args: cleaning });
   const configs = { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0" };
   await connect(first.url).admin.createTopic("t", { configs });

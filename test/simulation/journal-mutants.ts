@@ -85,7 +85,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/stored-blocks.ts",
     find: " || error instanceof CannotOpen",
     replace: "",
-    test: "test/journal/promises.test.ts",
+    test: "test/journal/journal-faults.test.ts",
   },
   {
     id: "segments without flat files are an empty journal",
@@ -120,14 +120,14 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/writer.ts",
     find: "      this.#stop(asFault(error));\n    }\n    return true;",
     replace: "      this.#fail(asFault(error));\n    }\n    return true;",
-    test: "test/journal/promises.test.ts",
+    test: "test/journal/journal-faults.test.ts",
   },
   {
     id: "damage spreads to the entries behind it",
     file: "src/journal/flat-source.ts",
     find: "if (problem === null) builder",
     replace: "if (problem === null && this.#damage.length === 0) builder",
-    test: "test/journal/promises.test.ts",
+    test: "test/journal/journal-faults.test.ts",
   },
   {
     id: "a segment that the catalogue does not know is deleted",
