@@ -430,7 +430,7 @@ test("a flat file stays until the log start that lets it go is durable", async (
   void journal.trim(replica, { index: logIndex(4), prevTerm: term(1), offset: offset(3) });
   world.advance(5_000);
   await settle();
-  const again = await rig(store.crash("power"));
+  const again = await rig(store.crash("process"));
   expect(await read(again, replica, 1, 4)).toEqual([1, 2, 3]);
   await again.journal.close();
 });
