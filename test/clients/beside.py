@@ -4,6 +4,7 @@ record, until its standard input ends.
 Usage: beside.py BOOTSTRAP TOPIC GROUP
 """
 
+import os
 import sys
 import threading
 
@@ -26,7 +27,8 @@ def consume(protocol):
     while not over.is_set():
         message = consumer.poll(0.1)
         if message is not None and message.error() is None:
-            print(protocol, message.value().decode(), flush=True)
+            # In one write: print() mixes the words of two threads.
+            os.write(1, protocol.encode() + b" " + message.value() + b"\n")
     consumer.close()
 
 
