@@ -14,7 +14,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import type { Codec } from "./batch-layout.ts";
 import { lz4BlockBytesMax, lz4Frames } from "./lz4-frames.ts";
 import { packBlocks, snappyBlocks } from "./snappy-blocks.ts";
-import { zstdFrames } from "./zstd-frames.ts";
+import { zstdBytesMax, zstdFrames } from "./zstd-frames.ts";
 
 /** Loaded by the first compressed batch: it costs a start 5 ms and 3 MB, and many nodes never meet one. */
 const zlib = () => process.getBuiltinModule("node:zlib");
@@ -126,6 +126,9 @@ function zstdFrame(frame: Uint8Array, bytesMax: number): Uint8Array | Refusal {
   // The decoder takes no limit of 0, and room may run out exactly at the end of a frame.
   if (bytesMax < 1) return tooLarge(bytesMax);
   try {
+    // Bun's own decoder takes no limit, and 0.4 of the CPU for a batch of 24 KB (December 2026).
+    if ("Bun" in globalThis && zstdBytesMax(frame) <= bytesMax)
+      return plain(Bun.zstdDecompressSync(frame));
     return plain(zlib().zstdDecompressSync(frame, { maxOutputLength: bytesMax }));
   } catch (thrown) {
     return refusalOfCodec(thrown, { codec: "zstd", bytesMax });

@@ -18,6 +18,8 @@ const framesMax = 16;
 
 const dictionaryBytes = [0, 1, 2, 4] as const;
 const contentSizeBytes = [0, 2, 4, 8] as const;
+const singleSegment = 0x20;
+const blockBytesMax = 128 * 1024;
 const blockType = { raw: 0, rle: 1, compressed: 2, reserved: 3 } as const;
 
 /** End (exclusive) of each frame, in order; null when the data is not a row of 1 to 16 whole frames. */
@@ -39,6 +41,15 @@ export function zstdMagic(bytes: Uint8Array, start = 0): "frame" | "skippable" |
   return (mark & skippableMask) === skippableMagic ? "skippable" : null;
 }
 
+/** What one whole frame becomes at most: the size that it names, else that of its blocks. Decoders refuse what passes it. */
+export function zstdBytesMax(frame: Uint8Array): number {
+  if (zstdMagic(frame) !== "frame") return Infinity;
+  const blocksAt = 5 + frameHeaderRest(frame[4]);
+  const sizeBytes = sizeBytesOf(frame[4]);
+  if (sizeBytes === 0) return blocksFrom(frame, blocksAt).bytesMax;
+  return littleEndian(frame, blocksAt - sizeBytes, sizeBytes) + (sizeBytes === 2 ? 256 : 0);
+}
+
 /** Infinity when the frame is cut off or none begins here. */
 function frameEnd(bytes: Uint8Array, start: number): number {
   const kind = bytes.length - start < 8 ? null : zstdMagic(bytes, start);
@@ -46,27 +57,32 @@ function frameEnd(bytes: Uint8Array, start: number): number {
   if (kind === null) return Infinity;
   const descriptor = bytes[start + 4];
   const checksumBytes = (descriptor & 0x04) === 0 ? 0 : 4;
-  return blocksEnd(bytes, start + 5 + frameHeaderRest(descriptor)) + checksumBytes;
+  return blocksFrom(bytes, start + 5 + frameHeaderRest(descriptor)).end + checksumBytes;
 }
 
 /** Bytes of the frame header behind its descriptor. */
 export function frameHeaderRest(descriptor: number): number {
-  const singleSegment = (descriptor & 0x20) !== 0;
-  const sizeFlag = descriptor >>> 6;
-  // A single segment has no window byte, and says its size in one byte when the flag is 0.
-  const sizeBytes = singleSegment && sizeFlag === 0 ? 1 : contentSizeBytes[sizeFlag];
-  return (singleSegment ? 0 : 1) + dictionaryBytes[descriptor & 0x03] + sizeBytes;
+  const windowBytes = (descriptor & singleSegment) === 0 ? 1 : 0;
+  return windowBytes + dictionaryBytes[descriptor & 0x03] + sizeBytesOf(descriptor);
 }
 
-function blocksEnd(bytes: Uint8Array, start: number): number {
+/** A single segment always says its size: in one byte when the flag is 0. */
+function sizeBytesOf(descriptor: number): number {
+  return Math.max(contentSizeBytes[descriptor >>> 6], (descriptor & singleSegment) === 0 ? 0 : 1);
+}
+
+/** Where they end, and what they become at most. */
+function blocksFrom(bytes: Uint8Array, start: number) {
+  let bytesMax = 0;
   for (let at = start; at + 3 <= bytes.length;) {
     const head = littleEndian(bytes, at, 3);
     const type = (head >>> 1) & 3;
-    if (type === blockType.reserved) return Infinity;
+    if (type === blockType.reserved) break;
     at += 3 + (type === blockType.rle ? 1 : head >>> 3);
-    if ((head & 1) === 1) return at;
+    bytesMax += type === blockType.compressed ? blockBytesMax : head >>> 3;
+    if ((head & 1) === 1) return { end: at, bytesMax };
   }
-  return Infinity;
+  return { end: Infinity, bytesMax: Infinity };
 }
 
 function littleEndian(bytes: Uint8Array, at: number, length: number): number {

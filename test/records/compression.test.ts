@@ -135,3 +135,16 @@ describe("zstdFrames()", () => {
     expect(zstdDecompressSync(frame.subarray(0, frame.length - 3)).length).toBeLessThan(300_000);
   });
 });
+
+test("a zstd bomb is refused that names no size, or one that is too small", () => {
+  const zeros = new Uint8Array(8 * MiB);
+  const unnamed = zstdCompressSync(zeros, { params: { [constants.ZSTD_c_contentSizeFlag]: 0 } });
+  expect(decompress("zstd", unnamed, MiB)).toMatchObject({ code: "message_too_large" });
+  for (const size of [0, 1_000]) {
+    const lying = zstdCompressSync(zeros);
+    // Behind magic, descriptor and window.
+    expect(lying.readUint32LE(6)).toBe(zeros.length);
+    lying.writeUint32LE(size, 6);
+    expect(decompress("zstd", lying, MiB)).toHaveProperty("ok", false);
+  }
+});
