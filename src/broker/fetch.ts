@@ -24,6 +24,8 @@ import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
+const largeReadBytes = 256 * 1024;
+
 export interface FetchCounters {
   requests: number;
   bytes: number;
@@ -144,7 +146,7 @@ class PendingFetch {
   /** Reads on from each position in order until there is enough or nothing more. A read may end early (a file ends,
    *  the cache ends): each position goes on until one brings nothing. What the cache has is read without an await. */
   async fill(): Promise<void> {
-    const { maxBytes } = this.#request;
+    const { minBytes, maxBytes } = this.#request;
     for (const position of this.#positions) {
       if (this.bytes >= maxBytes) return;
       let more = !position.asked || position.behind;
@@ -152,7 +154,10 @@ class PendingFetch {
         const reading = position.read(maxBytes - this.bytes, first);
         const read = reading instanceof Promise ? await reading : reading;
         this.bytes += read;
-        more = read > 0 && this.bytes < maxBytes && position.behind;
+        // The little that still fits behind a large read would cost another trip to the disk, for a whole entry.
+        const left = Math.min(maxBytes - this.bytes, position.room);
+        const isNearlyFull = read >= Math.max(largeReadBytes, left) && this.bytes >= minBytes;
+        more = read > 0 && this.bytes < maxBytes && !isNearlyFull && position.behind;
       }
     }
   }
@@ -188,7 +193,8 @@ class Position {
   readonly #asked: FetchPosition;
   readonly #request: FetchRequest;
   #next: number;
-  #room: number;
+  /** Bytes that it may still take. */
+  room: number;
   readonly #batches: Uint8Array[] = [];
   readonly #reads: FetchedBatches[] = [];
 
@@ -196,7 +202,7 @@ class Position {
     this.#asked = asked;
     this.#request = request;
     this.#next = asked.offset;
-    this.#room = asked.maxBytes;
+    this.room = asked.maxBytes;
     this.log = topic?.log(asked.partition) ?? null;
     if (topic === null) this.refusal = unknownTopic(asked.topic);
     else if (this.log === null) this.refusal = unknownPartition(asked.topic, asked.partition);
@@ -217,7 +223,7 @@ class Position {
     const { log } = this;
     if (log === null || this.refusal !== null || this.full) return 0;
     this.asked = true;
-    const room = Math.min(budget, this.#room);
+    const room = Math.min(budget, this.room);
     const admitted = log.admits(this.#request.where);
     const read =
       admitted === null
@@ -284,7 +290,7 @@ class Position {
     }
     // No read follows: compaction might have removed from it the marker up to which a client drops what is aborted.
     if (read.aborted !== undefined && read.aborted.length > 0) this.full = true;
-    this.#room -= taken;
+    this.room -= taken;
     if (taken > 0) this.#reads.push(read);
     else read.release();
     return taken;

@@ -12,7 +12,6 @@
 import type { Slice, SlabPool } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { int16At, int32At } from "../bytes/big-endian.ts";
-import { joinBytes } from "../bytes/join.ts";
 import { limits } from "../limits.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Crowd } from "../sockets/crowd.ts";
@@ -23,6 +22,7 @@ import type { AnswerRoom } from "./answer-room.ts";
 import { ConnectionEnd } from "./api.ts";
 import { produce } from "./apis/00-produce.ts";
 import { readHead, UnknownRequest, type Dispatcher, type Outgoing } from "./dispatcher.ts";
+import { Outbox } from "./outbox.ts";
 import type { Pressure } from "./pressure.ts";
 import { foreignProtocol } from "./foreign-protocol.ts";
 
@@ -58,8 +58,6 @@ const waitingBytesMax = 4 * 1024 * 1024;
 const lingerMs = 2_000;
 /** Length and API: what is written lies in memory that the disk's thread sees. */
 const startBytes = 6;
-/** Smaller answers are sent in one piece. */
-const joinedBytesMax = 16_384;
 
 interface Frame {
   readonly slice: Slice;
@@ -86,7 +84,7 @@ export class Connection implements ListedConnection {
   readonly #slots: Slot[] = [];
   /** All that is under way are writes. */
   #onlyWrites = true;
-  readonly #unsent: { readonly bytes: Uint8Array; readonly release: () => void }[] = [];
+  readonly #unsent = new Outbox();
   #isPaused = false;
   #isClosed = false;
   /** Nothing more is begun: the node stops. */
@@ -106,7 +104,7 @@ export class Connection implements ListedConnection {
 
   /** No request is here. */
   get isIdle(): boolean {
-    return this.#slots.length === 0 && this.#frame === null && this.#unsent.length === 0;
+    return this.#slots.length === 0 && this.#frame === null && this.#unsent.bytes === 0;
   }
 
   /** A parked request may take its time. */
@@ -144,7 +142,7 @@ export class Connection implements ListedConnection {
     this.#parts.incoming.leave(this);
     this.#frame?.slice.release();
     for (const { slice } of this.#waiting.splice(0)) slice.release();
-    for (const { release } of this.#unsent.splice(0)) release();
+    this.#unsent.clear();
     for (const { abort, answer } of this.#slots.splice(0)) {
       abort?.abort();
       if (answer !== null && answer !== "end") answer.release();
@@ -227,7 +225,7 @@ export class Connection implements ListedConnection {
       const [frame] = this.#waiting;
       if (frame === undefined || this.#isClosed || this.#isEnding || this.#isOver) return;
       // Who does not read its answers gets no further ones.
-      if (this.#unsent.length > 0) return;
+      if (this.#unsent.bytes > 0) return;
       if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
       this.#waiting.shift();
       this.#onlyWrites = frame.isWrite;
@@ -285,12 +283,13 @@ export class Connection implements ListedConnection {
 
   /** Hands over the answers that are due, in order. */
   #flush(): void {
+    if (this.#isClosed) return;
     while (!this.#isOver) {
       const slot = this.#slots[0];
       if (slot === undefined || slot.answer === null) break;
       this.#slots.shift();
       if (slot.answer === "end") this.#isOver = true;
-      else this.#queue(slot.answer);
+      else this.#unsent.add(slot.answer);
     }
     this.#send();
     // Requests that were sent ahead take turns with other connections. A write does not wait: with acks=0 its client may
@@ -301,33 +300,9 @@ export class Connection implements ListedConnection {
     if (this.#isEnding && this.isIdle) this.#wire.end();
   }
 
-  #queue(answer: Outgoing): void {
-    const { parts } = answer;
-    const release = (): void => answer.release();
-    const length = parts.reduce((sum, part) => sum + part.length, 0);
-    const pieces = parts.length > 1 && length <= joinedBytesMax ? [joinBytes(parts)] : parts;
-    if (pieces.length === 0) return release();
-    pieces.forEach((bytes, at) =>
-      this.#unsent.push({
-        bytes,
-        release: at === pieces.length - 1 ? release : () => undefined,
-      }),
-    );
-  }
-
   #send(): void {
-    let sent = 0;
-    for (const { bytes, release } of this.#unsent) {
-      const taken = Math.max(0, this.#wire.write(bytes));
-      if (taken < bytes.length) {
-        this.#unsent[sent] = { bytes: bytes.subarray(taken), release };
-        break;
-      }
-      release();
-      sent += 1;
-    }
-    this.#unsent.splice(0, sent);
-    const left = this.#unsent.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    this.#unsent.send(this.#wire);
+    const left = this.#unsent.bytes;
     if (left > 0) return this.#parts.unsent.take(this, left);
     this.#parts.unsent.leave(this);
     if (this.#isOver) this.#close();
