@@ -12,6 +12,7 @@ export type Action =
   | "delete"
   | "alter"
   | "describe"
+  | "cluster_action"
   | "alter_configs"
   | "describe_configs"
   | "idempotent_write";

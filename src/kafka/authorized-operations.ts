@@ -11,6 +11,7 @@ const operations: readonly (readonly [Action, number, readonly Resource["type"][
   ["delete", 6, ["topic", "group"]],
   ["alter", 7, ["topic", "cluster"]],
   ["describe", 8, ["topic", "group", "cluster"]],
+  ["cluster_action", 9, ["cluster"]],
   ["describe_configs", 10, ["topic", "group", "cluster"]],
   ["alter_configs", 11, ["topic", "group", "cluster"]],
   ["idempotent_write", 12, ["cluster"]],

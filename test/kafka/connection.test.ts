@@ -75,6 +75,17 @@ describe("a connection", () => {
     for (const liar of liars) await liar[Symbol.asyncDispose]();
   }, 10_000);
 
+  test("gets one whole batch, however few bytes it allows", async () => {
+    await broker.send("tiny", { value: "x" });
+    await using client = await connect();
+    const asked = fetch("tiny", 0);
+    const answer = await client.ask({ ...asked, body: { ...asked.body, maxBytes: 0 } });
+    expect(answer).toHaveProperty(
+      "responses.0.partitions.0.records.length",
+      buildBatch("x").length,
+    );
+  });
+
   test("carries out writes behind writes in their order", async () => {
     await broker.createTopic("line");
     await using client = await connect();

@@ -28,6 +28,10 @@ test("a gateway shows one node, number 0 at the address in front, that leads eve
       controllerId: 0,
       topics: [{ name: "orders", partitions: [partition, partition] }],
     });
+    // Clients find epochs in batches and committed offsets, and ask where they end.
+    const topics = [{ topic: "orders", partitions: [{ partition: 0, leaderEpoch: 1 }] }];
+    const ends = await client.ask({ name: "OffsetForLeaderEpoch", version: 3, body: { topics } });
+    expect(ends).toMatchObject({ topics: [{ partitions: [{ errorCode: 0, endOffset: 0 }] }] });
   } finally {
     await node.stop({ graceMs: 0 });
   }

@@ -4,7 +4,13 @@ import { connect, type Socket } from "node:net";
 import { Buffer } from "node:buffer";
 import { apis } from "../../src/kafka/api-table.ts";
 import type { Api } from "../../src/kafka/api.ts";
-import { compileDecoder, compileEncoder } from "../../src/schema/compiler.ts";
+import {
+  compileDecoder,
+  compileEncoder,
+  type Decode,
+  type Encode,
+} from "../../src/schema/compiler.ts";
+import type { Fields } from "../../src/schema/field.ts";
 import { WireReader } from "../../src/schema/wire-reader.ts";
 import { WireWriter } from "../../src/schema/wire-writer.ts";
 
@@ -22,6 +28,23 @@ export function apiNamed(name: string): Api {
   return found;
 }
 
+const codecs = new Map<
+  string,
+  { readonly encode: Encode<Fields>; readonly decode: Decode<Fields> }
+>();
+
+/** Of requests and of answers; compiled once, for benches ask through this client. */
+function codecOf({ name, flexible, request, response }: Api, version: number) {
+  const of = { version, isFlexible: version >= flexible };
+  const key = `${name} ${version}`;
+  const codec = codecs.get(key) ?? {
+    encode: compileEncoder(request, of),
+    decode: compileDecoder(response, of),
+  };
+  codecs.set(key, codec);
+  return codec;
+}
+
 /** A whole request, length included. */
 export function requestBytes({ name, version, body, correlationId = 1 }: Asked): Buffer {
   const api = apiNamed(name);
@@ -32,7 +55,7 @@ export function requestBytes({ name, version, body, correlationId = 1 }: Asked):
   writer.int32(correlationId);
   writer.string("test", false);
   if (isFlexible) writer.int8(0);
-  compileEncoder(api.request, { version, isFlexible })(writer, body);
+  codecOf(api, version).encode(writer, body);
   return framed(Buffer.concat(writer.take()));
 }
 
@@ -119,7 +142,7 @@ export function answerOf({ name, version }: Asked, frame: Buffer): Record<string
   const reader = new WireReader(frame);
   const correlationId = reader.int32();
   if (isFlexible && name !== "ApiVersions") reader.skipTags();
-  const answer = compileDecoder(api.response, { version, isFlexible })(reader);
+  const answer = codecOf(api, version).decode(reader);
   if (reader.left !== 0) throw new Error(`${reader.left} bytes are left behind the answer`);
   return { correlationId, ...answer };
 }

@@ -206,7 +206,8 @@ async function read(
     positions,
     isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
-    maxBytes: limit.maxBytes,
+    // One whole batch comes in any case (KIP-74).
+    maxBytes: Math.max(1, limit.maxBytes),
     maxWaitMs,
     signal,
   };
@@ -240,11 +241,16 @@ async function readOrWait(asked: Asked, { services, answerRoom }: Call) {
   } finally {
     room.release();
   }
-  return await services.records.fetch({
-    ...asked,
-    maxBytes: Math.min(asked.maxBytes, limits.messageBytesMax),
-  });
+  const waiting = { ...asked, maxBytes: Math.min(asked.maxBytes, limits.messageBytesMax) };
+  const waited = await services.records.fetch(waiting);
+  if (!("ok" in waited) || waited.code !== "overloaded") return waited;
+  // Too many wait already. A consumer that is refused asks again at once: this one hears of new records a little later.
+  const pauseMs = Math.min(asked.maxWaitMs, crowdedWaitMs);
+  await new Promise<void>((resolve) => void services.world.setTimer(pauseMs, resolve));
+  return await services.records.fetch({ ...waiting, maxWaitMs: 0 });
 }
+
+const crowdedWaitMs = 500;
 
 type Asked = Parameters<Call["services"]["records"]["fetch"]>[0];
 
