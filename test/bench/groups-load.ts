@@ -77,6 +77,28 @@ export async function fill(
   await Promise.all(Array.from({ length: 16 }, work));
 }
 
+/** So many groups of so many members each, who join and say no more: they last for a session, 45 s. */
+export async function joinMany(
+  address: string,
+  of: { readonly topic: string; readonly members: number; readonly groups: number },
+): Promise<void> {
+  const joins = {
+    rebalanceTimeoutMs: 60_000,
+    subscribedTopicNames: [of.topic],
+    topicPartitions: [],
+  };
+  let next = 0;
+  const work = async (): Promise<void> => {
+    await using client = await WireClient.connect(address);
+    for (let n = next++; n < of.groups * of.members; n = next++) {
+      const body = { ...joins, groupId: `many-${n % of.groups}`, memberId: `member-${n}` };
+      const { errorCode } = await client.ask({ name: "ConsumerGroupHeartbeat", version: 1, body });
+      if (errorCode !== 0) throw new Error(`Member ${n} was refused: error ${String(errorCode)}`);
+    }
+  };
+  await Promise.all(Array.from({ length: 256 }, work));
+}
+
 interface Answer {
   readonly errorCode: number;
   readonly memberEpoch: number;

@@ -1,35 +1,28 @@
 // The Kafka door beside Apache Kafka itself: the same clients, the same records, in turn, on the same machine.
 //
-//   bun run bench -- --only kafka [--rounds N] [--rows PATTERN]
+//   bun run bench -- --only kafka [--rounds N] [--rows PATTERN] [--nodes 3] [--ceiling]
 //
-// Writing is done by Kafka's own ProducerPerformance, reading by librdkafka through Python, single records and idle consumers
+// --ceiling: also a node that does not wait for the disk, as Kafka does not.
+//
+// Writing is done by Kafka's own ProducerPerformance and by kcat, reading by librdkafka through Python, single records and idle consumers
 // by a client of a few lines. Rivulet is as it ships, with fsync before each answer; Kafka as it ships, which leaves that to the
 // system. What a server used is read from the kernel, so that a busy machine or a slow client blurs it least. Needs Java and
 // Maven; without Python the rows of reading are left out.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
-import { hasKafka, kafkaClasses, kafkaVersion, startKafka } from "../clients/apache-kafka.ts";
+import { connectionsMax } from "../../src/sockets/connections-max.ts";
+import { hasKafka, kafkaClasses } from "../clients/apache-kafka.ts";
 import { pythonWith } from "../clients/python.ts";
-import { startNodeProcess } from "../durability/node-process.ts";
-import { WireClient } from "../kafka/wire-client.ts";
 import { echo, idle, type Latency } from "./kafka-load.ts";
-import { usageOf } from "./process-usage.ts";
+import { kafkaServer, makeTopic, rivuletServer, used, type Server } from "./kafka-servers.ts";
+import { rawDiskRows } from "./raw-disk.ts";
 import { openReport, quantile, type BenchRow } from "./report.ts";
 
 const report = openReport("kafka");
 const rounds = report.smoke ? 1 : Number(report.flag("rounds") ?? 3);
 const chosen = new RegExp(report.flag("rows") ?? ".");
-
-interface Server {
-  readonly name: string;
-  readonly address: string;
-  readonly pid: number;
-  readonly startMs: number;
-  stop(): Promise<unknown>;
-}
+const nodes = Number(report.flag("nodes") ?? 1);
 
 /** One measurement; figures by column. */
 type Figures = Readonly<Record<string, number>>;
@@ -50,38 +43,22 @@ const found = {
 };
 let topics = 0;
 
-async function makeTopic({ address }: Server, partitions: number): Promise<string> {
-  const name = `bench-${++topics}`;
-  await using client = await WireClient.connect(address);
-  const topic = {
-    name,
-    numPartitions: partitions,
-    replicationFactor: 1,
-    assignments: [],
-    configs: [],
-  };
-  const asked = { name: "CreateTopics", version: 7, body: { topics: [topic], timeoutMs: 30_000 } };
-  const { topics: told } = await client.ask(asked);
-  const [{ errorCode }] = told as readonly { readonly errorCode: number }[];
-  if (errorCode !== 0) throw new Error(`Cannot make topic ${name}: error ${errorCode}`);
-  return name;
+async function newTopic(server: Server, partitions: number) {
+  const topic = `bench-${++topics}`;
+  return { topic, leader: await makeTopic(server, topic, partitions) };
 }
 
 /** What the server used meanwhile, for so many payload bytes and records. */
 async function measured(
-  { pid }: Server,
+  server: Server,
   of: { readonly records: number; readonly bytes: number },
   work: () => Promise<Figures>,
 ): Promise<Figures> {
-  const before = usageOf(pid);
-  const figures = await work();
-  const after = usageOf(pid);
-  if (before === null || after === null) return figures;
-  const written = (after.writtenBytes ?? Number.NaN) - (before.writtenBytes ?? 0);
+  const [cpu, written] = [used(server, "cpuSeconds"), used(server, "writtenBytes")];
   return {
-    ...figures,
-    "CPU us a record": ((after.cpuSeconds - before.cpuSeconds) * 1e6) / of.records,
-    "bytes written a byte": written / of.bytes,
+    ...(await work()),
+    "CPU us a record": ((used(server, "cpuSeconds") - cpu) * 1e6) / of.records,
+    "bytes written a byte": (used(server, "writtenBytes") - written) / of.bytes,
   };
 }
 
@@ -120,26 +97,47 @@ async function write(server: Server, topic: string, writing: Writing): Promise<F
   return { "records/s": rate, "p50 ms": p50, "p99 ms": p99 };
 }
 
-const writing = (what: string, of: Writing): Measure => ({
+/** librdkafka as it ships: batches of up to 1 MB, where Java's have 16 KB. */
+async function writeByKcat({ address }: Server, topic: string, of: Writing): Promise<Figures> {
+  const line = `${randomBytes(of.size / 2).toString("hex")}\n`;
+  const stdin = Buffer.alloc(line.length * recordsOf(of), line);
+  const startedAt = performance.now();
+  const command = ["kcat", "-P", "-b", address, "-t", topic, "-X", `acks=${of.acks}`];
+  if ((await Bun.spawn(command, { stdin }).exited) !== 0) throw new Error("kcat could not write");
+  return { "records/s": (recordsOf(of) * 1_000) / (performance.now() - startedAt) };
+}
+
+/** Nothing that was written so far is in the server's memory or the system's. */
+async function evict(server: Server): Promise<void> {
+  await writeByKcat(server, (await newTopic(server, 1)).topic, large);
+  const drop = ["dd", "of={}", "oflag=nocache", "conv=notrunc,nocreat,fdatasync", "count=0"];
+  const files = ["find", server.folder, "-type", "f", "-size", "+1M"];
+  await Bun.spawn([...files, "-exec", ...drop, ";"], { stderr: "ignore" }).exited;
+}
+
+const writing = (what: string, of: Writing, by = write): Measure => ({
   what,
   run: async (server) => {
-    const topic = await makeTopic(server, of.partitions);
+    const { topic } = await newTopic(server, of.partitions);
     const records = recordsOf(of);
-    return measured(server, { records, bytes: records * of.size }, () => write(server, topic, of));
+    return measured(server, { records, bytes: records * of.size }, () => by(server, topic, of));
   },
 });
 
 const preloaded = new Map<string, string>();
 const small: Writing = { size: 100, acks: "all", partitions: 1 };
+const large: Writing = { ...small, size: 1_000 };
+const hasKcat = Bun.which("kcat") !== null;
 
 /** All of a topic, by librdkafka. */
-const reading = (what: string, of: Writing): Measure => ({
+const reading = (what: string, of: Writing, prepare?: typeof evict): Measure => ({
   what,
   run: async (server) => {
     const key = `${server.name} ${of.size}`;
-    const topic = preloaded.get(key) ?? (await makeTopic(server, 1));
+    const topic = preloaded.get(key) ?? (await newTopic(server, 1)).topic;
     if (!preloaded.has(key)) await write(server, topic, of);
     preloaded.set(key, topic);
+    await prepare?.(server);
     const records = recordsOf(of);
     return measured(server, { records, bytes: records * of.size }, async () => {
       const script = join(import.meta.dir, "kafka-read.py");
@@ -154,10 +152,10 @@ const reading = (what: string, of: Writing): Measure => ({
 const latency = (what: string, load: "at rest" | "half load"): Measure => ({
   what,
   run: async (server) => {
-    const topic = await makeTopic(server, 1);
+    const { topic, leader } = await newTopic(server, 1);
     const under = load === "at rest" ? null : halfLoad(server);
     const count = report.smoke ? 20 : 1_000;
-    const told: Latency = await echo(server.address, topic, count);
+    const told: Latency = await echo(leader, topic, count);
     await under?.stop();
     return { "p50 ms": quantile(told.ms, 0.5), "p99 ms": quantile(told.ms, 0.99) };
   },
@@ -184,38 +182,47 @@ function halfLoad({ address }: Server) {
 const idling = (what: string, consumers: number): Measure => ({
   what,
   run: async (server) => {
-    const topic = await makeTopic(server, 6);
+    const { topic } = await newTopic(server, 6);
     const seconds = report.smoke ? 1 : 10;
-    const cpu = () => usageOf(server.pid)?.cpuSeconds ?? Number.NaN;
-    const used = await idle(server.address, { topic, consumers, seconds, cpu });
-    return { "CPU % of a core": (used / seconds) * 100, "RSS MB": usageOf(server.pid)?.rssMb ?? 0 };
+    const cpu = () => used(server, "cpuSeconds");
+    const { cpuSeconds, fetches } = await idle(server.address, { topic, consumers, seconds, cpu });
+    return {
+      "fetches/s": fetches / seconds,
+      "CPU us a fetch": (cpuSeconds * 1e6) / fetches,
+      "RSS MB": used(server, "rssMb"),
+    };
   },
 });
+
+/** The Kafka port takes a quarter of the descriptors (`ulimit -n`). */
+const idleMax = Math.min(10_000, connectionsMax(0.25) - 100);
 
 const measures: readonly Measure[] = [
   writing("write 100 B, acks=all, 1 partition", small),
   writing("write 100 B, acks=all, 6 partitions", { ...small, partitions: 6 }),
   writing("write 100 B, acks=1, 1 partition", { ...small, acks: "1" }),
-  writing("write 1 KB, acks=all, 1 partition", { ...small, size: 1_000 }),
-  writing("write 1 KB, acks=all, 6 partitions", { ...small, size: 1_000, partitions: 6 }),
+  writing("write 1 KB, acks=all, 1 partition", large),
+  writing("write 1 KB, acks=all, 6 partitions", { ...large, partitions: 6 }),
   writing("write 1 KB, acks=1, 6 partitions", { size: 1_000, acks: "1", partitions: 6 }),
-  writing("write 1 KB, acks=all, lz4", { ...small, size: 1_000, codec: "lz4" }),
-  writing("write 1 KB, acks=all, zstd", { ...small, size: 1_000, codec: "zstd" }),
-  ...(typeof python === "string"
-    ? [reading("read 100 B", small), reading("read 1 KB", { ...small, size: 1_000 })]
+  writing("write 1 KB, acks=all, lz4", { ...large, codec: "lz4" }),
+  writing("write 1 KB, acks=all, zstd", { ...large, codec: "zstd" }),
+  ...(hasKcat
+    ? [
+        writing("kcat writes 100 B", small, writeByKcat),
+        writing("kcat writes 1 KB", large, writeByKcat),
+      ]
     : []),
+  ...(typeof python === "string"
+    ? [reading("read 100 B", small), reading("read 1 KB", large)]
+    : []),
+  ...(typeof python === "string" && hasKcat ? [reading("read 1 KB, cold", large, evict)] : []),
   latency("one record, written and read, at rest", "at rest"),
   latency("one record, written and read, beside 10 MB/s", "half load"),
-  idling("1,000 idle consumers", report.smoke ? 10 : 1_000),
+  // They ask one node for all partitions.
+  ...(nodes > 1 ? [] : report.smoke ? [10] : [1_000, idleMax]).map((count) =>
+    idling(`${count.toLocaleString("en")} idle consumers`, count),
+  ),
 ];
-
-async function startOurs(folder: string): Promise<Server> {
-  const address = `127.0.0.1:${await freePort("127.0.0.1")}`;
-  const startedAt = performance.now();
-  const node = await startNodeProcess({ data: folder, args: ["--kafka", address] });
-  const startMs = performance.now() - startedAt;
-  return { name: "Rivulet", address, pid: node.pid, startMs, stop: () => node.stop() };
-}
 
 /** A row a server, medians; of Rivulet also how its figures stand to Kafka's. */
 function rowsOf(what: string, runs: readonly (readonly Figures[])[]): readonly BenchRow[] {
@@ -236,7 +243,7 @@ function rowsOf(what: string, runs: readonly (readonly Figures[])[]): readonly B
   ]);
   return [
     ...servers.map(({ name }, at) => ({ load: `${what}: ${name}`, ...medians[at] })),
-    { load: "    of Kafka's", ...Object.fromEntries(ratios) },
+    { load: "    Rivulet, of Kafka's", ...Object.fromEntries(ratios) },
   ];
 }
 
@@ -244,12 +251,12 @@ if (typeof classes !== "string") {
   console.log(`left out: ${classes.why}`);
   process.exit(0);
 }
-const folder = mkdtempSync(join(tmpdir(), "rivulet-bench-"));
 const servers: Server[] = [];
 try {
-  const kafka = await startKafka(classes, join(folder, "kafka"));
-  servers.push({ name: `Kafka ${kafkaVersion}`, ...kafka, stop: () => kafka.stop() });
-  servers.push(await startOurs(join(folder, "rivulet")));
+  servers.push(await kafkaServer(classes, nodes));
+  servers.push(await rivuletServer(nodes));
+  if (process.argv.includes("--ceiling"))
+    servers.push(await rivuletServer(1, ["--durability", "os"]));
   const rows: BenchRow[] = [];
   // Once before it counts, while code is compiled.
   for (const server of servers) await measures[0].run(server);
@@ -264,12 +271,12 @@ try {
   const memory = servers.map((server) => ({
     server: server.name,
     "start ms": server.startMs,
-    "RSS MB": usageOf(server.pid)?.rssMb ?? null,
-    "peak MB": usageOf(server.pid)?.peakMb ?? null,
+    "RSS MB": used(server, "rssMb"),
+    "peak MB": used(server, "peakMb"),
   }));
   report.table("Beside Apache Kafka", rows, [`medians of ${rounds} rounds, in turn`]);
   report.table("Start, and memory at the end", memory);
+  report.table("The disk alone, synced", rawDiskRows(report.smoke ? 10 : 500));
 } finally {
-  await Promise.all(servers.map((server) => server.stop()));
-  rmSync(folder, { recursive: true, force: true });
+  for (const server of servers) await server[Symbol.asyncDispose]();
 }

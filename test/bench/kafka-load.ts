@@ -52,7 +52,7 @@ export async function echo(address: string, topic: string, count: number): Promi
 }
 
 /** Consumers that wait at the end of a topic and ask again every 500 ms, as Kafka's do: what the server uses, in seconds of
- *  CPU. */
+ *  CPU, and how many fetches it answers. */
 export async function idle(
   address: string,
   of: {
@@ -61,21 +61,24 @@ export async function idle(
     readonly seconds: number;
     readonly cpu: () => number;
   },
-): Promise<number> {
+): Promise<{ readonly cpuSeconds: number; readonly fetches: number }> {
   const asked = requestBytes(fetchOf(of.topic, 0, 500, 6));
   const clients: WireClient[] = [];
   for (let i = 0; i < of.consumers; i += 1) clients.push(await WireClient.connect(address));
   const over = new AbortController();
+  let answered = 0;
   const waiting = clients.map(async (client) => {
     while (!over.signal.aborted) {
       await client.send(asked);
-      await client.frame();
+      if ((await client.frame()) === null) throw new Error("An idle consumer was cut off");
+      answered += 1;
     }
   });
   await Bun.sleep(1_000);
   const before = of.cpu();
+  answered = 0;
   await Bun.sleep(of.seconds * 1_000);
-  const used = of.cpu() - before;
+  const used = { cpuSeconds: of.cpu() - before, fetches: answered };
   over.abort();
   await Promise.all(waiting);
   for (const client of clients) await client[Symbol.asyncDispose]();

@@ -66,14 +66,50 @@ const readyMsMax = 120_000;
 
 /** One node, fresh in `folder`, as Kafka ships it but for its place and the replicas of its own topics. */
 export async function startKafka(classes: string, folder: string): Promise<KafkaServer> {
-  const [port, controller] = [await freePort("127.0.0.1"), await freePort("127.0.0.1")];
+  return (await startKafkaNodes(classes, folder, 1))[0];
+}
+
+/** A cluster of so many, each broker and controller. */
+export async function startKafkaNodes(
+  classes: string,
+  folder: string,
+  count: number,
+): Promise<readonly KafkaServer[]> {
+  const controllers = await Promise.all(Array.from({ length: count }, () => freePort("127.0.0.1")));
+  return await Promise.all(
+    controllers.map((_, at) =>
+      startNode(classes, { folder: join(folder, `${at + 1}`), nodeId: at + 1, controllers }),
+    ),
+  );
+}
+
+interface NodePlace {
+  readonly folder: string;
+  /** From 1. */
+  readonly nodeId: number;
+  /** Ports of all nodes. */
+  readonly controllers: readonly number[];
+}
+
+async function startNode(
+  classes: string,
+  { folder, nodeId, controllers }: NodePlace,
+): Promise<KafkaServer> {
+  const [port, controller] = [await freePort("127.0.0.1"), controllers[nodeId - 1]];
   const address = `127.0.0.1:${port}`;
   mkdirSync(folder, { recursive: true });
   const config = join(folder, "server.properties");
+  const isAlone = controllers.length === 1;
   const settings = {
     "process.roles": "broker,controller",
-    "node.id": 1,
-    "controller.quorum.bootstrap.servers": `127.0.0.1:${controller}`,
+    "node.id": nodeId,
+    ...(isAlone
+      ? { "controller.quorum.bootstrap.servers": `127.0.0.1:${controller}` }
+      : {
+          "controller.quorum.voters": controllers
+            .map((one, at) => `${at + 1}@127.0.0.1:${one}`)
+            .join(),
+        }),
     listeners: `PLAINTEXT://${address},CONTROLLER://127.0.0.1:${controller}`,
     "advertised.listeners": `PLAINTEXT://${address}`,
     "controller.listener.names": "CONTROLLER",
@@ -86,7 +122,14 @@ export async function startKafka(classes: string, folder: string): Promise<Kafka
   const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`);
   writeFileSync(config, lines.join(""));
   const quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error";
-  const format = ["format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", config];
+  const format = [
+    "format",
+    ...(isAlone ? ["--standalone"] : []),
+    "-t",
+    "MkU3OEVBNTcwNTJENDM2Qg",
+    "-c",
+    config,
+  ];
   const storageTool = ["java", quiet, "-cp", classes, "kafka.tools.StorageTool"];
   const formatted = Bun.spawnSync([...storageTool, ...format]);
   if (formatted.exitCode !== 0)
@@ -108,7 +151,8 @@ export async function startKafka(classes: string, folder: string): Promise<Kafka
     pid: child.pid,
     startMs: performance.now() - startedAt,
     async stop() {
-      child.kill("SIGTERM");
+      // The last node of a cluster would wait minutes for a controller to say goodbye to.
+      child.kill("SIGKILL");
       await child.exited;
     },
   };

@@ -66,7 +66,7 @@ async function run(number: string, conf: string): Promise<Omit<SuiteRow, "test">
   const code = await child.exited;
   clearTimeout(timer);
   const text = Bun.stripANSI(out + err);
-  const skipped = /SKIPPED?\W+(.*)/i.exec(text)?.[1] ?? "";
+  const skipped = /SKIPPED *\|[^|]*\| *(.*)/.exec(text)?.[1] ?? "";
   if (code === 0) {
     // The run as a whole passes also when its only test is skipped.
     const isRun = new RegExp(`^\\| ${number}_\\w+ +\\| +PASSED`, "m").test(text);
@@ -81,7 +81,9 @@ const folder = mkdtempSync(join(tmpdir(), "librdkafka-suite-"));
 const conf = join(folder, "test.conf");
 const rows: SuiteRow[] = [];
 {
-  await using broker = await startCluster({ nodes, settings: { "num.partitions": "4" } });
+  const createsTopics = process.env["TEST_SCENARIO"] !== "noautocreate";
+  const settings = { "num.partitions": "4", "auto.create.topics.enable": String(createsTopics) };
+  await using broker = await startCluster({ nodes, settings });
   writeFileSync(
     conf,
     `metadata.broker.list=${broker.kafka}\ntest.topic.random=true\ntest.timeout.multiplier=3\n`,
