@@ -54,7 +54,7 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
     makeRoom(view) ??
     addLearners(members, target) ??
     catchUp(view) ??
-    handOver(view) ??
+    handOver(view, given.target.voters) ??
     (isEqual(members, target) ? { kind: "done" } : { kind: "change", target })
   );
 }
@@ -151,11 +151,12 @@ function catchUp({
 }
 
 /** Before a leader leaves: one that goes on voting leads on, so that nobody waits for an election. Where all wanted
- *  voters are new, they get their votes beside the leader first. */
-function handOver(view: ReconfigurationView): ReconfigurationStep | null {
+ *  voters are new, they get their votes beside the leader first. A replica that only waits for its turn to be replaced is
+ *  not among the `wanted`: it may be too damaged to lead. */
+function handOver(view: ReconfigurationView, wanted: Replicas): ReconfigurationStep | null {
   const { self, members, target, oneANode } = view;
   if (includes(target.voters, self)) return null;
-  const staying = target.voters.filter((replica) => includes(members.voters, replica));
+  const staying = wanted.filter((replica) => includes(members.voters, replica));
   const heir = heirOf(staying, view);
   if (heir !== null) return { kind: "handOver", toNode: heir };
   // The controller's voters are odd at all times: its new ones elect one of them.

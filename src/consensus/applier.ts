@@ -121,6 +121,8 @@ export class Applier {
     try {
       await this.#restoreState();
     } catch (error) {
+      // A replica that was removed meanwhile is no longer in the journal.
+      if (this.#stopped !== null) throw error;
       const { journal, replica, alone } = this.#parts;
       const whole = this.#applied === 0 && firstWholeIndex(journal.state(replica)) === 1;
       const damaged = error instanceof Fault && error.code === "storage_damaged";

@@ -53,6 +53,11 @@ const change = (voters: string, learners = "") => ({
 
 const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
   ["nothing to do", { voters: "1 2 3", target: "3 1 2" }, { kind: "done" }],
+  [
+    "a leader that leaves does not hand over to a replica that waits to be replaced",
+    { voters: "4 2 3", learners: "1 5", target: "1 5 2'" },
+    change("4 1 5 2"),
+  ],
   ["what is missing learns first", { voters: "1", target: "1 2 3" }, change("1", "2 3")],
   [
     "a learner that is behind is waited for",

@@ -301,6 +301,20 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/recovery.test.ts",
   },
   {
+    id: "a leaving leader hands over to a damaged replica",
+    file: "src/cluster/reconfiguration-step.ts",
+    find: "handOver(view, given.target.voters)",
+    replace: "handOver(view, target.voters)",
+    test: "test/cluster/reconfiguration-step.test.ts",
+  },
+  {
+    id: "a restore asks the journal for a removed replica",
+    file: "src/consensus/applier.ts",
+    find: "if (this.#stopped !== null) throw error;",
+    replace: "",
+    test: "test/consensus/applier.test.ts",
+  },
+  {
     id: "producer ids can be guessed",
     file: "src/broker/producer-ids.ts",
     find: "world.randomBytes(7)",
