@@ -77,6 +77,7 @@ class CleanPass {
   readonly #newest: OffsetMap;
   /** Base offsets of batches. */
   readonly #aborted = new Set<number>();
+  #sorted: { readonly offsets: Float64Array; next: number } | null = null;
   #end: CleanEnd;
   #dirtyOffset: number;
   #tombstoneOffset = -1;
@@ -195,15 +196,25 @@ class CleanPass {
     return baseOffset + lastOffsetDelta + 1 === this.#end.offset ? batch : null;
   }
 
-  readonly #stays = ({ key, offset, valueLength }: RecordCursor): boolean => {
+  readonly #stays = (record: RecordCursor): boolean => {
+    const { offset, keyLength, valueLength } = record;
     if (offset + 1 === this.#end.offset) return true;
-    if (key === null || offset < this.#job.start.offset) return false;
-    if (this.#newest.get(key) > offset) return false;
+    if (keyLength < 0 || offset < this.#job.start.offset || this.#hasNewer(record)) return false;
     if (valueLength >= 0) return true;
     if (offset < this.#job.expiredOffset) return false;
     if (offset < this.#dirtyOffset) this.#tombstoneOffset = offset;
     return true;
   };
+
+  /** Asked by ascending offset. Records that the table has seen need no second look-up, which would miss the CPU's cache. */
+  #hasNewer(record: RecordCursor): boolean {
+    const { offset } = record;
+    if (offset < this.#job.cleaned.dirtyOffset) return this.#newest.get(record.key!) > offset;
+    if (offset >= this.#dirtyOffset) return false;
+    const newest = (this.#sorted ??= { offsets: this.#newest.sorted(), next: 0 });
+    while (newest.offsets[newest.next] < offset) newest.next += 1;
+    return newest.offsets[newest.next] !== offset;
+  }
 
   /** The batch has records that a committed reader sees. Cleaning takes committed batches out of their transactions, so a
    *  cleaned one that is still in one was aborted, and stayed for being the last. */

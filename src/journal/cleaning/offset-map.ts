@@ -49,6 +49,11 @@ export class OffsetMap {
     return true;
   }
 
+  /** The offsets of all keys, ascending. */
+  sorted(): Float64Array {
+    return this.#offsets.filter((offset) => offset >= 0).sort();
+  }
+
   #hash(key: Uint8Array): number {
     let hash = this.#seed | 0;
     for (let i = 0; i < key.length; i++) {
