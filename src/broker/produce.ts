@@ -137,7 +137,6 @@ export class Producing {
     if (this.#shutdown.isOver) return answer(stopping());
     const topic = this.#topics.byName(name);
     if (topic === null) return answer(unknownTopic(name));
-    if (topic.isInternal) return answer(ownRecords(name));
     const log = topic.log(partition);
     if (log === null) return answer(unknownPartition(name, partition));
     if (transaction === undefined && isTransactionData(batch.bytes)) return answer(noTransaction);
@@ -168,6 +167,7 @@ export class Producing {
   ): Slice | Refusal | Promise<Slice | Refusal> {
     const topic = this.#topics.byName(name);
     if (topic === null) return unknownTopic(name);
+    if (topic.isInternal) return ownRecords(name);
     if (!topic.has(partition)) return unknownPartition(name, partition);
     const now = this.#world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);
