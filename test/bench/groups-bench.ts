@@ -69,7 +69,8 @@ async function overHttp(): Promise<void> {
 }
 
 await overHttp();
-const classes = process.argv.includes("--alone") ? { why: "--alone" } : kafkaClasses();
+const classes =
+  report.smoke || process.argv.includes("--alone") ? { why: "--alone or --smoke" } : kafkaClasses();
 if (typeof classes !== "string") console.error(`Kafka is left out: ${classes.why}`);
 await using ours = await rivuletServer();
 await using kafka = typeof classes === "string" ? await kafkaServer(classes) : null;

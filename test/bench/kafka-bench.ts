@@ -12,7 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { connectionsMax } from "../../src/sockets/connections-max.ts";
-import { hasKafka, kafkaClasses } from "../clients/apache-kafka.ts";
+import { kafkaClasses } from "../clients/apache-kafka.ts";
 import { pythonWith } from "../clients/python.ts";
 import { echo, idle, type Latency } from "./kafka-load.ts";
 import { kafkaServer, makeTopic, rivuletServer, used, type Server } from "./kafka-servers.ts";
@@ -21,7 +21,7 @@ import { openReport, quantile, type BenchRow } from "./report.ts";
 
 const report = openReport("kafka");
 const rounds = report.smoke ? 1 : Number(report.flag("rounds") ?? 3);
-const chosen = new RegExp(report.flag("rows") ?? ".");
+const chosen = new RegExp(report.smoke ? "at rest|idle" : (report.flag("rows") ?? "."));
 const nodes = Number(report.flag("nodes") ?? 1);
 
 /** One measurement; figures by column. */
@@ -32,10 +32,9 @@ interface Measure {
   run(server: Server): Promise<Figures>;
 }
 
-/** A run that shows nothing but that it runs brings no jars. */
-const classes =
-  report.smoke && !hasKafka() ? { why: "--smoke brings no jars of Kafka" } : kafkaClasses();
-const python = pythonWith("confluent-kafka==2.16.0");
+/** --smoke starts no JVM: Rivulet alone, under the loads of kafka-load.ts. */
+const classes = report.smoke ? "" : kafkaClasses();
+const python = report.smoke ? null : pythonWith("confluent-kafka==2.16.0");
 /** Checked before anything runs. */
 const found = {
   classes: typeof classes === "string" ? classes : "",
@@ -69,8 +68,7 @@ interface Writing {
   readonly codec?: string;
 }
 
-const recordsOf = ({ size }: Writing): number =>
-  Math.round((report.smoke ? 2e5 : size < 500 ? 5e7 : 1e8) / size);
+const recordsOf = ({ size }: Writing): number => Math.round((size < 500 ? 5e7 : 1e8) / size);
 
 /** Kafka's own tool tells its rate and its latencies. */
 async function write(server: Server, topic: string, writing: Writing): Promise<Figures> {
@@ -225,7 +223,7 @@ const measures: readonly Measure[] = [
 ];
 
 /** A row a server, medians; of Rivulet also how its figures stand to Kafka's. */
-function rowsOf(what: string, runs: readonly (readonly Figures[])[]): readonly BenchRow[] {
+function rowsOf(runs: readonly (readonly Figures[])[]): readonly BenchRow[] {
   const medians = runs.map((figures) =>
     Object.fromEntries(
       Object.keys(figures[0]).map((name) => [
@@ -237,13 +235,13 @@ function rowsOf(what: string, runs: readonly (readonly Figures[])[]): readonly B
       ]),
     ),
   );
-  const ratios = Object.entries(medians[1]).map(([name, value]) => [
+  const ratios = Object.entries(medians.at(1) ?? {}).map(([name, value]) => [
     name,
     value / medians[0][name],
   ]);
   return [
-    ...servers.map(({ name }, at) => ({ load: `${what}: ${name}`, ...medians[at] })),
-    { load: "    Rivulet, of Kafka's", ...Object.fromEntries(ratios) },
+    ...servers.map(({ name }, at) => ({ server: name, ...medians[at] })),
+    { server: "Rivulet, of Kafka's", ...Object.fromEntries(ratios) },
   ];
 }
 
@@ -253,20 +251,18 @@ if (typeof classes !== "string") {
 }
 const servers: Server[] = [];
 try {
-  servers.push(await kafkaServer(classes, nodes));
+  if (!report.smoke) servers.push(await kafkaServer(classes, nodes));
   servers.push(await rivuletServer(nodes));
   if (process.argv.includes("--ceiling"))
     servers.push(await rivuletServer(1, ["--durability", "os"]));
-  const rows: BenchRow[] = [];
   // Once before it counts, while code is compiled.
-  for (const server of servers) await measures[0].run(server);
+  if (!report.smoke) for (const server of servers) await measures[0].run(server);
   for (const measure of measures.filter((one) => chosen.test(one.what))) {
     const { what } = measure;
     const runs: Figures[][] = servers.map(() => []);
     for (let round = 0; round < rounds; round += 1)
       for (const [at, server] of servers.entries()) runs[at].push(await measure.run(server));
-    rows.push(...rowsOf(what, runs));
-    console.error(`  ${what}: done`);
+    report.table(`${what} (medians of ${rounds}, in turn)`, rowsOf(runs));
   }
   const memory = servers.map((server) => ({
     server: server.name,
@@ -274,7 +270,6 @@ try {
     "RSS MB": used(server, "rssMb"),
     "peak MB": used(server, "peakMb"),
   }));
-  report.table("Beside Apache Kafka", rows, [`medians of ${rounds} rounds, in turn`]);
   report.table("Start, and memory at the end", memory);
   report.table("The disk alone, synced", rawDiskRows(report.smoke ? 10 : 500));
 } finally {
