@@ -165,7 +165,8 @@ const endings: Readonly<Record<"version1" | "currentEpoch" | "previousEpoch", En
   previousEpoch: {
     Empty: ["fenced", "fenced"],
     Ongoing: ["fenced", "fenced"],
-    CompleteAbort: ["done", "invalid"],
+    // Kafka Streams starts over when it is fenced, and shuts down at invalid_txn_state (KAFKA-20785).
+    CompleteAbort: ["done", "fenced"],
     CompleteCommit: ["invalid", "done"],
   },
 };

@@ -45,7 +45,7 @@ describe("end", () => {
     [1, "CompleteCommit", [fenced, invalid, fenced, "ok"]],
     [2, "Empty", [fenced, "CompleteAbort 6", fenced, invalid]],
     [2, "Ongoing", [fenced, "PrepareAbort 6", fenced, "PrepareCommit 6"]],
-    [2, "CompleteAbort", ["ok", "CompleteAbort 6", invalid, invalid]],
+    [2, "CompleteAbort", ["ok", "CompleteAbort 6", fenced, invalid]],
     [2, "CompleteCommit", [invalid, "CompleteAbort 6", "ok", invalid]],
   ])("of version %d in %s", (version, status, wanted) => {
     const found = (["abort", "commit"] as const).flatMap((outcome) =>
@@ -157,7 +157,7 @@ test("a timeout counts from the beginning, whoever leads; the producer cannot co
   expect(trial.state?.status).toBe("Ongoing");
   trial.pass(1);
   trial.written();
-  expect(trial.end(0, "commit").answer).toMatchObject({ code: "invalid_txn_state" });
+  expect(trial.end(0, "commit").answer).toMatchObject({ code: "producer_fenced" });
   expect(trial.end(0, "abort").answer).toMatchObject(epoch(1));
 });
 
