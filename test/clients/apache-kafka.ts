@@ -28,7 +28,7 @@ export const hasKafka = (): boolean => existsSync(join(cache, "installed"));
 /** The same for other packages of Maven's: everything that they need, in this folder. */
 export function classesOf(
   folder: string,
-  of: readonly (readonly [group: string, artifact: string, version: string])[],
+  of: readonly (readonly [group: string, artifact: string, version: string, classifier?: string])[],
 ): string | { readonly why: string } {
   for (const tool of ["java", "mvn"])
     if (Bun.which(tool) === null) return { why: `${tool} is not installed` };
@@ -37,8 +37,8 @@ export function classesOf(
   if (existsSync(done)) return classes;
   mkdirSync(folder, { recursive: true });
   const dependencies = of.map(
-    ([group, artifact, version]) =>
-      `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version></dependency>`,
+    ([group, artifact, version, classifier = ""]) =>
+      `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version><classifier>${classifier}</classifier></dependency>`,
   );
   writeFileSync(
     join(folder, "pom.xml"),

@@ -6,58 +6,32 @@
 
 import { join } from "node:path";
 import { startBroker } from "../../src/testing/index.ts";
-import { classesOf } from "./apache-kafka.ts";
+import { engineOptions, javaPrograms, programClasses } from "./java-programs.ts";
 
-type Packages = Parameters<typeof classesOf>[1];
+const names = ["spark", "flink"] as const;
+type Name = (typeof names)[number];
 
 interface Engine {
-  readonly version: string;
-  readonly packages: Packages;
   readonly program: string;
   /** Its answer to a value. */
   readonly copied: (value: string) => string;
 }
 
-const engines: Readonly<Record<string, Engine>> = {
+const engines: Readonly<Record<Name, Engine>> = {
   spark: {
-    version: "4.3.0",
-    packages: [
-      ["org.apache.spark", "spark-sql_2.13", "4.3.0"],
-      ["org.apache.spark", "spark-sql-kafka-0-10_2.13", "4.3.0"],
-    ],
     program: "SparkCopy.java",
     copied: (value) => value.toUpperCase(),
   },
   flink: {
-    version: "2.2.1",
-    packages: [
-      ["org.apache.flink", "flink-streaming-java", "2.2.1"],
-      ["org.apache.flink", "flink-clients", "2.2.1"],
-      ["org.apache.flink", "flink-connector-base", "2.2.1"],
-      ["org.apache.flink", "flink-connector-kafka", "5.0.0-2.2"],
-    ],
     program: "FlinkCopy.java",
     copied: (value) => value,
   },
 };
 
-/** What both look into and Java closes by itself. */
-const opened = [
-  "lang",
-  "lang.invoke",
-  "lang.reflect",
-  "io",
-  "net",
-  "nio",
-  "util",
-  "util.concurrent",
-];
-const opens = [...opened.map((name) => `java.base/java.${name}`), "java.base/sun.nio.ch"];
-
-async function copies(name: string): Promise<boolean> {
-  const { version, packages, program, copied } = engines[name];
-  const folder = join(import.meta.dir, "../../node_modules/.cache/maven", `${name}-${version}`);
-  const classes = classesOf(folder, packages);
+async function copies(name: Name): Promise<boolean> {
+  const { program, copied } = engines[name];
+  const { version } = javaPrograms[name];
+  const classes = programClasses(name);
   if (typeof classes !== "string") {
     console.error(`skipped: ${name}: ${classes.why}`);
     return true;
@@ -69,7 +43,7 @@ async function copies(name: string): Promise<boolean> {
     values.map((value) => ({ value })),
   );
   await broker.createTopic("to");
-  const command = ["java", ...opens.map((one) => `--add-opens=${one}=ALL-UNNAMED`), "-cp", classes];
+  const command = ["java", ...engineOptions, "-cp", classes];
   const child = Bun.spawn(
     [...command, join(import.meta.dir, program), broker.kafka, "from", "to"],
     { stdout: "pipe", stderr: "pipe" },
@@ -86,7 +60,8 @@ async function copies(name: string): Promise<boolean> {
   return isSame && records.length === values.length;
 }
 
-const wanted = process.argv[2] === undefined ? Object.keys(engines) : [process.argv[2]];
+const wanted = names.filter((name) => name === (process.argv[2] ?? name));
+if (wanted.length === 0) throw new Error(`The engine must be ${names.join(" or ")}`);
 let failed = 0;
 for (const name of wanted) if (!(await copies(name))) failed += 1;
 process.exit(failed === 0 ? 0 : 1);

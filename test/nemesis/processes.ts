@@ -18,6 +18,8 @@ const readyMsMax = 60_000;
 export interface ClusterNode {
   readonly n: number;
   readonly url: string;
+  /** host:port of its Kafka door, the same after a restart. */
+  readonly kafka: string;
   readonly running: boolean;
   readonly paused: boolean;
   start(): void;
@@ -54,15 +56,18 @@ export async function startCluster(options: {
     const ip = network.ip(n);
     // In a namespace of its own any port is free; on loopback the nodes share them.
     const [http, peer] = network.canCut ? [7480, 7481] : [await freePort(ip), await freePort(ip)];
+    const kafka = `${ip}:${network.canCut ? 9092 : await freePort(ip)}`;
     const join_ = n === 1 ? [] : ["--join", nodes[0].url];
     const data = join(folder, `node-${n}`);
-    const where = `--data ${data} --http ${ip}:${http} --peer ${ip}:${peer} --kafka ${ip}:0`.split(
+    const where = `--data ${data} --http ${ip}:${http} --peer ${ip}:${peer} --kafka ${kafka}`.split(
       " ",
     );
     const safety = ["--cluster-secret-file", secret, ...(network.canCut ? ["--insecure"] : [])];
     const command = [process.execPath, join(root, "src", "main.ts"), "start"];
     const whole = network.on(n, [...command, ...where, ...safety, ...join_, ...args]);
-    nodes.push(new Node({ n, url: `http://${ip}:${http}`, command: whole, log: `${data}.log` }));
+    nodes.push(
+      new Node({ n, url: `http://${ip}:${http}`, kafka, command: whole, log: `${data}.log` }),
+    );
   }
   const untilReady = async (): Promise<void> => {
     await Promise.all(nodes.map((node) => node.untilReady()));
@@ -87,6 +92,7 @@ export async function startCluster(options: {
 class Node implements ClusterNode {
   readonly n: number;
   readonly url: string;
+  readonly kafka: string;
   paused = false;
   readonly #command: readonly string[];
   readonly #log: string;
@@ -96,11 +102,13 @@ class Node implements ClusterNode {
   constructor(of: {
     readonly n: number;
     readonly url: string;
+    readonly kafka: string;
     readonly command: readonly string[];
     readonly log: string;
   }) {
     this.n = of.n;
     this.url = of.url;
+    this.kafka = of.kafka;
     this.#command = of.command;
     this.#log = of.log;
   }
