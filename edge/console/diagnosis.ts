@@ -3,8 +3,8 @@
 // Promise: a group that is behind gets at least one finding, and each says what was measured and what helps.
 
 import { counted, duration, exact, percent, plural, rate } from "./format.ts";
-import { sum } from "./series.ts";
-import type { Group, GroupPartition, LagHistory } from "./shapes.ts";
+import { max, sum } from "./series.ts";
+import type { Group, GroupPartition, LagHistory, RecordPage } from "./shapes.ts";
 
 /** Below it a group is "live": Kafka's consumers commit every five seconds. */
 export const behindMs = 7_000;
@@ -28,7 +28,7 @@ export interface Progress extends GroupPartition {
   readonly standsStill: boolean;
 }
 
-export interface HotKey {
+interface HotKey {
   readonly key: string;
   /** Of the last records of the partition that is furthest behind. */
   readonly share: number;
@@ -78,23 +78,29 @@ export function memberName({ members }: Group, id: string): string {
   return isShared ? `${client} ${id.slice(-6)}` : client;
 }
 
-/** The findings are about the partition that is furthest behind. */
+/** The findings are about the partition that is furthest behind; `last`: a read of its last records, where one has come. */
 export function diagnose(
   group: Group,
   rows: readonly Progress[],
-  hotKey: HotKey | null,
+  last: Omit<RecordPage, "cursor"> | null,
 ): readonly Finding[] {
   const [worst] = furthestBehind(rows);
   if (worst === undefined || (worst.lagMs ?? 0) < behindMs) return [];
   const isCommitting = rows.some((row) => !row.standsStill && row.lag > 0 && row.rates?.handled);
   if (group.members.length === 0) return [isCommitting ? noMemberLately(group) : noMember(group)];
   if (worst.memberId === null) return [unassigned(group, worst)];
+  const openAt = last?.partitions.at(0)?.lastStableOffset;
+  if (openAt !== undefined && isWaitingAt(openAt, worst, last!.records))
+    return [openTransaction(openAt, worst)];
   const member = memberName(group, worst.memberId);
   if (worst.standsStill) return [standingStill(member, worst)];
   const own = rows.filter(({ memberId }) => memberId === worst.memberId);
   const isUneven = rows.length > 2 && worst.lag > group.lag / 2;
   const share = `One partition of ${rows.length} holds ${percent(worst.lag / group.lag)} of what waits`;
-  return [pace(member, own), ...(isUneven ? [uneven(share, worst, hotKey)] : [])];
+  return [
+    pace(member, own),
+    ...(isUneven ? [uneven(share, worst, hotKeyOf(last?.records ?? []))] : []),
+  ];
 }
 
 const noMember = ({ lag, lagMs }: Group): Finding => ({
@@ -118,6 +124,17 @@ const unassigned = ({ state, rebalance }: Group, { topic, partition }: Progress)
     state === "Stable"
       ? `Check that a member subscribes to ${topic}.`
       : "If the rebalance does not end, look for a member that keeps restarting.",
+});
+
+/** Nothing but markers and aborted records lies between the group and `end`. */
+const isWaitingAt = (end: number, { offset }: Progress, last: RecordPage["records"]): boolean =>
+  (offset ?? 0) <= end && last.every((record) => record.offset < (offset ?? 0));
+
+const openTransaction = (offset: number, { partition }: Progress): Finding => ({
+  severity: "bad",
+  title: `An open transaction holds up partition ${partition}`,
+  measured: `It began at offset ${exact(offset)}, and the group has read all before it.`,
+  advice: "Look at its producer. It ends with a commit, an abort, or at transaction.timeout.ms.",
 });
 
 const standingStill = (member: string, { partition, offset }: Progress): Finding => ({
@@ -148,13 +165,15 @@ function pace(member: string, own: readonly Progress[]): Finding {
   const measured = `${rate(written)} records/s are written to ${where}, it handles ${rate(handled)}.`;
   if (handled > written * 1.02) {
     const doneMs = (sum(own.map(({ lag }) => lag)) / (handled - written)) * 1_000;
-    const advice = `At this rate it has caught up in ${duration(doneMs)}.`;
+    const advice = `At this rate it is done in ${duration(doneMs)}.`;
     return { severity: "note", title: `${member} is working off a backlog`, measured, advice };
   }
+  // A partition has one reader, however many members there are.
+  const busiest = max(own.map(({ rates }) => rates?.written ?? 0));
   const advice =
-    own.length > 1
+    own.length > 1 && busiest < handled
       ? "Add members until one takes over a part, or make the handling faster."
-      : "More members do not help here: make the handling faster, or add partitions.";
+      : "More members do not help: one partition alone gets too much.";
   return {
     severity: "bad",
     title: `${member} is too slow for what it was given`,
@@ -178,7 +197,7 @@ function uneven(title: string, { partition, lag }: Progress, hotKey: HotKey | nu
 }
 
 /** The most frequent key; null: there are too few records to tell, or none has a key. */
-export function hotKeyOf(records: readonly { readonly key?: string | null }[]): HotKey | null {
+function hotKeyOf(records: readonly { readonly key?: string | null }[]): HotKey | null {
   const byKey = Map.groupBy(
     records.flatMap(({ key }) => key ?? []),
     (key) => key,
@@ -196,6 +215,6 @@ export function trendOf(lagMs: number | null, history: LagHistory | null): strin
   const [first, last] = [samples[0], samples.at(-1)!];
   const slope = (last.lagMs! - first.lagMs!) / (last.at - first.at);
   if (slope > 0.02) return `Falls behind, ${duration(slope * 60_000)} more each minute`;
-  if (slope < -0.02) return `Catches up, done in ${duration(lagMs / -slope)}`;
+  if (slope < -0.02) return `Catches up, ${duration(-slope * 60_000)} less each minute`;
   return "Neither catches up nor falls behind";
 }

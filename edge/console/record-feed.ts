@@ -38,12 +38,15 @@ export class RecordFeed {
   readonly search = signal<"idle" | "running" | "stopped">("idle");
   readonly hasNewer = signal(false);
   readonly problem = signal<Problem | null>(null);
+  /** A partition that an open transaction has held up at one offset for seconds. */
+  readonly heldUp = signal<RecordPage["partitions"][number] | undefined>(undefined);
   /** Those that came live, and when. */
   readonly arrivals = new WeakMap<LogRecord, number>();
   readonly selection: Selection;
   #run = new AbortController();
   #searching = new AbortController();
   #newestCursor = "";
+  #watched: { readonly at: number; readonly partitions: RecordPage["partitions"] } | null = null;
   #chars = 0;
   #isHeld = false;
 
@@ -71,6 +74,7 @@ export class RecordFeed {
     if (page === null) return;
     this.#chars = charsOf(page);
     this.#newestCursor = page.endCursor;
+    this.#watchTransactions(page);
     this.records.value = page.records;
     this.waiting.value = [];
     this.oldest.value = page;
@@ -141,12 +145,23 @@ export class RecordFeed {
     const page = await this.#read<RecordPage>({ ...query, cursor: this.#newestCursor }, signal);
     if (page === null) return null;
     this.#newestCursor = page.cursor;
+    this.#watchTransactions(page);
     this.#chars += charsOf(page);
     const records = page.records.toReversed();
     if (page.partitions.length > 1) records.sort((a, b) => b.timestamp - a.timestamp);
     for (const record of records) this.arrivals.set(record, performance.now());
     if (records.length > 0) this.waiting.value = [...records, ...this.waiting.value];
     return page;
+  }
+
+  #watchTransactions({ partitions }: RecordPage): void {
+    const [before, at] = [this.#watched, performance.now()];
+    if (before !== null && at - before.at < 2_500 && this.heldUp.value === undefined) return;
+    this.#watched = { at, partitions };
+    this.heldUp.value = partitions.find(
+      ({ lastStableOffset: end }, i) =>
+        end !== undefined && end === before?.partitions[i]?.lastStableOffset,
+    );
   }
 
   #showWaiting(): void {

@@ -7,9 +7,9 @@ export const max = (values: readonly number[]): number =>
 /** 0 of none. */
 export const mean = (values: readonly number[]): number => sum(values) / Math.max(1, values.length);
 
-/** Per second at each step, as the mean of the ten steps up to it. */
+/** rateNow() as it was at each step. */
 export function rates(counts: readonly number[], stepMs: number): number[] {
-  return counts.map((_, i) => mean(counts.slice(Math.max(0, i - 9), i + 1)) / (stepMs / 1_000));
+  return counts.map((_, i) => rateNow(counts.slice(Math.max(0, i - 9), i + 1), stepMs));
 }
 
 /** Per second now: over the last ten seconds, or the last step where that is longer. */

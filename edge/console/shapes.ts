@@ -33,6 +33,7 @@ export interface RecordPage {
   readonly records: readonly LogRecord[];
   readonly cursor: string;
   readonly partitions: readonly {
+    readonly partition: number;
     readonly nextOffset: number;
     readonly logStartOffset: number;
     readonly highWatermark: number;

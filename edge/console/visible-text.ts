@@ -11,7 +11,9 @@ const names: Readonly<Record<string, string>> = { "\n": "LF", "\r": "CR", "\t": 
 
 export function visible(text: string): string {
   return text.replaceAll(invisible, (character) => {
-    const code = character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, "0");
-    return `‹${names[character] ?? `U+${code}`}›`;
+    const code = character.codePointAt(0)!.toString(16).toUpperCase();
+    // Short for ASCII: binary formats are full of it.
+    const mark = character < "\x80" ? code.padStart(2, "0") : `U+${code.padStart(4, "0")}`;
+    return `‹${names[character] ?? mark}›`;
   });
 }

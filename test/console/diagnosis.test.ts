@@ -1,11 +1,15 @@
 import { expect, test } from "bun:test";
-import { diagnose, hotKeyOf, progressOf, trendOf } from "../../edge/console/diagnosis.ts";
+import { diagnose, progressOf, trendOf } from "../../edge/console/diagnosis.ts";
 import type { Group, LagHistory } from "../../edge/console/shapes.ts";
 
 /** A partition: who reads it, seconds behind, and its committed offset every ten seconds. Ten records a second are written. */
 type Row = readonly [member: string | null, behind: number, committed: readonly (number | null)[]];
 
-function findings(rows: readonly Row[], keys: readonly string[] = []): string {
+function findings(
+  rows: readonly Row[],
+  keys: readonly string[] = [],
+  lastStableOffset?: number,
+): string {
   const ids = [...new Set(rows.flatMap(([member]) => member ?? []))];
   const partitions = rows.map(([memberId, behind, committed], partition) => {
     const offset = committed.at(-1) ?? null;
@@ -26,8 +30,13 @@ function findings(rows: readonly Row[], keys: readonly string[] = []): string {
     committed: rows.map((row) => row[2][i]),
     highWatermarks: rows.map(() => i * 100),
   }));
-  const hotKey = hotKeyOf(keys.map((key) => ({ key })));
-  return diagnose(group, progressOf(group, { stepMs: 10_000, partitions, samples }), hotKey)
+  const last = {
+    records: keys.map((key, offset) => ({ key, offset, partition: 0, timestamp: 0, headers: [] })),
+    partitions: [
+      { partition: 0, nextOffset: 0, logStartOffset: 0, highWatermark: 999, lastStableOffset },
+    ],
+  };
+  return diagnose(group, progressOf(group, { stepMs: 10_000, partitions, samples }), last)
     .map(({ title, measured, advice }) => `${title}. ${measured} ${advice}`)
     .join("\n");
 }
@@ -64,7 +73,15 @@ const cases: readonly (readonly [string, readonly Row[], RegExp])[] = [
     ],
     /partitions 0 and 1, it handles 12.*Add members/,
   ],
-  ["catches up", [["a", 90, [0, 400]]], /backlog.*caught up in 30 s/],
+  [
+    "is too slow even for one of two",
+    [
+      ["a", 90, [0, 40]],
+      ["a", 80, [0, 40]],
+    ],
+    /do not help/,
+  ],
+  ["catches up", [["a", 90, [0, 400]]], /backlog.*done in 30 s/],
   ["was moved back", [["a", 90, [9_000, 0, 400]]], /backlog.*handles 40\./],
   ["began far into the log", [["a", 90, [null, 9_000, 9_060]]], /too slow.*handles 6.0/],
   ["is new", [["a", 90, [0]]], /not measured yet/],
@@ -90,7 +107,7 @@ test("the key that makes a partition hot is named, and no other", () => {
 test.each([
   [50_000, 3_000, "Keeps up"],
   [50_000, 60_000, "Falls behind, 10 s more each minute"],
-  [90_000, 60_000, "Catches up, done in 2 min"],
+  [90_000, 60_000, "Catches up, 30 s less each minute"],
   [60_100, 60_000, "Neither catches up nor falls behind"],
   [null, 60_000, "Not measured yet"],
 ])("from %p to %p ms behind in a minute: %s", (before, now, trend) => {
@@ -99,4 +116,14 @@ test.each([
     { at: 60_000, lagMs: now },
   ];
   expect(trendOf(now, { samples } as unknown as LagHistory)).toBe(trend);
+});
+
+test("an open transaction is blamed only by a group that waits at it", () => {
+  const at = (offset: number) => findings([["a", 90, [offset, offset]]], ["k0", "k1"], 3);
+  expect([1, 2, 3, 4].map((offset) => at(offset).includes("open transaction"))).toEqual([
+    false,
+    true,
+    true,
+    false,
+  ]);
 });

@@ -49,7 +49,7 @@ test("a summary tells a string from a number, and takes a cut value", () => {
 test.each([
   ["ad\u200Bmin", "ad‹U+200B›min"],
   ["\u202Enimda\n", "‹U+202E›nimda‹LF›"],
-  ["a\u200D\u3164\u{E0041}\0", "a‹U+200D›‹U+3164›‹U+E0041›‹U+0000›"],
+  ["a\u200D\u3164\u{E0041}\0", "a‹U+200D›‹U+3164›‹U+E0041›‹00›"],
   ["Grüße 東京 שלום 👩🏽‍💻 ❤️", "Grüße 東京 שלום 👩🏽‍💻 ❤️"],
 ])("what cannot be seen is marked (%#)", (text, shown) => {
   expect(visible(text)).toBe(shown);

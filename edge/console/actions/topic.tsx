@@ -3,10 +3,10 @@
 import { useState } from "preact/hooks";
 import { href, integerOf } from "../address.ts";
 import { bytes, configMeaning, counted, duration, exact } from "../format.ts";
-import { readersOf, useGroupsOf } from "../pages/groups.tsx";
 import { ActionDialog } from "../parts/action-dialog.tsx";
 import { Field } from "../parts/form.tsx";
 import { cluster } from "../parts/nodes.tsx";
+import { readersOf, useGroupsOf } from "../readers.ts";
 import { v1 } from "../request.ts";
 import type { ClusterPartition, Topic, TopicConfig, TopicStats } from "../shapes.ts";
 

@@ -22,7 +22,10 @@ export function WriteRecord({ topic }: { readonly topic: string }) {
   const place = partition === null || offset === null ? null : { topic, partition, offset };
   const answer = useAnswer<RecordPage>(place && recordPath(place, null), Infinity);
   if (place !== null && (answer.value ?? answer.problem) === null) return null;
-  return <WriteForm source={topic} model={place ? recordAt(place.offset, answer) : undefined} />;
+  const model = place ? recordAt(place.offset, answer) : undefined;
+  if (place === null || model !== undefined) return <WriteForm source={topic} model={model} />;
+  const text = `The record cannot be read. ${answer.problem?.message ?? ""}`;
+  return <ActionDialog title="Write record" effect={text} request={null} done={() => ({ text })} />;
 }
 
 const formats = [

@@ -6,7 +6,6 @@ import {
   behindMs,
   diagnose,
   furthestBehind,
-  hotKeyOf,
   lateMs,
   memberName,
   progressOf,
@@ -134,15 +133,16 @@ function LagOverTime({
 function Findings({ group, rows }: { readonly group: Group; readonly rows: readonly Progress[] }) {
   const [{ topic, partition, offset }] = furthestBehind(rows);
   const path = v1(["topics", topic, "partitions", partition, "records"], {
+    before: "latest",
     last: 500,
     as: "preview",
   });
-  const hotKey = hotKeyOf(useAnswer<RecordPage>(path, 30_000).value?.records ?? []);
+  const last = useAnswer<RecordPage>(path, 10_000).value;
   return (
     <section class="why">
       <h2>Why it is behind</h2>
       <ol>
-        {diagnose(group, rows, hotKey).map(({ severity, title, measured, advice }, i) => (
+        {diagnose(group, rows, last).map(({ severity, title, measured, advice }, i) => (
           <li key={i} class={severity}>
             <b>{title}</b>
             <p>

@@ -14,10 +14,10 @@ import { RecordList } from "../parts/record-list.tsx";
 import { live, Seek } from "../parts/seek.tsx";
 import { Timeline } from "../parts/timeline.tsx";
 import { useDebounced } from "../polling.ts";
+import { readersOf, useGroupsOf } from "../readers.ts";
 import { RecordFeed } from "../record-feed.ts";
 import { rates } from "../series.ts";
 import type { LogRecord, Stats, Topic } from "../shapes.ts";
-import { readersOf, useGroupsOf } from "./groups.tsx";
 
 /** Partitions in one list: their cursor must fit into a URL. */
 const partitionsMax = 200;
@@ -106,7 +106,8 @@ function Toolbar({ feed, topic, isPaused, toggle }: ToolbarProps) {
     <div class="filter">
       <Filter />
       <span class="hits">
-        {count(feed.records.value.length)} {param("where") === "" ? "loaded" : "found"}
+        {count(feed.records.value.length)}{" "}
+        {param("where") === "" ? "loaded" : feed.oldest.value?.more === false ? "found" : "so far"}
       </span>
       <PartitionChoice partitions={topic.partitions} />
       <a class="button" href={actionHref("seek")}>
@@ -124,8 +125,8 @@ function Toolbar({ feed, topic, isPaused, toggle }: ToolbarProps) {
 }
 
 function stateOf({ problem, isLive }: RecordFeed): string | null {
-  if (problem.value !== null) return problem.value.retryable ? "Reconnecting" : "Try again";
-  return isLive ? null : "Go live";
+  if (!isLive) return "Go live";
+  return problem.value && (problem.value.retryable ? "Reconnecting" : "Try again");
 }
 
 function useKeys(keys: Readonly<Record<string, () => void>>): void {
@@ -151,7 +152,7 @@ function LastMinutes({ stats }: { readonly stats: Stats }) {
       times={stepTimes(stats, values.length)}
       series={[{ name: "written", hue: "hue-0", values }]}
       format={(value) => `${rate(value)}/s`}
-      ticks={2.5}
+      ticks={3}
     />
   );
 }
@@ -214,6 +215,14 @@ function Caveats({ feed, topic }: { readonly feed: RecordFeed; readonly topic: T
     return (
       <p class="problem" role="alert">
         {problem.message}
+      </p>
+    );
+  const heldUp = feed.heldUp.value;
+  if (heldUp !== undefined)
+    return (
+      <p class="cut">
+        An open transaction holds up partition {heldUp.partition} at offset{" "}
+        {exact(heldUp.lastStableOffset!)}. Later records appear when it ends.
       </p>
     );
   if (feed.selection.partitions.length < partitionsMax) return null;

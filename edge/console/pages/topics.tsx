@@ -19,10 +19,10 @@ import {
 import { Icon, PartitionStrip, Sparkline } from "../parts/marks.tsx";
 import { Plot, stepTimes } from "../parts/plot.tsx";
 import { useAnswer, useDebounced } from "../polling.ts";
+import { readersOf, useGroupsOf } from "../readers.ts";
 import { curlOf, v1 } from "../request.ts";
 import { added, rateNow, rates, sum } from "../series.ts";
 import type { GroupRow, List, Stats, Topic, TopicStats } from "../shapes.ts";
-import { readersOf, useGroupsOf } from "./groups.tsx";
 
 interface Row extends Topic {
   readonly stats: TopicStats | undefined;
@@ -31,7 +31,7 @@ interface Row extends Topic {
   readonly hue: string;
   /** Records of each partition lately. */
   readonly shares: readonly number[];
-  /** null: nobody reads; undefined: not known. */
+  /** null: nobody reads; undefined: not known, or there are too many groups to tell. */
   readonly worst: GroupRow | null | undefined;
 }
 
@@ -104,7 +104,7 @@ function useRows(topics: readonly Topic[]): { rows: readonly Row[]; stats: Stats
       hue: hue < 0 ? othersHue : `hue-${hue}`,
       // All that was ever written, until enough has come since the page was opened.
       shares: sum(since) > 50 * ends.length ? since : ends,
-      worst: readersOf(topic.name, groups).at(0) ?? (groups?.next === null ? null : undefined),
+      worst: groups?.next === null ? (readersOf(topic.name, groups).at(0) ?? null) : undefined,
     };
   });
   return { rows, stats };
@@ -157,7 +157,7 @@ const columns: readonly Column<Row>[] = [
       if (worst === null) return <i>no group</i>;
       if (worst === undefined)
         return (
-          <a href={href("topics", name, "groups")}>
+          <a href={`${href("topics", name, "groups")}?behind=all`}>
             <i>see groups</i>
           </a>
         );

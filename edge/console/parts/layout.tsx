@@ -170,17 +170,19 @@ export function Lag({ ms = null }: { readonly ms: number | null | undefined }) {
   );
 }
 
-interface Place {
+export interface RecordPlace {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
 }
 
 /** The record, open beside those before it. */
-export const recordHref = ({ topic, partition, offset }: Place): string =>
+export const recordHref = ({ topic, partition, offset }: RecordPlace): string =>
   `${href("topics", topic, partition, offset)}?partition=${partition}&offset=${offset}`;
 
-export const OffsetLink = (place: Place) => <a href={recordHref(place)}>{exact(place.offset)}</a>;
+export const OffsetLink = (place: RecordPlace) => (
+  <a href={recordHref(place)}>{exact(place.offset)}</a>
+);
 
 export function Copy({
   icon = "copy",

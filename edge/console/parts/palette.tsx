@@ -123,17 +123,15 @@ const link = (kind: Choice["kind"], name: string, to: string): Choice => ({
 
 function useChoices(text: string): { choices: readonly Choice[]; isComplete: boolean } {
   const asked = useDebounced(text);
-  const query = { contains: asked, limit: asked === "" ? 3 : 20 };
-  const topics = useAnswer<List<{ name: string }>>(v1(["topics"], query), Infinity);
-  const groups = useAnswer<List<{ name: string }>>(v1(["groups"], query), Infinity);
+  const [topics, groups] = [useNames("topics", asked), useNames("groups", asked)];
   const [section, subject] = path.value;
   const own =
     section === "topics"
       ? link("action", "Write record", actionHref("write"))
       : link("action", "Move offsets", actionHref("move"));
   const all: readonly Choice[] = [
-    ...(topics.value?.items ?? []).map(({ name }) => link("topic", name, href("topics", name))),
-    ...(groups.value?.items ?? []).map(({ name }) => link("group", name, href("groups", name))),
+    ...(topics ?? []).map((name) => link("topic", name, href("topics", name))),
+    ...(groups ?? []).map((name) => link("group", name, href("groups", name))),
     ...sections.map(([id, title]) => link("page", title, href(id))),
     ...(subject === undefined ? [] : [own]),
     link("action", "New topic", `${href("topics")}?do=create`),
@@ -145,7 +143,18 @@ function useChoices(text: string): { choices: readonly Choice[]; isComplete: boo
       .filter((one) => place(one) >= 0)
       .sort((a, b) => place(a) - place(b))
       .slice(0, 12),
-    isComplete:
-      asked === text && [topics, groups].every((one) => (one.value ?? one.problem) !== null),
+    isComplete: asked === text && topics !== null && groups !== null,
   };
+}
+
+/** null: the node has not answered yet. Names that begin with the text may lie behind many that only contain it. */
+function useNames(list: "topics" | "groups", text: string): readonly string[] | null {
+  const answers = ["prefix", "contains"].map((match) =>
+    useAnswer<List<{ name: string }>>(
+      v1([list], { [match]: text, limit: text === "" ? 3 : 8 }),
+      Infinity,
+    ),
+  );
+  if (answers.some(({ value, problem }) => (value ?? problem) === null)) return null;
+  return [...new Set(answers.flatMap(({ value }) => value?.items.map(({ name }) => name) ?? []))];
 }

@@ -34,13 +34,13 @@ const decimalSteps = Array.from(
 );
 
 export const durationSteps = [
-  ...[1, 2, 5, 10, 30].flatMap((n) => [n * 1_000, n * 60_000]),
+  ...[1, 2, 5, 10, 15, 30].flatMap((n) => [n * 1_000, n * 60_000]),
   ...[1, 2, 6, 12].map((hours) => hours * 3_600_000),
   ...decimalSteps.map((days) => days * 86_400_000),
 ].sort((a, b) => a - b);
 
 export function Plot(props: PlotProps) {
-  const { label, times, series, format, steps = decimalSteps, ticks = 4 } = props;
+  const { label, times, series, format, steps = decimalSteps, ticks = 5.5 } = props;
   const [pointer, point] = useState<number | null>(null);
   if (times.length < 2) return <p class="plot waiting">The plot begins with the next samples.</p>;
   const [from, to] = [times[0], times.at(-1)!];
@@ -57,7 +57,7 @@ export function Plot(props: PlotProps) {
     ({ name, values }) =>
       `${name} ${format(values.at(-1) ?? 0)} now, at most ${format(max(values))}`,
   );
-  const timeTicks = ticksOf({ from, to }, durationSteps, ticks + 1);
+  const timeTicks = ticksOf({ from, to }, durationSteps, ticks);
   const digits = timeTicks.every((time) => time % 60_000 === 0) ? 16 : 19;
   const pointed = pointer === null ? -1 : times.findIndex((time) => x(time) >= pointer * 100);
   return (

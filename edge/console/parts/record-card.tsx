@@ -8,14 +8,8 @@ import { useAnswer, type Answer } from "../polling.ts";
 import { curlOf, v1 } from "../request.ts";
 import type { Header, LogRecord, RecordPage } from "../shapes.ts";
 import { actionHref } from "./action-dialog.tsx";
-import { Copy, Pending, recordHref } from "./layout.tsx";
+import { Copy, Pending, recordHref, type RecordPlace } from "./layout.tsx";
 import { Icon, PartitionDot } from "./marks.tsx";
-
-export interface RecordPlace {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
-}
 
 export const recordPath = (
   { topic, partition, offset }: RecordPlace,
@@ -61,7 +55,9 @@ export function RecordCard({ place, known, close }: RecordCardProps) {
       {contents ?? <Pending answer={answer} />}
       {record === undefined && answer.value !== null && (
         <p class="empty">
-          No record has this offset{next === undefined ? " yet." : ". "}
+          {next === undefined
+            ? "No committed record has this offset yet."
+            : "This offset holds a transaction's marker, or its record was aborted or compacted. "}
           {next && (
             <a class="link" href={recordHref({ ...place, offset: next.offset })}>
               Open the next one

@@ -25,7 +25,9 @@ export function Timeline({ topic, groups, at, seek }: TimelineProps) {
   const { value, problem } = useAnswer<Histogram>(path, 5_000);
   const [pointer, point] = useState<number | null>(null);
   if (value === null || max(value.counts) === 0)
-    return <p class="timeline waiting">{value === null ? problem?.message : noRecords}</p>;
+    return (
+      <p class="timeline waiting">{value === null ? problem && "No time line now." : noRecords}</p>
+    );
   const { from, to, counts } = value;
   const range = Math.max(1, to - from);
   const timeAt = (share: number): number => Math.round(from + share * range);

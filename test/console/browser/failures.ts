@@ -1,12 +1,13 @@
 // Nodes that die and topics that go under an open page; and the other runtime.
 
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster } from "../../../src/testing/index.ts";
 import { startNodeProcess } from "../../durability/node-process.ts";
-import { ask, visit } from "./visit.ts";
+import { Writer } from "../../transactions/writer.ts";
+import { ask, eventually, visit } from "./visit.ts";
 
 const values = ".window .value";
 
@@ -40,6 +41,11 @@ test("a page whose node dies says so, offers the others, and goes on without a g
   await tab.sees(".facts", "1 under-replicated");
   await tab.sees("tbody", /orders-0.*3 \(down\)/);
   await tab.isAccessible("node-down");
+
+  // The majority is gone, and the page is opened only now.
+  await cluster.kill(2);
+  await tab.page.reload();
+  await tab.sees(".facts", /no controller.*1 without a leader/);
 });
 
 test("a node on Deno serves it too; a topic that is made anew is shown anew", async () => {
@@ -59,4 +65,28 @@ test("a node on Deno serves it too; a topic that is made anew is shown anew", as
   await tab.sees(".page > .empty", /orders/);
   await ask(node, "POST /v1/topics/orders/records", { records: [{ value: "second life" }] });
   await tab.sees(values, ["second life"]);
+});
+
+test("an open transaction is named where it holds up a group and the list", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await cluster.send("t", { value: "before" });
+  const { broker } = cluster.node(1).running!;
+  const writer = new Writer((call) => call(broker), { transactionalId: "slow", version: 2 });
+  await eventually(async () => expect(await writer.init(600_000)).toMatchObject({ ok: true }));
+  await writer.send("open");
+  await cluster.send("t", { value: "after" });
+  await ask(cluster, "PATCH /v1/groups/g/offsets", { topic: "t", to: { offset: 1 } });
+  await ask(cluster, "POST /v1/groups/g/join", { topics: ["t"], sessionTimeoutMs: 600_000 });
+
+  await using tab = await visit(cluster, "groups/g");
+  await tab.sees(".why", "An open transaction holds up partition 0");
+  await tab.page.goto("topics/t");
+  await tab.sees(".cut", "holds up partition 0 at offset 1");
+  await tab.sees(values, ["before"]);
+  await writer.end("abort");
+  await tab.sees(values, ["after", "before"]);
+  await tab.sees(".cut", []);
+  await tab.page.goto("topics/t/0/1");
+  await tab.click("Open the next one");
+  await tab.sees(".json", ["after"]);
 });

@@ -122,7 +122,7 @@ test("a seek by time line, time or offset shows exactly there, and a link opens 
   await page.goto(link);
   await tab.sees(".card .json", '"n": 32');
   await page.goto("topics/orders/2/200?partition=2&offset=200");
-  await tab.sees(".card", "No record has this offset yet");
+  await tab.sees(".card", "No committed record has this offset yet");
   await tab.sees(topKey, ["k599"]);
 });
 
