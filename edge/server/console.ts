@@ -5,7 +5,6 @@
 
 import { Buffer } from "node:buffer";
 import { existsSync, readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { refuse } from "../../src/errors.ts";
 import { packageUrl } from "../../src/program-files.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -74,9 +73,10 @@ const noSuchFile = refuse("not_found", "The console has no such file; load its p
 /** In a process of its own, so that the node does not keep the bundler's memory. The package has no sources to build
  *  from, and Deno no bundler: there, and where the build fails, the last build is served. */
 async function buildInCheckout(): Promise<void> {
-  const script = fileURLToPath(packageUrl("edge/console/build.ts"));
+  const script = packageUrl("edge/console/build.ts");
   if (typeof Bun === "undefined" || !existsSync(script)) return;
-  await Bun.spawn([process.execPath, script], { stdout: "ignore", timeout: 60_000 }).exited;
+  const command = [process.execPath, Bun.fileURLToPath(script)];
+  await Bun.spawn(command, { stdout: "ignore", timeout: 60_000 }).exited;
 }
 
 function readFiles(): Files | null {

@@ -119,11 +119,8 @@ test.each([
 });
 
 test("an open transaction is blamed only by a group that waits at it", () => {
-  const at = (offset: number) => findings([["a", 90, [offset, offset]]], ["k0", "k1"], 3);
-  expect([1, 2, 3, 4].map((offset) => at(offset).includes("open transaction"))).toEqual([
-    false,
-    true,
-    true,
-    false,
-  ]);
+  const blaming = [1, 2, 3, 4].filter((offset) =>
+    findings([["a", 90, [offset, offset]]], ["k0", "k1"], 3).includes("open transaction"),
+  );
+  expect(blaming).toEqual([2, 3]);
 });

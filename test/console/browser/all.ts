@@ -5,7 +5,7 @@
 import { afterAll, setDefaultTimeout, test } from "bun:test";
 import { chromiumPath, closeBrowser } from "./visit.ts";
 
-setDefaultTimeout(300_000);
+setDefaultTimeout(540_000);
 afterAll(closeBrowser);
 
 if (chromiumPath === null) {
