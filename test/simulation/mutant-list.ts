@@ -5,6 +5,7 @@
 // leave a mutant behind in silence. `bug` is what it does, in the words of ../shared/reference/raft.md section 2 and 4.
 // Left to others: planting and running (mutants.ts, mutant-victim.ts).
 
+import { atomicMutants } from "./atomic-mutants.ts";
 import type { FaultKind } from "./cluster/scenario.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
@@ -428,4 +429,5 @@ export const mutants: readonly Mutant[] = [
   ...drawnMutants,
   ...testedMutants,
   ...transactionMutants,
+  ...atomicMutants,
 ];

@@ -1,0 +1,93 @@
+// What the coordinator remembers of atomic commits, and for how long.
+
+import { expect, test } from "bun:test";
+import { limits } from "../../src/limits.ts";
+import { internalPrefix } from "../../src/transactions/internal-ids.ts";
+import { transactionMachine, type Transactions } from "../../src/transactions/machine.ts";
+import { Trial } from "../coordinator/trial.ts";
+
+class Commits extends Trial<Transactions> {
+  constructor() {
+    let producerId = 0;
+    const settings = { idsMax: 1, internalIdsMax: 2 };
+    super(transactionMachine({ newProducerId: () => ++producerId, settings }));
+  }
+
+  get keys(): string {
+    return Array.from(this.states.keys(), (id) => id.slice(internalPrefix.length))
+      .sort()
+      .join(" ");
+  }
+
+  begin(key: string) {
+    const transactionalId = internalPrefix + key;
+    this.ask({
+      kind: "begin",
+      transactionalId,
+      topics: [],
+      timeoutMs: 9_000,
+      fenceEpoch: null,
+      bodyHash: "h",
+    });
+    const { producerId, producerEpoch, serial } = this.states.get(transactionalId)!;
+    return { transactionalId, producerId, producerEpoch, serial, version: 2 } as const;
+  }
+
+  commit(key: string, receipts = "r") {
+    const open = this.begin(key);
+    this.ask({ kind: "end", ...open, outcome: "commit", receipts });
+    this.ask({ kind: "markersWritten", ...open, left: [] });
+    this.pass(1);
+    return open;
+  }
+
+  raise(): number {
+    this.ask({ kind: "raiseFence", transactionalId: "job" });
+    return this.states.get("job")!.fenceEpoch;
+  }
+}
+
+test("the oldest keys make room, also under a new leader, but never an open one", () => {
+  const trial = new Commits();
+  trial.begin("open");
+  for (const key of "dcb") trial.commit(key);
+  trial.moveLeader();
+  trial.commit("a", "long".repeat(200));
+  expect(trial.keys).toBe("a b c open");
+  trial.commit("e");
+  expect(trial.keys).toBe("a e open");
+  trial.pass(limits.idempotencyKeyAgeMsMax + 700_000);
+  expect(trial.keys).toBe("open");
+});
+
+test("keys share a producer id one after the other, never at once", () => {
+  const trial = new Commits();
+  expect([trial.commit("a"), trial.begin("b"), trial.begin("c")]).toMatchObject([
+    { producerId: 1, producerEpoch: 0 },
+    { producerId: 1, producerEpoch: 1 },
+    { producerId: 3, producerEpoch: 0 },
+  ]);
+});
+
+test("a Kafka client can neither commit half of an atomic commit nor take its id", () => {
+  const trial = new Commits();
+  const open = trial.begin("a");
+  for (const request of [
+    { kind: "end", outcome: "commit" },
+    { kind: "init", timeoutMs: 1, current: null },
+    { kind: "addPartitions", topics: [], verifyOnly: false },
+  ] as const)
+    expect(trial.ask({ ...open, ...request }).answer).toMatchObject({
+      code: "transactional_id_authorization_failed",
+    });
+});
+
+test("a fence has room beside keys, and its epochs rise even after it has expired", () => {
+  const trial = new Commits();
+  trial.commit("a");
+  const [first, second] = [trial.raise(), trial.raise()];
+  expect(second).toBeGreaterThan(first);
+  trial.pass(8 * 24 * 3_600_000);
+  expect(trial.keys).toBe("");
+  expect(trial.raise()).toBeGreaterThan(second);
+});
