@@ -6,7 +6,7 @@
 
 import { cleanReplica } from "../consensus/replica-cleaning.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
-import { Fault } from "../errors.ts";
+import { Fault, type Code } from "../errors.ts";
 import type { CleaningPolicy, ReplicaState } from "../journal/journal.ts";
 import type { Timer } from "../world.ts";
 import type { RetentionParts } from "./retention.ts";
@@ -14,6 +14,9 @@ import type { Topic } from "./topics.ts";
 
 /** Rounds that a log with few new bytes waits for more. */
 const fewBytesRounds = 4;
+/** A pass that ends so will end so again, after reading and writing much: the pause doubles, up to backoffRoundsMax. */
+const lastingFaults: ReadonlySet<Code> = new Set(["storage_damaged", "message_too_large"]);
+const backoffRoundsMax = 256;
 
 export interface CompactionParts extends Omit<RetentionParts, "controller" | "nodeId"> {
   readonly host: Pick<ReplicaHost, "clock" | "levels" | "replica">;
@@ -28,6 +31,8 @@ export class Compaction {
   readonly #parts: CompactionParts;
   #timer: Timer | null = null;
   #stopped = false;
+  #rounds = 0;
+  readonly #backoffs = new WeakMap<ReplicaState, { rounds: number; untilRound: number }>();
   /** Partitions that could not be looked at or cleaned. */
   failures = 0;
 
@@ -52,11 +57,13 @@ export class Compaction {
   /** All ends are found before the first pass, so that one new flat file serves the whole round. */
   async #round(): Promise<void> {
     const { journal, logs, host } = this.#parts;
+    this.#rounds += 1;
     const due = new Map<Candidate, number>();
     for (const candidate of this.#candidates())
       await this.#attempt(candidate, async (policy) => {
-        const endIndex = await this.#due(candidate, policy);
-        if (endIndex !== null) due.set(candidate, endIndex);
+        const endIndex = await journal.cleaner.due(candidate.state.replica, policy);
+        if (endIndex === null) this.#backoffs.delete(candidate.state);
+        else due.set(candidate, endIndex);
       });
     for (const [candidate, endIndex] of due)
       await this.#attempt(candidate, async (policy) => {
@@ -66,19 +73,8 @@ export class Compaction {
         if (partition === null || !isHere || this.#stopped) return;
         const stableOffset = partition.bounds().lastStableOffset;
         await cleanReplica(journal, partition.replica, { ...policy, endIndex, stableOffset });
+        this.#backoffs.delete(candidate.state);
       });
-  }
-
-  /** Only a loaded state knows the last stable offset; it is loaded where the log would be due without transactions. */
-  async #due({ state }: Candidate, policy: CleaningPolicy): Promise<number | null> {
-    const { journal, logs } = this.#parts;
-    const below = (stableOffset: number) =>
-      journal.cleaner.due(state.replica, { ...policy, stableOffset });
-    const { highWatermark } = logs.bounds(state.logId);
-    const endIndex = await below(highWatermark);
-    if (endIndex === null || policy.stableOffset === highWatermark) return endIndex;
-    await (await logs.host(state.logId))?.replica.load();
-    return await below(logs.bounds(state.logId).lastStableOffset);
   }
 
   /** The node's own topics are not among them: a coordinator's saved state is its compacted log. */
@@ -98,13 +94,18 @@ export class Compaction {
   }
 
   async #attempt(of: Candidate, work: (policy: CleaningPolicy) => Promise<void>): Promise<void> {
+    const backoff = this.#backoffs.get(of.state);
+    if (backoff !== undefined && this.#rounds < backoff.untilRound) return;
     const policy = this.#policyOf(of);
     try {
       if (policy !== null) await work(policy);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      // Damage and a disk's faults show in the journal's health; the next round tries again.
+      // Damage and a disk's faults show in the journal's health; a later round tries again.
       if (!of.topic.deleted) this.failures += 1;
+      if (!lastingFaults.has(error.code)) return;
+      const rounds = backoff === undefined ? 1 : Math.min(2 * backoff.rounds, backoffRoundsMax);
+      this.#backoffs.set(of.state, { rounds, untilRound: this.#rounds + rounds });
     }
   }
 

@@ -93,7 +93,7 @@ export class Offsets {
     const log = topic.log(partition);
     if (log === null) return unknownPartition(name, partition);
     if (topic.settings.compaction !== null && !topic.settings.deletes) {
-      const detail = `Cannot delete records of ${name}: its cleanup.policy is compact. Write a tombstone, or set compact,delete`;
+      const detail = `Cannot delete records of ${name}: its cleanup.policy is compact. Write a tombstone, or set compact,delete (with retention.ms=-1, or old keys expire too)`;
       return refuse("policy_violation", detail);
     }
     return await log.atLeader(verbs.deleteRecords, { before });

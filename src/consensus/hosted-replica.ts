@@ -239,9 +239,9 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   progress(): readonly MemberProgress[] {
-    const { node } = this.#driver;
+    const { node, sendings } = this.#driver;
     if (node === null || !this.#role.leader) return [];
-    return this.#membership.progress(node, this.lastIndex, this.#context.liveness);
+    return this.#membership.progress(node, this.lastIndex, this.#context.liveness, sendings);
   }
 
   changeMembers(target: MembersTarget): Promise<Done> {

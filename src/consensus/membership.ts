@@ -17,6 +17,7 @@ import type { NodeTable } from "./liveness/quiescence.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { accusedReplica } from "./replica-faults.ts";
 import type { MemberProgress, MembersTarget, Proposed } from "./replica.ts";
+import type { StateSendings } from "./state-sending.ts";
 
 /** The core gives a transfer up after an election timeout. */
 const transferMsMax = 2_500;
@@ -106,6 +107,7 @@ export class Membership {
     node: RawNode<unknown>,
     lastIndex: number,
     nodes: NodeTable | null,
+    { finishedAt }: StateSendings,
   ): readonly MemberProgress[] {
     const now = this.#world.monotonic();
     const { tracker, id: own } = node.core;
@@ -116,6 +118,7 @@ export class Membership {
         voter: !isLearner,
         matchIndex: logIndex(match),
         behindMs: id === own ? 0 : this.#lag.behindMs(id, match, { now, lastIndex }),
+        snapshotAgeMs: now - (finishedAt.get(id) ?? -Infinity),
         // A log at rest hears nothing of its members: their nodes do.
         active: id === own || (nodes?.active(nodeOf(id)) ?? recentActive),
         follows: state === "replicate",

@@ -5,7 +5,7 @@
 
 import type { CleaningPolicy, Journal } from "../journal/journal.ts";
 import { decodeConfiguration } from "./configuration.ts";
-import type { Replica } from "./replica.ts";
+import type { MemberProgress, Replica } from "./replica.ts";
 
 /** How long a follower may be behind before cleaning goes on without it. */
 const followerMsMax = 3_600_000;
@@ -26,6 +26,10 @@ export async function cleanReplica(
   await journal.cleaner.clean(replica.number, { ...policy, endIndex });
 }
 
+/** The wait begins anew with a copy: else each pass would cost a follower that is far behind another one. */
+const waitedMs = ({ behindMs, snapshotAgeMs }: MemberProgress): number =>
+  Math.min(behindMs, snapshotAgeMs);
+
 function firstNeeded(journal: Journal, replica: Replica, { lagMsMax }: CleaningPolicy): number {
   const { configuration } = journal.state(replica.number);
   // A start reads the changes of members that it has yet to apply.
@@ -34,7 +38,7 @@ function firstNeeded(journal: Journal, replica: Replica, { lagMsMax }: CleaningP
   const awayMsMax = isLarge ? Math.min(followerMsMax, lagMsMax) : 0;
   const followers = replica
     .progress()
-    .filter((one) => !one.damaged && one.behindMs < (one.active ? followerMsMax : awayMsMax))
+    .filter((one) => !one.damaged && waitedMs(one) < (one.active ? followerMsMax : awayMsMax))
     .map(({ matchIndex }) => matchIndex + 1);
   return Math.min(replica.commitIndex + 1, ...changes, ...followers);
 }

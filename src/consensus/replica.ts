@@ -57,6 +57,8 @@ export interface MemberProgress {
   readonly matchIndex: LogIndex;
   /** How long ago it was last seen to have everything that this leader had then, ms; 0 while it has. */
   readonly behindMs: number;
+  /** Since this replica last sent it a whole snapshot, ms; Infinity: never. */
+  readonly snapshotAgeMs: number;
   /** Heard of within the last election timeout. */
   readonly active: boolean;
   /** It has answered since its node was connected last: a damaged one, which takes no part, does not. */

@@ -58,6 +58,8 @@ export class StateSendings {
   readonly #parts: StateSendingsParts;
   /** By the follower's Raft id. */
   readonly #underWay = new Map<number, Sending>();
+  /** When the last whole snapshot left for each follower, by Raft id; monotonic ms. */
+  readonly finishedAt = new Map<number, number>();
 
   constructor(parts: StateSendingsParts) {
     this.#parts = parts;
@@ -179,7 +181,10 @@ export class StateSendings {
   }
 
   #end(sending: Sending, outcome: "finished" | "failed"): void {
-    if (this.#forget(sending)) this.#parts.onEnd(sending.message.to, outcome);
+    if (!this.#forget(sending)) return;
+    const { context, onEnd } = this.#parts;
+    if (outcome === "finished") this.finishedAt.set(sending.message.to, context.world.monotonic());
+    onEnd(sending.message.to, outcome);
   }
 
   /** False: it was over. */

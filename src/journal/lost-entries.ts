@@ -90,7 +90,9 @@ function emptyBatch(
   leaderEpoch: number,
 ): Uint8Array {
   const bytes = new Uint8Array(batchHeaderBytes);
-  writeEmptyBatch(bytes, over.nextOffset - over.firstOffset);
-  stampBatch(bytes, 0, { baseOffset: over.firstOffset, leaderEpoch });
+  // A batch counts its offsets in 31 bits; a cleaned block may stand for more.
+  const baseOffset = Math.max(over.firstOffset, over.nextOffset - (2 ** 31 - 1));
+  writeEmptyBatch(bytes, over.nextOffset - baseOffset);
+  stampBatch(bytes, 0, { baseOffset, leaderEpoch });
   return bytes;
 }

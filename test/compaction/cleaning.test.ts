@@ -1,10 +1,20 @@
 // Compaction in one journal: its rules one by one, then random histories beside the model. SEEDS=N runs more of them.
 
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { constants, zstdCompressSync } from "node:zlib";
 import { withDate, type TombstoneDate } from "../../src/journal/cleaning/cleaned.ts";
 import { OffsetMap } from "../../src/journal/cleaning/offset-map.ts";
 import { firstWholeIndex, isCleaned } from "../../src/journal/journal.ts";
+import { blockInPlaceOf } from "../../src/journal/lost-entries.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
+import {
+  batchHeaderBytes,
+  bytesBeforeLength,
+  field,
+  nextOffsetAt,
+  stampCrc,
+} from "../../src/records/batch-layout.ts";
 import { Stream } from "../world/random.ts";
 import { keyedBatch, KeyedLog, markerBatch, type Pair } from "./keyed-log.ts";
 
@@ -102,6 +112,33 @@ test("damage that a pass meets is named, also while memory still has the entry",
   log.store.flip({ log: 0, index: 3 });
   expect(() => log.clean()).toThrow("index 3");
   expect(log.state.damage).toMatchObject([{ index: 3 }]);
+});
+
+test("a batch that its producer packed far better than a pass can does not outgrow a packet", () => {
+  const log = new KeyedLog();
+  const value = randomBytes(2_400_000).toString("base64");
+  const pairs = Array.from({ length: 9 }, (_, i): Pair => [`k${i}`, value]);
+  const plain = keyedBatch(pairs, { timestamp: 1 });
+  const params = {
+    [constants.ZSTD_c_windowLog]: 23,
+    [constants.ZSTD_c_enableLongDistanceMatching]: 1,
+  };
+  const packed = zstdCompressSync(plain.subarray(batchHeaderBytes), { params });
+  const batch = Buffer.concat([plain.subarray(0, batchHeaderBytes), packed]);
+  batch.writeInt32BE(batch.length - bytesBeforeLength, field.length);
+  batch.writeInt16BE(4, field.attributes);
+  stampCrc(batch, 0);
+  log.append([batch]);
+  log.put(["k0", "newer"]);
+  expect(() => log.wait(log.pass())).toThrow("compressed again");
+  log.put(...pairs.map(([key]): Pair => [key, "newest"]));
+  expect(log.clean()).toEqual(log.model.compacted(0));
+  log.check();
+});
+
+test("what stands in for a lost block ends where that did, also behind billions of offsets", () => {
+  const lost = { firstIndex: 1, lastIndex: 9, firstOffset: 7, nextOffset: 3e9, detail: "" };
+  expect(nextOffsetAt(blockInPlaceOf(lost, { term: term(1), time: 1 }).batches, 0)).toBe(3e9);
 });
 
 test("OffsetMap equals a Map until it is full, and then still follows the keys that it has", () => {

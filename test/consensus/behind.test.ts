@@ -2,8 +2,10 @@
 
 import { describe, expect, test } from "bun:test";
 
+import { cleanReplica } from "../../src/consensus/replica-cleaning.ts";
 import { Fault } from "../../src/errors.ts";
 import { logIndex, offset } from "../../src/quantities.ts";
+import { eagerPolicy } from "../compaction/keyed-log.ts";
 import { TestCluster, record, type TestNode } from "./cluster.ts";
 
 const words = (from: number, count: number) =>
@@ -78,6 +80,34 @@ describe("a follower that is behind", () => {
     await cluster.node(3).start();
     await cluster.heard(words(0, 325), [leader, cluster.node(3)]);
   });
+
+  test("for hours has time to go on from its snapshot before the leader compacts what follows", async () => {
+    const { cluster, leader } = await oneBehind(0);
+    const { replica } = cluster.on(leader.nodeId);
+    const index = logIndex(replica.commitIndex - 100);
+    const prevTerm = leader.journal.term(replica.number, logIndex(index - 1))!;
+    const start = { index, prevTerm, offset: offset(replica.highWatermark - 99) };
+    await cluster.world.until(replica.advanceLogStart(start));
+    const progress = replica.progress.bind(replica);
+    replica.progress = () => progress().map((one) => ({ ...one, behindMs: 7_200_000 }));
+    const ends: number[] = [];
+    leader.journal.cleaner.due = async (_, { endIndex }) => {
+      ends.push(endIndex);
+      return null;
+    };
+    const clean = () =>
+      cleanReplica(leader.journal, replica, { ...eagerPolicy, now: 0, stableOffset: 300 });
+    await clean();
+    // The entries behind the snapshot take long.
+    const read = leader.journal.read.bind(leader.journal);
+    leader.journal.read = (wanted) =>
+      wanted.maxBytes > 1 ? new Promise(() => undefined) : read(wanted);
+    await cluster.node(3).start();
+    await cluster.eventually("the snapshot", () => progress()[2].matchIndex === index - 1);
+    await cluster.eventually("its heartbeats", () => progress()[2].active);
+    await clean();
+    expect(ends).toEqual([replica.commitIndex + 1, index]);
+  }, 60_000);
 
   test("is given the snapshot again when the connection breaks under it", async () => {
     const { cluster, leader } = await oneBehind(0);

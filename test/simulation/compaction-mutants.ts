@@ -4,6 +4,13 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const compactionMutants: readonly Mutant[] = [
   {
+    id: "a leader cleans what a follower needs right after its copy",
+    file: "src/consensus/replica-cleaning.ts",
+    find: "Math.min(behindMs, snapshotAgeMs)",
+    replace: "behindMs",
+    test: "test/consensus/behind.test.ts",
+  },
+  {
     id: "a hole at the end of a clean",
     file: "src/journal/cleaning/clean-pass.ts",
     find: "    if (offset + 1 === this.#end.offset) return true;\n",

@@ -64,7 +64,7 @@ const stepBytes = 2 * 1024 * 1024;
 /** Aborted batches that one pass remembers; the next pass takes the rest. */
 const abortedMax = 1_000_000;
 
-/** Throws storage_damaged with the member `index`, and what `replace` throws. */
+/** Throws storage_damaged with the member `index`, message_too_large, and what `replace` throws. */
 export function cleanPass(log: SealedLog, job: CleanJob): CleanSteps<CleanOutcome> {
   return new CleanPass(log, job).run();
 }
@@ -171,8 +171,11 @@ class CleanPass {
     let [bytesRead, bytesWritten] = [0, 0];
     for (const entry of this.#entries({ index: start.index }, this.#end.index + 1)) {
       const batches: Uint8Array[] = [];
+      let grownBytes = 0;
       for (const header of headersOf(entry)) {
         const left = this.#filter(entry, header);
+        grownBytes += (left?.length ?? 0) - header.totalBytes;
+        checkGrowth(entry, grownBytes);
         if (left !== null) batches.push(left);
         bytesRead += header.totalBytes;
         if (this.#mustPause()) yield;
@@ -296,6 +299,15 @@ function* headersOf({ batch, index }: LogEntry): Generator<BatchHeader, void, un
     if (!header.ok) throw unreadable(index, header.detail);
     yield header;
   }
+}
+
+/** A producer may have compressed far better than a pass does, and an entry must still fit into a packet. The pass ends
+ *  here: if it left the batch as it is and went on, the tombstones of its old records could expire. */
+function checkGrowth({ index, batch }: LogEntry, grownBytes: number): void {
+  const { responseBytesMax } = limits;
+  if (grownBytes <= 0 || batch!.bytes.length + grownBytes <= responseBytesMax) return;
+  const detail = `Cannot compact entry ${index}: compressed again it has more than ${responseBytesMax} bytes`;
+  throw new Fault("message_too_large", detail);
 }
 
 /** Transactions stand in the map in the order in which they began. */
