@@ -4,7 +4,6 @@
 //
 // Promise: every step runs, also after one that failed; the exit code is 0 exactly when all of them held.
 
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 const root = join(import.meta.dir, "..");
@@ -25,11 +24,6 @@ const steps: readonly { readonly name: string; readonly command: readonly string
 
 const failed: string[] = [];
 for (const { name, command } of steps) {
-  const script = command.at(-1) ?? "";
-  if (script.endsWith("run.ts") && !existsSync(join(root, script))) {
-    console.log(`${name}: skipped, ${script} is not there`);
-    continue;
-  }
   console.log(`\n== ${name}`);
   const code = await Bun.spawn([...command], { cwd: root, stdio: ["ignore", "inherit", "inherit"] })
     .exited;

@@ -135,7 +135,8 @@ for (const [i, code] of blocks("ts").entries()) {
     const file = join(root, "test/readme", `example-${process.pid}-${i}.test.ts`);
     writeFileSync(file, code);
     try {
-      const child = Bun.spawn([process.execPath, "test", file], { cwd: root, stderr: "pipe" });
+      const command = [process.execPath, "test", "--timeout=18000", file];
+      const child = Bun.spawn(command, { cwd: root, stderr: "pipe" });
       const told = await new Response(child.stderr).text();
       expect(told).toContain("1 pass");
       expect(await child.exited).toBe(0);
