@@ -56,6 +56,8 @@ interface Answered {
 const pollMs = 20_000;
 /** So much output is committed without waiting for the rest of the poll; each record counts 200 more. */
 const outputCharsMax = 2_000_000;
+/** So is output to so many topics: a commit may have 100, and the next record may add some. */
+const outputTopicsMax = 50;
 
 export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefined> {
   readonly #transport: Transport;
@@ -75,6 +77,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
   /** Of what is done, and not committed yet. While there is any, the group hears of no progress but with it. */
   #output: Encoded[] = [];
   #outputChars = 0;
+  readonly #outputTopics = new Set<string>();
   /** Some of the last answer was given back. */
   #isPartial = false;
   #heartbeat: Promise<void> | null = null;
@@ -118,7 +121,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
           this.#activeAt = this.#now;
           return { done: false, value: record };
         }
-        if (this.#token !== undefined && this.#idleIn <= 0) break;
+        if (this.#token !== undefined && !this.#isPartial && this.#idleIn <= 0) break;
         await this.#poll();
       }
       return await this.#leave();
@@ -131,8 +134,10 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     for (const one of output) {
       this.#output.push(one);
       this.#outputChars += one.text.length + 200;
+      this.#outputTopics.add(one.topic);
     }
-    if (this.#outputChars > outputCharsMax) this.#giveBack();
+    if (this.#outputChars > outputCharsMax || this.#outputTopics.size >= outputTopicsMax)
+      this.#giveBack();
   }
 
   /** The record in hand is finished, then the iteration ends: what is done is committed, the rest goes to others at once. */
@@ -233,6 +238,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
     this.#done.clear();
     this.#output = [];
     this.#outputChars = 0;
+    this.#outputTopics.clear();
     this.#isPartial = false;
   }
 

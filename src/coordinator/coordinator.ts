@@ -251,7 +251,8 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
 
   /** The machine decides nothing until it has taken over again. */
   #fail(refusal: Refusal): void {
-    this.#drop(refusal);
+    // The refusal speaks of one batch. Those who wait may have others that are committed, or will be.
+    this.#drop({ ...refusal, sideEffects: "unknown" });
     const resume = (): void => {
       if (this.#partition === null || this.#memory !== null) return;
       this.#takeOver();

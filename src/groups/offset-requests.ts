@@ -50,12 +50,14 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
 }
 
 /** Bytes by which the commit makes the state larger, at most. */
-function growthOf({ states }: Turn, { groupId, topics }: Commit): number {
+function growthOf({ states }: Turn, { groupId, topics, transaction }: Commit): number {
   const stored = offsetsState(states, groupId)?.topics;
   return sumOf(topics, ({ topic, partitions }) =>
     sumOf(partitions, ({ partition, metadata: { length } }) => {
       const before = offsetOf(stored?.get(topic), partition);
-      return before === null ? offsetBytes + length : Math.max(0, length - before.metadata.length);
+      if (before === null) return offsetBytes + length;
+      // A pending offset lies beside the stored one.
+      return transaction === undefined ? Math.max(0, length - before.metadata.length) : length;
     }),
   );
 }

@@ -28,6 +28,17 @@ export function pendingOf(
   return (topic, partition) => places.has(placeOf({ key: { group, topic, partition } }));
 }
 
+/** Tells the newest offset of the group that a transaction has yet to decide; -1: there is none. */
+export function pendingOffsetOf(
+  states: ReadStates<GroupState>,
+  group: string,
+): (topic: string, partition: number) => number {
+  const own = pendingOffsets(states).filter(({ key }) => key.group === group);
+  if (own.length === 0) return () => -1;
+  const offsets = new Map(own.map((record) => [placeOf(record), record.value?.offset]));
+  return (topic, partition) => offsets.get(placeOf({ key: { group, topic, partition } })) ?? -1;
+}
+
 /** Folds one batch: offsets of a transaction are put aside, other records are applied. */
 export function applyBatch(
   states: States<GroupState>,

@@ -11,7 +11,12 @@ import type { PartitionState } from "./partition-state.ts";
 import { sameHash, type RememberedKey } from "./idempotency.ts";
 import { checkSequence, type ProducerBatch, type WrittenBatch } from "./producers.ts";
 import type { PendingState, PendingAppend, PendingKey } from "./pending-state.ts";
-import { refuseBatch, type TransactionMarker, type Verification } from "./transaction-rules.ts";
+import {
+  refuseBatch,
+  refuseDuplicate,
+  type TransactionMarker,
+  type Verification,
+} from "./transaction-rules.ts";
 
 /** all: at commit; leader: when durable at the leader; none: at once. */
 export type Acks = "all" | "leader" | "none";
@@ -181,6 +186,8 @@ function decideBySequence(
     return refusal === null ? null : { kind: "refused", refusal };
   }
   const { batch } = verdict;
+  const refusal = refuseDuplicate(state, producer, batch);
+  if (refusal !== null) return { kind: "refused", refusal };
   return batch.pending === null
     ? { kind: "repeatSequence", written: batch }
     : { kind: "follow", original: batch.pending };

@@ -11,7 +11,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { NewMarker } from "../records/control-batch.ts";
-import { hasOpen, type ProducerBatch, type ProducerState } from "./producers.ts";
+import { hasOpen, type ProducerBatch, type ProducerState, type WrittenBatch } from "./producers.ts";
 
 /** The coordinator's confirmation that a partition belongs to a producer's transaction. */
 export interface Verification {
@@ -60,6 +60,19 @@ export function refuseBatch(
   }
   if (state !== undefined || verification?.version !== 2 || baseSequence <= 0) return null;
   const detail = `Cannot append batch of producer ${producerId}: base sequence must be 0, got ${baseSequence}`;
+  return refuse("out_of_order_sequence_number", detail);
+}
+
+/** Why a batch with the sequences of `written` is not its duplicate; null: it is. If one from before the open
+ *  transaction counted, that transaction would commit without these records. */
+export function refuseDuplicate(
+  state: ProducerState | undefined,
+  { producerId, baseSequence, transactional }: ProducerBatch,
+  written: WrittenBatch,
+): Refusal | null {
+  if (transactional !== true) return null;
+  if (hasOpen(state) && written.baseOffset >= state!.transaction!.firstOffset) return null;
+  const detail = `Cannot append batch of producer ${producerId}: sequence ${baseSequence} was used before this transaction`;
   return refuse("out_of_order_sequence_number", detail);
 }
 

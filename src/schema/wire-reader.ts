@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { int32At, uint32At } from "../bytes/big-endian.ts";
+import { decodeUtf8Lenient } from "../bytes/unicode.ts";
 
 /** The bytes are no such message. Whoever sent them cannot be understood any further. */
 export class WireFault extends Error {
@@ -15,7 +16,6 @@ export class WireFault extends Error {
 /** Compact lengths could say more, but what is read here may be written where lengths have 16 bits. */
 export const stringBytesMax = 0x7fff;
 const two32 = 0x1_0000_0000;
-const text = new TextDecoder();
 const hex = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 export class WireReader {
@@ -85,12 +85,12 @@ export class WireReader {
     if (length <= 64) {
       for (let i = at; i < at + length; i += 1) {
         const byte = this.bytes[i];
-        if (byte > 0x7f) return text.decode(this.bytes.slice(at, at + length));
+        if (byte > 0x7f) return decodeUtf8Lenient(this.bytes.slice(at, at + length));
         read += String.fromCharCode(byte);
       }
       return read;
     }
-    read = text.decode(this.bytes.slice(at, at + length));
+    read = decodeUtf8Lenient(this.bytes.slice(at, at + length));
     // A byte that is no UTF-8 becomes a character of three.
     if (Buffer.byteLength(read) > stringBytesMax)
       throw new WireFault(`A text of ${length} bytes is no UTF-8`);

@@ -5,10 +5,12 @@
 // Each record holds the whole state. What only we know stands in tagged fields from 10,000 on, which Kafka passes over.
 // Left to others: which state follows which (transitions.ts).
 
+import { Buffer } from "node:buffer";
 import type { LogRecord } from "../coordinator/machine.ts";
 import { compileDecoder, compileEncoder, type Encode } from "../schema/compiler.ts";
 import {
   array,
+  bytes,
   int16,
   int32,
   int64,
@@ -65,14 +67,19 @@ const valueFields = {
   fenceEpoch: int64({ tag: 10_002 }),
   /** Both of an atomic commit with an idempotency key, else empty; the receipts only once it is committed. */
   bodyHash: string({ tag: 10_003 }),
-  receipts: string({ tag: 10_004 }),
+  /** UTF-8; those of a large commit are longer than a string may be. */
+  receipts: bytes({ tag: 10_004 }),
 };
 
 export type TopicPartitions = Read<typeof topicFields>;
 
-export interface TransactionState extends Omit<Read<typeof valueFields>, "status" | "topics"> {
+export interface TransactionState extends Omit<
+  Read<typeof valueFields>,
+  "status" | "topics" | "receipts"
+> {
   readonly status: Status;
   readonly topics: readonly TopicPartitions[];
+  readonly receipts: string;
 }
 
 export interface TransactionRecord {
@@ -90,7 +97,8 @@ const decodeValue = compileDecoder(valueFields, valueFormat);
 export function encodeRecord({ transactionalId, state }: TransactionRecord): LogRecord {
   const key = written(keyFormat.version, encodeKey, { transactionalId });
   if (state === null) return { key, value: null };
-  const fields = { ...state, status: statuses.indexOf(state.status) };
+  const receipts = state.receipts === "" ? undefined : Buffer.from(state.receipts);
+  const fields = { ...state, status: statuses.indexOf(state.status), receipts };
   return { key, value: written(valueFormat.version, encodeValue, fields) };
 }
 
@@ -103,7 +111,8 @@ export function decodeRecord({ key, value }: LogRecord): TransactionRecord | nul
   const ofValue = new WireReader(value);
   if (ofValue.int16() !== valueFormat.version) return null;
   const fields = decodeValue(ofValue);
-  const state = { ...fields, status: statuses[fields.status], topics: fields.topics ?? [] };
+  const [topics, receipts] = [fields.topics ?? [], Buffer.from(fields.receipts).toString()];
+  const state = { ...fields, status: statuses[fields.status], topics, receipts };
   return { transactionalId, state };
 }
 

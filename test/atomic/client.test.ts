@@ -15,6 +15,10 @@ function copy(record: GroupRecord, output: Output): void {
   for (const topic of ["a", "b"]) output.send(topic, { value: record.value });
 }
 
+function route({ offset }: GroupRecord, output: Output): void {
+  output.send(`to-${offset}`, { value: "x" });
+}
+
 /** Loses the first commit: its request, or its answer. */
 function losing(what: "request" | "answer"): Fetch {
   let isLost = false;
@@ -44,6 +48,13 @@ test("more records than a JSON request takes are one commit", async () => {
   const records = numbers(10_001).map((value) => ({ topic: "a", value }));
   expect((await connect(broker.url).atomically(records)).at(-1)?.offset).toBe(10_000);
 });
+
+test("the records of one poll may go to more topics than one commit takes", async () => {
+  await using broker = await startBroker();
+  await broker.send("in", recordsOf(101));
+  await connect(broker.url).group("g").consume("in", route, once);
+  expect(await broker.read("to-100")).toHaveLength(1);
+}, 60_000);
 
 test("a handler that throws commits the records before, and nothing of its own", async () => {
   await using broker = await startBroker();

@@ -101,4 +101,25 @@ export const transactionMutants: readonly Mutant[] = [
     replace: "",
     test: "test/transactions/broker.test.ts",
   },
+  {
+    id: "transactions: a batch is the duplicate of an aborted one",
+    file: "src/partition/append.ts",
+    find: "refuseDuplicate(state, producer, batch)",
+    replace: "null",
+    test: "test/transactions/attacks.test.ts",
+  },
+  {
+    id: "transactions: a failed batch tells all who wait that nothing happened",
+    file: "src/coordinator/coordinator.ts",
+    find: '{ ...refusal, sideEffects: "unknown" }',
+    replace: "refusal",
+    test: "test/transactions/attacks.test.ts",
+  },
+  {
+    id: "transactions: a late heartbeat replaces a pending offset",
+    file: "src/groups/consumer/done-offsets.ts",
+    find: "offset >= pendingOffset(topic, partition)",
+    replace: "true",
+    test: "test/transactions/attacks.test.ts",
+  },
 ];

@@ -68,6 +68,10 @@ test("a new producer id takes over when the epochs are used up, and the old one'
   expect(end(completed(ended.state!), commit, at).answer).toMatchObject(next);
   const again = { kind: "init", transactionalId, timeoutMs: 1, current: last } as const;
   expect(init(stateIn("Empty", 32_766), again, at)).toMatchObject({ state: next, answer: next });
+  // KAFKA-19367: the abort and the new instance each raise the epoch.
+  const anew = { ...again, current: null };
+  const aborted = completed(init(stateIn("Ongoing", 32_766), anew, at).state!);
+  expect(init(aborted, anew, at).answer).toMatchObject({ producerId: 8, producerEpoch: 1 });
   expect(completed(timedOut(stateIn("Ongoing", 32_766), at))).toMatchObject(next);
 });
 

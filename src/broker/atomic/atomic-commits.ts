@@ -85,7 +85,8 @@ export class AtomicCommits implements AtomicVerbs {
     let outcome = await new Attempt(this.#needs, plan, of).run();
     // The next beginning tells whether the fence was raised, or another request with the key has committed.
     if (outcome === interrupted) outcome = await new Attempt(this.#needs, plan, of).run();
-    if (given === undefined) this.#idle.push(id);
+    // After a failure the id may wait for a partition that takes no marker, and so would the next commit, to whichever partitions.
+    if (given === undefined && outcome.ok) this.#idle.push(id);
     return outcome;
   }
 

@@ -3,6 +3,7 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { offsetOf } from "../group-offsets.ts";
 import { offsetsState, type MemberState } from "../group-state.ts";
+import { pendingOffsetOf } from "../pending-offsets.ts";
 import type { OfTopic, PartitionOffset, RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
 import { hasSince } from "./reconciliation.ts";
@@ -38,17 +39,20 @@ export function fencedPoll(
   return refuse(code, detail, { members: { lost } });
 }
 
-/** Without what is committed already: a request that was overtaken by the next one must not take its commit back. */
+/** Without what is committed already: a request that was overtaken by the next one must not take its commit back. Nor
+ *  may it replace a larger offset in an open transaction, whose records would then count without it. */
 export function newlyDone(
   { states }: Turn,
   { groupId, done }: Poll,
 ): readonly OfTopic<PartitionOffset>[] {
   const stored = offsetsState(states, groupId)?.topics;
+  const pendingOffset = pendingOffsetOf(states, groupId);
   return done.flatMap(({ topic, topicId, partitions }) => {
-    const ofTopic = stored?.get(topic);
-    if (ofTopic?.topicId !== topicId) return [{ topic, topicId, partitions }];
+    const ofTopic = stored?.get(topic)?.topicId === topicId ? stored.get(topic) : undefined;
     const further = partitions.filter(
-      ({ partition, offset }) => offset > (offsetOf(ofTopic, partition)?.offset ?? -1),
+      ({ partition, offset }) =>
+        offset > (offsetOf(ofTopic, partition)?.offset ?? -1) &&
+        offset >= pendingOffset(topic, partition),
     );
     return further.length === 0 ? [] : [{ topic, topicId, partitions: further }];
   });
