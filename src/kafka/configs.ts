@@ -5,7 +5,7 @@ import { topicConfigByName } from "../cluster/topic-configs.ts";
 import { checkConfigNames, checkTopicConfigs } from "../cluster/topic-settings.ts";
 import type { Refusal } from "../errors.ts";
 import type { Call } from "./api.ts";
-import { errorCode, errorCodes } from "./errors.ts";
+import { controllerErrorCode, errorCodes } from "./errors.ts";
 
 export const resourceType = { topic: 2, broker: 4, group: 32 } as const;
 
@@ -123,7 +123,7 @@ export async function alterTopicConfigs(
     ? check(name, changes, topics.describe(name))
     : await topics.alterConfigs(name, changes);
   if (changed === null || !("ok" in changed)) return { errorCode: 0 };
-  return { errorCode: errorCode(changed), errorMessage: changed.detail };
+  return { errorCode: controllerErrorCode(changed), errorMessage: changed.detail };
 }
 
 function check(name: string, changes: Changes, topic: TopicDescription | Refusal): Refusal | null {

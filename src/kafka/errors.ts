@@ -64,6 +64,14 @@ function withoutStorageError(refusal: Pick<Refusal, "code">): number {
   return code === codes.storage_failed.kafka ? errorCodes.notLeaderOrFollower : code;
 }
 
+/** Of a change of the cluster's metadata. A controller that is away or busy is a timeout, as in Kafka: Streams and Connect
+ *  create their topics again after that, and give up at the errors of partitions. */
+export function controllerErrorCode(refusal: Pick<Refusal, "code">): number {
+  const code = errorCode(refusal);
+  const isAway = code === errorCodes.notLeaderOrFollower || code === errorCodes.notEnoughReplicas;
+  return isAway ? codes.request_timed_out.kafka : code;
+}
+
 /** Of a coordinator: clients look for it again at 16, and try again at 15. */
 const ofCoordinator: Partial<Record<Code, Code>> = {
   not_leader_or_follower: "not_coordinator",

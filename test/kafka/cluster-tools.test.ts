@@ -131,3 +131,25 @@ test("producers of a partition are told with their last sequence", async () => {
     activeProducers: [{ producerId: 77, producerEpoch: 2, lastSequence: 1 }],
   });
 });
+
+test("without a controller, changes of metadata time out, which Streams and Connect try again", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("orders");
+  await cluster.kill(1);
+  await cluster.kill(2);
+  const topic = { name: "new", numPartitions: 1, replicationFactor: 1 };
+  const configs = [{ name: "retention.ms", value: "1" }];
+  const bodies = {
+    CreateTopics: { topics: [{ ...topic, assignments: [], configs }] },
+    DeleteTopics: { topicNames: ["orders"] },
+    CreatePartitions: { topics: [{ name: "orders", count: 2, assignments: null }] },
+    AlterConfigs: { resources: [{ resourceType: 2, resourceName: "orders", configs }] },
+  };
+  const answers = Object.entries(bodies).map(async ([name, own]) => {
+    await using client = await WireClient.connect(cluster.node(3).kafka);
+    const body = { ...own, timeoutMs: 30_000, validateOnly: false };
+    const { topics, responses, results } = await client.ask({ name, version: 2, body });
+    return topics ?? responses ?? results;
+  });
+  expect(await Promise.all(answers)).toMatchObject(answers.map(() => [{ errorCode: 7 }]));
+}, 60_000);

@@ -3,7 +3,7 @@
 import { theCluster } from "../../authorize.ts";
 import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
-import { errorCode, errorCodes } from "../errors.ts";
+import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
 
@@ -64,7 +64,8 @@ export const createTopics = api({
         if ("error" in asked)
           return { ...none, errorCode: asked.error, errorMessage: asked.detail };
         const made = await call.services.broker.topics.create(asked, { validateOnly });
-        if ("ok" in made) return { ...none, errorCode: errorCode(made), errorMessage: made.detail };
+        if ("ok" in made)
+          return { ...none, errorCode: controllerErrorCode(made), errorMessage: made.detail };
         const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
         const told = configs.map(describedConfig);
         return { name, topicId, errorCode: 0, numPartitions, replicationFactor, configs: told };

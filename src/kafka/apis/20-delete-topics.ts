@@ -1,6 +1,6 @@
 // Deletes topics, by name or by id.
 
-import { errorCode, errorCodes } from "../errors.ts";
+import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
 
@@ -40,7 +40,12 @@ export const deleteTopics = api({
           return { name, topicId: id, errorCode: errorCodes.topicAuthorizationFailed };
         const gone = await call.services.broker.topics.delete(name);
         if (gone.ok) return { name, topicId: id, errorCode: 0 };
-        return { name, topicId: id, errorCode: errorCode(gone), errorMessage: gone.detail };
+        return {
+          name,
+          topicId: id,
+          errorCode: controllerErrorCode(gone),
+          errorMessage: gone.detail,
+        };
       }),
     };
   },

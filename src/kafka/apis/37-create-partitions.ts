@@ -1,6 +1,6 @@
 // More partitions for topics that there are.
 
-import { errorCode, errorCodes } from "../errors.ts";
+import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 
@@ -37,7 +37,7 @@ export const createPartitions = api({
           : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
       });
       if (!("ok" in raised)) return { name, errorCode: 0 };
-      return { name, errorCode: errorCode(raised), errorMessage: raised.detail };
+      return { name, errorCode: controllerErrorCode(raised), errorMessage: raised.detail };
     }),
   }),
 });

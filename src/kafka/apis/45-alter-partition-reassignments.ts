@@ -2,7 +2,7 @@
 
 import { theCluster } from "../../authorize.ts";
 import type { Refusal } from "../../errors.ts";
-import { errorCode, errorCodes } from "../errors.ts";
+import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 
@@ -71,5 +71,7 @@ const resized = {
 };
 
 function toldOf(moved: { readonly ok: true } | Refusal) {
-  return moved.ok ? { errorCode: 0 } : { errorCode: errorCode(moved), errorMessage: moved.detail };
+  return moved.ok
+    ? { errorCode: 0 }
+    : { errorCode: controllerErrorCode(moved), errorMessage: moved.detail };
 }
