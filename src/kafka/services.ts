@@ -84,8 +84,10 @@ export class Services {
     const isUp = (node: number): boolean => this.broker.cluster.reaches(node);
     return found.map(({ partition, leader, leaderEpoch, replicas }) => ({
       partition,
-      leader: leader ?? replicas.find(isUp) ?? nodeId,
-      leaderEpoch: leader === null ? -1 : leaderEpoch,
+      // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
+      ...(leader !== null && isUp(leader)
+        ? { leader, leaderEpoch }
+        : { leader: replicas.find(isUp) ?? nodeId, leaderEpoch: -1 }),
       replicas,
       inSyncReplicas: replicas.filter(isUp),
     }));

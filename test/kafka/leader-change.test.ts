@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 import { startCluster } from "../../src/testing/index.ts";
+import { WireClient } from "./wire-client.ts";
 
 test("a producer that outlives the leader loses nothing and writes nothing twice", async () => {
   await using cluster = await startCluster();
@@ -25,4 +26,26 @@ test("a producer that outlives the leader loses nothing and writes nothing twice
   await producer.disconnect();
   const records = await cluster.waitFor("orders", values.length);
   expect(records.map(({ value }) => value)).toEqual(values);
+}, 30_000);
+
+interface Metadata {
+  readonly brokers: readonly { nodeId: number }[];
+  readonly topics: readonly { partitions: readonly { leaderId: number }[] }[];
+}
+
+test("Metadata names no leader that it has left out of the brokers", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("orders", { partitions: 6 });
+  for (let partition = 0; partition < 6; partition += 1)
+    await cluster.node(1).send("orders", { partition, value: "wakes it" });
+  await using client = await WireClient.connect(cluster.node(1).kafka);
+  const asked = { name: "Metadata", version: 12, body: { topics: [{ name: "orders" }] } };
+
+  // Both, so that no election ends the moment in which node 1 remembers a dead leader.
+  await Promise.all([cluster.kill(2), cluster.kill(3)]);
+  for (let listed = [1, 2, 3]; listed.length > 1;) {
+    const { brokers, topics } = (await client.ask(asked)) as unknown as Metadata;
+    listed = brokers.map(({ nodeId }) => nodeId);
+    for (const { leaderId } of topics[0].partitions) expect(listed).toContain(leaderId);
+  }
 }, 30_000);
