@@ -3,8 +3,7 @@
 //
 //   bun test/estate/karapace.ts PYTHON [--keep]
 //
-// PYTHON is an interpreter that has Karapace: `pip install git+https://github.com/Aiven-Open/karapace@6.2.0` needs Go and
-// Python 3.12.
+// PYTHON is an interpreter that has Karapace, which is installed from its source: github.com/Aiven-Open/karapace.
 
 import { deepStrictEqual, rejects } from "node:assert";
 import { resolve } from "node:path";
