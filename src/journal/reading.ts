@@ -61,7 +61,8 @@ export class Reading {
       const { generation } = log;
       const page = await this.#page(log, from, request);
       if (log.dropped) throw gone(log);
-      const first = page.entries[0]?.index ?? page.nextIndex;
+      // A damaged block may begin before the log does.
+      const first = page.entries[0]?.index ?? page.damage?.lastIndex ?? page.nextIndex;
       if (log.generation !== generation || first < log.logStart.index) from = request.from;
       else if (page.entries.length > 0) return heldResult(page.entries);
       else if (page.damage === null) from = { index: page.nextIndex };

@@ -141,6 +141,19 @@ test("what stands in for a lost block ends where that did, also behind billions 
   expect(nextOffsetAt(blockInPlaceOf(lost, { term: term(1), time: 1 }).batches, 0)).toBe(3e9);
 });
 
+test.each(["read", "pass"])("a %s names a damaged block in which the log starts", (by) => {
+  const log = new KeyedLog();
+  for (const key of ["a", "b", "c"]) log.put([key, "v"]);
+  log.clean();
+  log.wait(
+    log.journal.trim(log.replica, { index: logIndex(2), prevTerm: term(1), offset: offset(1) }),
+  );
+  log.store.flip({ log: 0, index: 3 });
+  log.put(["d", "v"]);
+  expect(() => (by === "read" ? log.pages() : log.wait(log.pass()))).toThrow("fails its sum");
+  expect(log.state.damage).toMatchObject([{ lastIndex: 3 }]);
+});
+
 test("OffsetMap equals a Map until it is full, and then still follows the keys that it has", () => {
   const random = new Stream(1);
   const [map, model] = [new OffsetMap({ bytesMax: 50_000, seed: 7 }), new Map<string, number>()];

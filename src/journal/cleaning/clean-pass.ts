@@ -235,7 +235,8 @@ class CleanPass {
         this.#workedBytes += entry.batch?.bytes.length ?? 0;
         yield entry;
       }
-      if (damage !== null && nextIndex < endIndex) throw unreadable(nextIndex, damage.detail);
+      if (damage !== null && nextIndex < endIndex)
+        throw unreadable(damage.lastIndex, damage.detail);
       from = { index: nextIndex };
     }
   }
