@@ -3,4 +3,6 @@
 import { limits } from "../../src/limits.ts";
 
 Object.assign(limits, { fileBytesMax: 1_048_576 });
-await import("../../src/main.ts");
+// Not through src/main.ts: that runs the bundle, which has limits of its own.
+const { runCommand } = await import("../../src/command.ts");
+process.exit(await runCommand());

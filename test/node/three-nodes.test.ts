@@ -231,10 +231,12 @@ describe("a node that was alone", () => {
       const { items } = await json(`${first.url}/v1/cluster/partitions?topic=orders`);
       return items[0].members.filter(({ voter }) => voter).length === 3;
     });
-    await allHave([first, ...others], ["from before"]);
+    // The joint configuration still needs the first node. Who has a later record knows that it has ended.
+    await write(first, "meanwhile");
+    await allHave([first, ...others], ["from before", "meanwhile"]);
     await first.process.killHard();
     await write(others[0], "from then");
-    expect(await values(others[1])).toEqual(["from before", "from then"]);
+    expect(await values(others[1])).toEqual(["from before", "meanwhile", "from then"]);
   }, 90_000);
 });
 
