@@ -21,6 +21,7 @@ import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
+import { serveConfigurations, updateOlderConfigurations } from "../cluster/older-configurations.ts";
 import { refuseOlderMetadata, serveMetadataEnd } from "../cluster/older-metadata.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
@@ -132,13 +133,15 @@ export async function startBroker(
   const { nodeId } = options;
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
+  const starting = { world, journal: needs.journal, nodeId, calls };
   if (access !== null) {
-    const { journal } = needs;
-    await refuseOlderMetadata({ world, journal, nodeId, calls });
-    serveMetadataEnd(calls, journal);
+    await refuseOlderMetadata(starting);
+    serveMetadataEnd(calls, needs.journal);
+    serveConfigurations(calls, needs.journal);
   }
   const { listen, controller } = await openController({ world, nodeId, host, access });
   const assignments = new Assignments(() => controller.state, nodeId);
+  if (access !== null) await updateOlderConfigurations(starting, (logId) => assignments.of(logId));
   const known = new KnownTopics(() => controller.state);
   listen((change) => known.changed(change));
   // Coordinators are opened by the logs, to which they write markers.
@@ -151,8 +154,7 @@ export async function startBroker(
       settings,
       writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
     });
-  const shared = { world, nodeId, calls, partitions, assignments, recordMachine };
-  const logs = new PartitionLogs(shared);
+  const logs = new PartitionLogs({ world, nodeId, calls, partitions, assignments, recordMachine });
   const built = await build({
     ...needs,
     settings,

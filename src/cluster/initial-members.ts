@@ -4,7 +4,7 @@
 // have begun in time: with the voters that the log was created with. Where one node made up other first voters, two
 // majorities could decide apart. So the state keeps what a moved log was born with (topic-state.ts).
 //
-// Promise: every node that asks for a log's first incarnation gets the same voters, for ever; a replica is called gone
+// Promise: every node that asks for a log's first incarnation gets the same voters, or none; a replica is called gone
 // only by a state machine that has seen it come and go, never by one that is merely behind.
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
@@ -48,7 +48,10 @@ export function initialMembersOf(
   const born = move?.born ?? topic.assignments[partition];
   // The newest of them: an older one was damaged, or is about to go.
   const { incarnation } = here[0];
-  const voters = includes(born, here[0]) ? born : [];
+  // A sole voter has let the others in itself. Born again, in a folder from an older copy, it would lead beside them.
+  const hasGrown =
+    born.length === 1 && move?.settled === true && topic.assignments[partition].length > 1;
+  const voters = includes(born, here[0]) && !hasGrown ? born : [];
   return { incarnation, voters };
 }
 

@@ -10,7 +10,7 @@ import { decodeConfiguration } from "../consensus/configuration.ts";
 import { nodeOf } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
-import type { Calls } from "../transport/calls.ts";
+import type { CallRequest, Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import { controllerLogId } from "./controller.ts";
 
@@ -18,6 +18,13 @@ const verb = "metadata-end";
 /** As long as other replicas wait for the memory of peers (consensus/liveness/disk-memory.ts). */
 const askMsMax = 1_000;
 const pauseMs = 50;
+
+export interface StartingNode {
+  readonly world: World;
+  readonly journal: Journal;
+  readonly nodeId: number;
+  readonly calls: Calls;
+}
 
 const endIn = (journal: Journal) =>
   [...journal.replicas()].find(({ logId }) => logId === controllerLogId);
@@ -32,19 +39,15 @@ export function serveMetadataEnd(calls: Calls, journal: Journal): void {
 
 /** Before the controller is opened. Rejects with Fault policy_violation where a learner has committed entries that are
  *  not here. */
-export async function refuseOlderMetadata(of: {
-  readonly world: World;
-  readonly journal: Journal;
-  readonly nodeId: number;
-  readonly calls: Calls;
-}): Promise<void> {
+export async function refuseOlderMetadata(of: StartingNode): Promise<void> {
   const own = endIn(of.journal);
   if (own === undefined || own.configuration === null) return;
   const { voters, learners } = decodeConfiguration(own.configuration).state;
   if (voters.length !== 1 || nodeOf(voters[0]) !== of.nodeId) return;
   const until = of.world.monotonic() + askMsMax;
   for (const to of learners.map(nodeOf)) {
-    const commit = await committedAt(to, until, of);
+    const told = await askAtStart<{ readonly commit: number }>(of, { to, verb, head: null }, until);
+    const commit = told?.commit ?? 0;
     if (commit <= own.lastIndex) continue;
     const detail =
       `Cannot start: the metadata here ends at entry ${own.lastIndex}, and node ${to} has ${commit}. Did this folder come back from an ` +
@@ -53,18 +56,18 @@ export async function refuseOlderMetadata(of: {
   }
 }
 
-/** 0: it did not answer in time. */
-async function committedAt(
-  to: number,
-  until: number,
-  { world, calls }: { readonly world: World; readonly calls: Calls },
-): Promise<number> {
+/** The head of the answer; null: none came by `until`, monotonic ms. */
+export async function askAtStart<Answer>(
+  { world, calls }: StartingNode,
+  question: Pick<CallRequest, "to" | "verb" | "head">,
+  until = world.monotonic() + askMsMax,
+): Promise<Answer | null> {
   for (;;) {
     const timeoutMs = until - world.monotonic();
-    if (timeoutMs <= 0) return 0;
+    if (timeoutMs <= 0) return null;
     try {
-      const { head } = await calls.call({ to, verb, head: null, timeoutMs });
-      return (head as { readonly commit: number }).commit;
+      const { head } = await calls.call({ ...question, timeoutMs });
+      return head as Answer;
     } catch {
       // Not connected yet, or starting itself.
       await new Promise<void>((resolve) => void world.setTimer(pauseMs, resolve));

@@ -78,3 +78,63 @@ test("a node that joins knows a topic whose command is damaged on the only disk"
   const second = await cluster.join();
   expect(second.broker.controller.state.names).toEqual(["t"]);
 });
+
+test.each([
+  { before: [3], after: [1, 2, 3] },
+  { before: [3], after: [1, 3] },
+  { before: [1, 3], after: [1, 2, 3] },
+])(
+  "a folder from before the voters grew does not part from the others: %j",
+  async ({ before, after }) => {
+    const cluster = await BrokerCluster.of(3);
+    const [broker, node] = [cluster.broker(1), cluster.node(3)];
+    const moveAndWrite = async (nodes: readonly number[], value: string): Promise<void> => {
+      const [moved] = await cluster.until(
+        broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]),
+      );
+      must(moved);
+      await cluster.world.run(5_000);
+      must(await cluster.until(cluster.append(1, "t", [value])));
+      await cluster.world.run(1_000);
+    };
+    must(await cluster.until(broker.topics.create({ name: "t", replicationFactor: 1 })));
+    await moveAndWrite(before, "a");
+    node.crash();
+    const copy = node.store.copy();
+    await cluster.until(node.start());
+    await moveAndWrite(after, "b");
+    const logId = `${broker.topics.named("t")!.topicId}/0`;
+    const voted = node.host.incarnationOf(logId);
+    node.crash();
+    await cluster.world.run(5_000);
+    node.store = copy;
+    await cluster.until(node.start());
+    must(await cluster.until(cluster.append(3, "t", ["c"])));
+    await cluster.world.run(10_000);
+    for (const nodeId of after)
+      expect(await cluster.until(cluster.read(nodeId, "t", { consistency: "local" }))).toEqual([
+        "a",
+        "b",
+        "c",
+      ]);
+    expect(node.host.incarnationOf(logId) !== voted).toBe(after.length === 3);
+  },
+);
+
+test("a folder from before the topic does not begin a log again whose voters grew", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const copies = cluster.nodes.map(({ store }) => store.copy());
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicationFactor: 1 })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  const node = cluster.leaderOf("t")!;
+  const nodes = [node.nodeId, (node.nodeId % 3) + 1];
+  await cluster.until(node.broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+  await cluster.world.run(5_000);
+  node.crash();
+  await cluster.world.run(5_000);
+  node.store = copies[node.nodeId - 1];
+  await cluster.until(node.start());
+  must(await cluster.until(cluster.append(node.nodeId, "t", ["b"]), 60_000));
+  for (const nodeId of nodes)
+    expect(await cluster.until(cluster.read(nodeId, "t"))).toEqual(["a", "b"]);
+});

@@ -287,6 +287,27 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/replaced-replicas.test.ts",
   },
   {
+    id: "a folder from before the voters grew keeps its old ones",
+    file: "src/cluster/older-configurations.ts",
+    find: "index <= known ||",
+    replace: "index >= 0 ||",
+    test: "test/broker/replaced-replicas.test.ts",
+  },
+  {
+    id: "one of two voters votes among three with what it has lost",
+    file: "src/cluster/older-configurations.ts",
+    find: "voters.length > 2",
+    replace: "voters.length > 1e9",
+    test: "test/broker/replaced-replicas.test.ts",
+  },
+  {
+    id: "a sole voter is born again beside those that it let in",
+    file: "src/cluster/initial-members.ts",
+    find: " && !hasGrown",
+    replace: "",
+    test: "test/broker/replaced-replicas.test.ts",
+  },
+  {
     id: "a newcomer gets metadata with a hole",
     file: "src/cluster/damaged-metadata.ts",
     find: "if (!alone) return",
