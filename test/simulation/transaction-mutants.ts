@@ -48,7 +48,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: a fenced producer learns the new epoch",
     file: "src/transactions/transitions.ts",
-    find: "...(current === null && noPrevious)",
+    find: "...(current === null && noPrevious),",
     replace: "",
     test: "test/transactions/machine.test.ts",
   },
