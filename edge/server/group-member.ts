@@ -80,6 +80,9 @@ export class GroupMember {
       const topic = topics.withId(one.topicId)?.name;
       return topic === undefined ? [] : [{ ...one, topic }];
     });
+    // Anybody can make a token, so the offsets that it would commit need the same right as any others.
+    const forbidden = held.find(({ topic }) => !mayRead(call, topic));
+    if (forbidden !== undefined) return notReadable(call, forbidden.topic);
     return new GroupMember(call, wants, { ...token, held });
   }
 
@@ -312,6 +315,10 @@ function isHarmless({ code, members }: Refusal): boolean {
 
 export function mayRead({ services, principal }: RouteContext, name: string): boolean {
   return services.options.authorize(principal, "read", { type: "topic", name });
+}
+
+export function notReadable({ principal }: RouteContext, topic: string): Refusal {
+  return refuse("topic_authorization_failed", `${principal.name} may not read ${topic}`);
 }
 
 /** An offset that the partition's log cannot have. */

@@ -8,7 +8,7 @@ import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
-import { GroupMember, mayRead, offsetFault } from "./group-member.ts";
+import { GroupMember, mayRead, notReadable, offsetFault } from "./group-member.ts";
 import { askGroup, refusedPlace } from "./group-requests.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -93,10 +93,6 @@ export async function checkOffsets(
       }),
     }),
   );
-}
-
-function notReadable({ principal }: RouteContext, topic: string): Refusal {
-  return refuse("topic_authorization_failed", `${principal.name} may not read ${topic}`);
 }
 
 export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer> {

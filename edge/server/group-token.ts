@@ -5,8 +5,8 @@
 //   base64url, without padding
 //
 // Any node can go on with one, for nothing of a member lies in a process. The sum covers the group and the principal too:
-// a damaged token, and one of another group or caller, is refused. Nothing in it is secret but the member's id, which is
-// drawn at random and which the coordinator knows.
+// a damaged token, and one of another group or caller, is refused. The sum has no key, so a token is no credential: rights
+// are checked at each request. Who may read a group can speak for any of its members, as in Kafka's protocol.
 
 import { Buffer } from "node:buffer";
 import { murmur2 } from "../../src/bytes/murmur2.ts";

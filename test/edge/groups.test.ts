@@ -292,6 +292,18 @@ describe("members", () => {
     expect([answer.status, await offsets()]).toEqual([403, {}]);
   });
 
+  test.each(["poll", "leave"])("get no right to a topic from a token: %s", async (verb) => {
+    await write(0, "a");
+    const { token } = await join();
+    const door = createDoor({
+      ...node,
+      options: { authorize: (_, __, { type }) => type !== "topic" },
+    });
+    const answer = await door.fetch(post(verb, { token }));
+    door.close();
+    expect([answer.status, await offsets()]).toEqual([403, { 0: 0, 1: 0 }]);
+  });
+
   test("commit at a node that has yet to hear of their topic", async () => {
     await write(0, "a");
     const first = await join();
