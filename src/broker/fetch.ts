@@ -52,7 +52,7 @@ export class Fetching {
   async fetch(request: FetchRequest): Promise<FetchResponse | Refusal> {
     if (this.#parts.shutdown.isOver) return stopping();
     this.counters.requests += 1;
-    const gathering = new PendingFetch(this.#parts.topics, request);
+    const gathering = new PendingFetch(this.#parts, request);
     const opening = gathering.open();
     if (opening !== null) await opening;
     await gathering.fill();
@@ -111,13 +111,18 @@ export class Fetching {
   }
 }
 
+/** Read for the first time by one request, before other clients are served. */
+const positionsPerTurn = 1_024;
+
 /** What one request has read so far. */
 class PendingFetch {
   readonly #positions: readonly Position[];
   readonly #request: FetchRequest;
+  readonly #world: World;
   bytes = 0;
 
-  constructor(topics: Topics, request: FetchRequest) {
+  constructor({ topics, world }: FetchingParts, request: FetchRequest) {
+    this.#world = world;
     this.#request = request;
     this.#positions = request.positions.map(
       (asked) => new Position(topics.byName(asked.topic), asked, request),
@@ -147,8 +152,11 @@ class PendingFetch {
    *  the cache ends): each position goes on until one brings nothing. What the cache has is read without an await. */
   async fill(): Promise<void> {
     const { minBytes, maxBytes } = this.#request;
+    let begun = 0;
     for (const position of this.#positions) {
       if (this.bytes >= maxBytes) return;
+      if (!position.asked && ++begun % positionsPerTurn === 0)
+        await new Promise<void>((resolve) => this.#world.defer(resolve));
       let more = !position.asked || position.behind;
       for (let first = this.bytes === 0; more; first = false) {
         const reading = position.read(maxBytes - this.bytes, first);

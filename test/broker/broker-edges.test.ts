@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { Fault, refusalOf } from "../../src/errors.ts";
 import { batchOf, valuesOf } from "./batches.ts";
 import { must, scriptedBroker } from "./harness.ts";
@@ -168,6 +168,17 @@ describe("fetch()", () => {
     await broker.topics.delete("t");
     expect(valuesOf(await fetching)).toEqual(["unknown_topic_or_partition"]);
   });
+
+  test("3,000 positions are read in three turns of the event loop", async () => {
+    const { world, broker } = await start();
+    await broker.topics.create({ name: "t" });
+    await broker.records.produce(produce("t", "a"));
+    const defer = spyOn(world, "defer").mockImplementation((next) => void setImmediate(next));
+    const positions = Array.from({ length: 3_000 }, () => at(0, 0));
+    const fetched = await broker.records.fetch(fetchAll("t", { positions }));
+    expect(valuesOf(fetched)).toEqual(positions.map(() => ["a"]));
+    expect(defer).toHaveBeenCalledTimes(2);
+  }, 30_000);
 
   test("one waiter too many is refused as overloaded, and holds nothing", async () => {
     const { world, logs, broker } = await start({ waitersMax: 2 });

@@ -35,6 +35,14 @@ test("a request with too many elements ends its connection", async () => {
   expect(await client.frame()).toBeNull();
 });
 
+test("a write of more batches than a node has partitions ends its connection", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  const partitionData = times(limits.partitionsPerNodeMax + 1, { index: 0, records: null });
+  const body = { acks: 1, topicData: [{ name: "t", partitionData }] };
+  await client.send(requestBytes({ name: "Produce", version: 8, body }));
+  expect((await client.frame())?.length).toBeUndefined();
+});
+
 test("lists within lists are answered in order, and leave the thread to others", async () => {
   const turns = new Turns(systemWorld);
   const rows = times(50, [...times(50, 0).keys()]);

@@ -1,6 +1,7 @@
 // Record batches into partitions, as the clients made them.
 
 import type { Acks, Appended } from "../../broker/broker.ts";
+import { limits } from "../../limits.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
 import type { Append, RefusedAt } from "../records.ts";
 import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
@@ -57,6 +58,12 @@ export const produce = api({
     ),
   },
   handle: async ({ transactionalId, acks, timeoutMs, topicData }, call) => {
+    // All batches are handed over in one turn of the event loop, which keeps them ahead of the connection's next request.
+    const batches = topicData.reduce((sum, { partitionData }) => sum + partitionData.length, 0);
+    if (batches > limits.partitionsPerNodeMax)
+      throw new ConnectionEnd(
+        `A request may have ${limits.partitionsPerNodeMax} batches, got ${batches}`,
+      );
     const acknowledged = acksOf.get(acks);
     const asked = topicData.flatMap((topic) => {
       const name = topic.name === "" ? call.services.topicName(topic.topicId) : topic.name;
