@@ -31,8 +31,8 @@ type Test<T> = (given: T) => boolean;
 
 export interface Where {
   readonly ok: true;
-  /** How many there are; without any, every record matches. */
-  readonly terms: number;
+  /** Without any, every record matches. */
+  readonly terms: readonly Test<WhereRecord>[];
   readonly matches: Test<WhereRecord>;
 }
 
@@ -58,7 +58,7 @@ export function parseWhere(text: string): Where | WrongWhere {
     if ("ok" in test) return test;
     tests.push(isNegated ? (record) => !test(record) : test);
   }
-  return { ok: true, terms: tests.length, matches: (one) => tests.every((test) => test(one)) };
+  return { ok: true, terms: tests, matches: (one) => tests.every((test) => test(one)) };
 }
 
 /** What each operator wants of a comparison's result. The longer ones come first. */
@@ -108,10 +108,13 @@ function comparison(wanted: string, holds: Test<number>): Test<string> {
   const text = plain(wanted);
   if (number === null) return (found) => holds(Number(found > text) - Number(found < text));
   const rounded = Number(wanted);
+  // Five characters lose nothing in rounding: all that round to the same double are the same number.
+  const holdsAtTie = holds(compareDecimals(parseDecimal(String(rounded)) ?? number, number));
   return (found) => {
     // Rounding keeps the order, so most numbers are ruled out without a look at their digits.
     const distance = Number(found) - rounded;
     if (Math.abs(distance) > 0 && !holds(distance)) return false;
+    if (distance === 0 && found.length <= 5 && !holdsAtTie) return false;
     const other = parseDecimal(found);
     return other !== null && holds(compareDecimals(other, number));
   };

@@ -184,7 +184,7 @@ export class LiveFeed {
     if (ended !== null) return this.#finish(ended);
     const moved = this.#moved(reader);
     if (moved.length === 0) return false;
-    const taken = reader.take(await reader.look(moved), null);
+    const taken = reader.take(await reader.look(moved, this.#address), null);
     if (this.#isOver || taken === "nothing") return false;
     if (taken === "passed") {
       if (!this.#hasPassed) this.#awaitSign(tailTimes.checkpointMs);

@@ -15,6 +15,7 @@ import {
 import { utf8Length } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { Position } from "./cursor.ts";
+import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import { RecordReader } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
@@ -82,7 +83,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
     if (again && request.isLeft()) return left;
     return fetchRecords(services, again ? { ...request, waitMs: 0 } : request);
   });
-  return "ok" in fetched ? fetched : pageOf(services, request, fetched);
+  return "ok" in fetched ? fetched : await pageOf(services, request, fetched);
 }
 
 /** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn
@@ -94,7 +95,7 @@ export async function withFetched<T>(
     position,
     fetchBytes,
   }: Pick<PageRequest, "view" | "fetchBytes"> & { readonly position: Position },
-  use: (part: FetchedPartition) => T,
+  use: (part: FetchedPartition) => T | Promise<T>,
 ): Promise<T | Refusal> {
   endTurn(context);
   await services.steps.next(context.request.address);
@@ -104,7 +105,7 @@ export async function withFetched<T>(
   if ("ok" in fetched) return fetched;
   try {
     const [part] = fetched.partitions;
-    return part.ok ? use(part) : refusedPart(services, view, { refusal: part, position });
+    return part.ok ? await use(part) : refusedPart(services, view, { refusal: part, position });
   } finally {
     fetched.release();
   }
@@ -159,7 +160,11 @@ function fetchRecords(
 }
 
 /** Releases what was fetched. */
-function pageOf(services: Services, request: PageRequest, fetched: FetchResponse): Page | Refusal {
+async function pageOf(
+  services: Services,
+  request: PageRequest,
+  fetched: FetchResponse,
+): Promise<Page | Refusal> {
   const rotated = rotate(request.positions, offsetOf);
   try {
     const feeds: RecordReader[] = [];
@@ -168,7 +173,11 @@ function pageOf(services: Services, request: PageRequest, fetched: FetchResponse
         return refusedPart(services, request.view, { refusal: part, position: rotated[i] });
       feeds.push(new RecordReader(part, rotated[i].offset));
     }
-    const taken = takeFairly(feeds, request);
+    const { address } = request.context.request;
+    const filter =
+      request.filter &&
+      (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));
+    const taken = takeFairly(feeds, filter === null ? request : { ...request, filter });
     feeds.sort((a, b) => a.partition - b.partition);
     const parts = feeds.map((feed) => partOf(feed, request.isolation));
     return { ok: true, ...taken, scannedBytes: storedBytes(fetched), parts };
@@ -226,13 +235,6 @@ export function takeFairly(
     }
   }
   return { records, bytes, full: false };
-}
-
-function storedBytes({ partitions }: FetchResponse): number {
-  let bytes = 0;
-  for (const part of partitions)
-    if (part.ok) for (const batch of part.batches) bytes += batch.length;
-  return bytes;
 }
 
 function partOf(

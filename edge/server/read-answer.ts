@@ -14,6 +14,7 @@ import { encodeUtf8All } from "../../src/bytes/unicode.ts";
 import { refuse, refusalOf, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { ChunkEncoder } from "./content-encoding.ts";
+import { scanBytes } from "./filter-ahead.ts";
 import { LongPoll } from "./long-poll.ts";
 import type { RouteContext } from "./route-context.ts";
 import { CursorWriter, type Position } from "./cursor.ts";
@@ -25,8 +26,6 @@ import type { ShownAs } from "./record-text.ts";
 
 /** Text of a page. */
 const pageBytes = 131_072;
-/** Stored bytes that a filtered page looks through: that blocks this thread. */
-const scanBytes = 1_048_576;
 
 export interface ReadRequest {
   readonly view: TopicView;

@@ -10,6 +10,7 @@ import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { BackwardReader } from "./backward-reader.ts";
 import { CursorWriter } from "./cursor.ts";
+import { filterAhead } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
 import { boundsOf, outOfRange, parseTime, type Start, type StartQuery } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -120,12 +121,20 @@ async function readWindow(
   reader: BackwardReader,
 ): Promise<number | Refusal> {
   const position = { partition: reader.partition, offset: reader.windowStart };
-  const read = await withFetched(call, { view: request.view, position, fetchBytes }, (part) => {
-    // What it cannot give yet would be taken for a hole, and passed over.
-    if (part.highWatermark < reader.position) return behind;
-    reader.read(part, request);
-    return part.batches.reduce((sum, batch) => sum + batch.length, 0);
-  });
+  const read = await withFetched(
+    call,
+    { view: request.view, position, fetchBytes },
+    async (part) => {
+      // What it cannot give yet would be taken for a hole, and passed over.
+      if (part.highWatermark < reader.position) return behind;
+      const { address } = call.context.request;
+      const ranges = [{ offset: position.offset, end: reader.position }];
+      const scan = { filter: request.filter, address, ranges, maxBytes: Infinity };
+      const filter = await filterAhead(call.services, { partitions: [part] }, scan);
+      reader.read(part, { as: request.as, filter });
+      return part.batches.reduce((sum, batch) => sum + batch.length, 0);
+    },
+  );
   if (typeof read === "number" || read.code !== "offset_out_of_range") return read;
   const logStartOffset = Number(read.members?.["logStartOffset"]);
   if (!(logStartOffset > position.offset)) return read;

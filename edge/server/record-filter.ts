@@ -40,7 +40,7 @@ export const filterFields = {
 
 /** Each is looked for among all headers of each record. */
 const headersMax = 16;
-/** `where` sees so much of a key, of a value, and of all headers: a record may unpack to 64 MiB, and is matched in one go. */
+/** `where` sees so much of a key, of a value, and of all headers: a record may unpack to 64 MiB, and a term is matched in one go. */
 const searchedBytesMax = 1_048_576;
 
 export interface RecordFilter {
@@ -52,6 +52,8 @@ export interface RecordFilter {
   readonly passes: number;
   /** Whether the record that the cursor stands on is wanted. */
   matches(cursor: RecordCursor, partition: number): boolean;
+  /** matches() in parts of one pass each, all of which must hold. */
+  checks(cursor: RecordCursor, partition: number): readonly (() => boolean)[];
 }
 
 /** null: every record is wanted. */
@@ -76,14 +78,19 @@ export function filterOf(query: Parsed<typeof filterFields>): RecordFilter | Ref
   const wantedHeaders = headers.map(wantedHeader);
   const keyBytes = wantedKey === undefined ? null : encodeUtf8(wantedKey);
   const exact = key !== undefined;
+  const bytesMatch = (cursor: RecordCursor): boolean =>
+    (keyBytes === null || keyMatches(cursor, keyBytes, exact)) &&
+    (wantedHeaders.length === 0 || headersMatch(cursor, wantedHeaders));
   return {
     text,
     sum: murmur2(encodeUtf8(text)),
-    passes: where?.terms ?? 1,
+    passes: where?.terms.length ?? 1,
     matches: (cursor, partition) =>
-      (keyBytes === null || keyMatches(cursor, keyBytes, exact)) &&
-      (wantedHeaders.length === 0 || headersMatch(cursor, wantedHeaders)) &&
-      (where === null || where.matches(new DecodedRecord(cursor, partition))),
+      bytesMatch(cursor) && (where === null || where.matches(new DecodedRecord(cursor, partition))),
+    checks: (cursor, partition) => {
+      const record = new DecodedRecord(cursor, partition);
+      return [() => bytesMatch(cursor), ...(where?.terms ?? []).map((term) => () => term(record))];
+    },
   };
 }
 

@@ -143,7 +143,7 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     if (ended !== null) return this.finish(ended);
     const apart = reader.apartFrom(this.#feed.reader);
     if (apart.length === 0) return this.#join(reader);
-    const taken = reader.take(await reader.look(apart), this.#feed.reader);
+    const taken = reader.take(await reader.look(apart, this.address), this.#feed.reader);
     if (this.#isOver) return;
     if (taken === "nothing" && this.#feed.reader === null) {
       this.#feed.begin(reader);

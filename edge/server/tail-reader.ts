@@ -11,6 +11,7 @@ import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { CursorWriter, type Position } from "./cursor.ts";
+import { filterAhead } from "./filter-ahead.ts";
 import { outOfRange, tooManyToTail } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
@@ -51,6 +52,7 @@ interface Found {
   /** Places that were looked at. */
   readonly indexes: readonly number[];
   readonly fetched: FetchResponse | Refusal;
+  readonly filter: RecordFilter | null;
 }
 
 interface Place {
@@ -110,10 +112,10 @@ export class TailReader {
   }
 
   /** Reads on at some places, another one first each time. */
-  async look(places: readonly number[]): Promise<Found> {
+  async look(places: readonly number[], address: string): Promise<Found> {
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
-    const { topic, isolation } = this.#subject;
+    const { topic, isolation, filter } = this.#subject;
     const fetched = await this.#services.broker.records.fetch({
       positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
       maxBytes: readBytes,
@@ -124,11 +126,19 @@ export class TailReader {
       // By this node's own replica, which wakes its tails: a tail asks nobody else.
       consistency: "local",
     });
-    return { indexes, fetched };
+    if (filter === null || "ok" in fetched) return { indexes, fetched, filter };
+    const ranges = indexes.map((i) => this.#places[i]);
+    const scan = { filter, address, ranges, maxBytes: 3 * eventCharsMax };
+    try {
+      return { indexes, fetched, filter: await filterAhead(this.#services, fetched, scan) };
+    } catch (thrown) {
+      fetched.release();
+      throw thrown;
+    }
   }
 
   /** Moves on over what look() found, up to where another reader stands (null: over all of it). */
-  take({ indexes, fetched }: Found, end: TailReader | null): Taken {
+  take({ indexes, fetched, filter }: Found, end: TailReader | null): Taken {
     if ("ok" in fetched) return { over: fetched };
     const written = { text: "", records: 0 };
     let hasMoved = false;
@@ -137,7 +147,7 @@ export class TailReader {
         const place = this.#places[indexes[i]];
         const before = place.offset;
         const endOffset = end === null ? Infinity : (end.#places[indexes[i]]?.offset ?? 0);
-        if (part.ok) this.#write(written, place, { part, endOffset });
+        if (part.ok) this.#write(written, place, { part, endOffset, filter });
         // It is told by the next read, which begins elsewhere.
         else if (written.records === 0) return this.#refused(place, part);
         hasMoved ||= place.offset !== before;
@@ -155,9 +165,13 @@ export class TailReader {
   #write(
     written: { text: string; records: number },
     place: Place,
-    { part, endOffset }: { readonly part: FetchedPartition; readonly endOffset: number },
+    {
+      part,
+      endOffset,
+      filter,
+    }: Pick<Found, "filter"> & { readonly part: FetchedPartition; readonly endOffset: number },
   ): void {
-    const { as, filter } = this.#subject;
+    const { as } = this.#subject;
     const log = new RecordReader(part, place.offset);
     let record = log.peekWanted(filter);
     for (; record !== null && record.offset < endOffset; record = log.peekWanted(filter)) {

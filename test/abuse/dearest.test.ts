@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
+import { EventReader } from "../edge/events.ts";
 import { ask, prepare } from "./attacks.ts";
 import { dearBodies, dearReads } from "./dearest-requests.ts";
 import { LivezWatch } from "./livez-watch.ts";
@@ -39,3 +40,26 @@ test.each([...dearReads, ...dearBodies].map((dear) => [dear.name, dear] as const
   },
   20_000,
 );
+
+test("8 terms over a batch of long arrays: forwards, backwards and in a tail", async () => {
+  const topic = `${node.url}/v1/topics/arrays`;
+  const long = `${"1.0000,".repeat(30_000)}1`;
+  const records = ["2", long, "2", long, long, long].map((items) => ({
+    value: `{"a":[${items}]}`,
+    partition: 0,
+  }));
+  const headers = { "content-type": "application/json" };
+  await fetch(`${topic}/records`, { method: "POST", headers, body: JSON.stringify({ records }) });
+  const where = `where=${"-a>1+".repeat(8)}`;
+  const offsets = async (query: string): Promise<number[]> => {
+    const page = await (await fetch(`${topic}/records?${where}&${query}`)).json();
+    return (page as { records: { offset: number }[] }).records.map(({ offset }) => offset);
+  };
+  await watch.lap();
+  expect(await offsets("from=earliest")).toEqual([1, 3, 4, 5]);
+  expect(await offsets("before=latest")).toEqual([5, 4, 3, 1]);
+  const tail = new EventReader(await fetch(`${topic}/tail?${where}&from=earliest`));
+  for (const offset of [1, 3, 4, 5]) expect((await tail.record()).json["offset"]).toBe(offset);
+  await tail.cancel();
+  expect((await watch.lap()).heldMs).toBeLessThan(heldMsMax);
+}, 120_000);

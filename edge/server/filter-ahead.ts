@@ -1,0 +1,69 @@
+// A fetch brings whole batches, which may be far more than was asked for: `where` over them is done ahead, in steps.
+//
+// Promise: the thread is held for one term over one record, or for scanBytes, at a time. The filter that comes back
+// gives the same answers as the one that was given.
+
+import type { FetchResponse } from "../../src/broker/broker.ts";
+import type { RecordFilter } from "./record-filter.ts";
+import { RecordReader } from "./record-reader.ts";
+import type { Services } from "./services.ts";
+
+/** Stored bytes, times the filter's passes, that are looked through in one go. */
+export const scanBytes = 1_048_576;
+const stepMs = 2;
+/** A record's text has at least its frame, and of its value as much as a preview shows. */
+const [frameBytes, shownBytesMin] = [48, 131_072];
+
+interface Scan {
+  readonly filter: RecordFilter | null;
+  /** Whose steps they are. */
+  readonly address: string;
+  /** Where reading begins in each fetched partition, and before which offset it ends. */
+  readonly ranges: readonly { readonly offset: number; readonly end?: number }[];
+  /** Of record texts that the caller takes: what lies behind them is not looked at. */
+  readonly maxBytes: number;
+}
+
+/** The filter, with its answers for these records known. The caller holds the bytes meanwhile. */
+export async function filterAhead(
+  { steps, world }: Services,
+  fetched: Pick<FetchResponse, "partitions">,
+  { filter, address, ranges, maxBytes }: Scan,
+): Promise<RecordFilter | null> {
+  if (filter === null || storedBytes(fetched) * filter.passes <= scanBytes) return filter;
+  const known = new Map<number, { readonly end: number; readonly wanted: Set<number> }>();
+  let began = world.monotonic();
+  for (const [i, part] of fetched.partitions.entries()) {
+    if (!part.ok) continue;
+    const { offset, end = Infinity } = ranges[i];
+    const [log, wanted] = [new RecordReader(part, offset), new Set<number>()];
+    let [bytes, isFull] = [0, false];
+    for (let one = log.peek(); one && one.offset < end && !isFull; log.take(), one = log.peek()) {
+      let holds = true;
+      for (const check of filter.checks(one, part.partition)) {
+        holds &&= check();
+        if (world.monotonic() - began < stepMs) continue;
+        await steps.next(address);
+        began = world.monotonic();
+      }
+      if (!holds) continue;
+      wanted.add(one.offset);
+      // The caller also looks at the first for which it has no room.
+      isFull = bytes > maxBytes;
+      bytes += frameBytes + Math.min(one.valueLength, shownBytesMin);
+    }
+    known.set(part.partition, { end: log.next, wanted });
+  }
+  const matches: RecordFilter["matches"] = (one, partition) => {
+    const { end, wanted } = known.get(partition)!;
+    return one.offset < end ? wanted.has(one.offset) : filter.matches(one, partition);
+  };
+  return { ...filter, matches };
+}
+
+export function storedBytes({ partitions }: Pick<FetchResponse, "partitions">): number {
+  let bytes = 0;
+  for (const part of partitions)
+    if (part.ok) for (const batch of part.batches) bytes += batch.length;
+  return bytes;
+}
