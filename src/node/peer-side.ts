@@ -155,7 +155,7 @@ export class PeerSide {
   /** Opens the peer port; from now on packets come in. */
   async open(host: ReplicaHost, peers: readonly Peer[]): Promise<void> {
     const heard = (nodeId: number): void => void this.#refusals.delete(nodeId);
-    await this.transport.open(new Fan(this.calls, host, heard));
+    await this.transport.open(new Fan(this.calls, host, heard, (from) => this.#onSender(from)));
     if (isFounder(this.#identity)) this.founding = this.#found();
     void this.founding?.refuted.then((why) => this.end({ why, next: "stop" }));
     this.transport.setPeers(peers);
@@ -180,6 +180,18 @@ export class PeerSide {
     const detail = `The cluster went on without this node (node ${from} says so): what it alone has is set aside`;
     const why = new Fault("wrong_cluster", detail, { members: { recovery } });
     this.end({ why, next: "renew" });
+  }
+
+  /** A first node that is alone has taken in whoever can speak to it, unless its folder is older than that node. It would
+   *  lead every log beside the real leaders. Packets, unlike hellos, are authenticated. */
+  #onSender(from: number): void {
+    if (this.#first.length > 0 || this.#nodeId !== 1 || this.#owner === null) return;
+    const { nodes, removedNodes } = this.#owner.state();
+    if (nodes.size !== 1 || removedNodes.size > 0 || (this.#identity.recovery ?? 0) > 0) return;
+    const detail =
+      `Node ${from} is a member of this cluster, and this folder knows of no other node. Did it come back from an older copy? ` +
+      "Move it aside: the others lack what was written to it since this start. Then start with an empty folder and --join URL";
+    this.end({ why: new Fault("policy_violation", detail), next: "stop" });
   }
 
   #found(): Founding {
@@ -308,8 +320,15 @@ class Fan implements TransportEvents {
   readonly #calls: TransportEvents;
   readonly #host: TransportEvents;
   readonly #heard: (nodeId: number) => void;
+  readonly #onSender: (nodeId: number) => void;
 
-  constructor(calls: RpcChannel, host: ReplicaHost, heard: (nodeId: number) => void) {
+  constructor(
+    calls: RpcChannel,
+    host: ReplicaHost,
+    heard: (nodeId: number) => void,
+    onSender: (nodeId: number) => void,
+  ) {
+    this.#onSender = onSender;
     this.#calls = calls;
     this.#host = host;
     this.#ears = [calls, host];
@@ -317,6 +336,7 @@ class Fan implements TransportEvents {
   }
 
   onPacket(packet: InPacket): void {
+    if (packet.lane === "control") this.#onSender(packet.from);
     (packet.lane === "call" ? this.#calls : this.#host).onPacket(packet);
   }
 

@@ -1,10 +1,10 @@
 // The first node of a cluster: sure that it is the first, or told that it is not.
 
 import { describe, expect, test } from "bun:test";
-import { rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { Founding } from "../../src/node/founding.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
-import { json, threeNodes, until } from "./cluster-processes.ts";
+import { ClusterProcesses, json, threeNodes, until } from "./cluster-processes.ts";
 
 function found(nodes = 1, listenMs = 2_500) {
   const world = new VirtualWorld(1);
@@ -70,4 +70,24 @@ test("a first node that lost its disk says how to come back, and comes back", as
   });
   const { nodes } = await json(`${first.url}/v1/cluster`);
   expect(nodes.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3]);
+}, 60_000);
+
+test("a first node whose folder is from before the others joined stops when they reach it", async () => {
+  await using cluster = new ClusterProcesses();
+  const first = await cluster.add();
+  // A topic is made once the cluster is sure to be new.
+  await json(`${first.url}/v1/topics/t/records`, { method: "POST", body: "a" });
+  await first.process.killHard();
+  cpSync(first.data, cluster.folder("copy"), { recursive: true });
+  await cluster.restart(first);
+  await cluster.add();
+  await first.process.killHard();
+  rmSync(first.data, { recursive: true });
+  cpSync(cluster.folder("copy"), first.data, { recursive: true });
+
+  const told = await cluster.restart(first).then(
+    () => first.process.exited.then(() => first.process.output()),
+    (fault) => String(fault),
+  );
+  expect(told).toContain("this folder knows of no other node");
 }, 60_000);

@@ -308,6 +308,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/replaced-replicas.test.ts",
   },
   {
+    id: "a first node from before the others joined goes on alone",
+    file: "src/node/peer-side.ts",
+    find: "nodes.size !== 1",
+    replace: "nodes.size > 0",
+    test: "test/node/founding.test.ts",
+  },
+  {
     id: "a newcomer gets metadata with a hole",
     file: "src/cluster/damaged-metadata.ts",
     find: "if (!alone) return",
