@@ -27,7 +27,7 @@ test("segments that cannot be opened are tried again every five seconds", async 
     world,
     segments: { open },
     files: { full: () => [] },
-    table: { logs: new Map([[1, log]]) },
+    table: { logs: new Map([[1, log]]), reserved: new Set() },
   } as unknown as CompactorParts;
   const compactor = new Compactor(parts);
   compactor.wake();
