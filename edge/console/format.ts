@@ -1,5 +1,7 @@
 // Numbers and times as text. Times are in the reader's time zone.
 
+import type { Topic } from "./shapes.ts";
+
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 
@@ -13,6 +15,10 @@ export const percent = (share: number): string => `${Math.round(share * 100)}%`;
 export const plural = (n: number, noun: string): string => (n === 1 ? noun : `${noun}s`);
 /** "1 record", "1,200 records" */
 export const counted = (n: number, noun: string): string => `${exact(n)} ${plural(n, noun)}`;
+
+/** Stands before a topic's number of records, which is a difference of offsets: compaction leaves fewer. */
+export const keptQualifier = ({ configs }: Topic): string =>
+  configs["cleanup.policy"]?.includes("compact") ? "up to " : "";
 
 export function bytes(n: number): string {
   const units = ["B", "KB", "MB", "GB", "TB"];

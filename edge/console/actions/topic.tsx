@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { href, integerOf } from "../address.ts";
-import { bytes, configMeaning, counted, duration, exact } from "../format.ts";
+import { bytes, configMeaning, counted, duration, exact, keptQualifier } from "../format.ts";
 import { ActionDialog } from "../parts/action-dialog.tsx";
 import { Field } from "../parts/form.tsx";
 import { cluster } from "../parts/nodes.tsx";
@@ -161,7 +161,9 @@ export function DeleteTopic({
 }) {
   const { name } = topic;
   const readers = readersOf(name, useGroupsOf([name])).map((group) => group.name);
-  const records = stats ? `${counted(stats.kept, "record")} (${bytes(stats.bytes)})` : "records";
+  const records = stats
+    ? `${keptQualifier(topic)}${counted(stats.kept, "record")} (${bytes(stats.bytes)})`
+    : "records";
   const read = `It is read by ${readers.slice(0, 5).join(", ")}${readers.length > 5 ? " and others" : ""}.`;
   return (
     <ActionDialog

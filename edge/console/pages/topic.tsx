@@ -2,7 +2,7 @@
 
 import { WriteRecord } from "../actions/write.tsx";
 import { href, param, path } from "../address.ts";
-import { bytes, rate } from "../format.ts";
+import { bytes, keptQualifier, rate } from "../format.ts";
 import { actionHref } from "../parts/action-dialog.tsx";
 import { Breadcrumb, Fact, Missing } from "../parts/layout.tsx";
 import { Icon } from "../parts/marks.tsx";
@@ -33,7 +33,7 @@ export function TopicPage({ name }: { readonly name: string }) {
               <span>
                 <b>{rate(rateNow(own.written.records, 1_000))}</b> records/s
               </span>
-              <Fact n={own.kept} of="record" />
+              <Fact prefix={keptQualifier(topic)} n={own.kept} of="record" />
               <span>
                 <b>{bytes(own.bytes)}</b>
               </span>

@@ -56,7 +56,7 @@ export function ActionDialog<T>({
   };
   return (
     <Modal class="action" label={title} close={closeAction}>
-      <form onSubmit={submit}>
+      <form onSubmit={submit} onKeyDown={ignoreHeldEnter}>
         <h2>{title}</h2>
         {children}
         <p class="effect">{effect}</p>
@@ -83,6 +83,12 @@ export function ActionDialog<T>({
       </form>
     </Modal>
   );
+}
+
+/** A stranger's page can have Enter held down, and then open a form by its link. */
+function ignoreHeldEnter(event: KeyboardEvent): void {
+  const isNewLine = event.target instanceof HTMLTextAreaElement;
+  if (event.repeat && event.key === "Enter" && !isNewLine) event.preventDefault();
 }
 
 /** The outcome is told also when the form was closed before it came. */

@@ -33,9 +33,18 @@ export function Breadcrumb({ section, name }: { readonly section: string; readon
 }
 
 /** "6 partitions" */
-export function Fact({ n, of }: { readonly n: number; readonly of: string }) {
+export function Fact({
+  n,
+  of,
+  prefix,
+}: {
+  readonly n: number;
+  readonly of: string;
+  readonly prefix?: string;
+}) {
   return (
     <span>
+      {prefix}
       <b>{count(n)}</b> {plural(n, of)}
     </span>
   );

@@ -55,7 +55,7 @@ export function RecordCard({ place, known, close }: RecordCardProps) {
       {contents ?? <Pending answer={answer} />}
       {record === undefined && answer.value !== null && (
         <p class="empty">
-          {next === undefined
+          {answer.value.partitions[0].nextOffset <= offset
             ? "No committed record has this offset yet."
             : "This offset holds a transaction's marker, or its record was aborted or compacted. "}
           {next && (

@@ -138,10 +138,11 @@ function Row(
 function Cells({ record }: { readonly record: LogRecord }) {
   const { timestamp, partition, offset, key, keyBase64, value, valueBase64 } = record;
   const time = dateTime(timestamp);
-  const isRecent = Math.abs(Date.now() - timestamp) < 20 * 3_600_000;
+  const hours = Math.abs(Date.now() - timestamp) / 3_600_000;
+  const date = hours < 180 * 24 ? time.slice(5, 16) : time.slice(0, 10);
   return (
     <>
-      <time>{isRecent ? time.slice(11) : time.slice(5, 16)}</time>
+      <time>{hours < 20 ? time.slice(11) : date}</time>
       <PartitionDot partition={partition} />
       <span class="number">{exact(offset)}</span>
       <span class="key">

@@ -14,6 +14,7 @@ if (chromiumPath === null) {
 } else {
   await import("./tour.ts");
   await import("./records.ts");
+  await import("./sparse.ts");
   await import("./actions.ts");
   await import("./docs.ts");
   await import("./hostile.ts");

@@ -80,3 +80,19 @@ test("strangers' text is shown as text, and cannot leave a copied command", asyn
   ]);
   await isHarmless(tab);
 });
+
+test("an Enter that is held while a stranger's link opens a form does not send it", async () => {
+  await using broker = await startBroker();
+  await broker.send("t", { value: "pay" });
+  await using tab = await visit(broker, "topics");
+  const { keyboard } = tab.page;
+  await keyboard.down("Enter");
+  await tab.page.goto("topics/t?do=write&on=0/0");
+  await tab.sees(".effect", "Appends");
+  await keyboard.down("Enter");
+  await keyboard.up("Enter");
+  expect(await tab.texts("dialog footer button")).toContain("Cancel");
+  await tab.enter({ Value: "meant", Key: "k" });
+  await keyboard.press("Enter");
+  await tab.sees(".window .value", ["meant", "pay"]);
+});

@@ -1,0 +1,38 @@
+// Logs whose offsets are not all records, and odd records: what users of other consoles have reported.
+
+import { expect, test } from "bun:test";
+import { startCluster } from "../../../src/testing/index.ts";
+import { Writer } from "../../transactions/writer.ts";
+import { ask, eventually, phone, visit } from "./visit.ts";
+
+test("markers and aborted records are neither listed nor waited for", async () => {
+  await using cluster = await startCluster({ nodes: 1 });
+  await ask(cluster, "POST /v1/topics", { name: "t", configs: { "cleanup.policy": "compact" } });
+  const headers = ["1", "2"].map((value) => ["twice", value]);
+  await ask(cluster, "POST /v1/topics/t/records", {
+    records: [{ key: "k", value: null, headers }],
+  });
+  const { broker } = cluster.node(1).running!;
+  const writer = new Writer((call) => call(broker), { transactionalId: "w", version: 2 });
+  await eventually(async () => expect(await writer.init(600_000)).toMatchObject({ ok: true }));
+  for (const outcome of ["abort", "commit"] as const) {
+    expect(await writer.send(outcome)).toMatchObject({ ok: true });
+    expect(await writer.end(outcome)).toMatchObject({ ok: true });
+  }
+
+  // Kafdrop #64, Redpanda Console #241, kafka-ui #3275 and #4352.
+  await using tab = await visit(cluster, "topics/t", { viewport: phone, colorScheme: "dark" });
+  await tab.sees(".window .value", ["commit", "tombstone"]);
+  await tab.sees(".facts", "up to 5 records");
+  await tab.sees(".window time", "2023-11-15");
+  await tab.page.goto("topics/t/0/0");
+  await tab.sees(".card .mono div", ["twice1", "twice2"]);
+  await tab.page.goto("topics/t/0/4");
+  await tab.sees(".card", "This offset holds a transaction's marker");
+
+  // AKHQ #613, Kafbat #1039, Redpanda Console #555.
+  await ask(cluster, "PATCH /v1/groups/a%23b/offsets", { topic: "t", to: { offset: 4 } });
+  await tab.page.goto("groups/a%23b");
+  await tab.sees("h1", ["Groups / a#b"]);
+  expect(await ask<object>(cluster, "GET /v1/groups/a%23b")).toMatchObject({ lag: 0, lagMs: 0 });
+});
