@@ -389,6 +389,8 @@ export class Cluster {
       const nodeIds = placement.target.voters.map(({ nodeId }) => nodeId);
       // What nobody has read since may be lost on a third one already.
       if (nodeIds.length !== 3 || this.losses.harmed(logId)) continue;
+      // Likewise where the third is being replaced just now: no whole copy would be left.
+      if (this.#unsettled(logId, Infinity) !== null) continue;
       const spared = nodeIds.indexOf(late);
       nodeIds.splice(spared < 0 ? random.below(3) : spared, 1);
       let lost = 0;
