@@ -99,7 +99,7 @@ for (let seed = first; seed < first + count; seed += 1) {
           : cause,
     );
     console.log(
-      `${String(error).slice(0, 600)}\nAgain: bun run test/simulation/cluster-run.ts --seeds 1 --from ${seed} --trace`,
+      `${String(error).slice(0, 600)}\nAgain: bun run test/simulation/cluster-run.ts ${process.argv.slice(2).join(" ")} --seeds 1 --from ${seed} --trace`,
     );
     if (!values["keep-going"]) process.exit(1);
   }

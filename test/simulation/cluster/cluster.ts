@@ -317,7 +317,7 @@ export class Cluster {
 
   #retainAgain(): void {
     for (const node of this.nodes.values())
-      node.retain({ deletes: true, ...this.scenario.retention });
+      node.retain({ deletes: true, ...this.scenario.retention }, this.#table?.logId);
     this.time.after(retainEveryMs, () => this.#retainAgain());
   }
 

@@ -205,14 +205,14 @@ export class SimulatedNode {
     for (const { replica } of life.hosted.values()) checkFoldIsKept(life.journal!, replica);
   }
 
-  /** A round of the broker's retention, for what this node leads. */
-  retain(settings: Parameters<typeof keepOf>[0]): void {
+  /** A round of the broker's retention, for what this node leads, but for the log that is `compacted`. */
+  retain(settings: Parameters<typeof keepOf>[0], compacted?: string): void {
     const life = this.#life;
     if (life?.host == null || life.stopping || life.world.paused) return;
     const keep = keepOf(settings, life.host.clock);
     if (keep === null) return;
     for (const { partition, replica } of life.hosted.values())
-      if (replica.ready) void partition.applyRetention(keep);
+      if (replica.ready && replica.logId !== compacted) void partition.applyRetention(keep);
   }
 
   /** As after megabytes of records: damage is mended only where no replay needs it. */
