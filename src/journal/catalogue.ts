@@ -36,6 +36,9 @@ const spanColumns =
   "log, span, file, first_idx, last_idx, first_offset, next_offset, max_timestamp, last_term, bytes";
 const select = `SELECT ${spanColumns} FROM segment`;
 
+/** Bytes of the rest of a divided span, until enter() has measured it. */
+const unmeasured = -1;
+
 /** Over all that lives in file ?1. */
 const living = (value: string): string =>
   `(SELECT ${value} FROM segment WHERE file = ?1) + (SELECT ${value} FROM state WHERE file = ?1)`;
@@ -177,8 +180,13 @@ export class Catalogue {
   }
 
   /** Enters whole files. Their spans take the place of what older jobs have there; states that were merged no longer lie
-   *  in the files `merged`. */
-  enter(heads: readonly SegmentHead[], merged: readonly string[] = []): void {
+   *  in the files `merged`. `measure` tells the batch bytes in what is left of a span that they cover in part: with an
+   *  estimate, retention by size would delete too much. Without it such a rest counts as empty. */
+  enter(
+    heads: readonly SegmentHead[],
+    merged: readonly string[] = [],
+    measure: (rest: PlacedSpan) => number = () => 0,
+  ): void {
     this.#change(() => {
       const touched = new Set(merged);
       for (const name of merged) this.#run("DELETE FROM state WHERE file = ?", [name]);
@@ -188,6 +196,11 @@ export class Catalogue {
           if (span.firstIndex <= span.lastIndex) this.#lay({ ...span, file: head.name }, touched);
         touched.add(head.name);
       }
+      const rests = `${select} WHERE file = ? AND bytes = ${unmeasured}`;
+      const update = "UPDATE segment SET bytes = ? WHERE log = ? AND last_idx = ?";
+      for (const name of touched)
+        for (const rest of this.#all(rests, [name]).map(spanOf))
+          this.#run(update, [measure(rest), rest.log, rest.lastIndex]);
       return touched;
     });
   }
@@ -332,7 +345,7 @@ function spanOf(row: SqlRow): PlacedSpan {
 }
 
 /** The runs without overlaps: of two that hold the same index, the one of the later job keeps it. */
-export function layered(spans: readonly PlacedSpan[]): PlacedSpan[] {
+function layered(spans: readonly PlacedSpan[]): PlacedSpan[] {
   const byJob = spans.toSorted((a, b) => (a.file < b.file ? -1 : 1));
   return byJob.reduce<PlacedSpan[]>(
     (laid, top) => [...laid.flatMap((old) => outside(old, top)), top],
@@ -340,16 +353,12 @@ export function layered(spans: readonly PlacedSpan[]): PlacedSpan[] {
   );
 }
 
-/** What of a run lies outside another one. Its bytes are taken as spread evenly. */
+/** What of a run lies outside another one. */
 function outside(old: PlacedSpan, top: PlacedSpan): PlacedSpan[] {
   if (old.lastIndex < top.firstIndex || old.firstIndex > top.lastIndex) return [old];
   const before = { ...old, lastIndex: top.firstIndex - 1, nextOffset: top.firstOffset };
   const behind = { ...old, firstIndex: top.lastIndex + 1, firstOffset: top.nextOffset };
-  const count = old.lastIndex - old.firstIndex + 1;
   return [before, behind]
     .filter((rest) => rest.firstIndex <= rest.lastIndex)
-    .map((rest) => {
-      const share = (rest.lastIndex - rest.firstIndex + 1) / count;
-      return { ...rest, bytes: Math.round(old.bytes * share) };
-    });
+    .map((rest) => ({ ...rest, bytes: unmeasured }));
 }

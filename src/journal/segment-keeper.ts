@@ -27,6 +27,7 @@ import {
   type SealedLog,
 } from "./cleaning/clean-pass.ts";
 import { pageOf, SegmentReading } from "./segment-reading.ts";
+import { blocksOf, isDamage } from "./stored-blocks.ts";
 
 /** Shared files of one age that are merged: a byte of a small log among a thousand is written 3 times then. */
 const filesPerMerge = 16;
@@ -108,8 +109,19 @@ export class SegmentKeeper {
       }
     }
     this.#files.forget(names);
-    this.#catalogue.enter(heads);
+    this.#enterHeads(heads);
     return broken;
+  }
+
+  /** Cost: what is left of a span that they cover in part is read once. */
+  #enterHeads(heads: readonly SegmentHead[], merged: readonly string[] = []): void {
+    this.#catalogue.enter(heads, merged, (rest) => {
+      const run = { ...rest, logId: this.#catalogue.logId(rest.log) };
+      let bytes = 0;
+      for (const item of blocksOf(this.#files, run, { index: run.firstIndex }))
+        if (!isDamage(item)) bytes += item.batches.length;
+      return bytes;
+    });
   }
 
   /** Logs that the node does not know: dropped, and a crash came before their files went. */
@@ -131,7 +143,7 @@ export class SegmentKeeper {
     try {
       const { logs, damage } = sources;
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
-      this.#catalogue.enter(heads);
+      this.#enterHeads(heads);
       return { logs: this.#catalogue.bytes(job.logs.map(({ log }) => log)), damage };
     } finally {
       sources.close();
@@ -150,7 +162,7 @@ export class SegmentKeeper {
       const logs = mergeSources(this.#files, this.#catalogue, this.#merging);
       const merges = 1 + Math.max(...due.map((file) => file.merges));
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges, logs });
-      this.#catalogue.enter(heads, this.#merging);
+      this.#enterHeads(heads, this.#merging);
       this.#catalogue.drop(this.#dropped);
     } catch (error) {
       const file = error instanceof Fault ? error.members["file"] : null;
@@ -181,7 +193,7 @@ export class SegmentKeeper {
     const logs = [{ log, logId, bytes, blocks: () => blocks, parts: () => [] }];
     const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
     try {
-      this.#catalogue.enter(heads);
+      this.#enterHeads(heads);
     } catch (error) {
       // The next start would enter it below later jobs that knew nothing of it.
       this.#files.remove(heads.map(({ name }) => name));
@@ -203,7 +215,7 @@ export class SegmentKeeper {
     const living = dead.flatMap((name) => this.#deaths.livingHead(name) ?? []);
     if (living.length === 0) return dead;
     // The catalogue has lost a bit: it is told again.
-    this.#catalogue.enter(living);
+    this.#enterHeads(living);
     this.#catalogue.drop(this.#deaths.logs);
     return dead.filter((name) => living.every((head) => head.name !== name));
   }

@@ -278,6 +278,15 @@ for (const [form, make] of [
       expect(bench.files()).toEqual(["0000000001-0"]);
     });
 
+    test("retention by size counts the true bytes of a span that a later job has divided", async () => {
+      const bench = await opened();
+      const flushes = [rowsOf(3, [...entriesFrom(1, 10, 10_000), ...entriesFrom(11, 100, 100)])];
+      await seal(bench, flushes, [range(orders, 1, 100)]);
+      await seal(bench, flushes, [range(orders, 20, 20)]);
+      const wanted = { keptBytes: 20_000, fromIndex: 1, endIndex: 101 };
+      expect((await bench.segments.find(orders, wanted))!.index).toBeLessThan(10);
+    });
+
     test("a missing file is named with what it held; nothing is deleted for it", async () => {
       const bench = await opened();
       for (const [first, last] of [

@@ -343,6 +343,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/consensus/applier.test.ts",
   },
   {
+    id: "the rest of a divided span counts with the bytes of the whole",
+    file: "src/journal/catalogue.ts",
+    find: "bytes: unmeasured }",
+    replace: "bytes: old.bytes }",
+    test: "test/journal/segments.test.ts",
+  },
+  {
     id: "producer ids can be guessed",
     file: "src/broker/producer-ids.ts",
     find: "world.randomBytes(7)",
