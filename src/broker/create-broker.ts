@@ -15,13 +15,17 @@ import { placeOf } from "../cluster/initial-members.ts";
 import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
-import { Controller } from "../cluster/controller.ts";
+import { Controller, controllerLogId } from "../cluster/controller.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
-import { serveConfigurations, updateOlderConfigurations } from "../cluster/older-configurations.ts";
+import {
+  distrustLearners,
+  serveConfigurations,
+  updateOlderConfigurations,
+} from "../cluster/older-configurations.ts";
 import { refuseOlderMetadata, serveMetadataEnd } from "../cluster/older-metadata.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
@@ -139,9 +143,15 @@ export async function startBroker(
     serveMetadataEnd(calls, needs.journal);
     serveConfigurations(calls, needs.journal);
   }
+  const found = host.incarnationOf(controllerLogId);
   const { listen, controller } = await openController({ world, nodeId, host, access });
   const assignments = new Assignments(() => controller.state, nodeId);
-  if (access !== null) await updateOlderConfigurations(starting, (logId) => assignments.of(logId));
+  if (access !== null) {
+    const assigned = (logId: string) => assignments.of(logId);
+    if (found !== controller.replica.identity.incarnation)
+      await distrustLearners(starting, assigned);
+    await updateOlderConfigurations(starting, assigned);
+  }
   const known = new KnownTopics(() => controller.state);
   listen((change) => known.changed(change));
   // Coordinators are opened by the logs, to which they write markers.

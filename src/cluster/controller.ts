@@ -11,6 +11,7 @@
 // command does (cluster-state.ts), placement (placement.ts), bringing about what the state wants (reconciler.ts).
 
 import { assert } from "../assert.ts";
+import { controllerLogId } from "../consensus/identity.ts";
 import { Proposals } from "../consensus/proposals.ts";
 import type { InitialMembers, Replica, ReplicaHost, Role } from "../consensus/replica.ts";
 import type { StateMachine, StateSink } from "../consensus/replica.ts";
@@ -38,7 +39,7 @@ import { askForPeers } from "./peer-list.ts";
 import { Successions } from "./successions.ts";
 import { isSame } from "./topic-state.ts";
 
-export const controllerLogId = "controller";
+export { controllerLogId };
 
 /** Commands between two snapshots: a replay of this many takes a few ms. */
 const snapshotEvery = 1_000;
@@ -90,6 +91,8 @@ export class Controller implements StateMachine {
   readonly #levels: Levels;
 
   #renewing = false;
+  /** The latest incarnation of this node's replica that a peer has spoken to. */
+  #wantedIncarnation = 0;
   readonly #successions = new Successions();
 
   private constructor(host: ReplicaHost, listener: ChangeListener) {
@@ -217,6 +220,7 @@ export class Controller implements StateMachine {
    *  while this node was away, or came back from an older copy of its folder: it begins with nothing, as the one of a
    *  node that joins. */
   wanted(incarnation: number): void {
+    this.#wantedIncarnation = Math.max(this.#wantedIncarnation, incarnation);
     if (incarnation > this.replica.identity.incarnation) void this.#renew();
   }
 
@@ -306,6 +310,9 @@ export class Controller implements StateMachine {
       for (;;) {
         const arrived = await this.#arrive();
         if (arrived.ok || arrived.code !== "request_timed_out") return;
+        // It was replaced in its turn: no leader will fill it.
+        if (this.#wantedIncarnation > this.replica.identity.incarnation)
+          await this.#beginAnew(await this.#replaced(this.#access));
       }
     } catch {
       // The damage stays, and is told by the host.

@@ -57,6 +57,23 @@ export async function updateOlderConfigurations(
     }
 }
 
+/** Before any partition is opened, at a start that had to replace the metadata: a learner here may have been promoted
+ *  since, and have lost what it acknowledged. One of two voters is spared: nobody could replace it. Cost: O(replicas).
+ *  Rejects as the journal does. */
+export async function distrustLearners(
+  { journal, nodeId }: StartingNode,
+  assigned: (logId: string) => readonly ReplicaIdentity[],
+): Promise<void> {
+  const why =
+    "it may have voted since it was a learner. Did its folder come back from an older copy?";
+  const learners = [...journal.replicas()].filter(({ logId, incarnation, configuration }) => {
+    if (configuration === null || assigned(logId).length < 3) return false;
+    const { state } = decodeConfiguration(configuration);
+    return state.learners.includes(raftIdOf({ nodeId, incarnation }));
+  });
+  await Promise.all(learners.map(({ replica }) => journal.noteLoss(replica, why)));
+}
+
 /** The voters, if nothing commits without this replica and no change is under way; else null. */
 function fewVoters(own: ReplicaState, nodeId: number): readonly number[] | null {
   if (own.configuration === null) return null;

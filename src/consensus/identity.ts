@@ -40,3 +40,6 @@ export function replicaOf(raftId: number): ReplicaIdentity {
 export function nodeOf(raftId: number): number {
   return raftId % incarnationFactor;
 }
+
+/** The log of the cluster's metadata, of which every node has a replica. */
+export const controllerLogId = "controller";

@@ -5,7 +5,8 @@
 //         --> a peer remembers that the disk had more: those whose vote could do harm are damaged, and replaced
 //
 // Harm takes three voters: with two the other has everything that was committed, and nobody is elected without it; a
-// learner has no vote; a sole voter has nobody who could take its place, and goes on. Promise: a replica that was made
+// sole voter has nobody who could take its place, and goes on. Whether a partition's learner has become one of three
+// voters, the metadata alone can tell (cluster/older-configurations.ts). Promise: a replica that was made
 // since the start is not concerned; a damaged one is so after every later start too, when that peer may be gone. Left
 // to others: replacing (cluster).
 
@@ -14,7 +15,7 @@ import type { LocalReplicaId } from "../quantities.ts";
 import type { InPacket } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import { decodeConfiguration } from "./configuration.ts";
-import { raftIdOf } from "./identity.ts";
+import { controllerLogId, raftIdOf } from "./identity.ts";
 import { DiskMemory } from "./liveness/disk-memory.ts";
 import { packetKinds, type PacketWay } from "./wire/packet-kinds.ts";
 
@@ -99,10 +100,12 @@ export class Recollection {
   /** One of three voters or more, as far as it knows. */
   #mayHarm(replica: LocalReplicaId): boolean {
     const { journal, nodeId } = this.#parts;
-    const { configuration, incarnation } = journal.state(replica);
+    const { configuration, incarnation, logId } = journal.state(replica);
     if (configuration === null) return false;
     const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
     if (votersOutgoing.length === 0 && voters.length < 3) return false;
+    // Its learners too: the node looks for forgotten replicas of partitions when this one is replaced.
+    if (logId === controllerLogId) return true;
     return [...voters, ...votersOutgoing].includes(raftIdOf({ nodeId, incarnation }));
   }
 }

@@ -1,0 +1,122 @@
+// Folders from an older copy, at awkward moments: on a learner, and while the metadata's replica is being replaced.
+
+import { expect, test } from "bun:test";
+
+import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+/** A node is down, the metadata's learner if there is one, with a folder from before the topic "t", in whose log it has voted as incarnation 1. */
+async function restoredFromBeforeTopic(nodes: number) {
+  const cluster = await BrokerCluster.of(nodes);
+  await cluster.world.run(1_000);
+  const { learners } = cluster.node(1).broker.controller.replica.members;
+  const node = cluster.node(learners.at(0)?.nodeId ?? nodes);
+  const copy = node.store.copy();
+  const created = cluster.broker(1).topics.create({ name: "t", replicationFactor: nodes });
+  must(await cluster.until(created));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  const logId = `${cluster.broker(1).topics.named("t")!.topicId}/0`;
+  expect(node.host.incarnationOf(logId)).toBe(1);
+  node.crash();
+  node.store = copy;
+  return { cluster, node, logId };
+}
+
+const assignedTo = ({ broker, nodeId }: BrokerNode): number =>
+  broker.controller.state.topic("t")!.assignments[0].find((one) => one.nodeId === nodeId)!
+    .incarnation;
+
+test.each([
+  ["voter", 3],
+  ["learner", 4],
+])(
+  "a %s of the metadata has its forgotten replicas replaced before it serves",
+  async (_, nodes) => {
+    const { cluster, node, logId } = await restoredFromBeforeTopic(nodes);
+    await cluster.world.run(5_000);
+    // A leader that stays would notice the loss by itself.
+    for (const log of ["controller", logId]) {
+      const { host, nodeId } = await cluster.eventually("a leader", () => cluster.leading(log));
+      await cluster.until(host.replica(log)!.transferLeadership(nodeId === 1 ? 2 : 1));
+    }
+    await cluster.world.run(1_000);
+    await cluster.until(node.start());
+    await cluster.eventually("the topic", () => node.broker.topics.named("t"));
+    expect(assignedTo(node)).toBeGreaterThan(1);
+  },
+);
+
+test("a replica of the metadata that is replaced again before it was filled follows", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [first, , third] = cluster.nodes.map(({ broker }) => broker.controller);
+  const old = third.replica;
+  third.replaceDamaged();
+  await cluster.eventually("the successor", () => third.replica !== old);
+  const { identity } = third.replica;
+  must(await cluster.until(first.submit({ kind: "replaceControllerReplica", ...identity })));
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  await cluster.eventually("the topic", () => third.state.topic("t"), 130_000);
+  expect(third.replica.identity.incarnation).toBeGreaterThan(identity.incarnation);
+});
+
+/** Node 4 votes in the log of "t", which holds "a"; the copy of its folder is from when it was a learner there. */
+async function promotedSinceCopy(from: readonly number[], to: readonly number[]) {
+  const cluster = await BrokerCluster.of(5);
+  const [broker, node] = [cluster.broker(1), cluster.node(4)];
+  const move = (nodes: readonly number[]) =>
+    cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+  must(await cluster.until(broker.topics.create({ name: "t", replicationFactor: 1 })));
+  await move(from);
+  await cluster.world.run(5_000);
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  const logId = `${broker.topics.named("t")!.topicId}/0`;
+  node.diskMs.append = 50;
+  await move(to);
+  await cluster.eventually("the learner", () =>
+    cluster
+      .leaderOf("t")
+      ?.host.replica(logId)!
+      .progress()
+      .some(({ identity, matchIndex }) => identity.nodeId === 4 && matchIndex > 0),
+  );
+  const copy = node.store.copy();
+  await cluster.world.run(5_000);
+  return { cluster, node, copy };
+}
+
+test.each([{ from: [1, 2, 3] }, { from: [1, 2] }, { from: [1] }])(
+  "a learner that was promoted since the copy does not vote with what it lost: %j",
+  async ({ from }) => {
+    const { cluster, node, copy } = await promotedSinceCopy(from, [1, 2, 4]);
+    // Nodes 1 and 4 alone have "b".
+    cluster.node(2).crash();
+    await cluster.world.run(5_000);
+    must(await cluster.until(cluster.append(1, "t", ["b"])));
+    await cluster.world.run(1_000);
+    node.crash();
+    cluster.node(1).crash();
+    node.store = copy;
+    await cluster.until(Promise.all([node.start(), cluster.node(2).start()]));
+    void cluster.append(2, "t", ["c"]);
+    await cluster.world.run(10_000);
+    await cluster.until(cluster.node(1).start());
+    await cluster.world.run(10_000);
+    expect(await cluster.until(cluster.read(2, "t"))).toContain("b");
+  },
+);
+
+test.each([{ from: [1, 2, 3] }, { from: [1, 2] }, { from: [1] }])(
+  "a learner that became one of two voters since the copy is refilled: %j",
+  async ({ from }) => {
+    const { cluster, node, copy } = await promotedSinceCopy(from, [1, 4]);
+    must(await cluster.until(cluster.append(1, "t", ["b"])));
+    await cluster.world.run(1_000);
+    node.crash();
+    node.store = copy;
+    await cluster.until(node.start());
+    await cluster.world.run(10_000);
+    must(await cluster.until(cluster.append(1, "t", ["c"])));
+    expect(await cluster.until(cluster.read(4, "t"))).toEqual(["a", "b", "c"]);
+  },
+);
