@@ -26,7 +26,11 @@ import {
   serveConfigurations,
   updateOlderConfigurations,
 } from "../cluster/older-configurations.ts";
-import { refuseOlderMetadata, serveMetadataEnd } from "../cluster/older-metadata.ts";
+import {
+  refuseOlderMetadata,
+  serveMetadataEnd,
+  type StartingNode,
+} from "../cluster/older-metadata.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
 import { Reconciler } from "../cluster/reconciler.ts";
@@ -138,20 +142,7 @@ export async function startBroker(
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
   const starting = { world, journal: needs.journal, nodeId, calls };
-  if (access !== null) {
-    await refuseOlderMetadata(starting);
-    serveMetadataEnd(calls, needs.journal);
-    serveConfigurations(calls, needs.journal);
-  }
-  const found = host.incarnationOf(controllerLogId);
-  const { listen, controller } = await openController({ world, nodeId, host, access });
-  const assignments = new Assignments(() => controller.state, nodeId);
-  if (access !== null) {
-    const assigned = (logId: string) => assignments.of(logId);
-    if (found !== controller.replica.identity.incarnation)
-      await distrustLearners(starting, assigned);
-    await updateOlderConfigurations(starting, assigned);
-  }
+  const { listen, controller, assignments } = await openMetadata(starting, host, access);
   const known = new KnownTopics(() => controller.state);
   listen((change) => known.changed(change));
   // Coordinators are opened by the logs, to which they write markers.
@@ -178,6 +169,30 @@ export async function startBroker(
   markers.resolve(built.markers);
   server.open({ world, nodeId, slabs, partitions, logs, assignments, ...built });
   return built.broker;
+}
+
+/** Opens the controller, with the checks for a folder that came back from an older copy. */
+async function openMetadata(
+  starting: StartingNode,
+  host: Needs["host"],
+  access: PeerAccess | null,
+) {
+  const { world, journal, nodeId, calls } = starting;
+  if (access !== null) {
+    await refuseOlderMetadata(starting);
+    serveMetadataEnd(calls, journal);
+    serveConfigurations(calls, journal);
+  }
+  const found = host.incarnationOf(controllerLogId);
+  const { listen, controller } = await openController({ world, nodeId, host, access });
+  const assignments = new Assignments(() => controller.state, nodeId);
+  if (access !== null) {
+    const assigned = (logId: string) => assignments.of(logId);
+    if (found !== controller.replica.identity.incarnation)
+      await distrustLearners(starting, assigned);
+    await updateOlderConfigurations(starting, assigned);
+  }
+  return { listen, controller, assignments };
 }
 
 /** Of a node without a peer port. */
