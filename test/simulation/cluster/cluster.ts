@@ -438,8 +438,8 @@ export class Cluster {
       const { placement } = this.logs.get(history.logId)!;
       for (const { nodeId } of placement.target.voters) {
         const partition = this.nodes.get(nodeId)?.partition(history.logId);
-        if (partition == null)
-          throw new Violation("liveness", `node ${nodeId} has no ${history.logId}`);
+        // Its damage was found while the others were read. #settle() fails if no successor comes.
+        if (partition == null) return false;
         const { identity } = partition.replica;
         if (!this.#caughtUp(nodeId, history.logId)) return false;
         const { logStartOffset, highWatermark } = partition.bounds();
