@@ -378,6 +378,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/journal/segments.test.ts",
   },
   {
+    id: "two differently wrong clocks outvote the third",
+    file: "src/consensus/liveness/agreed-clock.ts",
+    find: "near.length > 1",
+    replace: "near.length > 0",
+    test: "test/consensus/liveness/agreed-clock.test.ts",
+  },
+  {
     id: "producer ids can be guessed",
     file: "src/broker/producer-ids.ts",
     find: "world.randomBytes(7)",

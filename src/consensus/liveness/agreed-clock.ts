@@ -139,7 +139,11 @@ export class AgreedClock {
   #median(own: number): number {
     this.#leap = null;
     const clocks = [own, ...this.#peers.values()].sort((a, b) => a - b);
-    return clocks[(clocks.length - 1) >> 1];
+    const median = clocks[(clocks.length - 1) >> 1];
+    const near = clocks.filter((clock) => Math.abs(clock - median) <= limits.clockMsMax);
+    if (near.length > 1) return median;
+    // Two clocks that are wrong by different amounts are no majority: time moves ahead only as far as all say.
+    return Math.max(clocks[0], Math.min(median, this.#agreed));
   }
 
   /** Nobody else tells the time: the own clock, but for a leap ahead that is still young. */

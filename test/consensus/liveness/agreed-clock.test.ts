@@ -55,6 +55,13 @@ test("a member that boots with a wrong clock goes on from its newest entry until
   expect(faults).toEqual([expect.stringContaining("40 days ahead of the other nodes' clocks")]);
 });
 
+test("two clocks that leap ahead by different amounts do not outvote the third", () => {
+  const machine = new Machine().hear(0, 38 * day);
+  machine.ahead = 23 * day;
+  expect(machine.error).toBe(0);
+  expect(machine.clock.fault).toContain("23 days ahead");
+});
+
 describe("a node among others", () => {
   const table: readonly (readonly [
     what: string,
