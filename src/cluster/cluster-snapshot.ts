@@ -60,6 +60,7 @@ interface PackedMove {
   readonly leaving: readonly number[];
   readonly revision: number;
   readonly settled: boolean;
+  readonly grown: boolean;
 }
 
 interface Rows {
@@ -98,7 +99,7 @@ const columns: {
     factor: 2,
     moves: 2,
   },
-  move: { partition: 2, born: 2, leaving: 2, revision: 2, settled: 2 },
+  move: { partition: 2, born: 2, leaving: 2, revision: 2, settled: 2, grown: 2 },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
 };
 

@@ -49,8 +49,7 @@ export function initialMembersOf(
   // The newest of them: an older one was damaged, or is about to go.
   const { incarnation } = here[0];
   // A sole voter has let the others in itself. Born again, in a folder from an older copy, it would lead beside them.
-  const hasGrown =
-    born.length === 1 && move?.settled === true && topic.assignments[partition].length > 1;
+  const hasGrown = move?.grown === true;
   const voters = includes(born, here[0]) && !hasGrown ? born : [];
   return { incarnation, voters };
 }

@@ -50,6 +50,8 @@ export interface Reassignment {
   readonly revision: number;
   /** The log's leader has told that its configuration is the assignment. */
   readonly settled: boolean;
+  /** The log was born with one voter, and had another when its leader last told. A later move leaves it as it is. */
+  readonly grown: boolean;
 }
 
 type Changed = { readonly ok: true; readonly topic: TopicState } | Refusal;
@@ -112,9 +114,11 @@ export function confirm(
   const held = [...voters, ...learners];
   const leaving = move.leaving.filter((replica) => includes(held, replica));
   const settled = isSettled(topic.assignments[partition], voters, learners);
-  if (leaving.length === move.leaving.length && settled === move.settled) return null;
+  const grown = move.born.length === 1 && voters.some((voter) => !includes(move.born, voter));
+  if (leaving.length === move.leaving.length && settled === move.settled && grown === move.grown)
+    return null;
   const moves = new Map(topic.moves);
-  moves.set(partition, { ...move, leaving, settled });
+  moves.set(partition, { ...move, leaving, settled, grown });
   return { ...topic, moves: inOrder(moves) };
 }
 
@@ -148,6 +152,7 @@ function moved(
     revision: (move?.revision ?? 0) + 1,
     // Another order alone moves nothing.
     settled: dropped.length === 0 && after.length === before.length && (move?.settled ?? true),
+    grown: move?.grown ?? false,
   };
 }
 

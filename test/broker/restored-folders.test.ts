@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 
+import { batchOf } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -118,5 +119,98 @@ test.each([{ from: [1, 2, 3] }, { from: [1, 2] }, { from: [1] }])(
     await cluster.world.run(10_000);
     must(await cluster.until(cluster.append(1, "t", ["c"])));
     expect(await cluster.until(cluster.read(4, "t"))).toEqual(["a", "b", "c"]);
+  },
+);
+
+test("a folder from before the topic does not begin a grown log again during a later move", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const copies = cluster.nodes.map(({ store }) => store.copy());
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicationFactor: 1 })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  const node = cluster.leaderOf("t")!;
+  const nodes = [node.nodeId, (node.nodeId % 3) + 1];
+  await cluster.until(node.broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+  await cluster.world.run(5_000);
+  node.crash();
+  await cluster.world.run(5_000);
+  const other = nodes[1];
+  nodes[1] = (other % 3) + 1;
+  must(
+    (
+      await cluster.until(
+        cluster.broker(other).cluster.reassign([{ topic: "t", partition: 0, nodes }]),
+      )
+    )[0],
+  );
+  node.store = copies[node.nodeId - 1];
+  await cluster.until(node.start());
+  must(await cluster.until(cluster.append(node.nodeId, "t", ["b"]), 60_000));
+  for (const nodeId of nodes)
+    expect(await cluster.until(cluster.read(nodeId, "t"))).toEqual(["a", "b"]);
+});
+
+// Known faults, described in docs/cluster.md. `bun test --todo` runs them.
+
+test.todo(
+  "forgotten replicas are replaced after a crash while the metadata began anew",
+  async () => {
+    const { cluster, node } = await restoredFromBeforeTopic(3);
+    const before = cluster.node(1).broker.controller.state.nodes.get(3)!.controllerIncarnation;
+    void node.start().catch(() => undefined);
+    const hasBegunAnew = (): boolean => {
+      try {
+        return [...node.journal.replicas()].some(
+          (one) => one.incarnation > before && one.configuration !== null,
+        );
+      } catch {
+        return false;
+      }
+    };
+    for (let ms = 0; ms < 10_000 && !hasBegunAnew(); ms += 1) await cluster.world.run(1);
+    node.crash();
+    await cluster.until(node.start());
+    expect(assignedTo(node)).toBeGreaterThan(1);
+  },
+);
+
+test.todo(
+  "a keyed retry at a node that has not heard of new partitions is written once",
+  async () => {
+    const cluster = await BrokerCluster.of(3);
+    must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    await cluster.world.run(1_000);
+    cluster.network.isolate(3);
+    must(await cluster.until(cluster.broker(1).topics.addPartitions("t", 2)));
+    const send = async (id: number) => {
+      const { records } = cluster.broker(id);
+      const count = (await records.countForKey({
+        topic: "t",
+        principal: "",
+        key: "k",
+        partitionsOf: (n) => [n - 1],
+      })) as number;
+      return (
+        await records.produce({
+          acks: "all",
+          timeoutMs: 30_000,
+          trusted: false,
+          appends: [{ topic: "t", partition: count - 1, batch: batchOf("k") }],
+          idempotency: {
+            principal: "",
+            key: "k",
+            bodyHash: new Uint8Array(16),
+            partitionCount: count,
+          },
+        })
+      )[0];
+    };
+    must(await cluster.until(send(1)));
+    cluster.network.heal();
+    must(await cluster.until(send(3)));
+    expect([
+      await cluster.until(cluster.read(1, "t")),
+      await cluster.until(cluster.read(1, "t", { partition: 1 })),
+    ]).toEqual([["a"], ["k"]]);
   },
 );

@@ -92,6 +92,7 @@ test("a replica that is added has an incarnation that was never given", () => {
   expect(added.map(({ incarnation }) => incarnation)).toEqual([before, before + 1]);
   expect(state.topic("t1")?.moves.get(0)).toMatchObject({
     born: [{ nodeId: 1, incarnation: 1 }],
+    grown: false,
     leaving: [],
     settled: false,
   });

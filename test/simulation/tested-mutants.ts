@@ -308,6 +308,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/replaced-replicas.test.ts",
   },
   {
+    id: "a later move forgets that a sole voter has let others in",
+    file: "src/cluster/topic-state.ts",
+    find: "grown: move?.grown ?? false,",
+    replace: "grown: false,",
+    test: "test/broker/restored-folders.test.ts",
+  },
+  {
     id: "a learner of the metadata overlooks that its disk has forgotten",
     file: "src/consensus/recollection.ts",
     find: "if (logId === controllerLogId) return true;",
