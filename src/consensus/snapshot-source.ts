@@ -49,9 +49,12 @@ export class SnapshotSource {
   }
 
   #baseOffset(index: number): Offset | null {
-    const { lastIndex, nextOffset } = this.#journal.state(this.#replica);
+    const { lastIndex, nextOffset, damage } = this.#journal.state(this.#replica);
     if (index > lastIndex) return nextOffset;
     if (this.#first?.index === index) return this.#first.baseOffset;
+    // A stand-in may have lost just this entry (stand-in.ts): the follower gets it from another one.
+    const lost = damage.find((range) => range.index === index);
+    if (lost !== undefined) return lost.baseOffset;
     if (!this.#reading) void this.#read(index);
     return null;
   }
