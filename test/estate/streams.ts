@@ -23,6 +23,9 @@ await runTrial(async (trial) => {
   const config = trial.properties("streams", {
     "bootstrap.servers": trial.kafka,
     "processing.guarantee": "exactly_once_v2",
+    // The driver compares two end offsets that it reads one after the other, so the application must have caught up by
+    // then. With the default, the second instance waits 45 s for the first one's session to end.
+    "session.timeout.ms": "10000",
   });
   const start = (name: string) => trial.start({ name, command: [...smokeTest, config, "process"] });
   const first = start("first");
