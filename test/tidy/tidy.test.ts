@@ -101,11 +101,12 @@ describe("a planted fault is found:", () => {
     ]);
   });
 
-  test("a function of 71 lines", async () => {
-    const body = "  void 0;\n".repeat(69);
+  test("a function of 71 lines, and none of 70", async () => {
+    const functions = [70, 71].map((n) => `function f${n}() {\n${"  void 0;\n".repeat(n - 2)}}\n`);
     const file = join(scratch, "long.ts");
-    writeFileSync(file, `// Long.\nexport function f(): void {\n${body}}\n`);
-    expect(await longFunctions([file])).toContain("has too many lines (71)");
+    writeFileSync(file, functions.join(""));
+    const found = (await longFunctions([file])).match(/too many lines \(\d+\)/g);
+    expect(found).toEqual(["too many lines (71)"]);
   }, 30_000);
 
   test("a lock file in which a package has another version, or is missing", () => {
@@ -143,19 +144,8 @@ function fault(path: string, line: string, finds: string) {
 async function longFunctions(where: readonly string[]): Promise<string> {
   const oxlint = join(root, "node_modules/oxlint/bin/oxlint");
   const config = join(root, "test/tidy/oxlintrc.json");
-  const command = [
-    process.execPath,
-    oxlint,
-    "-c",
-    config,
-    "-A",
-    "all",
-    "-D",
-    "max-lines-per-function",
-    "--format",
-    "unix",
-    ...where,
-  ];
+  // A rule that is named on the command line loses its options, and with them the limit.
+  const command = [process.execPath, oxlint, "-c", config, "--format", "unix", ...where];
   const child = Bun.spawn(command, { cwd: root, stdout: "pipe", stderr: "inherit" });
   const told = await new Response(child.stdout).text();
   return (await child.exited) === 0 ? "" : told;
