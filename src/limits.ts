@@ -33,6 +33,8 @@ export const limits = {
   commitTopicsMax: 100,
   commitPartitionsMax: 1_000,
   commitBatchesMax: 4_000,
+  /** So long an atomic commit's Idempotency-Key is remembered under any load: longer than the client retries. */
+  commitKeyAgeMsMin: 180_000,
   /** Atomic commits that one node works on at once. */
   commitsUnderWayMax: 2_000,
   /** Record batches in one request over HTTP. */

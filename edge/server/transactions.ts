@@ -36,7 +36,7 @@ export const transactionRoutes: readonly Route[] = [
           type: "string",
           pattern: "^[!-~]{1,255}$",
           description:
-            "The same key with the same body is committed once, and answered alike at any node. Not with a fence",
+            "The same key with the same body is committed once, and answered alike at any node, at least until Idempotency-Expires. Not with a fence",
         },
       },
     },

@@ -13,6 +13,7 @@ import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../groups/requests.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
 import type { Transactions } from "../transactions/machine.ts";
+import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import type { Where } from "./broker.ts";
 import type { GroupVerbs } from "./groups.ts";
@@ -46,6 +47,7 @@ export function recordMachineOf(
     readonly slabs: SlabPool;
     readonly topics: KnownTopics;
     readonly settings: BrokerSettings;
+    readonly transactionMetrics: TransactionMetrics;
     readonly writeMarkers: CoordinatorParts<Transactions>["perform"];
   },
 ): Promise<RecordMachine> | undefined {
@@ -68,6 +70,7 @@ async function transactionCoordinator(
   const machine = transactionMachine({
     newProducerId: () => newProducerId(parts.world),
     settings: parts.settings.transactions,
+    metrics: parts.transactionMetrics,
   });
   return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });
 }

@@ -44,6 +44,7 @@ import { LargeBatches } from "../partition/large-batches.ts";
 import { Partitions } from "../partition/partitions.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { Peer } from "../transport/transport.ts";
+import { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import { Assignments } from "./assignments.ts";
 import { Shutdown } from "./shutdown.ts";
@@ -147,12 +148,14 @@ export async function startBroker(
   listen((change) => known.changed(change));
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
+  const transactionMetrics = new TransactionMetrics();
   const recordMachine = (topic: string) =>
     recordMachineOf(topic, {
       world,
       slabs,
       topics: known,
       settings,
+      transactionMetrics,
       writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
     });
   const logs = new PartitionLogs({ world, nodeId, calls, partitions, assignments, recordMachine });
@@ -165,6 +168,7 @@ export async function startBroker(
     controller,
     listen,
     large,
+    transactionMetrics,
   });
   markers.resolve(built.markers);
   server.open({ world, nodeId, slabs, partitions, logs, assignments, ...built });
@@ -230,6 +234,7 @@ interface BuildNeeds extends Needs {
   readonly access: PeerAccess | null;
   readonly controller: Controller;
   readonly listen: Listen;
+  readonly transactionMetrics: TransactionMetrics;
   readonly large: LargeBatches;
 }
 
@@ -272,6 +277,7 @@ async function build(needs: BuildNeeds): Promise<{
     stats,
     ...membersOf(needs, reachable),
     rebalancers: [...moversOf(needs), watchCoordinators(markers, listen)],
+    transactionMetrics: needs.transactionMetrics,
     peerMetrics: () => access?.metrics?.() ?? {},
     disconnectReason: () => access?.disconnectReason?.() ?? null,
     readModel,

@@ -14,6 +14,7 @@ import type { ReadModel } from "../cluster/read-model.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
+import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import type { Broker, BrokerStatus, ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import type { Shutdown } from "./shutdown.ts";
@@ -50,6 +51,7 @@ export interface BrokerParts {
   readonly admin: TopicAdmin;
   readonly producing: Producing;
   readonly transactions: TransactionVerbs;
+  readonly transactionMetrics: TransactionMetrics;
   readonly fetching: Fetching;
   /** Looks into batches that take long. */
   readonly large: LargeBatches;
@@ -164,6 +166,7 @@ export class LocalBroker implements Broker {
       read_model_failed: readModel === null || readModel.failure === null ? 0 : 1,
       ...renamed(journal.metrics(), journalMetricNames),
       ...renamed(host.metrics(), { ...hostMetricNames, ...livenessMetricNames }),
+      ...this.#parts.transactionMetrics.read(this.#parts.world.now()),
       ...logs.metrics(),
       ...server.metrics(),
       ...this.#parts.peerMetrics(),

@@ -31,8 +31,12 @@ interface TransactionParts extends CoordinatorsParts {
   readonly world: World;
 }
 
+/** Producers whose transactional ids a node remembers; about others it asks their coordinators again. */
+const ownersMax = 10_000;
+
 export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
   const groups = groupVerbs(parts);
+  const owners = new Map<number, string>();
   return {
     get isEnabled() {
       return refuseLevel(parts) === null;
@@ -43,7 +47,13 @@ export function transactionVerbs(parts: TransactionParts): TransactionVerbs {
       const topics = await topicsOf(parts, { partitions, groupId });
       return "ok" in topics ? topics : await ask(parts, { kind: "begin", ...request, topics });
     },
-    addPartitions: (request, where) => addPartitions(parts, request, where),
+    async addPartitions(request, where) {
+      const added = await addPartitions(parts, request, where);
+      if (added.ok) owners.set(request.producerId, request.transactionalId);
+      if (owners.size > ownersMax) owners.delete(owners.keys().next().value!);
+      return added;
+    },
+    isKnownOwner: (transactionalId, producerId) => owners.get(producerId) === transactionalId,
     async commitOffsets(of, commit, where = "anywhere") {
       const { producerId, producerEpoch, version } = of;
       const { groupId } = commit;

@@ -1,11 +1,12 @@
 // Batches of a transaction on their way to partitions: one question to the coordinator for all of a request.
 //
-// Promise: nobody is asked about a partition that is led here and has the transaction open. Where the coordinator cannot be
-// asked, a batch goes on without a verification: its partition refuses it, and so knows to refuse those behind it too
+// Promise: a producer id, which any reader sees, writes only under its own transactional id, for which the door has checked the
+// right. Once that is known, nobody is asked about a partition that is led here and has the transaction open. Where the
+// coordinator cannot be asked, a batch goes on unconfirmed: its partition refuses it, and so knows to refuse those behind it too
 // (partition/refused-batches.ts). Left to others: the order of batches (produce.ts).
 
 import { codes, refuse, type Refusal } from "../errors.ts";
-import type { Verification } from "../partition/transaction-rules.ts";
+import { unconfirmed, type Verification } from "../partition/transaction-rules.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
 import type { PartitionAppend, ProduceRequest } from "./broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
@@ -14,7 +15,7 @@ import type { Producer, TransactionVerbs } from "./transactions.ts";
 
 export interface Verified {
   readonly ok: true;
-  readonly verification: Verification | undefined;
+  readonly verification: Verification;
   /** For which it holds: the topic may be deleted and made anew meanwhile. */
   readonly logs: ReadonlySet<PartitionLog>;
 }
@@ -25,6 +26,7 @@ export function verifyProduce(
   { appends, transaction }: ProduceRequest,
 ): Promise<Verified | Refusal> | null {
   if (transaction === undefined) return null;
+  const { transactionalId, version, serial } = transaction;
   const unverified = new Map<PartitionLog, PartitionAppend>();
   let producer: Producer | null = null;
   for (const append of appends) {
@@ -36,17 +38,18 @@ export function verifyProduce(
     producer ??= { producerId, producerEpoch };
     if (producer.producerId !== producerId || producer.producerEpoch !== producerEpoch)
       return Promise.resolve(twoProducers);
-    if (log.here?.isInTransaction(producerId, producerEpoch) !== true) unverified.set(log, append);
+    const isOpen = log.here?.isInTransaction(producerId, producerEpoch) === true;
+    if (!isOpen || !transactions.isKnownOwner(transactionalId, producerId))
+      unverified.set(log, append);
   }
   if (producer === null || unverified.size === 0) return null;
-  const { version, serial } = transaction;
   const asked = { partitions: [...unverified.values()], verifyOnly: version === 1 };
   const logs = new Set(unverified.keys());
   if (serial !== undefined)
     return Promise.resolve({ ok: true, verification: { serial, version }, logs });
   return transactions.addPartitions({ ...transaction, ...producer, ...asked }).then((added) => {
     if (added.ok) return { ok: true, verification: { serial: added.serial, version }, logs };
-    return codes[added.code].retryable ? { ok: true, verification: undefined, logs } : added;
+    return codes[added.code].retryable ? { ok: true, verification: unconfirmed, logs } : added;
   });
 }
 

@@ -52,6 +52,8 @@ export interface TransactionVerbs {
   ): Promise<AnswerOf<"begin">>;
   /** All of them or none, in one record. Refuses also unknown_topic_or_partition. */
   addPartitions(request: AddedPartitions, where?: Where): Promise<AnswerOf<"addPartitions">>;
+  /** addPartitions at this node has lately shown that the producer id belongs to the transactional id. */
+  isKnownOwner(transactionalId: string, producerId: number): boolean;
   /** A group's offsets, which count when the transaction commits; `where` is about the group's coordinator. */
   commitOffsets(
     transaction: InTransaction & Producer,

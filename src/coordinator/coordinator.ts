@@ -177,6 +177,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     const { logEndOffset, highWatermark } = partition.bounds();
     if (logEndOffset > highWatermark) return;
     const { memory, deadlines } = this.#parts.machine.takeOver(this.#now(partition));
+    this.#resign();
     this.#memory = memory;
     this.#schedule({ deadlines });
   }
@@ -262,13 +263,18 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   }
 
   #drop(refusal: Refusal): void {
-    this.#memory = null;
+    this.#resign();
     this.#written = [];
     this.#states.drop();
     this.#deadlines.clear();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const answer of waiting) answer(refusal);
+  }
+
+  #resign(): void {
+    if (this.#memory !== null) this.#parts.machine.resign?.(this.#memory);
+    this.#memory = null;
   }
 
   #tell({ answers = [], confirm = false, tasks = [] }: Told<T>): void {

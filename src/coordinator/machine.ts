@@ -109,7 +109,23 @@ export interface Machine<T extends MachineTypes> {
   takeOver(at: Omit<Moment<T>, "memory">): Pick<Decision<T>, "deadlines"> & {
     readonly memory: T["memory"];
   };
+  /** The memory that takeOver() made is used no more. */
+  resign?(memory: T["memory"]): void;
   decide(request: T["request"], at: Moment<T>, ticket: Ticket): Decision<T>;
   /** The deadline of that name has come. */
   expire(name: string, at: Moment<T>): Decision<T>;
 }
+
+/** One row of a machine's table of requests. */
+interface Exchange {
+  readonly request: object;
+  readonly answer: object;
+}
+
+/** The row's request. `Key`: the field that decides who coordinates. */
+export type RequestIn<E extends Exchange, Kind, Key extends string> = {
+  readonly kind: Kind;
+} & Readonly<Record<Key, string>> &
+  E["request"];
+
+export type AnswerIn<E extends Exchange> = Refusal | ({ readonly ok: true } & E["answer"]);

@@ -4,7 +4,8 @@
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClassicGroup } from "./classic/classic-group.ts";
 import { configuredGroups, groupIds, groupState, offsetsState } from "./group-state.ts";
-import type { GroupRequest } from "./requests.ts";
+import { countPending } from "./pending-offsets.ts";
+import type { GroupRequest, RequestOf } from "./requests.ts";
 import { classicGroupBytes, stateBytes, sumOf } from "./sizes.ts";
 import type { Turn } from "./turn.ts";
 
@@ -15,6 +16,9 @@ const nameCharsMax = 1_024;
 const smallBytes = 1_024;
 /** ... and what all members of a group say lies in memory, a classic group's also in one record. */
 const subscriptionBytesMax = 4 * 1_024 * 1_024;
+
+/** A transaction with no more offsets than this is a small one. */
+const smallOffsets = 100;
 
 const recountMs = 1_000;
 
@@ -57,6 +61,21 @@ export function noRoomFor(turn: Turn, bytes: number): Refusal | null {
   if (bytes <= 0 || reserve(turn, "bytes", { amount: bytes, max })) return null;
   const detail = `This coordinator has its ${max} bytes of offsets and members: delete groups that nobody uses`;
   return refuse("coordinator_not_available", detail);
+}
+
+/** Why a transaction's offsets find no room; null: they do. One transaction may take a quarter of it, and the second half is
+ *  kept for small ones, so a few large ones cannot stop the others. */
+export function noRoomForPending(
+  { states, settings }: Turn,
+  commit: RequestOf<"commitOffsets">,
+): Refusal | null {
+  const { pendingOffsetsMax } = settings;
+  const { own, all } = countPending(states, commit);
+  if (own > pendingOffsetsMax / 4)
+    return refuse("policy_violation", `A transaction may commit ${pendingOffsetsMax / 4} offsets`);
+  const max = own <= smallOffsets ? pendingOffsetsMax : pendingOffsetsMax / 2;
+  if (all <= max) return null;
+  return refuse("coordinator_not_available", `${max} offsets wait for transactions here`);
 }
 
 /** What was counted, and all that was reserved since. */

@@ -5,7 +5,7 @@
 
 import { refuse, type Code, type Refusal } from "../errors.ts";
 import { noUuid } from "../schema/field.ts";
-import { noRoomFor } from "./bounds.ts";
+import { noRoomFor, noRoomForPending } from "./bounds.ts";
 import { classicSpeaker } from "./classic/sync-group.ts";
 import { awaitHeartbeat } from "./classic/rebalance.ts";
 import { hasSince } from "./consumer/reconciliation.ts";
@@ -128,10 +128,8 @@ function refusalOf(turn: Turn, request: Commit): Refusal | null {
   const { groupId, memberId, generation, instanceId, knowsEpochs, transaction } = request;
   const isNobody = generation < 0 && memberId === "" && instanceId === null;
   if (transaction !== undefined) {
-    const { pendingOffsetsMax: max } = turn.settings;
-    if (pendingOffsets(turn.states).length >= max)
-      return refuse("coordinator_not_available", `${max} offsets wait for transactions here`);
-    if (isNobody) return null;
+    const refusal = noRoomForPending(turn, request);
+    if (refusal !== null || isNobody) return refusal;
   }
   const state = groupState(turn.states, groupId);
   if (state?.type === "consumer") return consumerRefusalOf(state, request);

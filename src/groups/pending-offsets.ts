@@ -10,11 +10,26 @@
 import type { Outcome, ReadStates, Source, States } from "../coordinator/machine.ts";
 import { applyRecords, pendingKey, type GroupState, type OffsetRecord } from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
+import type { RequestOf } from "./requests.ts";
 
 /** Of all groups, in the order of the log. */
 export function pendingOffsets(states: ReadStates<GroupState>): readonly OffsetRecord[] {
   const state = states.get(pendingKey);
   return state?.type === "pending" ? state.records : [];
+}
+
+/** How many would be pending behind the commit: of its transaction, and of all. */
+export function countPending(
+  states: ReadStates<GroupState>,
+  { groupId: group, topics, transaction }: RequestOf<"commitOffsets">,
+): { readonly own: number; readonly all: number } {
+  const pending = pendingOffsets(states);
+  const before = pending.filter(({ value }) => value?.producerId === transaction?.producerId);
+  const places = new Set(before.map(placeOf));
+  for (const { topic, partitions } of topics)
+    for (const { partition } of partitions)
+      places.add(placeOf({ key: { group, topic, partition } }));
+  return { own: places.size, all: pending.length - before.length + places.size };
 }
 
 /** Tells whether a transaction has yet to decide an offset of the group. */
@@ -58,11 +73,13 @@ export function applyBatch(
 export function applyMarker(states: States<GroupState>, { producerId, type }: Outcome): void {
   const committed = new Map<string, OffsetRecord>();
   const left: OffsetRecord[] = [];
-  for (const record of pendingOffsets(states).toReversed()) {
-    const place = placeOf(record);
-    if (committed.has(place)) continue;
+  const pending = pendingOffsets(states);
+  const own = pending.filter(({ value }) => value?.producerId === producerId);
+  const groups = new Set(own.map(({ key }) => key.group));
+  for (const record of pending.toReversed()) {
+    if (groups.has(record.key.group) && committed.has(placeOf(record))) continue;
     if (record.value?.producerId !== producerId) left.push(record);
-    else if (type === "commit") committed.set(place, record);
+    else if (type === "commit") committed.set(placeOf(record), record);
   }
   applyRecords(states, [...committed.values()].reverse());
   setPending(states, left.reverse());

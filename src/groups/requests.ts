@@ -2,8 +2,9 @@
 //
 // Names are Kafka's. An answer is what stands here, or a Refusal for all of it.
 
+import type { AnswerIn, RequestIn } from "../coordinator/machine.ts";
 import type { VerifiedProducer } from "../coordinator/machine.ts";
-import type { Code, Refusal } from "../errors.ts";
+import type { Code } from "../errors.ts";
 
 /** Who speaks, as `describe` shows it. */
 export interface Client {
@@ -299,13 +300,8 @@ export interface OwnedByMember {
 
 export type RequestKind = keyof Exchanges;
 
-export type RequestOf<K extends RequestKind> = {
-  readonly kind: K;
-  readonly groupId: string;
-} & Exchanges[K]["request"];
-
-export type AnswerOf<K extends RequestKind> =
-  Refusal | ({ readonly ok: true } & Exchanges[K]["answer"]);
+export type RequestOf<K extends RequestKind> = RequestIn<Exchanges[K], K, "groupId">;
+export type AnswerOf<K extends RequestKind> = AnswerIn<Exchanges[K]>;
 
 export type GroupRequest = { readonly [K in RequestKind]: RequestOf<K> }[RequestKind];
 export type GroupAnswer = AnswerOf<RequestKind>;

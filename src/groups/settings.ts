@@ -17,8 +17,8 @@ export const groupDefaults = {
   groupsMax: 7_500,
   /** Offsets, their metadata and what members say, of one of the 50 partitions, as sizes.ts counts them. */
   stateBytesMax: 16 * 1_024 * 1_024,
-  /** Offsets in open transactions at one of the topic's 50 partitions. */
-  pendingOffsetsMax: 20_000,
+  /** Offsets in open transactions at one of the topic's 50 partitions; bounds.ts shares them out. */
+  pendingOffsetsMax: 40_000,
   /** offset.metadata.max.bytes */
   offsetMetadataCharsMax: 4_096,
   /** offsets.retention.minutes */

@@ -9,7 +9,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { sameHash, type RememberedKey } from "./idempotency.ts";
-import { checkSequence, type ProducerBatch, type WrittenBatch } from "./producers.ts";
+import { checkSequence, stateFor, type ProducerBatch, type WrittenBatch } from "./producers.ts";
 import type { PendingState, PendingAppend, PendingKey } from "./pending-state.ts";
 import {
   refuseBatch,
@@ -178,7 +178,7 @@ function decideBySequence(
   { producer, refusedBefore, verification }: Candidate,
 ): Decision | null {
   if (producer === null) return null;
-  const state = pending.producer(producer.producerId);
+  const state = stateFor(pending.producer(producer.producerId), producer);
   const verdict = checkSequence(state, producer, refusedBefore);
   if (verdict.kind === "refused") return verdict;
   if (verdict.kind === "append") {

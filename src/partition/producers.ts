@@ -93,6 +93,15 @@ export function hasOpen(state: ProducerState | undefined): boolean {
   return state?.transaction !== undefined && state.transaction.firstOffset >= 0;
 }
 
+/** The state that counts for the batch. What plain batches left under the id of a transactional producer was not written by it,
+ *  and must not fence it. */
+export function stateFor<T>(
+  state: ProducerState<T> | undefined,
+  batch: ProducerBatch,
+): ProducerState<T> | undefined {
+  return batch.transactional === true && state?.transaction === undefined ? undefined : state;
+}
+
 /** Last sequence of a batch; wraps like Kafka's DefaultRecordBatch.incrementSequence. */
 export function lastSequenceOf(batch: ProducerBatch): number {
   return (batch.baseSequence + batch.recordCount - 1) % sequenceCount;
@@ -124,10 +133,11 @@ export function checkSequence<T>(
 
 /** The producer's state after the batch, which check() allowed. */
 export function nextProducerState<T>(
-  state: ProducerState<T> | undefined,
+  before: ProducerState<T> | undefined,
   batch: ProducerBatch,
   written: Written & { readonly pending: T | null },
 ): ProducerState<T> {
+  const state = stateFor(before, batch);
   // A coordinator's marker is taken also with an older epoch.
   const epoch = Math.max(batch.producerEpoch, state?.epoch ?? -1);
   const known = state?.epoch === epoch ? state.batches : [];

@@ -33,6 +33,9 @@ export interface TransactionMarker extends Omit<NewMarker, "timestamp"> {
 
 export const noSerial = -1;
 
+/** The coordinator could not be asked. Every partition takes this serial for ended, so it refuses the batch. */
+export const unconfirmed: Verification = { serial: noSerial - 1, version: 1 };
+
 /** Whether the producer has a transaction open in that epoch: its further batches need no verification. */
 export function isOpenIn(state: ProducerState | undefined, producerEpoch: number): boolean {
   return state?.epoch === producerEpoch && hasOpen(state);
@@ -45,8 +48,9 @@ export function refuseBatch(
   verification: Verification | undefined,
 ): Refusal | null {
   if (transactional !== true) {
-    if (!hasOpen(state)) return null;
-    const detail = `Cannot append batch of producer ${producerId} outside of its open transaction`;
+    // Also between two transactions: a plain batch needs no right to the transactional id, and could raise its epoch.
+    if (state?.transaction === undefined) return null;
+    const detail = `Cannot append batch of producer ${producerId} outside of a transaction`;
     return refuse("invalid_txn_state", detail);
   }
   const isVerified =

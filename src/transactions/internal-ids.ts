@@ -3,8 +3,10 @@
 // There may be thousands of new ones a second. So the oldest make room, none counts against the ids of clients, and they
 // share producer ids, each of which a partition remembers for a day.
 // Promise: a producer id is in one open transaction at a time, and its epochs and serials only rise. This is a leader's memory:
-// the next leader begins with new producer ids.
+// the next leader begins with new producer ids. No committed key is evicted before limits.commitKeyAgeMsMin, or its retry would
+// commit twice.
 
+import { limits } from "../limits.ts";
 import type { TransactionState } from "./transaction-record.ts";
 
 export const internalPrefix = "__rivulet/";
@@ -16,28 +18,45 @@ export type IdleProducer = Pick<TransactionState, "producerId" | "producerEpoch"
 export class InternalIds {
   /** Producers whose last transaction has all its markers. */
   readonly idle: IdleProducer[] = [];
-  /** Ids without an open transaction, the oldest first. Long receipts weigh as much as several ids. */
-  readonly #weights = new Map<string, number>();
+  /** Ids with receipts, the oldest first. Long receipts weigh as much as several ids. */
+  readonly #keys = new Map<string, { readonly weight: number; readonly keptUntil: number }>();
   #weight = 0;
+  /** The other ids without an open transaction, the oldest first. */
+  readonly #others = new Set<string>();
 
   /** The id's transaction is over. */
-  add(id: string, { receipts }: TransactionState): void {
+  add(id: string, { receipts, updateTime }: TransactionState): void {
     this.delete(id);
+    if (receipts === "") return void this.#others.add(id);
     const weight = 1 + Math.floor(receipts.length / 512);
-    this.#weights.set(id, weight);
+    this.#keys.set(id, { weight, keptUntil: updateTime + limits.commitKeyAgeMsMin });
     this.#weight += weight;
   }
 
   delete(id: string): void {
-    this.#weight -= this.#weights.get(id) ?? 0;
-    this.#weights.delete(id);
+    this.#weight -= this.#keys.get(id)?.weight ?? 0;
+    this.#keys.delete(id);
+    this.#others.delete(id);
   }
 
-  /** Deletes the oldest until the rest weighs `weightMax`, and returns them. */
-  evict(weightMax: number): readonly string[] {
-    const evicted: string[] = [];
-    for (const id of this.#weights.keys()) {
-      if (this.#weight <= weightMax) break;
+  /** From when on a new key has room, ms since the epoch. */
+  roomAt(weightMax: number): number {
+    let weight = this.#weight;
+    let time = 0;
+    for (const key of this.#keys.values()) {
+      if (weight < weightMax) break;
+      weight -= key.weight;
+      time = key.keptUntil;
+    }
+    return time;
+  }
+
+  /** Deletes the oldest that may go at `time`, down to `kept` of either kind, and returns them. */
+  evict({ kept, time }: { readonly kept: number; readonly time: number }): readonly string[] {
+    const evicted = [...this.#others.values().take(Math.max(0, this.#others.size - kept))];
+    for (const id of evicted) this.delete(id);
+    for (const [id, { keptUntil }] of this.#keys) {
+      if (this.#weight <= kept || keptUntil > time) break;
       this.delete(id);
       evicted.push(id);
     }

@@ -11,6 +11,7 @@ import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.t
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { InternalIds, internalPrefix, isInternalId } from "./internal-ids.ts";
+import { TransactionMetrics } from "./metrics.ts";
 import type {
   ListedTransaction,
   RequestOf,
@@ -66,6 +67,9 @@ interface Memory {
   ids: number;
   openPartitions: number;
   readonly internal: InternalIds;
+  /** Start times of the transactions that lack a marker, by transactional id. */
+  readonly open: Map<string, number>;
+  readonly counters: TransactionMetrics["counters"];
 }
 
 type Change = Exclude<TransactionRequest, { kind: "markersWritten" | "describe" | "list" }>;
@@ -87,7 +91,9 @@ const listedMax = 250;
 export function transactionMachine(given: {
   readonly newProducerId: () => number;
   readonly settings?: Partial<TransactionSettings>;
+  readonly metrics?: TransactionMetrics;
 }): Machine<Transactions> {
+  const { metrics = new TransactionMetrics() } = given;
   const settings = { ...transactionDefaults, ...given.settings };
   const decided = (
     at: Moment<Transactions>,
@@ -112,9 +118,13 @@ export function transactionMachine(given: {
         ids: 0,
         openPartitions: 0,
         internal: new InternalIds(),
+        open: new Map(),
+        counters: metrics.counters,
       };
+      metrics.open.add(memory.open);
       return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
     },
+    resign: ({ open }) => void metrics.open.delete(open),
     decide: (request, at, ticket) => decided(at, (turn) => decide(turn, request, ticket)),
     expire: (name, at) => decided(at, (turn) => expire(turn, name)),
   };
@@ -170,7 +180,8 @@ class Turn implements Decision<Transactions>, Circumstances {
 function takeOver(turn: Turn): void {
   remindOfSweep(turn);
   for (const [id, state] of turn.all().toSorted(([, a], [, b]) => a.updateTime - b.updateTime)) {
-    if (isInternalId(id) && isAtRest(state)) turn.memory.internal.add(id, state);
+    if (!isAtRest(state)) turn.memory.open.set(id, state.startTime);
+    else if (isInternalId(id)) turn.memory.internal.add(id, state);
     turn.memory.ids += weightOf(id);
     turn.memory.openPartitions += countPartitions(state.topics);
     if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
@@ -232,7 +243,8 @@ function transitionOf(turn: Turn, request: Change): Transition {
     request.kind === "begin"
       ? begin(before, request, { at: turn, idle: turn.memory.internal.idle.at(-1) })
       : addPartitions(before, request, turn);
-  const refusal = added.state === undefined ? null : refusePartitions(turn, added.state);
+  if (added.state?.status !== "Ongoing") return added;
+  const refusal = refusePartitions(turn, added.state) ?? refuseKey(turn, added.state);
   return refusal === null ? added : { answer: refusal };
 }
 
@@ -268,6 +280,17 @@ function refusePartitions(
   return refuse("coordinator_not_available", detail);
 }
 
+function refuseKey(
+  { settings, memory, time }: Turn,
+  { bodyHash }: TransactionState,
+): Refusal | null {
+  const retryAfterMs = bodyHash === "" ? 0 : memory.internal.roomAt(settings.keysMax) - time;
+  if (retryAfterMs <= 0) return null;
+  memory.counters.transactions_keys_refused_total += 1;
+  const detail = `This coordinator must still remember ${settings.keysMax} keys: try later, or commit with a fence`;
+  return refuse("too_many_idempotency_keys", detail, { retryAfterMs });
+}
+
 /** Writes the state down, and begins what follows from it. */
 function write(turn: Turn, id: string, state: TransactionState): void {
   const before = turn.state(id);
@@ -275,15 +298,17 @@ function write(turn: Turn, id: string, state: TransactionState): void {
   turn.memory.openPartitions += countPartitions(state.topics) - countPartitions(before?.topics);
   if (isInternalId(id) && state.status === "Ongoing") beginInternal(turn, id);
   turn.records.push({ transactionalId: id, state: { ...state, updateTime: turn.time } });
+  if (isAtRest(state)) turn.memory.open.delete(id);
+  else turn.memory.open.set(id, state.startTime);
   if (state.status === "Ongoing") remindOfTimeout(turn, id, state);
   if (isPrepared(state)) sendMarkers(turn, id, state);
 }
 
 /** It has taken the last idle producer, and the oldest ids make room for it. */
-function beginInternal({ memory: { internal }, settings, records }: Turn, id: string): void {
+function beginInternal({ memory: { internal }, settings, records, time }: Turn, id: string): void {
   internal.idle.pop();
   internal.delete(id);
-  for (const transactionalId of internal.evict(settings.internalIdsMax))
+  for (const transactionalId of internal.evict({ kept: settings.internalIdsKept, time }))
     records.push({ transactionalId, state: null });
 }
 
@@ -306,16 +331,20 @@ function sendMarkers(turn: Turn, transactionalId: string, state: TransactionStat
 
 function markersWritten(turn: Turn, request: RequestOf<"markersWritten">): void {
   const { transactionalId: id, serial, left } = request;
+  const { counters } = turn.memory;
   const state = turn.state(id);
   // A task of an earlier term may come back late.
   if (state?.serial !== serial || !isPrepared(state)) return;
   if (left.length > 0) {
+    counters.transactions_marker_retries_total += 1;
     turn.memory.left.set(id, left);
     return turn.remind("markers", id, turn.settings.markerRetryMs);
   }
   turn.memory.left.delete(id);
+  if (state.status === "PrepareCommit") counters.transactions_committed_total += 1;
+  else counters.transactions_aborted_total += 1;
   write(turn, id, completed(state));
-  if (isInternalId(id)) completeInternal(turn.memory, id, completed(state));
+  if (isInternalId(id)) completeInternal(turn.memory, id, turn.state(id)!);
   for (const parked of unpark(turn, id))
     if (parked.answer?.ok !== true) change(turn, parked);
     else turn.immediateAnswers.push([parked.ticket, { ...parked.answer, isComplete: true }]);
@@ -346,8 +375,9 @@ function expire(turn: Turn, name: string): void {
   const state = turn.state(id);
   switch (name.slice(0, slash) as DeadlineKind) {
     case "timeout":
-      if (state?.status === "Ongoing") write(turn, id, timedOut(state, turn));
-      return;
+      if (state?.status !== "Ongoing") return;
+      turn.memory.counters.transactions_timed_out_total += 1;
+      return write(turn, id, timedOut(state, turn));
     case "markers":
       if (state !== undefined && isPrepared(state)) sendMarkers(turn, id, state);
       return;

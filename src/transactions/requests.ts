@@ -3,7 +3,7 @@
 // An answer is what stands here, or a Refusal. While the markers of a transaction are written, its producer's next requests
 // wait, a second at most, and then hear concurrent_transactions.
 
-import type { Refusal } from "../errors.ts";
+import type { AnswerIn, RequestIn } from "../coordinator/machine.ts";
 import type { Status, TopicPartitions } from "./transaction-record.ts";
 
 export interface Producer {
@@ -37,7 +37,7 @@ interface Exchanges {
   /** As `init`, for atomic commits: they must show the answer from now on. Any `init` shuts them out. */
   raiseFence: { request: object; answer: { readonly fenceEpoch: number } };
   /** Begins an atomic commit with one record. One that is open gets a second to end, and is then aborted. Refuses
-   *  producer_fenced, idempotency_key_reused. */
+   *  producer_fenced, idempotency_key_reused, too_many_idempotency_keys. */
   begin: {
     request: {
       readonly topics: readonly TopicPartitions[];
@@ -94,13 +94,8 @@ interface Exchanges {
 
 export type RequestKind = keyof Exchanges;
 
-export type RequestOf<K extends RequestKind> = {
-  readonly kind: K;
-  readonly transactionalId: string;
-} & Exchanges[K]["request"];
-
-export type AnswerOf<K extends RequestKind> =
-  Refusal | ({ readonly ok: true } & Exchanges[K]["answer"]);
+export type RequestOf<K extends RequestKind> = RequestIn<Exchanges[K], K, "transactionalId">;
+export type AnswerOf<K extends RequestKind> = AnswerIn<Exchanges[K]>;
 
 export type TransactionRequest = { readonly [K in RequestKind]: RequestOf<K> }[RequestKind];
 export type TransactionAnswer = AnswerOf<RequestKind>;

@@ -10,8 +10,10 @@ export const transactionDefaults = {
   idCharsMax: 1_024,
   /** Of one of the topic's 50 partitions; they lie in memory, some 250 B and the name each. */
   idsMax: 20_000,
-  /** Beside them: ids of atomic commits that are over (internal-ids.ts), 200,000 in a cluster. */
-  internalIdsMax: 4_000,
+  /** Beside them: ids of atomic commits that are over (internal-ids.ts). So many stay for a day, 200,000 in a cluster ... */
+  internalIdsKept: 4_000,
+  /** ... and so many idempotency keys for their promised time: 2,700 new ones a second in a cluster. */
+  keysMax: 10_000,
   /** Of one transaction: all of them stand in each of its records ... */
   partitionsMax: 10_000,
   /** ... and of all that are open at one of the topic's 50 partitions. */

@@ -9,7 +9,7 @@ import { Trial } from "../coordinator/trial.ts";
 class Commits extends Trial<Transactions> {
   constructor() {
     let producerId = 0;
-    const settings = { idsMax: 1, internalIdsMax: 2 };
+    const settings = { idsMax: 1, internalIdsKept: 2, keysMax: 4 };
     super(transactionMachine({ newProducerId: () => ++producerId, settings }));
   }
 
@@ -19,22 +19,20 @@ class Commits extends Trial<Transactions> {
       .join(" ");
   }
 
-  begin(key: string) {
+  tryBegin(key: string, bodyHash = "h") {
+    const rest = { topics: [], timeoutMs: 900_000, fenceEpoch: null, bodyHash };
+    return this.ask({ kind: "begin", transactionalId: internalPrefix + key, ...rest }).answer;
+  }
+
+  begin(key: string, bodyHash?: string) {
     const transactionalId = internalPrefix + key;
-    this.ask({
-      kind: "begin",
-      transactionalId,
-      topics: [],
-      timeoutMs: 9_000,
-      fenceEpoch: null,
-      bodyHash: "h",
-    });
+    this.tryBegin(key, bodyHash);
     const { producerId, producerEpoch, serial } = this.states.get(transactionalId)!;
     return { transactionalId, producerId, producerEpoch, serial, version: 2 } as const;
   }
 
   commit(key: string, receipts = "r") {
-    const open = this.begin(key);
+    const open = this.begin(key, receipts && "h");
     this.ask({ kind: "end", ...open, outcome: "commit", receipts });
     this.ask({ kind: "markersWritten", ...open, left: [] });
     this.pass(1);
@@ -51,6 +49,7 @@ test("the oldest keys make room, also under a new leader, but never an open one"
   const trial = new Commits();
   trial.begin("open");
   for (const key of "dcb") trial.commit(key);
+  trial.pass(limits.commitKeyAgeMsMin);
   trial.moveLeader();
   trial.commit("a", "long".repeat(200));
   expect(trial.keys).toBe("a b c open");
@@ -58,6 +57,20 @@ test("the oldest keys make room, also under a new leader, but never an open one"
   expect(trial.keys).toBe("a e open");
   trial.pass(limits.idempotencyKeyAgeMsMax + 700_000);
   expect(trial.keys).toBe("open");
+});
+
+test("no flood evicts a key within its promised time: new keys are refused instead", () => {
+  const trial = new Commits();
+  for (const key of "abcd") trial.commit(key);
+  trial.moveLeader();
+  const retryAfterMs = limits.commitKeyAgeMsMin - 4;
+  expect(trial.tryBegin("e")).toMatchObject({ code: "too_many_idempotency_keys", retryAfterMs });
+  for (const keyless of "vwxyz") trial.commit(keyless, "");
+  expect(trial.keys).toBe("a b c d x y z");
+  expect(trial.tryBegin("a")).toMatchObject({ receipts: "r" });
+  trial.pass(retryAfterMs - 5);
+  expect(trial.tryBegin("e")).toMatchObject({ receipts: "" });
+  expect(trial.keys).toBe("b c d e y z");
 });
 
 test("keys share a producer id one after the other, never at once", () => {

@@ -53,10 +53,21 @@ test("receipts come in request order, and each of many commits is readable when 
 
 test("records of one partition are an ordinary write, without a marker", async () => {
   const body = { records: [{ topic: "a", key: "k", value: "1" }], conditions: [at("a", 0)] };
-  const first = await commit(body, keyed);
-  await door.ask("PATCH /v1/topics/a", { partitions: 7 });
-  expect((await commit(body, keyed)).json).toEqual(first.json);
+  expect(told(await commit(body))).toBe("ok");
   expect(door.broker.topics.named("__transaction_state")).toBeNull();
+});
+
+const [onlyA, onlyB] = both("x").map((record) => [record]);
+
+test.each([
+  ["two partitions, then one", both("x"), onlyA],
+  ["one partition, then two", onlyA, both("x")],
+  ["one partition, then another", onlyA, onlyB],
+])("a key is refused with another body: %s", async (_, first, second) => {
+  const { json } = await commit({ records: first }, keyed);
+  expect(told(await commit({ records: second }, keyed))).toBe("422 idempotency_key_reused none");
+  await door.ask("PATCH /v1/topics/a", { partitions: 7 });
+  expect((await commit({ records: first }, keyed)).json).toEqual(json);
 });
 
 test("a repeat gets the first receipts, side by side and after the topic has grown", async () => {

@@ -122,4 +122,32 @@ export const transactionMutants: readonly Mutant[] = [
     replace: "true",
     test: "test/transactions/attacks.test.ts",
   },
+  {
+    id: "transactions: a young key is evicted",
+    file: "src/transactions/internal-ids.ts",
+    find: " || keptUntil > time",
+    replace: "",
+    test: "test/atomic/coordinator.test.ts",
+  },
+  {
+    id: "transactions: an open transaction takes batches under any id",
+    file: "src/broker/transactional-produce.ts",
+    find: " || !transactions.isKnownOwner(transactionalId, producerId)",
+    replace: "",
+    test: "test/transactions/attacks.test.ts",
+  },
+  {
+    id: "transactions: a plain batch raises a transactional epoch",
+    file: "src/partition/transaction-rules.ts",
+    find: "state?.transaction === undefined",
+    replace: "!hasOpen(state)",
+    test: "test/transactions/attacks.test.ts",
+  },
+  {
+    id: "transactions: anybody may use a transactional id",
+    file: "src/kafka/transaction-requests.ts",
+    find: 'call.may("write"',
+    replace: 'call.may("read"',
+    test: "test/transactions/rights.test.ts",
+  },
 ];

@@ -11,6 +11,7 @@ import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { must } from "../broker/harness.ts";
 import { id } from "../cluster/states.ts";
 import { Trial } from "../coordinator/trial.ts";
+import { batchOf } from "../partition/batches.ts";
 import { commitOf, fetchOffset, topic, Writer, type Call } from "./writer.ts";
 
 async function started() {
@@ -153,4 +154,80 @@ test("the offset of a producer that never comes back becomes stable (redpanda 64
   await cluster.world.run(62_000);
   const { offset, isUnstable } = must(await call((broker) => fetchOffset(broker, "g")));
   expect([offset, isUnstable]).toEqual([-1, undefined]);
+});
+
+test.each(["answers", "is busy"])(
+  "nobody writes into another's transaction under an id of their own, whose coordinator %s",
+  async (coordinator) => {
+    const { call, writer, read, fill, topicId } = await started();
+    must(await writer.send("first"));
+    const stranger = new Writer(call, { transactionalId: "b", version: 2 });
+    must(await stranger.init());
+    must(await stranger.send("own", [2]));
+    if (coordinator === "is busy") fill((logId) => logId === `${topicId}/2`);
+    must(await stranger.end("abort"));
+    stranger.producer = writer.producer;
+    stranger.prepare("takes sequence 0");
+    expect(await stranger.send("forged")).toMatchObject({ ok: false });
+    must(await writer.send("second"));
+    must(await writer.end("commit"));
+    expect(await read()).toEqual(["first", "second"]);
+  },
+);
+
+test("a plain batch with its id and a high epoch does not fence a transactional producer", async () => {
+  const { cluster, writer, read } = await started();
+  const producer = { id: writer.producer.producerId, epoch: 30_000, baseSequence: 0 };
+  // Before the partition knows the producer, and after.
+  for (const value of ["first", "second"]) {
+    const appends = [{ topic, partition: 0, batch: batchOf({ values: ["forged"], producer }) }];
+    const forged = { appends, acks: "all", timeoutMs: 3_000, trusted: true } as const;
+    await cluster.until(cluster.broker(1).records.produce(forged));
+    must(await writer.send(value));
+    must(await writer.end("commit"));
+    await read();
+  }
+  expect(await read()).toEqual(["forged", "first", "second"]);
+});
+
+test("large transactions leave room for the offsets of small ones", () => {
+  const topics = { named: () => ({ topicId: id(1), partitions: 1_000 }) } as unknown as Topics;
+  const trial = new Trial(groupMachine({ topics, settings: { pendingOffsetsMax: 800 } }));
+  const commit = (producerId: number, length: number, groupId = `g${producerId}`) => {
+    const request = { kind: "commitOffsets", ...commitOf(groupId, 1) } as const;
+    const [one] = request.topics[0].partitions;
+    request.topics[0].partitions = Array.from({ length }, (_, partition) => ({
+      ...one,
+      partition,
+    }));
+    const transaction = { producerId, producerEpoch: 0, serial: 1, version: 2 };
+    const answer = trial.ask({ ...request, transaction }).answer!;
+    return answer.ok ? "ok" : answer.code;
+  };
+  expect(commit(1, 800)).toBe("policy_violation");
+  expect([commit(1, 200), commit(2, 200), commit(1, 200)]).toEqual(["ok", "ok", "ok"]);
+  expect(commit(1, 1, "another")).toBe("policy_violation");
+  expect(commit(3, 200)).toBe("coordinator_not_available");
+  for (const producerId of [4, 5, 6, 7]) expect(commit(producerId, 100)).toBe("ok");
+  expect(commit(8, 1)).toBe("coordinator_not_available");
+});
+
+test("metrics tell of a transaction that holds readers up, also after a restart, and of its end", async () => {
+  const { cluster, call, writer } = await started();
+  must(await writer.send("open"));
+  cluster.node(1).crash();
+  await cluster.until(cluster.node(1).start());
+  await cluster.world.run(30_000);
+  const during = cluster.broker(1).metrics();
+  expect(during["transactions_open"]).toBe(1);
+  expect(during["transactions_oldest_open_ms"]).toBeWithin(30_000, 40_000);
+  await cluster.world.run(32_000);
+  must(await call(({ atomic }) => atomic.commit(commitTo(0, 1))));
+  expect(cluster.broker(1).metrics()).toMatchObject({
+    transactions_open: 0,
+    transactions_oldest_open_ms: 0,
+    transactions_committed_total: 1,
+    transactions_aborted_total: 1,
+    transactions_timed_out_total: 1,
+  });
 });

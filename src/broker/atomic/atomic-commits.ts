@@ -55,8 +55,7 @@ export class AtomicCommits implements AtomicVerbs {
     return raised.ok ? { ok: true, id, epoch: raised.fenceEpoch } : raised;
   }
 
-  async #writeOne(plan: Plan): Promise<Committed | Refusal> {
-    const { parts, idempotency, placement, timeoutMs } = plan;
+  async #writeOne({ parts, timeoutMs }: Plan): Promise<Committed | Refusal> {
     const [{ topic, topicId, partition, records, conditions }] = parts;
     const batch = this.#needs.slabs.allocate(batchBytes(records));
     buildBatch(batch.bytes, records);
@@ -65,16 +64,13 @@ export class AtomicCommits implements AtomicVerbs {
       acks: "all",
       timeoutMs,
       trusted: true,
-      idempotency: idempotency && { ...idempotency, partitionCount: placement.counts[0] },
     });
     batch.release();
     if (!outcome.ok) return about(parts[0], outcome);
-    const { baseOffset, recordCount, logAppendTime, duplicate, idempotencyExpires } = outcome;
-    const time = outcome.maxTimestamp ?? placement.time;
-    const first = duplicate ? partsOf(plan.records, { ...placement, time }) : parts;
-    const receipts = receiptsOf(first, [[[baseOffset, recordCount, logAppendTime]]]);
+    const { baseOffset, recordCount, logAppendTime } = outcome;
+    const receipts = receiptsOf(parts, [[[baseOffset, recordCount, logAppendTime]]]);
     const seen = new Map([[topicId, [{ partition, offset: baseOffset + recordCount }]]]);
-    return { ok: true, receipts, seen, duplicate, idempotencyExpires };
+    return { ok: true, receipts, seen, duplicate: false, idempotencyExpires: null };
   }
 
   async #transact(plan: Plan): Promise<Outcome | Refusal> {
@@ -100,7 +96,7 @@ export class AtomicCommits implements AtomicVerbs {
     for (const [topic, own] of Map.groupBy(shown, (_, at) => lasts[at].topic))
       seen.set(topicIds.get(topic)!, own.every((one) => one !== null) ? own : null);
     const idempotencyExpires =
-      plan.idempotency === undefined ? null : written.time + limits.idempotencyKeyAgeMsMax;
+      plan.idempotency === undefined ? null : written.time + limits.commitKeyAgeMsMin;
     return { ok: true, receipts, seen, duplicate, idempotencyExpires };
   }
 

@@ -52,15 +52,15 @@ export interface Committed {
   readonly seen: ReadonlyMap<string, readonly SeenOffset[] | null>;
   /** An earlier call with the idempotency key has committed it. */
   readonly duplicate: boolean;
-  /** When the key is forgotten at the latest, ms since the epoch; null without one. */
+  /** Until when the key is remembered for certain, ms since the epoch; null without one. */
   readonly idempotencyExpires: number | null;
 }
 
 export interface AtomicVerbs {
   /** Settles when every partition has its part; creates topics as a write does. Refuses expected_offset_mismatch,
    *  producer_fenced, idempotency_key_reused, and as appends and commits of offsets do. sideEffects "none": nothing of this
-   *  call will ever count; "unknown": all of it may. Cost: four flushes in a row; one for a single batch without offsets or
-   *  fence. */
+   *  call will ever count; "unknown": all of it may. Cost: four flushes in a row; one for a single batch without offsets,
+   *  fence or key. */
   commit(request: AtomicCommit): Promise<Committed | Refusal>;
   /** Gives the id a larger epoch than it ever had. By the answer every commit under an older one is complete, or never will
    *  be: raise the fence first, then read where to go on. */

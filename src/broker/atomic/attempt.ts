@@ -188,6 +188,9 @@ async function check({ broker }: AtomicNeeds, condition: Condition): Promise<Ref
 
 type Answer = { readonly ok: true } | Refusal;
 
+/** Retryable, but not so soon that a commit should wait here and take the room of others. */
+const lastingCodes: ReadonlySet<Code> = new Set(["shutting_down", "too_many_idempotency_keys"]);
+
 /** Asks again while the refusal is retryable and `deadline` (monotonic ms) has not passed. */
 export async function retryUntil<A extends Answer>(
   world: World,
@@ -196,8 +199,7 @@ export async function retryUntil<A extends Answer>(
 ): Promise<A> {
   for (;;) {
     const answer = await ask();
-    if (answer.ok || !codes[answer.code].retryable || answer.code === "shutting_down")
-      return answer;
+    if (answer.ok || !codes[answer.code].retryable || lastingCodes.has(answer.code)) return answer;
     if (world.monotonic() >= deadline) return answer;
     await new Promise<void>((resolve) => void world.setTimer(retryMs, resolve));
   }

@@ -1,6 +1,5 @@
 // An atomic commit before anything is written: checked against limits and topics, its records placed and cut into batches.
 
-import { Buffer } from "node:buffer";
 import type { Broker, TopicView } from "../broker.ts";
 import { unknownPartition } from "../unknown-names.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
@@ -38,8 +37,7 @@ export interface Plan extends AtomicCommit {
 export async function planOf(needs: AtomicNeeds, request: AtomicCommit): Promise<Plan | Refusal> {
   const views = refuseRequest(request) ?? (await topicsFor(needs.broker, request.records));
   if ("ok" in views) return views;
-  const placement = await placementOf(needs, request, [...views.values()]);
-  if ("ok" in placement) return placement;
+  const placement = placementOf(needs.world, views.values());
   const placed = partsOf(request.records, placement);
   if (placed.length > limits.commitPartitionsMax)
     return tooMany(`${limits.commitPartitionsMax} partitions, got ${placed.length}`);
@@ -99,38 +97,16 @@ export async function topicsFor(
   return views;
 }
 
-/** A repeat of what was an ordinary write must go to the partition that remembers its key. */
-async function placementOf(
-  { world, broker }: AtomicNeeds,
-  { records, idempotency }: AtomicCommit,
-  views: readonly TopicView[],
-): Promise<Placement | Refusal> {
-  const chooser = idempotency === undefined ? world.randomBytes(4) : Buffer.from(idempotency.key);
-  const rest = { time: Math.floor(world.now()), seed: murmur2(chooser) >>> 1 };
-  if (idempotency === undefined || views.length !== 1)
-    return { ...rest, counts: views.map(({ partitions }) => partitions) };
-  const count = await broker.records.countForKey({
-    ...idempotency,
-    topic: views[0].name,
-    partitionsOf: (n) => [partsOf([records[0]], { ...rest, counts: [n] })[0].partition],
-  });
-  return typeof count === "number" ? { ...rest, counts: [count] } : count;
+function placementOf(world: World, views: Iterable<TopicView>): Placement {
+  const counts = Array.from(views, ({ partitions }) => partitions);
+  return { time: Math.floor(world.now()), seed: murmur2(world.randomBytes(4)) >>> 1, counts };
 }
 
-/** One batch is atomic without a transaction. With an idempotency key every repeat must come to the same answer here, so
- *  records that share a partition by chance do not count: the topic may have grown since the first try. */
-export function isOneWrite(plan: Plan): boolean {
-  const { parts, unwritten, offsets, fence, idempotency, placement, records } = plan;
-  if (offsets !== undefined || fence !== undefined || unwritten.length > 0) return false;
-  if (parts.length !== 1 || parts[0].batches.length > 1) return false;
-  if (idempotency === undefined || placement.counts[0] === 1) return true;
-  if (records[0].partition < 0 && parts[0].conditions !== undefined) return false;
-  return records.every((record) => isPlacedAlike(record, records[0]));
-}
-
-function isPlacedAlike(a: AtomicRecord, b: AtomicRecord): boolean {
-  if (a.partition >= 0 || b.partition >= 0) return a.partition === b.partition;
-  return a.key === null || b.key === null ? a.key === b.key : Buffer.compare(a.key, b.key) === 0;
+/** One batch is atomic without a transaction. An idempotency key needs one all the same: only its coordinator sees every use
+ *  of it, whichever partitions the bodies name. */
+export function isOneWrite({ parts, unwritten, offsets, fence, idempotency }: Plan): boolean {
+  if ((offsets ?? fence ?? idempotency) !== undefined || unwritten.length > 0) return false;
+  return parts.length === 1 && parts[0].batches.length === 1;
 }
 
 /** The refusal of one partition, saying which. */
