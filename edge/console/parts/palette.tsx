@@ -1,7 +1,7 @@
 // Go anywhere from the keyboard: Ctrl-K or /, a few letters, Enter. The node finds topics and groups.
 
 import { signal } from "@preact/signals";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { go, href, path } from "../address.ts";
 import { useAnswer, useDebounced } from "../polling.ts";
 import { v1 } from "../request.ts";
@@ -50,10 +50,11 @@ function choose(choice: Choice | undefined): void {
 
 export function Palette() {
   const [text, setText] = useState("");
-  const [index, setIndex] = useState(0);
+  const [steps, setSteps] = useState(0);
   const [isEntered, setEntered] = useState(false);
   const { choices, isComplete } = useChoices(text.trim());
   // Who types faster than the node answers still means what it will find.
+  const index = ((steps % choices.length) + choices.length) % choices.length || 0;
   useEffect(() => {
     if (isEntered && isComplete) choose(choices[index]);
   }, [isEntered, isComplete]);
@@ -62,7 +63,7 @@ export function Palette() {
     setEntered(step === 0);
     if (step === undefined) return;
     event.preventDefault();
-    setIndex((index + step + choices.length) % choices.length || 0);
+    setSteps(steps + step);
   };
   return (
     <Modal class="palette" label="Go to" close={close}>
@@ -77,14 +78,14 @@ export function Palette() {
         value={text}
         onInput={(event) => {
           setText(event.currentTarget.value);
-          setIndex(0);
+          setSteps(0);
         }}
         onKeyDown={onKeyDown}
       />
       <button class="quiet" aria-label="Close" onClick={close}>
         <Icon name="close" />
       </button>
-      <ChoiceList {...{ choices, index, setIndex }} />
+      <ChoiceList choices={choices} index={index} setIndex={setSteps} />
       {choices.length === 0 && <p>{isComplete ? "Nothing has that name." : "Searching"}</p>}
     </Modal>
   );
@@ -130,8 +131,8 @@ function useChoices(text: string): { choices: readonly Choice[]; isComplete: boo
       ? link("action", "Write record", actionHref("write"))
       : link("action", "Move offsets", actionHref("move"));
   const all: readonly Choice[] = [
-    ...(topics ?? []).map((name) => link("topic", name, href("topics", name))),
-    ...(groups ?? []).map((name) => link("group", name, href("groups", name))),
+    ...topics.names.map((name) => link("topic", name, href("topics", name))),
+    ...groups.names.map((name) => link("group", name, href("groups", name))),
     ...sections.map(([id, title]) => link("page", title, href(id))),
     ...(subject === undefined ? [] : [own]),
     link("action", "New topic", `${href("topics")}?do=create`),
@@ -143,18 +144,21 @@ function useChoices(text: string): { choices: readonly Choice[]; isComplete: boo
       .filter((one) => place(one) >= 0)
       .sort((a, b) => place(a) - place(b))
       .slice(0, 12),
-    isComplete: asked === text && topics !== null && groups !== null,
+    isComplete: asked === text && topics.isAnswered && groups.isAnswered,
   };
 }
 
-/** null: the node has not answered yet. Names that begin with the text may lie behind many that only contain it. */
-function useNames(list: "topics" | "groups", text: string): readonly string[] | null {
+/** Until the node answers, the names found before. Names that begin with the text may lie behind many that only contain it. */
+function useNames(list: "topics" | "groups", text: string) {
+  const names = useRef<readonly string[]>([]);
   const answers = ["prefix", "contains"].map((match) =>
     useAnswer<List<{ name: string }>>(
       v1([list], { [match]: text, limit: text === "" ? 3 : 8 }),
       Infinity,
     ),
   );
-  if (answers.some(({ value, problem }) => (value ?? problem) === null)) return null;
-  return [...new Set(answers.flatMap(({ value }) => value?.items.map(({ name }) => name) ?? []))];
+  const isAnswered = answers.every(({ value, problem }) => (value ?? problem) !== null);
+  const found = answers.flatMap(({ value }) => value?.items.map(({ name }) => name) ?? []);
+  if (isAnswered) names.current = [...new Set(found)];
+  return { names: names.current, isAnswered };
 }

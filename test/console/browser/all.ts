@@ -1,6 +1,7 @@
 // The console in Chromium against real nodes: `npm run test:console [-- -t NAME]`. No part of `npm test`.
 //
 // With SCREENS=folder, each page that is checked for accessibility is also saved there: light, dark and on a phone.
+// With JITTER_MS=300, each request is held for a random time up to that, which brings out races between keys and answers.
 
 import { afterAll, setDefaultTimeout, test } from "bun:test";
 import { chromiumPath, closeBrowser } from "./visit.ts";

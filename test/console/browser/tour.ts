@@ -88,6 +88,22 @@ test("an empty node says what to do; the palette goes anywhere, on a phone too",
   expect(await page.evaluate(() => getComputedStyle(document.body).colorScheme)).toBe("dark");
 });
 
+test("the palette keeps its list and every key while the node has not answered", async () => {
+  await using broker = await startBroker();
+  for (const name of ["a", "b", "x1", "x2", "x3"]) await broker.createTopic(name);
+  await using tab = await visit(broker, "cluster");
+  const { page } = tab;
+  const answer = Promise.withResolvers<void>();
+  await page.route(/=x/, (route) => answer.promise.then(() => route.continue()));
+  await page.keyboard.press("/");
+  await tab.sees("[role=option]", "x1");
+  await Promise.all([page.waitForRequest(/=x/), page.keyboard.press("x")]);
+  for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await page.keyboard.press(key);
+  expect(await tab.texts("[role=option] span")).toEqual(["x1"]);
+  answer.resolve();
+  await tab.sees("h1", ["Topics / x3"]);
+});
+
 test("without JavaScript the page says so", async () => {
   await using broker = await startBroker();
   await using tab = await visit(broker, "topics", { javaScriptEnabled: false });

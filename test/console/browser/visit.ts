@@ -43,6 +43,11 @@ export async function visit(
   });
   context.setDefaultTimeout(patienceMs);
   const made = new Visit(await context.newPage());
+  const jitterMs = Number(process.env["JITTER_MS"] ?? 0);
+  if (jitterMs > 0)
+    await context.route(/\/v1\//, (route) =>
+      Bun.sleep(Math.random() * jitterMs).then(() => route.continue()),
+    );
   await made.page.goto(path);
   return made;
 }
@@ -64,7 +69,9 @@ export class Visit implements AsyncDisposable {
       const isRefusal =
         message.text().startsWith("Failed to load resource") &&
         /\/v1\/|\/livez/.test(message.location().url);
-      if (!isRefusal) complain(`${message.text()} ${message.location().url}`);
+      const text = `${message.text()} ${message.location().url}`;
+      // It may ask for the icon at any change of address, also of a node that a test has killed.
+      if (!isRefusal && !/ERR_CONNECTION_\w+ \S+\/icon-\w+\.svg$/.test(text)) complain(text);
     });
     page.on("request", (request) => {
       if (!request.url().startsWith("http://127.0.0.1:")) complain(`asked ${request.url()}`);
