@@ -47,6 +47,8 @@ export class Applier {
   #stopped: Fault | null = null;
   /** Counts installed snapshots: what was read for the state before one is of no use. */
   #generation = 0;
+  /** The damaged entry at which a replay ended last; 0: none. */
+  #unreadable = logIndex(0);
 
   constructor(parts: ApplierParts) {
     this.#parts = parts;
@@ -60,6 +62,12 @@ export class Applier {
   /** The machine has seen everything committed. */
   get loaded(): boolean {
     return this.#restored && this.#applied >= this.#parts.committed();
+  }
+
+  /** The machine has seen everything committed, or everything up to an entry that is damaged here: either way its state is
+   *  every replica's at `applied`. */
+  get hasState(): boolean {
+    return this.loaded || (this.#restored && this.#unreadable === this.#applied + 1);
   }
 
   /** Committed entries, in order. Left alone while the machine is behind them: load() reads them from the journal. Those
@@ -100,7 +108,7 @@ export class Applier {
 
   /** The machine's state at `applied`, frozen, to be saved or sent. */
   snapshot(logStart: LogStart): Generator<NumberedPart, void, undefined> {
-    assert(this.loaded, "A machine that has not seen its log has no state to save");
+    assert(this.hasState, "A machine that has not seen its log has no state to save");
     return partsToStore(logStart, this.#parts.machine.snapshot());
   }
 
@@ -195,8 +203,10 @@ export class Applier {
       });
     } catch (error) {
       if (generation !== this.#generation) return null;
-      if (!isDamagedEntry(error) || !this.#parts.alone()) throw error;
+      if (!isDamagedEntry(error)) throw error;
       // The first that was wanted: whatever is whole before the damage comes without an error.
+      this.#unreadable = from.index;
+      if (!this.#parts.alone()) throw error;
       this.#applied = from.index;
       return null;
     }

@@ -28,7 +28,8 @@ export class SnapshotSource {
     const { feed, configurations, starts } = this.#log;
     const state = this.#journal.state(this.#replica);
     if (state.isBeingCleaned) return "unavailable";
-    if (!feed.loaded) {
+    // A stand-in's replay may end at its damage (stand-in.ts): the follower applies the rest itself.
+    if (!feed.hasState) {
       feed.load().catch(() => undefined);
       return "unavailable";
     }

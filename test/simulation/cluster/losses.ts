@@ -44,8 +44,9 @@ export class Losses {
     return voters.length >= 3 && !this.harmed(logId, node);
   }
 
+  /** The whole node can be lost, with its votes. */
   sparesAll(node: SimulatedNode): boolean {
-    return [...this.#logs.keys()].every((logId) => this.spares(logId, node));
+    return [...this.#logs].every(([logId, { placement }]) => placement.isConfirmed && this.spares(logId, node));
   }
 
   /** A copy of the node's folder may be put back: the node has given no vote since, and no membership has changed. */

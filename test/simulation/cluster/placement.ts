@@ -15,16 +15,26 @@ export class Placement {
   #target: MembersTarget;
   readonly #residents = new Map<number, number[]>();
   #nextIncarnation = 2;
+  /** The voters that a leader showed last, when a majority knew of them. */
+  #confirmed: readonly ReplicaIdentity[];
 
   constructor(logId: string, nodeIds: readonly number[]) {
     this.logId = logId;
     this.born = nodeIds.map((nodeId) => ({ nodeId, incarnation: 1 }));
     this.#target = { voters: this.born, learners: [] };
+    this.#confirmed = this.born;
     for (const nodeId of nodeIds) this.#residents.set(nodeId, [1]);
   }
 
   get target(): MembersTarget {
     return this.#target;
+  }
+
+  /** The controller would call the last change finished. Until then followers may still need a majority of the former
+   *  voters, though the leader does not. */
+  get isConfirmed(): boolean {
+    const { voters } = this.#target;
+    return voters.length === this.#confirmed.length && voters.every((one) => includes(this.#confirmed, one));
   }
 
   /** Of this group's replica on the node; undefined when none belongs there. */
@@ -55,6 +65,7 @@ export class Placement {
 
   /** A leader shows exactly these members, and no change is under way. `present`: nodes that are not lost for good. */
   settled({ voters, learners }: MembersTarget, present: readonly number[]): void {
+    this.#confirmed = voters;
     const members = [...voters, ...learners];
     // Whoever has the records cannot make room for others all at once: it stays, under its name.
     const holders = voters.filter(({ nodeId }) => present.includes(nodeId));
