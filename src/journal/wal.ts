@@ -85,10 +85,12 @@ export class Wal {
 
   /** The next file takes its first frame: a checkpoint, and rows behind it. May be tried again after a fault. */
   async begin(rows: readonly LogRow[]): Promise<RowPlace[]> {
-    const { disk, world } = this.#parts;
+    const { disk, world, durability } = this.#parts;
     const number = this.#nextFile;
     const name = walName(number);
     this.#position = null;
+    // The checkpoint tells of rows in the old file: they are on the platter before it.
+    if (durability === "os" && this.files.length > 0) await this.sync(this.active);
     // Whatever an earlier try left here is cut off; with fresh random bytes nothing of it could be read either.
     if (!this.#spareReady) await disk.create(name);
     this.#spareReady = false;

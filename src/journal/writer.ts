@@ -207,13 +207,11 @@ export class Writer {
   /** False: the full files before this one cannot be sealed, so that it takes what comes. That is not much: clients are
    *  refused. But on a full disk nothing could be deleted if it had to wait. */
   async #roll(): Promise<boolean> {
-    const { settings, wal } = this.#parts;
+    const { wal } = this.#parts;
     const hasRoom = await this.#waitForRoom();
     if (this.#fault !== null || this.#closed) return true;
     if (!hasRoom && !wal.ended) return false;
     try {
-      // The checkpoint tells of rows in the old file: they are on the platter before it.
-      if (settings.durability === "os") await wal.sync(wal.active);
       await this.begin([]);
     } catch (error) {
       this.#stop(asFault(error));

@@ -362,6 +362,13 @@ async function twoFlips(...places: readonly (readonly number[])[]): Promise<Test
   const cluster = await threeWith(5);
   cluster.node(3).crash();
   await write(cluster, 5, 20);
+  return await flipBoth(cluster, places);
+}
+
+async function flipBoth(
+  cluster: TestCluster,
+  places: readonly (readonly number[])[],
+): Promise<TestCluster> {
   await cluster.heard(words(0, 25), [cluster.node(1), cluster.node(2)]);
   for (const [at, entries] of places.entries()) {
     const node = cluster.node(at + 1);
@@ -435,6 +442,17 @@ describe("a bit that flips in the rows", () => {
       await write(cluster, 25, 5);
       for (const nodeId of [1, 2]) await replace(cluster, 3, nodeId);
       await cluster.heard(words(0, 30));
+    });
+
+    test("loses nothing where the third needs a state, and neither can replay its log", async () => {
+      const cluster = await threeWith(5);
+      cluster.node(3).crash();
+      await write(cluster, 5, 5);
+      await deleteFirst(cluster, 8);
+      await write(cluster, 10, 15);
+      await flipBoth(cluster, [[17], [21]]);
+      expect((await cluster.leader("g", 120_000)).nodeId).toBe(3);
+      await cluster.heard(words(0, 25), [cluster.node(3)]);
     });
 
     test("stops at a record that both have lost, and nobody writes over it", async () => {

@@ -141,7 +141,8 @@ export class SimulatedDisk implements Disk {
       await this.#turn("append");
       if (this.#broken) throw fault("append", "storage_failed");
       const end = position + pieces.reduce((sum, piece) => sum + bytesOf(piece).length, 0);
-      if (this.#usedBytes() + end - position > this.capacityBytes)
+      const isBounded = this.capacityBytes < Number.MAX_SAFE_INTEGER;
+      if (isBounded && this.#usedBytes() + end - position > this.capacityBytes)
         throw fault("append", "storage_full");
       await this.#disk.append(append);
       this.counters.appends++;

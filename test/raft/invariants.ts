@@ -120,11 +120,11 @@ function checkProgress<P>(core: Core<P>, id: NodeId, progress: Progress): void {
 
 /** From one moment to a later one of the same life. */
 export function checkTransition(before: Observation, after: Observation): void {
-  for (const field of ["term", "committed", "applying", "applied", "firstIndex"] as const) {
-    if (after[field] < before[field]) {
-      bug(`${field} fell from ${before[field]} to ${after[field]}`);
-    }
-  }
+  checkRises("term", before.term, after.term);
+  checkRises("committed", before.committed, after.committed);
+  checkRises("applying", before.applying, after.applying);
+  checkRises("applied", before.applied, after.applied);
+  checkRises("firstIndex", before.firstIndex, after.firstIndex);
   if (after.term !== before.term) return;
   if (before.vote !== 0 && after.vote !== before.vote) {
     bug(`vote of term ${after.term} changed from ${before.vote} to ${after.vote}`);
@@ -142,4 +142,8 @@ export function checkTransition(before: Observation, after: Observation): void {
   if (before.role !== after.role && before.role === "follower" && after.role === "leader") {
     bug(`a follower of term ${after.term} became its leader`);
   }
+}
+
+function checkRises(field: string, before: number, after: number): void {
+  if (after < before) bug(`${field} fell from ${before} to ${after}`);
 }

@@ -1,8 +1,8 @@
-// Mutants whose harm takes one kind of fault: seeds that draw nothing else find them soon.
+// Mutants whose harm takes one kind of fault or of scenario: seeds that draw nothing else find them soon.
 
 import type { Mutant } from "./mutant-list.ts";
 
-export const drawnMutants: readonly (Mutant & Required<Pick<Mutant, "faults">>)[] = [
+export const drawnMutants: readonly Mutant[] = [
   {
     id: "a page read in a former term is sent",
     file: "src/consensus/catch-up.ts",
@@ -44,5 +44,26 @@ export const drawnMutants: readonly (Mutant & Required<Pick<Mutant, "faults">>)[
     find: "this.#damage === null || this.#campaigns.standIn.isDue",
     replace: "this.#damage === null",
     faults: ["bit-flip"],
+  },
+  {
+    id: "a flat file begins before the last one is synced",
+    file: "src/journal/wal.ts",
+    find: 'durability === "os" && this.files.length > 0',
+    replace: "false",
+    where: ({ durability }) => durability === "os",
+  },
+  {
+    id: "a vote is not synced under durability os",
+    file: "src/journal/flush.ts",
+    find: "this.sync ||= write.votes || ",
+    replace: "this.sync ||= ",
+    where: ({ durability }) => durability === "os",
+  },
+  {
+    id: "a newer program writes its own level among older ones",
+    file: "src/levels.ts",
+    find: "this.#committed?.level ?? oldest",
+    replace: "newest",
+    where: ({ newerPackets }) => newerPackets.length > 0,
   },
 ];

@@ -75,7 +75,7 @@ export class History {
     this.#lost = lost;
     this.#seenEnd = Math.min(this.#seenEnd, lost.offset);
     // The entry that said so may be lost, too.
-    this.#startMin = 0;
+    if (lost.cause === "older folder") this.#startMin = 0;
     for (const value of this.#values.values()) {
       value.floor = Math.min(value.floor, lost.offset);
       if (value.offset < lost.offset) continue;

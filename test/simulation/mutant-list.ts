@@ -6,7 +6,7 @@
 // Left to others: planting and running (mutants.ts, mutant-victim.ts).
 
 import { atomicMutants } from "./atomic-mutants.ts";
-import type { FaultKind } from "./cluster/scenario.ts";
+import type { FaultKind, Scenario } from "./cluster/scenario.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
@@ -22,6 +22,8 @@ export interface Mutant {
   readonly replace: string;
   /** The faults under which it does harm; left out: the cluster's seeds say. */
   readonly faults?: readonly FaultKind[];
+  /** The scenarios in which it does harm: other seeds are passed over, and not counted. */
+  readonly where?: (scenario: Scenario) => boolean;
   /** The test that must fail with it: for harm that takes one exact course of events, which seeds seldom draw. */
   readonly test?: string;
 }

@@ -4,8 +4,9 @@
 // simulator, how many seeds it took, which invariant.
 
 import { Simulation } from "../raft/simulation.ts";
-import { simulateCluster } from "./cluster/cluster.ts";
+import { simulateCluster, type ClusterOptions } from "./cluster/cluster.ts";
 import { knownSeeds } from "./cluster/known-seeds.ts";
+import { scenarioOf } from "./cluster/scenario.ts";
 import { mutants } from "./mutant-list.ts";
 import { Violation } from "./cluster/violation.ts";
 
@@ -19,7 +20,7 @@ export interface Verdict {
 const events = 2_000;
 /** Many short lives under light load find more than a few long ones. */
 const life = { loadMs: 5_000, restMsMax: 100 };
-const faults = mutants.find(({ id }) => id === process.env["MUTANT"])?.faults;
+const { faults, where } = mutants.find(({ id }) => id === process.env["MUTANT"]) ?? {};
 const [raftSeeds, clusterSeeds] = process.argv.slice(2).map(Number);
 let escaped: unknown = null;
 process.on("unhandledRejection", (error) => (escaped ??= error));
@@ -35,15 +36,18 @@ function raftVerdict(): Verdict | null {
   return null;
 }
 
+function lives(): ClusterOptions[] {
+  const isAimed = faults !== undefined || where !== undefined;
+  const drawn: ClusterOptions[] = [];
+  for (let seed = 1; drawn.length < clusterSeeds; seed += 1) {
+    if (where?.(scenarioOf({ seed })) === false) continue;
+    drawn.push({ seed, ...(isAimed ? { loadMs: 6_000 } : life), ...(faults && { faults }) });
+  }
+  return isAimed ? drawn : [...knownSeeds.map((seed) => ({ seed })), ...drawn];
+}
+
 async function clusterVerdict(): Promise<Verdict | null> {
-  const lives = [
-    ...(faults === undefined ? knownSeeds.map((seed) => ({ seed })) : []),
-    ...Array.from({ length: clusterSeeds }, (_, i) => ({
-      seed: i + 1,
-      ...(faults === undefined ? life : { loadMs: 6_000, faults }),
-    })),
-  ];
-  for (const [at, options] of lives.entries()) {
+  for (const [at, options] of lives().entries()) {
     try {
       simulateCluster(options);
       await new Promise((resolve) => setImmediate(resolve));

@@ -238,6 +238,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/consensus/damage.test.ts",
   },
   {
+    id: "a stand-in that cannot replay its log sends no state",
+    file: "src/consensus/snapshot-source.ts",
+    find: "!feed.hasState",
+    replace: "!feed.loaded",
+    test: "test/consensus/damage.test.ts",
+  },
+  {
     id: "no state is sent of a log that begins with damage",
     file: "src/consensus/snapshot-source.ts",
     find: "() => this.#log.isSoleVoter",

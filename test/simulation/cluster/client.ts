@@ -257,20 +257,21 @@ export class Client {
       this.#leaders[group] += 1;
       return null;
     }
+    const name = values[0].slice(0, 12);
     const timestamp = Math.floor(epochMs + this.#parts.time.now);
     const batch = batchOf({ values, timestamp, ...(producer && { producer }) });
     history.sent(values, batch.bytes.length);
     const outcome = await this.#answer(node, partition.append({ batch, ...request }));
     if (outcome === null) {
       this.#leaders[group] += 1;
-      this.#trace(`appends ${values[0]} to ${group}: no answer`);
+      this.#trace(`appends ${name} to ${group}: no answer`);
       return null;
     }
     batch.release();
     history.heard(values, outcome, request.acks === "all");
     this.#learn(group, outcome);
     this.#trace(
-      `appends ${values[0]} to ${group} at n${node.id}: ${outcome.ok ? outcome.baseOffset : outcome.code}`,
+      `appends ${name} to ${group} at n${node.id}: ${outcome.ok ? outcome.baseOffset : outcome.code}`,
     );
     return outcome;
   }

@@ -25,6 +25,7 @@ import { scenarioOf, type FaultKind, type Scenario } from "./scenario.ts";
 import { epochMs, ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import { tellViolations, Violation } from "./violation.ts";
 import { Table } from "./table.ts";
+import { Upgrade } from "./upgrade.ts";
 import { readAll } from "./whole-log.ts";
 
 /** The longest that a healed cluster may take to settle. */
@@ -89,6 +90,7 @@ export class Cluster {
   readonly #histories: History[] = [];
   readonly #clients: Client[] = [];
   readonly #nemesis: Nemesis;
+  readonly #upgrade: Upgrade;
   readonly #consumers: Consumers | null;
   readonly #table: Table | null;
   readonly #mends: boolean;
@@ -117,6 +119,7 @@ export class Cluster {
     const world = new ProcessWorld(this.time, this.#stream("network"));
     this.network = new MemoryNetwork(world, { delay: this.scenario.delay });
     this.#nemesis = new Nemesis(this, this.#stream("faults"));
+    this.#upgrade = new Upgrade(this, this.#stream("upgrade"));
     for (let i = 0; i < this.scenario.nodes; i += 1) this.#addNode();
     this.#addGroups();
     this.#consumers = members === undefined ? null : this.#addConsumers(members);
@@ -132,6 +135,7 @@ export class Cluster {
     this.#retainAgain();
     this.#startClients();
     this.#nemesis.start();
+    this.#upgrade.start();
     this.time.run(this.scenario.loadMs);
     const healedMs = this.#heal();
     this.#checkAllLogs();
@@ -212,7 +216,14 @@ export class Cluster {
     const copies = scenario.faults.includes("older-folder");
     const disk = new NodeDisk(
       { lineage: this.#lineages, time, random: this.#stream(`disk ${id}`) },
-      { slowness: diskSlowness, fileRowsMax, cacheBytesMax, copies, mends: this.#mends },
+      {
+        slowness: diskSlowness,
+        fileRowsMax,
+        cacheBytesMax,
+        copies,
+        durability: scenario.durability,
+        mends: this.#mends,
+      },
     );
     const node = new SimulatedNode(id, {
       time,
@@ -228,6 +239,7 @@ export class Cluster {
       trace: (line) => this.trace(line),
       fail: (error) => this.#fail(error),
       losses: this.losses,
+      upgrade: this.#upgrade,
     });
     this.nodes.set(id, node);
     return node;
@@ -325,6 +337,7 @@ export class Cluster {
     const began = this.time.now;
     this.#healing = true;
     this.trace("heal");
+    this.#upgrade.end();
     this.#nemesis.end();
     for (const client of this.#clients) client.stop();
     this.#consumers?.heal();

@@ -16,6 +16,8 @@ const aheadMsMax = 600_000;
 /** A majority has lost what was committed, and went on: from an offset on, what anybody said before the term is void.
  *  */
 export interface Lost {
+  /** A power cut hits a node that is alone: its log start stays, and nobody else holds what it lost. */
+  readonly cause: "older folder" | "power cut";
   readonly index: number;
   readonly offset: number;
   readonly term: number;
@@ -66,12 +68,13 @@ export class CommittedLog {
     return index === 0 ? 0 : this.#contents[index]?.nextOffset;
   }
 
-  get lost(): Lost | null {
-    return this.#lost;
+  /** Some replica may hold entries that the group has lost. */
+  get isParted(): boolean {
+    return this.#lost?.cause === "older folder";
   }
 
   /** The leader of the term goes on without the entries from `index` on. */
-  goOnFrom(index: number, term: number): Lost {
+  goOnFrom({ cause, index, term }: Omit<Lost, "offset">): Lost {
     let known = Math.min(index - 1, this.#contents.length - 1);
     while (known > 0 && this.#contents[known] === undefined) known -= 1;
     const offset = this.nextOffsetAt(known) ?? 0;
@@ -79,7 +82,7 @@ export class CommittedLog {
     this.#contents.length = Math.min(this.#contents.length, index);
     for (const at of this.#states.keys()) if (at >= index) this.#states.delete(at);
     this.#last = index - 1;
-    this.#lost = { index, offset, term };
+    this.#lost = { cause, index, offset, term };
     return this.#lost;
   }
 
@@ -140,7 +143,7 @@ export class CommittedLog {
   /** A fold's state at an applied index: the same on every node. */
   state(who: string, index: number, bytes: Uint8Array): void {
     // Of a replica that is about to step aside, perhaps.
-    if (this.#lost !== null && index >= this.#lost.index) return;
+    if (this.isParted && index >= this.#lost!.index) return;
     const hash = Bun.hash.xxHash32(bytes);
     const known = this.#states.get(index);
     if (known === undefined) this.#states.set(index, hash);

@@ -38,6 +38,8 @@ export interface Found {
   readonly harmed: readonly Harm[];
   /** An older copy of the disk was put in its place: it knows less than it told. */
   readonly wentBack: boolean;
+  /** A power cut under durability "os": entries behind the newest vote may be gone. */
+  readonly lostUnsynced: boolean;
 }
 
 interface Doubt {
@@ -57,6 +59,8 @@ export class DurableLog {
   /** What it had before an older copy took its place: acknowledgements of that may still be on their way. */
   #lost: ReadonlyMap<number, number> = new Map();
   #last = 0;
+  /** Where the log ended when a term or vote was written, which is synced under any durability. */
+  #lastAtVote = 0;
   #hard: HardState | null = null;
   /** Writes whose outcome is not known: under way, or failed and perhaps there all the same. */
   readonly #doubts: Doubt[] = [];
@@ -132,13 +136,13 @@ export class DurableLog {
     this.#hard = state.hardState;
   }
 
-  #checkRecovered(state: ReplicaState, { termOf, harmed }: Found): void {
+  #checkRecovered(state: ReplicaState, { termOf, harmed, lostUnsynced }: Found): void {
     const { term, vote } = state.hardState;
     if (term < this.term || (term === this.term && this.vote !== 0 && vote !== this.vote)) {
       const detail = `${this.who} voted for ${this.vote} in term ${this.term}, after a restart for ${vote} in ${term}`;
       throw new Violation("durable votes", detail);
     }
-    let sure = Math.min(this.#last, this.#firstInDoubt() - 1);
+    let sure = Math.min(lostUnsynced ? this.#lastAtVote : this.#last, this.#firstInDoubt() - 1);
     while (harmed.some((harm) => harm.lastIndex === sure)) sure -= 1;
     const wanted = this.#terms.get(sure);
     if (sure <= state.logStart.index - 1 || wanted === undefined) return;
@@ -182,6 +186,7 @@ export class DurableLog {
       const detail = `${this.who} voted for ${this.vote} and then for ${hard.vote} in term ${hard.term}`;
       throw new Violation("vote uniqueness", detail);
     }
+    if (hard.term !== this.term || hard.vote !== this.vote) this.#lastAtVote = this.#last;
     this.#hard = hard;
   }
 }

@@ -17,6 +17,7 @@ import {
 } from "../../../raft/index.ts";
 import { observe } from "../../raft/invariants.ts";
 import type { Payload } from "../../../src/consensus/payload.ts";
+import type { ReplicaState } from "../../../src/journal/journal.ts";
 import { everyPairMeets } from "../../raft/sim-checks.ts";
 import { CommittedLog, type Lost } from "./committed-log.ts";
 import { DurableLog, EntryIdentities } from "./durable-log.ts";
@@ -107,8 +108,15 @@ export class GroupInvariants {
 
   /** A core refuses to go on: it has found out that its disk went back, or that the group lost what it holds. */
   stopsRightly({ core }: Core, error: unknown): boolean {
-    if (error instanceof PartedLog) return this.log.lost !== null;
+    if (error instanceof PartedLog) return this.log.isParted;
     return error instanceof RaftBug && this.#disks.get(core.id)?.wentBack === true;
+  }
+
+  /** The only replica is back from a power cut under durability "os" with this much. */
+  lostUnsynced({ lastIndex, hardState }: ReplicaState): void {
+    if (lastIndex >= this.log.last) return;
+    const from = { index: lastIndex + 1, term: hardState.term + 1 };
+    this.#onLost(this.log.goOnFrom({ cause: "power cut", ...from }));
   }
 
   reconfigured(raw: Core, before: Configuration, now: Configuration): void {
@@ -160,7 +168,7 @@ export class GroupInvariants {
       (half) => half.length > 0 && 2 * half.filter(has).length > half.length,
     );
     if (isKept) return false;
-    this.#onLost(this.log.goOnFrom(first, term));
+    this.#onLost(this.log.goOnFrom({ cause: "older folder", index: first, term }));
     return true;
   }
 

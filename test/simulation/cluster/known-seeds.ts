@@ -29,4 +29,6 @@ export const knownSeeds: readonly number[] = [
   7192,
   // The simulator's own: a node that was stopping was given another replica.
   7263,
+  // Under durability "os" the file that a full disk had ended was not synced before the next one began.
+  364,
 ];

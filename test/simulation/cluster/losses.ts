@@ -46,7 +46,9 @@ export class Losses {
 
   /** The whole node can be lost, with its votes. */
   sparesAll(node: SimulatedNode): boolean {
-    return [...this.#logs].every(([logId, { placement }]) => placement.isConfirmed && this.spares(logId, node));
+    return [...this.#logs].every(
+      ([logId, { placement }]) => placement.isConfirmed && this.spares(logId, node),
+    );
   }
 
   /** A copy of the node's folder may be put back: the node has given no vote since, and no membership has changed. */
@@ -65,8 +67,8 @@ export class Losses {
   /** Throws where a replica counts as damaged though no fault took anything from it, nor from a majority of its group.
    *  */
   excuse(logId: string, identity: ReplicaIdentity, why: string): void {
-    const isLost = this.#logs.get(logId)!.invariants.log.lost !== null;
-    if (isLost || this.#isHarmed(logId, identity)) return;
+    const { isParted } = this.#logs.get(logId)!.invariants.log;
+    if (isParted || this.#isHarmed(logId, identity)) return;
     const who = `${logId} #${raftIdOf(identity)}`;
     throw new Violation("spread damage", `nothing of ${who} was harmed, but: ${why}`);
   }

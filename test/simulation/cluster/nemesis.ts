@@ -32,7 +32,8 @@ export class Nemesis {
   }
 
   start(): void {
-    const { faults } = this.#cluster.scenario;
+    const { faults, durability, loadMs } = this.#cluster.scenario;
+    if (durability === "os") this.#later(this.#random.below(loadMs), () => this.#crash("power"));
     if (faults.length > 0) this.#later(this.#restMs(), () => this.#next(faults));
   }
 

@@ -22,6 +22,7 @@ export interface DiskSettings {
   /** Multiplies every delay. */
   readonly slowness: number;
   readonly fileRowsMax: number;
+  readonly durability: "full" | "os";
   /** Older copies may be put back: some are kept. */
   readonly copies: boolean;
   readonly cacheBytesMax: number;
@@ -55,6 +56,9 @@ export class NodeDisk {
   readonly #copies: Copy[] = [];
   /** An older copy was put in its place, and no process has seen it yet. */
   wentBack = false;
+  /** Under durability "os" the power was cut, and no process has seen the disk since. */
+  lostUnsynced = false;
+  #powerCuts = 0;
   slabs: SlabPool = createSlabPool();
   readonly #time: VirtualTime;
   readonly #random: Stream;
@@ -102,6 +106,7 @@ export class NodeDisk {
       world,
       store: this.#store,
       slabs: this.slabs,
+      durability: this.#settings.durability,
       fileBytesMax: 200_000,
       fileRowsMax: this.#settings.fileRowsMax,
       cacheBytesMax: this.#settings.cacheBytesMax,
@@ -114,7 +119,12 @@ export class NodeDisk {
     return this.#journal;
   }
 
+  /** Under "os" only the first power cut reaches the disk: the oracles follow one loss a log. */
   crash(kind: "process" | "power"): void {
+    if (kind === "power" && this.#settings.durability === "os") {
+      if (this.#powerCuts++ > 0) return this.crash("process");
+      this.lostUnsynced = true;
+    }
     this.#journal = null;
     this.#atCommit = null;
     this.#heldReads = null;

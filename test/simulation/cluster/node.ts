@@ -39,6 +39,7 @@ import type { GroupInvariants } from "./group-invariants.ts";
 import { NodeDisk } from "./node-disk.ts";
 import type { Placement } from "./placement.ts";
 import { ProcessWorld, type Clock, type VirtualTime } from "../../world/virtual-time.ts";
+import type { Upgrade } from "./upgrade.ts";
 import { Violation } from "./violation.ts";
 import { watchCore } from "./watch-core.ts";
 import { watchJournal } from "./watch-journal.ts";
@@ -63,6 +64,7 @@ export interface NodeParts {
   readonly nodeIds: () => readonly number[];
   readonly trace: (line: string) => void;
   readonly losses: Losses;
+  readonly upgrade: Upgrade;
   /** Something that must never happen, found where nobody could catch it. */
   readonly fail: (error: unknown) => void;
 }
@@ -242,18 +244,19 @@ export class SimulatedNode {
 
   /** What must hold of everything that this process shows. */
   check(): void {
-    for (const [logId, hosted] of this.#life?.hosted ?? []) {
+    if (this.#life === null) return;
+    for (const hosted of this.#life.hosted.values()) {
       const { replica } = hosted;
-      const { highWatermark, commitIndex } = replica;
+      if (replica.highWatermark === hosted.highWatermark) continue;
+      const { logId, highWatermark, commitIndex } = replica;
       if (highWatermark < hosted.highWatermark) {
         const detail = `${logId} on node ${this.id}: ${hosted.highWatermark} to ${highWatermark}`;
         throw new Violation("high watermark", detail);
       }
-      if (highWatermark === hosted.highWatermark) continue;
       hosted.highWatermark = highWatermark;
       const { log } = this.#parts.logs.get(logId)!.invariants;
       // It may hold what the group has lost since.
-      if (log.lost !== null) continue;
+      if (log.isParted) continue;
       // A log that begins behind a snapshot begins where records were deleted, perhaps in the midst of an entry.
       const begins = highWatermark === replica.logStart.offset;
       const known = log.nextOffsetAt(begins ? log.applied : commitIndex);
@@ -265,10 +268,11 @@ export class SimulatedNode {
   }
 
   async #boot(life: Life): Promise<void> {
-    const { time, logs, disk } = this.#parts;
+    const { time, logs, disk, upgrade } = this.#parts;
+    const levels = upgrade.levelsOf(this.id);
     const journal = await disk.open(life.world);
     if (!life.world.alive) return;
-    const watched = watchJournal(journal, ({ replica, copy }) => {
+    watchJournal(journal, ({ replica, copy }) => {
       if (copy !== undefined) this.copies += 1;
       const { logId, incarnation } = journal.state(replica);
       return this.#durable(logId, incarnation);
@@ -279,16 +283,20 @@ export class SimulatedNode {
         termOf: (index) => journal.term(state.replica, index as typeof state.lastIndex),
         harmed: disk.harmed(logId, incarnation),
         wentBack: disk.wentBack,
+        lostUnsynced: disk.lostUnsynced,
       });
+      if (disk.lostUnsynced) logs.get(logId)!.invariants.lostUnsynced(state);
     }
     disk.wentBack = false;
-    life.journal = watched;
+    disk.lostUnsynced = false;
+    life.journal = journal;
     const host = createReplicaHost({
       world: life.world,
-      journal: watched,
+      journal,
       nodeId: this.id,
       transport: life.transport,
       slabs: disk.slabs,
+      levels,
       onWanted: () => void time.after(0, () => this.reconcile(), life.world),
       onCore: (logId, _incarnation, core) => watchCore(core, logs.get(logId)!.invariants),
     });
@@ -305,6 +313,7 @@ export class SimulatedNode {
     const { world } = life;
     return {
       onPacket: (packet: InPacket) => {
+        this.#parts.upgrade.check(this.id, packet);
         if (!world.paused) return host.onPacket(packet);
         const copy = { ...packet, head: packet.head.slice(), body: packet.body.slice() };
         world.act(() => host.onPacket(copy));

@@ -34,7 +34,10 @@ export class Placement {
    *  voters, though the leader does not. */
   get isConfirmed(): boolean {
     const { voters } = this.#target;
-    return voters.length === this.#confirmed.length && voters.every((one) => includes(this.#confirmed, one));
+    return (
+      voters.length === this.#confirmed.length &&
+      voters.every((one) => includes(this.#confirmed, one))
+    );
   }
 
   /** Of this group's replica on the node; undefined when none belongs there. */

@@ -4,6 +4,7 @@
 // Promise: everything comes from the stream "scenario", nothing from the course of the simulation. Left to others:
 // causing the faults (nemesis.ts).
 
+import type { packetKinds } from "../../../src/consensus/wire/packet-kinds.ts";
 import { Stream } from "../../world/random.ts";
 
 export const faultKinds = [
@@ -60,7 +61,23 @@ export interface Scenario {
   readonly faults: readonly FaultKind[];
   /** Mean time from one fault to the next, ms. */
   readonly faultEveryMs: number;
+  /** "os" only for a node that is alone, as in the product; it loses power once. */
+  readonly durability: "full" | "os";
+  /** Packets that only the newer of two programs knows (upgrade.ts); none: all nodes run one program. */
+  readonly newerPackets: readonly PacketName[];
 }
+
+export type PacketName = keyof typeof packetKinds;
+
+/** Groups take records without these. */
+const optionalPackets: readonly PacketName[] = [
+  "question",
+  "page",
+  "welcome",
+  "statePart",
+  "copyPart",
+  "rangeWanted",
+];
 
 /** Permanent losses need a majority of others, and so does a wrong clock; a group of one or two has none. */
 const needThree: ReadonlySet<FaultKind> = new Set([
@@ -102,6 +119,11 @@ export function scenarioOf(options: {
     retention: { retentionMs: 3_600_000, retentionBytes: draw.pick([null, 10_000, 100_000]) },
     faults: possible,
     faultEveryMs: draw.pick([150, 400, 400, 1_000]),
+    durability: nodes === 1 && only === undefined && draw.chance(0.6) ? "os" : "full",
+    newerPackets:
+      nodes > 1 && only === undefined && draw.chance(0.15)
+        ? optionalPackets.filter(() => draw.chance(0.6))
+        : [],
   };
   const { loadMs = scenario.loadMs, restMsMax = scenario.restMsMax } = options;
   return { ...scenario, loadMs, restMsMax };

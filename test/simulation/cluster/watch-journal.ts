@@ -10,12 +10,13 @@ import type { DurableLog } from "./durable-log.ts";
 export function watchJournal(
   journal: Journal,
   logOf: (write: ReplicaWrite) => DurableLog | null,
-): Journal {
-  const enqueue = async (write: ReplicaWrite): Promise<WriteCompletion> => {
+): void {
+  const enqueue = journal.enqueue.bind(journal);
+  journal.enqueue = async (write: ReplicaWrite): Promise<WriteCompletion> => {
     const log = logOf(write);
     const number = log?.begin(write) ?? 0;
     try {
-      const completion = await journal.enqueue(write);
+      const completion = await enqueue(write);
       log?.done(number);
       return completion;
     } catch (error) {
@@ -23,16 +24,4 @@ export function watchJournal(
       throw error;
     }
   };
-  const bound = new Map<string | symbol, unknown>([["enqueue", enqueue]]);
-  return new Proxy(journal, {
-    get(target, name) {
-      const known = bound.get(name);
-      if (known !== undefined) return known;
-      const value: unknown = Reflect.get(target, name, target);
-      if (typeof value !== "function") return value;
-      const method: unknown = value.bind(target);
-      bound.set(name, method);
-      return method;
-    },
-  });
 }
