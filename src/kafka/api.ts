@@ -7,6 +7,7 @@ import type { Action, Resource } from "../authorize.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Fields, Read, Write } from "../schema/field.ts";
 import type { AnswerRoom } from "./answer-room.ts";
+import type { Budget } from "./budget.ts";
 import type { Services } from "./services.ts";
 
 /** One request, beside what it says. */
@@ -28,8 +29,10 @@ export interface Call {
   readonly signal: AbortSignal;
   /** Whether who asks may do this. */
   may(action: Action, resource: Resource): boolean;
-  /** Answers the items of one of the request's lists side by side, so many in a turn of the event loop. */
-  each<T, R>(items: readonly T[], answer: (item: T) => Promise<R>): Promise<R[]>;
+  /** Of the connection; whatever grows with a list of the request is spent from it. */
+  readonly budget: Budget;
+  /** The broker has all batches of this write: the connection's next one may begin before this one is answered. */
+  readonly handedOver: () => void;
   /** The request's memory around a view that was read of it; held as long as the handler works. */
   sliceOf(view: Uint8Array): Slice;
   /** `release` is called once, when the answer was sent or nobody takes it. */

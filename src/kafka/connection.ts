@@ -17,11 +17,17 @@ import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Crowd } from "../sockets/crowd.ts";
 import type { Wire } from "../sockets/listen.ts";
 import { WireFault } from "../schema/wire-reader.ts";
-import type { HostPort } from "./addresses.ts";
 import type { AnswerRoom } from "./answer-room.ts";
 import { ConnectionEnd } from "./api.ts";
 import { produce } from "./apis/00-produce.ts";
-import { readHead, UnknownRequest, type Dispatcher, type Outgoing } from "./dispatcher.ts";
+import { Budget } from "./budget.ts";
+import {
+  readHead,
+  UnknownRequest,
+  type Caller,
+  type Dispatcher,
+  type Outgoing,
+} from "./dispatcher.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pressure } from "./pressure.ts";
 import { foreignProtocol } from "./foreign-protocol.ts";
@@ -67,13 +73,14 @@ interface Frame {
 /** The place of one answer. */
 interface Slot {
   answer: Outgoing | "end" | null;
-  abort: AbortController | null;
 }
 
 export class Connection implements ListedConnection {
   readonly address: string;
   readonly #parts: ConnectionParts;
   readonly #wire: Wire;
+  readonly #caller: Caller;
+  readonly #leaving = new AbortController();
   readonly #start = new Uint8Array(startBytes);
   #startBytes = 0;
   #frame: Frame | null = null;
@@ -99,6 +106,13 @@ export class Connection implements ListedConnection {
     this.#parts = parts;
     this.#wire = wire;
     this.address = wire.remoteAddress;
+    this.#caller = {
+      remoteAddress: this.address,
+      reachedAt: { host: wire.localAddress, port: wire.localPort },
+      answerRoom: parts.answerRoom,
+      budget: new Budget(parts),
+      signal: this.#leaving.signal,
+    };
     this.#silentAt = parts.now() + idleMs;
   }
 
@@ -143,10 +157,9 @@ export class Connection implements ListedConnection {
     this.#frame?.slice.release();
     for (const { slice } of this.#waiting.splice(0)) slice.release();
     this.#unsent.clear();
-    for (const { abort, answer } of this.#slots.splice(0)) {
-      abort?.abort();
+    this.#leaving.abort();
+    for (const { answer } of this.#slots.splice(0))
       if (answer !== null && answer !== "end") answer.release();
-    }
     this.#parts.pressure.leave(this);
   }
 
@@ -155,7 +168,7 @@ export class Connection implements ListedConnection {
     this.#isEnding = true;
     for (const { slice } of this.#waiting.splice(0)) slice.release();
     // A parked fetch tells what it has.
-    for (const { abort } of this.#slots) abort?.abort();
+    this.#leaving.abort();
     if (this.isIdle) this.#wire.end();
   }
 
@@ -229,7 +242,7 @@ export class Connection implements ListedConnection {
       if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
       this.#waiting.shift();
       this.#onlyWrites = frame.isWrite;
-      const slot: Slot = { answer: null, abort: null };
+      const slot: Slot = { answer: null };
       this.#slots.push(slot);
       void this.#answer(frame, slot);
     }
@@ -243,15 +256,7 @@ export class Connection implements ListedConnection {
     try {
       const head = readHead(slice.bytes);
       try {
-        answer = await this.#parts.dispatcher.answer(head, slice, {
-          remoteAddress: this.#wire.remoteAddress,
-          reachedAt: this.#reachedAt(),
-          answerRoom: this.#parts.answerRoom,
-          connection: this,
-          get signal() {
-            return (slot.abort ??= new AbortController()).signal;
-          },
-        });
+        answer = await this.#parts.dispatcher.answer(head, slice, this.#caller);
       } catch (thrown) {
         const { api, version, clientId } = head;
         answer = this.#fault(thrown, { api: api.name, version, clientId });
@@ -275,10 +280,6 @@ export class Connection implements ListedConnection {
     const facts = isExpected ? { ...of, detail: thrown.message } : { ...of, fault: thrown };
     this.#say(isExpected ? "warn" : "error", "A connection to the Kafka port was closed", facts);
     return "end";
-  }
-
-  #reachedAt(): HostPort {
-    return { host: this.#wire.localAddress, port: this.#wire.localPort };
   }
 
   /** Hands over the answers that are due, in order. */

@@ -4,13 +4,20 @@
 //   answer    length | correlation id | (tags) | body
 //
 // Promise: what cannot be understood ends its connection alone, what nobody expected is logged with API, version and client
-// and ends it too: a client that waits for an answer would wait for ever. Left to others: sockets and order.
+// and ends it too: a client that waits for an answer would wait for ever. The writes of a connection reach the broker in their
+// order, however many turns each takes. Left to others: sockets, and the order of answers.
 
 import { anonymous, type Authorize } from "../authorize.ts";
+import { putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
 import { limits } from "../limits.ts";
-import { compileDecoder, compileEncoder, type Decode, type Encode } from "../schema/compiler.ts";
+import {
+  compilePausingDecoder,
+  compilePausingEncoder,
+  type PausingDecode,
+  type PausingEncode,
+} from "../schema/compiler.ts";
 import type { Fields, Write } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
@@ -19,7 +26,7 @@ import type { Api, Call } from "./api.ts";
 import { apis } from "./api-table.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
-import { Turns } from "./request-lists.ts";
+import type { Budget } from "./budget.ts";
 import type { Services } from "./services.ts";
 
 /** What was asked, before its body is read. */
@@ -38,12 +45,15 @@ export interface Outgoing {
   release(): void;
 }
 
+/** One connection, as its requests see it. */
 export interface Caller {
   readonly remoteAddress: string;
   readonly reachedAt: HostPort;
   readonly answerRoom: AnswerRoom;
-  readonly connection: object;
+  readonly budget: Budget;
   readonly signal: AbortSignal;
+  /** Settles when its latest request is with the broker, or is over. The dispatcher's own. */
+  handedOver?: Promise<void>;
 }
 
 /** Thrown for an API or version that is not here; there is no form in which Kafka could say so. */
@@ -52,8 +62,8 @@ export class UnknownRequest extends Error {
 }
 
 const byKey = new Map(apis.map((api) => [api.key, api]));
-const decoders = new Map<string, Decode<Fields>>();
-const encoders = new Map<string, Encode<Fields>>();
+const decoders = new Map<number, PausingDecode<Fields>>();
+const encoders = new Map<number, PausingEncode<Fields>>();
 
 /** Throws WireFault and UnknownRequest. */
 export function readHead(bytes: Uint8Array): RequestHead {
@@ -86,14 +96,18 @@ export class Dispatcher {
    *  and WireFault. */
   async answer(head: RequestHead, frame: Slice, caller: Caller): Promise<Outgoing> {
     const { api, version, clientId, correlationId } = head;
-    if (version < 0)
-      return written(apiVersions, { version: 0, correlationId }, unknownVersionAnswer(apis));
-    const request = decoderOf(api, version)(head.reader);
+    const { budget, handedOver: ahead } = caller;
+    if (version < 0) {
+      const oldest = { api, version: 0, correlationId };
+      const parts = await budget.run(written(oldest, unknownVersionAnswer(apis)));
+      return { parts, release: () => undefined };
+    }
+    const { promise, resolve: handedOver } = Promise.withResolvers<void>();
+    caller.handedOver = promise;
     const releases: (() => void)[] = [];
     const release = (): void => {
       for (const one of releases.splice(0)) one();
     };
-    let turns: Turns | undefined;
     const call: Call = {
       services: this.#services,
       apis,
@@ -102,58 +116,62 @@ export class Dispatcher {
       remoteAddress: caller.remoteAddress,
       reachedAt: caller.reachedAt,
       answerRoom: caller.answerRoom,
-      connection: caller.connection,
-      // Made when somebody asks: most requests never wait.
-      get signal() {
-        return caller.signal;
-      },
+      connection: caller,
+      signal: caller.signal,
+      budget,
+      handedOver,
       may: (action, resource) => this.#authorize(anonymous, action, resource),
-      each: (items, answer) => (turns ??= new Turns(this.#services.world)).each(items, answer),
       sliceOf: (view) => partOf(frame, view),
       onSent: (one) => void releases.push(one),
     };
     try {
+      await ahead;
+      await budget.spend(1);
+      const request = await budget.run(decoderOf(api, version)(head.reader));
       const answer = await api.handle(request, call);
-      if (answer === null) return { parts: [], release };
-      return { ...written(api, { version, correlationId }, answer), release };
+      return { parts: answer === null ? [] : await budget.run(written(head, answer)), release };
     } catch (thrown) {
       release();
       throw thrown;
+    } finally {
+      handedOver();
     }
   }
 }
 
-function written(
-  api: Api,
-  { version, correlationId }: { readonly version: number; readonly correlationId: number },
+function* written(
+  { api, version, correlationId }: Pick<RequestHead, "api" | "version" | "correlationId">,
   answer: Write<Fields>,
-): Outgoing {
+): Generator<void, readonly Uint8Array[]> {
   const writer = new WireWriter();
   writer.int32(0);
   writer.int32(correlationId);
   // The head of this one answer never has tags: the client does not know yet which versions are spoken here.
   if (version >= api.flexible && api !== apiVersions) writer.int8(0);
-  encoderOf(api, version)(writer, answer);
+  yield* encoderOf(api, version)(writer, answer);
   const length = writer.length - 4;
   const parts = writer.take();
-  new DataView(parts[0].buffer, parts[0].byteOffset).setInt32(0, length);
-  return { parts, release: () => undefined };
+  putInt32(parts[0], 0, length);
+  return parts;
 }
 
-function decoderOf(api: Api, version: number): Decode<Fields> {
-  const key = `${api.key}.${version}`;
+function decoderOf(api: Api, version: number): PausingDecode<Fields> {
+  const key = (api.key << 16) | version;
   const known = decoders.get(key);
   if (known !== undefined) return known;
-  const made = compileDecoder(api.request, { version, isFlexible: version >= api.flexible });
+  const made = compilePausingDecoder(api.request, { version, isFlexible: version >= api.flexible });
   decoders.set(key, made);
   return made;
 }
 
-function encoderOf(api: Api, version: number): Encode<Fields> {
-  const key = `${api.key}.${version}`;
+function encoderOf(api: Api, version: number): PausingEncode<Fields> {
+  const key = (api.key << 16) | version;
   const known = encoders.get(key);
   if (known !== undefined) return known;
-  const made = compileEncoder(api.response, { version, isFlexible: version >= api.flexible });
+  const made = compilePausingEncoder(api.response, {
+    version,
+    isFlexible: version >= api.flexible,
+  });
   encoders.set(key, made);
   return made;
 }

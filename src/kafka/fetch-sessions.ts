@@ -12,6 +12,8 @@ import { errorCodes } from "./errors.ts";
 
 /** A partition as a client asks for it; of topic and id one is there, by the version of the request. */
 export interface WantedPartition {
+  /** Topic, id and partition in one. */
+  readonly key: string;
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
@@ -34,7 +36,8 @@ export interface SessionRequest {
   readonly sessionId: number;
   readonly sessionEpoch: number;
   readonly wanted: readonly WantedPartition[];
-  readonly forgotten: readonly Pick<WantedPartition, "topic" | "topicId" | "partition">[];
+  /** Their keys. */
+  readonly forgotten: readonly string[];
 }
 
 interface Followed {
@@ -51,12 +54,6 @@ const partitionsMax = 200_000;
 /** A session that was used within this time stays, as in Kafka: else one consumer too many would end every session in turn. */
 const evictionMs = 120_000;
 const int32Max = 2 ** 31 - 1;
-
-const keyOf = ({
-  topic,
-  topicId,
-  partition,
-}: Pick<WantedPartition, "topic" | "topicId" | "partition">) => `${topic}/${topicId}/${partition}`;
 
 export class FetchSession {
   readonly id: number;
@@ -83,16 +80,16 @@ export class FetchSession {
 
   follow({ wanted, forgotten }: Pick<SessionRequest, "wanted" | "forgotten">): void {
     for (const one of wanted) {
-      const known = this.#partitions.get(keyOf(one));
+      const known = this.#partitions.get(one.key);
       if (known !== undefined) known.wanted = one;
-      else this.#partitions.set(keyOf(one), { wanted: one, highWatermark: -1, logStartOffset: -1 });
+      else this.#partitions.set(one.key, { wanted: one, highWatermark: -1, logStartOffset: -1 });
     }
-    for (const one of forgotten) this.#partitions.delete(keyOf(one));
+    for (const key of forgotten) this.#partitions.delete(key);
   }
 
   /** Whether the answer has to name this partition; remembers what it says. */
   tells(wanted: WantedPartition, told: ToldPartition): boolean {
-    const key = keyOf(wanted);
+    const { key } = wanted;
     const known = this.#partitions.get(key);
     if (known === undefined) return true;
     const { errorCode, highWatermark, logStartOffset = -1, records } = told;

@@ -1,5 +1,6 @@
 // What the APIs of groups have in common: who speaks, and what topics are called.
 
+import { codes, type Code } from "../errors.ts";
 import { noUuid } from "../schema/field.ts";
 import type { Call } from "./api.ts";
 import { errorCodes } from "./errors.ts";
@@ -14,6 +15,17 @@ export function newMemberId({ clientId, services }: Call, instanceId: string | n
   const hex = Buffer.from(services.world.randomBytes(16)).toString("hex");
   const id = hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   return `${instanceId ?? clientId ?? ""}-${id}`;
+}
+
+/** What a coordinator did with one offset. */
+export function partitionOutcome({
+  partition,
+  code,
+}: {
+  readonly partition: number;
+  readonly code: Code | null;
+}) {
+  return { partitionIndex: partition, errorCode: code === null ? 0 : codes[code].kafka };
 }
 
 /** The topic that a request names or gives the id of, or the error that the client hears for it. */

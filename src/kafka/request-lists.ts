@@ -1,47 +1,33 @@
 // The lists of topics, partitions and groups in a request, whose length is the client's choice.
 //
-// Promise: other connections are served while a long list is answered; what is named twice is described once, so that no
-// answer is larger than the request and all that the node knows. Left to others: how long lists may be (dispatcher.ts).
+// Promise: what is named twice is described once, so that no answer is larger than the request and all that the node knows.
+// Left to others: how long lists may be (dispatcher.ts), serving others meanwhile (budget.ts).
 
-import type { World } from "../world.ts";
+import type { Budget } from "./budget.ts";
 
-/** Begun in one turn of the event loop. */
-const itemsPerTurn = 128;
+/** Bounds of lists that are worked on as a whole: filters, configs, protocols, replicas ... */
+export const shortList = { max: 1_000 } as const;
+/** ... and the members of one group, the partitions of one topic, the topics of one creation. */
+export const longList = { max: 10_000 } as const;
 
-/** The turns of one request; lists within lists share them. */
-export class Turns {
-  readonly #world: World;
-  #left = itemsPerTurn;
-  #next: Promise<void> | null = null;
-
-  constructor(world: World) {
-    this.#world = world;
-  }
-
-  /** As Promise.all(items.map(answer)). */
-  async each<T, R>(items: readonly T[], answer: (item: T) => Promise<R>): Promise<R[]> {
-    const answers: Promise<R>[] = [];
-    for (const item of items) {
-      while (this.#left === 0) await (this.#next ??= this.#nextTurn());
-      this.#left -= 1;
-      const answered = answer(item);
-      // It is thrown below; until then the runtime must not take it for unhandled.
-      answered.catch(() => undefined);
-      answers.push(answered);
-    }
-    return await Promise.all(answers);
-  }
-
-  async #nextTurn(): Promise<void> {
-    await new Promise<void>((resolve) => this.#world.defer(resolve));
-    this.#left = itemsPerTurn;
-    this.#next = null;
-  }
+/** The items in their order, `size` in each portion but the last. */
+export function portions<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  const length = Math.ceil(items.length / size);
+  return Array.from({ length }, (_, at) => items.slice(at * size, (at + 1) * size));
 }
 
 /** The first item of each key, in their order. */
-export function distinct<T>(items: readonly T[], keyOf: (item: T) => unknown): readonly T[] {
-  return Array.from(Map.groupBy(items, keyOf).values(), ([first]) => first);
+export async function distinct<T>(
+  items: readonly T[],
+  keyOf: (item: T) => unknown,
+  budget: Budget,
+): Promise<readonly T[]> {
+  const firsts = new Map<unknown, T>();
+  await budget.map(items, (item) => {
+    const key = keyOf(item);
+    if (!firsts.has(key)) firsts.set(key, item);
+  });
+  return [...firsts.values()];
 }
 
 interface NamedPartitions {
@@ -51,10 +37,19 @@ interface NamedPartitions {
 }
 
 /** Each topic once, with each partition once that any of its entries names. */
-export function distinctPartitions<T extends NamedPartitions>(topics: readonly T[]): readonly T[] {
-  const byTopic = Map.groupBy(topics, ({ name, topicId }) => name || topicId);
-  return Array.from(byTopic.values(), (entries) => ({
-    ...entries[0],
-    partitionIndexes: [...new Set(entries.flatMap((one) => one.partitionIndexes))],
+export async function distinctPartitions<T extends NamedPartitions>(
+  topics: readonly T[],
+  budget: Budget,
+): Promise<readonly T[]> {
+  const byTopic = new Map<unknown, { readonly first: T; readonly indexes: Set<number> }>();
+  for (const topic of topics) {
+    const key = topic.name || topic.topicId;
+    const known = byTopic.get(key) ?? { first: topic, indexes: new Set() };
+    byTopic.set(key, known);
+    await budget.map(topic.partitionIndexes, (index) => known.indexes.add(index));
+  }
+  return await budget.map([...byTopic.values()], ({ first, indexes }) => ({
+    ...first,
+    partitionIndexes: [...indexes],
   }));
 }

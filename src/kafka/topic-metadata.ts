@@ -10,7 +10,7 @@ import { errorCode, errorCodes } from "./errors.ts";
 /** By id where one is given. */
 export async function describeTopic(
   asked: { readonly name: string | null; readonly topicId: string },
-  how: { readonly mayCreate: boolean; readonly tellsRights: boolean; readonly call: Call },
+  how: { readonly mayCreate: () => boolean; readonly tellsRights: boolean; readonly call: Call },
 ) {
   const { mayCreate, tellsRights, call } = how;
   const { services } = call;
@@ -22,12 +22,13 @@ export async function describeTopic(
     return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
   let topic = services.broker.topics.named(name);
   if (topic === null) {
-    if (!mayCreate || !call.may("create", theCluster))
+    if (!mayCreate() || !call.may("create", theCluster))
       return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
     const made = await services.broker.topics.forWrite(name);
     if ("ok" in made) return { ...none, errorCode: errorCode(made) };
     topic = made;
   }
+  await call.budget.spend(topic.partitions);
   const partitions = services.leaders(name);
   return {
     errorCode: 0,

@@ -17,24 +17,63 @@ export interface Version {
 export type Decode<F extends Fields> = (reader: WireReader) => Read<F>;
 export type Encode<F extends Fields> = (writer: WireWriter, value: Write<F>) => void;
 
+/** The same as generators, which pause within long arrays: the caller serves others meanwhile. */
+export type PausingDecode<F extends Fields> = (reader: WireReader) => Generator<void, Read<F>>;
+export type PausingEncode<F extends Fields> = (
+  writer: WireWriter,
+  value: Write<F>,
+) => Generator<void, void>;
+
+/** Between two pauses: elements of arrays, or bytes that are copied. */
+export const elementsPerPause = 2_048;
+const bytesPerPause = 256 * 1024;
+
 export function compileDecoder<F extends Fields>(fields: F, version: Version): Decode<F> {
-  const source = new DecoderSource(version);
-  const result = source.struct(fields);
-  return compile(["r"], `${source.text}return ${result};`, source.constants) as Decode<F>;
+  const decode = compilePausingDecoder(fields, version);
+  return (reader) => withoutPauses(decode(reader));
 }
 
 export function compileEncoder<F extends Fields>(fields: F, version: Version): Encode<F> {
+  const encode = compilePausingEncoder(fields, version);
+  return (writer, value) => withoutPauses(encode(writer, value));
+}
+
+export function compilePausingDecoder<F extends Fields>(
+  fields: F,
+  version: Version,
+): PausingDecode<F> {
+  const source = new DecoderSource(version);
+  const result = source.struct(fields);
+  return compile(["r"], `${source.text}return ${result};`, source.constants) as PausingDecode<F>;
+}
+
+export function compilePausingEncoder<F extends Fields>(
+  fields: F,
+  version: Version,
+): PausingEncode<F> {
   const source = new EncoderSource(version);
   source.struct(fields, "o");
   const constants = [...source.constants, WireWriter];
-  return compile(["w", "o"], source.text, constants) as Encode<F>;
+  return compile(["w", "o"], source.text, constants) as PausingEncode<F>;
 }
 
-/** `k` holds the constants. */
-function compile(names: readonly string[], text: string, constants: readonly unknown[]): unknown {
-  // oxlint-disable-next-line typescript/no-implied-eval -- what this file is for
-  return new Function("k", `"use strict";return (${names.join(",")})=>{${text}}`)(constants);
+function withoutPauses<R>(work: Generator<void, R>): R {
+  for (;;) {
+    const next = work.next();
+    if (next.done === true) return next.value;
+  }
 }
+
+/** `k` holds the constants, `n` the elements since the last pause, `b` the bytes copied until then. */
+function compile(names: readonly string[], text: string, constants: readonly unknown[]): unknown {
+  const source = `"use strict";return function*(${names.join(",")}){let n=0,b=0;${text}}`;
+  // oxlint-disable-next-line typescript/no-implied-eval -- what this file is for
+  return new Function("k", source)(constants);
+}
+
+/** Before each element; `of` is the reader or writer. */
+const pause = (of: string): string =>
+  `if(++n>${elementsPerPause}||${of}.copied-b>${bytesPerPause}){n=1;b=${of}.copied;yield;}`;
 
 const has = (field: Field, version: number): boolean =>
   field.from <= version && version <= field.to;
@@ -112,7 +151,7 @@ class DecoderSource extends Source {
     else if (kind === "string") this.#sized(into, { nullable, short: true, read: "r.string" });
     else if (kind === "bytes" || kind === "records")
       this.#sized(into, { nullable: nullable || kind === "records", short: false, read: "r.view" });
-    else if (kind === "array") this.#array(of, nullable, into);
+    else if (kind === "array") this.#array(field, nullable, into);
     else if (kind !== "struct") this.text += `let ${into}=r.${kind}();`;
     else if (nullable) {
       this.text += `let ${into}=null;if(r.int8()>=0){`;
@@ -132,10 +171,10 @@ class DecoderSource extends Source {
     this.text += `const ${length}=${size};let ${into}=${none}${how.read}(${length});`;
   }
 
-  #array(of: Field["of"], nullable: boolean, into: string): void {
+  #array({ of, max }: Field, nullable: boolean, into: string): void {
     const [length, left] = [this.name(), this.name()];
     const size = this.isFlexible ? "r.uvarint()-1" : "r.int32()";
-    this.text += `let ${into}=${nullable ? "null" : "[]"};const ${length}=${size};if(${length}>=0){${into}=[];for(let ${left}=r.count(${length});${left}>0;${left}--){`;
+    this.text += `let ${into}=${nullable ? "null" : "[]"};const ${length}=${size};if(${length}>=0){${into}=[];for(let ${left}=r.count(${length},${max});${left}>0;${left}--){${pause("r")}`;
     if (isField(of)) {
       const element = this.name();
       this.value(of, element);
@@ -209,7 +248,7 @@ class EncoderSource extends Source {
       this.text += `${nil}{${size("-1")}}else{${size(`${from}.length`)}w.bytes(${from});}`;
     else if (kind === "records") {
       const [length, view] = [this.name(), this.name()];
-      this.text += `${nil}{${size("-1")}}else{let ${length}=0;for(const ${view} of ${from})${length}+=${view}.length;${size(length)}for(const ${view} of ${from})w.view(${view});}`;
+      this.text += `${nil}{${size("-1")}}else{let ${length}=0;for(const ${view} of ${from})${length}+=${view}.length;${size(length)}for(const ${view} of ${from}){${pause("w")}w.view(${view});}}`;
     } else if (kind === "array") this.#array(of, from, size);
     else if (kind !== "struct") this.text += `w.${kind}(${from});`;
     else if (field.nullable <= this.version) {
@@ -221,7 +260,7 @@ class EncoderSource extends Source {
 
   #array(of: Field["of"], from: string, size: (length: string) => string): void {
     const element = this.name();
-    this.text += `if(${from}===null){${size("-1")}}else{${size(`${from}.length`)}for(const ${element} of ${from}){`;
+    this.text += `if(${from}===null){${size("-1")}}else{${size(`${from}.length`)}for(const ${element} of ${from}){${pause("w")}`;
     if (isField(of)) this.value(of, element);
     else this.struct(of as Fields, element);
     this.text += "}}";

@@ -19,6 +19,8 @@ export interface Field<Read = unknown, Write = unknown, Optional extends boolean
   /** Position among the tagged fields; null: it stands in its place. */
   readonly tag: number | null;
   readonly default: unknown;
+  /** Of an array: more elements are not read. Ours; Kafka has no such bound. */
+  readonly max: number;
   /** Types alone; never there. */
   readonly types?: { readonly read: Read; readonly write: Write; readonly optional: Optional };
 }
@@ -63,6 +65,7 @@ export interface FieldOptions<T> {
   readonly to?: number;
   readonly nullable?: number;
   readonly tag?: number;
+  readonly max?: number;
   readonly default?: T | null;
 }
 
@@ -78,9 +81,9 @@ function field(
   options: FieldOptions<unknown> = {},
   of: Field["of"] = null,
 ) {
-  const { from = 0, to = Infinity, nullable = Infinity, tag = null } = options;
+  const { from = 0, to = Infinity, nullable = Infinity, tag = null, max = Infinity } = options;
   const given = "default" in options ? options.default : zero;
-  return { kind, of, from, to, nullable, tag, default: given };
+  return { kind, of, from, to, nullable, tag, max, default: given };
 }
 
 const plain =

@@ -22,6 +22,8 @@ export class WireReader {
   /** Borrowed. */
   readonly bytes: Uint8Array;
   at = 0;
+  /** Bytes that were made into text so far. */
+  copied = 0;
   readonly #elementsMax: number;
   #elements = 0;
 
@@ -80,6 +82,7 @@ export class WireReader {
     if (length > stringBytesMax)
       throw new WireFault(`A text may have ${stringBytesMax} bytes, got ${length}`);
     const at = this.take(length);
+    this.copied += length;
     // Names are short and ASCII: 3 times as fast as the decoder, which also refuses shared memory on Deno.
     let read = "";
     if (length <= 64) {
@@ -108,7 +111,8 @@ export class WireReader {
   }
 
   /** Checks the count of an array and returns it. */
-  count(elements: number): number {
+  count(elements: number, max = Infinity): number {
+    if (elements > max) throw new WireFault(`This array may have ${max} elements, got ${elements}`);
     this.#elements += elements;
     if (this.#elements > this.#elementsMax)
       throw new WireFault(

@@ -19,6 +19,8 @@ export class WireWriter {
   #from = 0;
   readonly #parts: Uint8Array[] = [];
   #partBytes = 0;
+  /** Of texts and bytes so far; views cost nothing. */
+  copied = 0;
 
   /** Bytes written so far, views among them. */
   get length(): number {
@@ -66,6 +68,7 @@ export class WireWriter {
     if (isCompact) this.uvarint(length + 1);
     else this.int16(length);
     const at = this.#room(length);
+    this.copied += length;
     if (length === value.length)
       for (let i = 0; i < length; i += 1) this.#bytes[at + i] = value.charCodeAt(i);
     else Buffer.from(this.#bytes.buffer, at, length).write(value);
@@ -81,6 +84,7 @@ export class WireWriter {
 
   bytes(value: Uint8Array): void {
     const at = this.#room(value.length);
+    this.copied += value.length;
     this.#bytes.set(value, at);
   }
 

@@ -55,7 +55,13 @@ const opening = (topic: string, partitions: number) => ({
   sessionEpoch: 0,
   forgotten: [],
   wanted: Array.from({ length: partitions }, (_, partition) => {
-    return { topic, topicId: "", currentLeaderEpoch: -1, ...position(partition, 0) };
+    return {
+      key: `${topic}/${partition}`,
+      topic,
+      topicId: "",
+      currentLeaderEpoch: -1,
+      ...position(partition, 0),
+    };
   }),
 });
 

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { Turns } from "../../src/kafka/request-lists.ts";
+import { Budget } from "../../src/kafka/budget.ts";
 import { limits } from "../../src/limits.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -44,7 +44,7 @@ test("a write of more batches than a node has partitions ends its connection", a
 });
 
 test("lists within lists are answered in order, and leave the thread to others", async () => {
-  const turns = new Turns(systemWorld);
+  const budget = new Budget(systemWorld);
   const rows = times(50, [...times(50, 0).keys()]);
   let [begun, begunInFirstTurn] = [0, Infinity];
   systemWorld.defer(() => void (begunInFirstTurn = begun));
@@ -52,6 +52,6 @@ test("lists within lists are answered in order, and leave the thread to others",
     begun += 1;
     return Promise.resolve(n);
   };
-  expect(await turns.each(rows, (row) => turns.each(row, answer))).toEqual(rows);
+  expect(await budget.each(rows, (row) => budget.each(row, answer))).toEqual(rows);
   expect(begunInFirstTurn).toBeLessThanOrEqual(128);
 });

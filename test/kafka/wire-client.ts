@@ -68,6 +68,9 @@ export function framed(body: Buffer): Buffer {
 export class WireClient implements AsyncDisposable {
   readonly #socket: Socket;
   #input = Buffer.alloc(0);
+  /** Behind the input; joined to it once for a whole answer. */
+  readonly #chunks: Buffer[] = [];
+  #chunkBytes = 0;
   #isClosed = false;
   #news = Promise.withResolvers<void>();
 
@@ -78,7 +81,8 @@ export class WireClient implements AsyncDisposable {
       this.#news = Promise.withResolvers();
     };
     socket.on("data", (bytes: Buffer) => {
-      this.#input = Buffer.concat([this.#input, bytes]);
+      this.#chunks.push(bytes);
+      this.#chunkBytes += bytes.length;
       tell();
     });
     socket.on("error", () => undefined);
@@ -104,8 +108,10 @@ export class WireClient implements AsyncDisposable {
   /** The next answer, length taken off; null: the connection was closed instead. */
   async frame(): Promise<Buffer | null> {
     for (;;) {
+      if (this.#input.length < 4) this.#join();
       const length = this.#input.length < 4 ? Infinity : this.#input.readInt32BE(0);
-      if (this.#input.length >= length + 4) {
+      if (this.#input.length + this.#chunkBytes >= length + 4) {
+        this.#join();
         const frame = this.#input.subarray(4, 4 + length);
         this.#input = this.#input.subarray(4 + length);
         return frame;
@@ -118,7 +124,13 @@ export class WireClient implements AsyncDisposable {
   /** Everything that came until the node closed the connection. */
   async untilClosed(): Promise<string> {
     while (!this.#isClosed) await this.#news.promise;
+    this.#join();
     return this.#input.toString("latin1");
+  }
+
+  #join(): void {
+    if (this.#chunkBytes > 0) this.#input = Buffer.concat([this.#input, ...this.#chunks.splice(0)]);
+    this.#chunkBytes = 0;
   }
 
   /** Asks and reads the answer; throws when the connection ends instead. */

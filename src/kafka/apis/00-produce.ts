@@ -3,6 +3,7 @@
 import type { Acks, Appended } from "../../broker/broker.ts";
 import { limits } from "../../limits.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
+import { stepsPerCall, stepsPerTurn } from "../budget.ts";
 import type { Append, RefusedAt } from "../records.ts";
 import { currentLeader, errorCodes, produceErrorCode } from "../errors.ts";
 import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
@@ -57,51 +58,38 @@ export const produce = api({
       { from: 10, tag: 0 },
     ),
   },
-  handle: async ({ transactionalId, acks, timeoutMs, topicData }, call) => {
-    // All batches are handed over in one turn of the event loop, which keeps them ahead of the connection's next request.
-    const batches = topicData.reduce((sum, { partitionData }) => sum + partitionData.length, 0);
-    if (batches > limits.partitionsPerNodeMax)
-      throw new ConnectionEnd(
-        `A request may have ${limits.partitionsPerNodeMax} batches, got ${batches}`,
-      );
-    const acknowledged = acksOf.get(acks);
-    const asked = topicData.flatMap((topic) => {
-      const name = topic.name === "" ? call.services.topicName(topic.topicId) : topic.name;
-      return topic.partitionData.map(({ index, records }) => ({ name, index, records }));
-    });
-    const denied = transactionalId === null ? null : denial(transactionalId, acknowledged, call);
-    const judged = asked.map((one) => denied ?? judge(one, acknowledged, call));
-    const appends = judged.filter((one) => "batch" in one);
-    const settled =
-      acknowledged === undefined
-        ? []
-        : await call.services.records.produce({
-            acks: acknowledged,
-            timeoutMs,
-            appends,
-            sender: call.connection,
-            transaction:
-              transactionalId === null
-                ? undefined
-                : { transactionalId, version: call.version >= 12 ? 2 : 1 },
-          });
-    let next = 0;
-    const outcomes = judged.map((one) => ("batch" in one ? settled[next++] : one));
-    if (acks === 0) return silence(outcomes);
+  handle: async (request, call) => {
+    const { budget, services } = call;
+    const outcomes = await write(await judgeAll(request, call), request, call);
+    if (request.acks === 0) return silence(outcomes);
     let at = 0;
-    const responses = topicData.map(({ name, topicId, partitionData }) => ({
-      name,
-      topicId,
-      partitionResponses: partitionData.map(({ index }) => ({
-        index,
-        ...told(outcomes[at++], call),
-      })),
-    }));
-    return { responses, nodeEndpoints: call.services.endpoints(outcomes, call.reachedAt) };
+    const responses = [];
+    for (const { name, topicId, partitionData } of request.topicData) {
+      const partitionResponses = await budget.map(partitionData, ({ index }) =>
+        told(index, outcomes[at++], call),
+      );
+      responses.push({ name, topicId, partitionResponses });
+    }
+    return { responses, nodeEndpoints: services.endpoints(outcomes, call.reachedAt) };
   },
 });
 
-type Outcome = Appended | RefusedAt | { readonly error: number; readonly detail: string };
+interface Request {
+  readonly transactionalId: string | null;
+  readonly acks: number;
+  readonly timeoutMs: number;
+  readonly topicData: readonly {
+    readonly name: string;
+    readonly topicId: string;
+    readonly partitionData: readonly {
+      readonly index: number;
+      readonly records: Uint8Array | null;
+    }[];
+  }[];
+}
+
+type Denied = { readonly error: number; readonly detail: string };
+type Outcome = Appended | RefusedAt | Denied;
 
 const acksOf = new Map<number, Acks>([
   [-1, "all"],
@@ -111,6 +99,76 @@ const acksOf = new Map<number, Acks>([
 /** Byte of a batch whose low bits name its codec. */
 const attributesAt = 22;
 const zstd = 4;
+
+/** Checking so many bytes of a batch is one step. */
+const bytesPerStep = 2_048;
+/** However small it is, a compressed batch may take a millisecond (partition/large-batches.ts). */
+const stepsPerCompressed = 56;
+/** Of one request: what shares a flush is applied and answered in one turn. */
+const portionsUnderWayMax = 8;
+
+/** One for each batch, in the order of the request. */
+async function judgeAll({ transactionalId, acks, topicData }: Request, call: Call) {
+  const acknowledged = acksOf.get(acks);
+  const denied = transactionalId === null ? null : denial(transactionalId, acknowledged, call);
+  const judged: (Append | Denied)[] = [];
+  for (const topic of topicData) {
+    if (judged.length + topic.partitionData.length > limits.partitionsPerNodeMax)
+      throw new ConnectionEnd(
+        `A request may have ${limits.partitionsPerNodeMax} batches, got more`,
+      );
+    const name = topic.name === "" ? call.services.topicName(topic.topicId) : topic.name;
+    await call.budget.map(topic.partitionData, ({ index, records }) =>
+      judged.push(denied ?? judge({ name, index, records }, acknowledged, call)),
+    );
+  }
+  return judged;
+}
+
+/** Hands the broker a turn's worth of batches at a time, without waiting for the disk in between. */
+async function write(
+  judged: readonly (Append | Denied)[],
+  { transactionalId, acks, timeoutMs }: Request,
+  call: Call,
+): Promise<readonly Outcome[]> {
+  const version = call.version >= 12 ? 2 : 1;
+  const written = [];
+  for (const { appends, steps } of portionsOf(judged)) {
+    if (written.length >= portionsUnderWayMax) await written.at(-portionsUnderWayMax);
+    await call.budget.spend(steps);
+    written.push(
+      call.services.records.produce({
+        acks: acksOf.get(acks)!,
+        timeoutMs,
+        appends,
+        sender: call.connection,
+        transaction: transactionalId === null ? undefined : { transactionalId, version },
+      }),
+    );
+  }
+  call.handedOver();
+  const settled = written.length === 1 ? await written[0] : (await Promise.all(written)).flat();
+  let next = 0;
+  return judged.map((one) => ("batch" in one ? settled[next++] : one));
+}
+
+function portionsOf(judged: readonly (Append | Denied)[]) {
+  const portions: { readonly appends: Append[]; steps: number }[] = [];
+  for (const one of judged) {
+    if (!("batch" in one)) continue;
+    const { bytes } = one.batch;
+    const unpacking = (bytes[attributesAt] & 7) === 0 ? 0 : stepsPerCompressed;
+    const steps = stepsPerCall + unpacking + Math.floor(bytes.length / bytesPerStep);
+    const last = portions.at(-1);
+    if (last === undefined || last.steps + steps > stepsPerTurn)
+      portions.push({ appends: [one], steps });
+    else {
+      last.appends.push(one);
+      last.steps += steps;
+    }
+  }
+  return portions;
+}
 
 /** What all batches of a transaction hear; null: each is judged by itself. */
 function denial(transactionalId: string, acks: Acks | undefined, call: Call) {
@@ -131,7 +189,7 @@ function judge(
   },
   acks: Acks | undefined,
   call: Call,
-): Append | Extract<Outcome, { error: number }> {
+): Append | Denied {
   const { name, index: partition, records } = one;
   if (acks === undefined)
     return { error: errorCodes.invalidRequiredAcks, detail: "acks must be -1, 0 or 1" };
@@ -146,11 +204,12 @@ function judge(
   return { topic: name, partition, batch: call.sliceOf(records) };
 }
 
-function told(outcome: Outcome, call: Call) {
+function told(index: number, outcome: Outcome, call: Call) {
   if ("error" in outcome)
-    return { errorCode: outcome.error, baseOffset: -1, errorMessage: outcome.detail };
+    return { index, errorCode: outcome.error, baseOffset: -1, errorMessage: outcome.detail };
   if (!outcome.ok)
     return {
+      index,
       errorCode: produceErrorCode(writeRefusal(outcome, call, 11), call.version),
       baseOffset: -1,
       errorMessage: outcome.detail,
@@ -158,7 +217,7 @@ function told(outcome: Outcome, call: Call) {
       ...currentLeader(outcome),
     };
   const { baseOffset, logAppendTime: logAppendTimeMs, logStartOffset } = outcome;
-  return { errorCode: 0, baseOffset, logAppendTimeMs, logStartOffset };
+  return { index, errorCode: 0, baseOffset, logAppendTimeMs, logStartOffset };
 }
 
 /** What is wrong with single records (KIP-467). */

@@ -4,6 +4,8 @@ import type { FetchedPartition } from "../../broker/broker.ts";
 import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
 import { api, ConnectionEnd, type Call } from "../api.ts";
+import type { Budget } from "../budget.ts";
+import { readOrWait } from "../reading.ts";
 import type { WantedPartition } from "../fetch-sessions.ts";
 import { isolationOf, type Place, type Position, type RefusedAt } from "../records.ts";
 import type { Services } from "../services.ts";
@@ -100,12 +102,12 @@ export const fetch = api({
     ),
   },
   handle: async (request, call) => {
-    const { services } = call;
+    const { services, budget } = call;
     const asked = {
       sessionId: request.sessionId,
       sessionEpoch: request.sessionEpoch,
-      wanted: flat(request.topics, (one) => one),
-      forgotten: flat(request.forgottenTopicsData, (partition) => ({ partition })),
+      wanted: await wantedOf(request.topics, budget),
+      forgotten: await forgottenOf(request.forgottenTopicsData, budget),
     };
     const session = services.fetchSessions?.of(asked) ?? null;
     if (session !== null && "error" in session) return { errorCode: session.error, responses: [] };
@@ -113,15 +115,13 @@ export const fetch = api({
     const outcomes = await read(wanted, request, call);
     if ("ok" in outcomes) return { errorCode: errorCode(outcomes), responses: [] };
     const noAborts = isolationOf(request.isolationLevel) === "committed" ? [] : null;
+    const how = { version: call.version, noAborts };
     const topics = new Map<string, ToldTopic>();
-    wanted.forEach((one, at) => {
-      const partition = {
-        partitionIndex: one.partition,
-        ...told(outcomes[at], call.version, noAborts),
-      };
+    await budget.map(wanted, (one, at) => {
+      const partition = told(one.partition, outcomes[at], how);
       if (session?.tells(one, partition) === false) return;
       const { topic, topicId } = one;
-      const key = topic + topicId;
+      const key = topic || topicId;
       const known = topics.get(key) ?? { topic, topicId, partitions: [] };
       known.partitions.push(partition);
       topics.set(key, known);
@@ -137,7 +137,7 @@ export const fetch = api({
 interface ToldTopic {
   readonly topic: string;
   readonly topicId: string;
-  readonly partitions: ({ readonly partitionIndex: number } & ReturnType<typeof told>)[];
+  readonly partitions: ReturnType<typeof told>[];
 }
 
 /** The client shall read it there. */
@@ -150,21 +150,48 @@ interface SentAway {
 
 type Outcome = FetchedPartition | RefusedAt | SentAway | { readonly error: number };
 
-/** Partitions with their topic beside them. */
-function flat<P, T extends object>(
-  topics: readonly {
-    readonly topic: string;
-    readonly topicId: string;
-    readonly partitions: readonly P[];
-  }[],
-  shown: (partition: P) => T,
-) {
-  // A session would keep the name once for each partition.
-  if (topics.some(({ topic }) => topic.length > limits.topicNameCharsMax))
+interface OfTopic<P> {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partitions: readonly P[];
+}
+
+/** Of a partition that is named twice the last entry counts, as in Kafka. */
+async function wantedOf(
+  topics: readonly OfTopic<Omit<WantedPartition, "key" | "topic" | "topicId">>[],
+  budget: Budget,
+): Promise<readonly WantedPartition[]> {
+  const wanted = new Map<string, WantedPartition>();
+  for (const of of topics) {
+    const { topic, topicId } = of;
+    await budget.map(of.partitions, (one) => {
+      const { partition, fetchOffset, partitionMaxBytes, currentLeaderEpoch } = one;
+      const key = keyOf(of, partition);
+      wanted.set(key, {
+        key,
+        topic,
+        topicId,
+        partition,
+        fetchOffset,
+        partitionMaxBytes,
+        currentLeaderEpoch,
+      });
+    });
+  }
+  return [...wanted.values()];
+}
+
+async function forgottenOf(topics: readonly OfTopic<number>[], budget: Budget) {
+  const keys = new Set<string>();
+  for (const of of topics) await budget.map(of.partitions, (one) => keys.add(keyOf(of, one)));
+  return [...keys];
+}
+
+function keyOf({ topic, topicId }: OfTopic<unknown>, partition: number): string {
+  // A session keeps the name once for each partition.
+  if (topic.length > limits.topicNameCharsMax)
     throw new ConnectionEnd(`A topic's name may have ${limits.topicNameCharsMax} characters`);
-  return topics.flatMap(({ topic, topicId, partitions }) =>
-    partitions.map((one) => ({ ...shown(one), topic, topicId })),
-  );
+  return `${topic || topicId}/${partition}`;
 }
 
 /** What there is of each partition, in the order asked for; the refusal of all when the node cannot wait. */
@@ -181,28 +208,34 @@ async function read(
 ): Promise<readonly Outcome[] | Refusal> {
   const { services, signal } = call;
   const { rackId: region } = limit;
-  const judged = wanted.map((one): Position | SentAway | { readonly error: number } => {
-    const name = one.topic === "" ? services.topicName(one.topicId) : one.topic;
-    if (name === null) return { error: errorCodes.unknownTopicId };
-    if (!call.may("read", { type: "topic", name }))
-      return { error: errorCodes.topicAuthorizationFailed };
-    const away = region === "" ? null : sentAway(region, { ...one, topic: name }, services);
-    if (away !== null) return away;
-    return {
-      topic: name,
-      partition: one.partition,
-      offset: one.fetchOffset,
-      maxBytes: one.partitionMaxBytes,
-      leaderEpoch: one.currentLeaderEpoch,
-    };
-  });
+  let consistency: "local" | undefined;
+  const judged = await call.budget.map(
+    wanted,
+    (one): Position | SentAway | { readonly error: number } => {
+      const name = one.topic === "" ? services.topicName(one.topicId) : one.topic;
+      if (name === null) return { error: errorCodes.unknownTopicId };
+      if (!call.may("read", { type: "topic", name }))
+        return { error: errorCodes.topicAuthorizationFailed };
+      if (region !== "") {
+        const place = { topic: name, partition: one.partition };
+        const away = sentAway(region, place, services);
+        if (away !== null) return away;
+        if (services.closest?.serves(region, place) === true) consistency = "local";
+      }
+      return {
+        topic: name,
+        partition: one.partition,
+        offset: one.fetchOffset,
+        maxBytes: one.partitionMaxBytes,
+        leaderEpoch: one.currentLeaderEpoch,
+      };
+    },
+  );
   const positions = judged.filter((one) => "topic" in one);
   const maxWaitMs =
     positions.length < judged.length ? 0 : Math.min(limit.maxWaitMs, limits.waitMsMax);
-  const isFollower =
-    region !== "" && positions.some((one) => services.closest?.serves(region, one) === true);
   const asked = {
-    ...(isFollower ? { consistency: "local" as const } : {}),
+    consistency,
     positions,
     isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
@@ -225,40 +258,12 @@ function sentAway(region: string, place: Place, { closest, broker }: Services): 
   return "ok" in bounds ? null : { preferredReadReplica, ...bounds[0] };
 }
 
-/** What is there already may come from the disk, and many may ask for it at once: such reads share their room. What a wait
- *  brings is new, and lies in memory for all. */
-async function readOrWait(asked: Asked, { services, answerRoom }: Call) {
-  const room = answerRoom.take();
-  try {
-    const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
-    const there = await services.records.fetch({ ...asked, maxBytes, maxWaitMs: 0 });
-    if ("ok" in there || asked.maxWaitMs <= 0) return there;
-    const { partitions } = there;
-    const bytes = partitions.reduce((sum, one) => sum + (one.ok ? bytesOf(one) : 0), 0);
-    const isEnough = bytes >= Math.min(asked.minBytes, maxBytes);
-    if (isEnough || partitions.some(({ ok }) => !ok)) return there;
-    there.release();
-  } finally {
-    room.release();
-  }
-  const waiting = { ...asked, maxBytes: Math.min(asked.maxBytes, limits.messageBytesMax) };
-  const waited = await services.records.fetch(waiting);
-  if (!("ok" in waited) || waited.code !== "overloaded") return waited;
-  // Too many wait already. A consumer that is refused asks again at once: this one hears of new records a little later.
-  const pauseMs = Math.min(asked.maxWaitMs, crowdedWaitMs);
-  await new Promise<void>((resolve) => void services.world.setTimer(pauseMs, resolve));
-  return await services.records.fetch({ ...waiting, maxWaitMs: 0 });
-}
-
-const crowdedWaitMs = 500;
-
-type Asked = Parameters<Call["services"]["records"]["fetch"]>[0];
-
-const bytesOf = ({ batches }: FetchedPartition): number =>
-  batches.reduce((sum, { length }) => sum + length, 0);
-
-function told(outcome: Outcome, version: number, noAborts: readonly never[] | null) {
-  const none = { highWatermark: -1, abortedTransactions: [], records: [] };
+function told(
+  partitionIndex: number,
+  outcome: Outcome,
+  { version, noAborts }: { readonly version: number; readonly noAborts: readonly never[] | null },
+) {
+  const none = { partitionIndex, highWatermark: -1, abortedTransactions: [], records: [] };
   if ("error" in outcome) return { errorCode: outcome.error, ...none };
   if ("preferredReadReplica" in outcome) {
     const { preferredReadReplica, highWatermark, lastStableOffset, logStartOffset } = outcome;
@@ -276,6 +281,7 @@ function told(outcome: Outcome, version: number, noAborts: readonly never[] | nu
   }
   const { highWatermark, lastStableOffset, logStartOffset, batches: records } = outcome;
   return {
+    partitionIndex,
     errorCode: 0,
     highWatermark,
     lastStableOffset,

@@ -38,12 +38,12 @@ export const listOffsets = api({
     }),
   },
   handle: async ({ topics, isolationLevel }, call) => ({
-    topics: await call.each(topics, async ({ name, partitions }) => {
+    topics: await call.budget.each(topics, async ({ name, partitions }) => {
       const isolation = isolationOf(isolationLevel);
       const mayRead = call.may("describe", { type: "topic", name });
       return {
         name,
-        partitions: await call.each(partitions, async ({ partitionIndex, timestamp }) => {
+        partitions: await call.budget.each(partitions, async ({ partitionIndex, timestamp }) => {
           if (!mayRead) return { partitionIndex, errorCode: errorCodes.topicAuthorizationFailed };
           const { records } = call.services;
           const of = { topic: name, partition: partitionIndex };

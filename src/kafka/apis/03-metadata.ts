@@ -8,6 +8,9 @@ import { distinct } from "../request-lists.ts";
 import { describeTopic } from "../topic-metadata.ts";
 import { array, bool, int16, int32, list, string, uuid } from "../../schema/field.ts";
 
+/** Topics that one request makes. The others are unknown so far, as all new ones are at Kafka: clients ask again. */
+const creationsMax = 100;
+
 export const metadata = api({
   key: 3,
   name: "Metadata",
@@ -54,9 +57,14 @@ export const metadata = api({
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
     const asked = isAll
       ? call.services.topicNames().map((name) => ({ name, topicId: noUuid }))
-      : distinct(topics, ({ name, topicId }) => (topicId === noUuid ? name : topicId));
+      : await distinct(
+          topics,
+          ({ name, topicId }) => (topicId === noUuid ? name : topicId),
+          call.budget,
+        );
     const { clusterId } = broker.status();
-    const mayCreate = allowAutoTopicCreation && !isAll;
+    let creations = allowAutoTopicCreation && !isAll ? creationsMax : 0;
+    const mayCreate = (): boolean => creations-- > 0;
     const how = { mayCreate, tellsRights: includeTopicAuthorizedOperations, call };
     return {
       brokers: addresses.all(call.reachedAt),
@@ -66,7 +74,7 @@ export const metadata = api({
       }),
       // Any node passes administration on to who decides.
       controllerId: addresses.nodeId,
-      topics: await call.each(asked, (topic) => describeTopic(topic, how)),
+      topics: await call.budget.each(asked, (topic) => describeTopic(topic, how)),
     };
   },
 });

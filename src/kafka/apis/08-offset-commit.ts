@@ -1,10 +1,9 @@
 // How far a group has read.
 
 import type { AnswerOf, RequestOf } from "../../broker/groups.ts";
-import { codes } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
-import { topicOf } from "../group-requests.ts";
+import { partitionOutcome, topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
 
 const asked = {
@@ -66,27 +65,27 @@ export async function answerCommit(
   commit: (allowed: Commit) => Promise<AnswerOf<"commitOffsets">>,
 ) {
   const { groupId, memberId, groupInstanceId: instanceId, topics } = request;
-  if (!call.may("read", { type: "group", name: groupId }))
-    return { topics: topics.map((one) => refused(one, errorCodes.groupAuthorizationFailed)) };
-  const found = topics.map((one) => ({ one, of: topicOf(one, call) }));
-  const answer = await commit({
-    groupId,
-    memberId,
-    generation: request.generationIdOrMemberEpoch,
-    instanceId,
-    topics: found.flatMap(({ one, of }) => ("errorCode" in of ? [] : [{ ...of, ...offsets(one) }])),
+  const { budget } = call;
+  const mayCommit = call.may("read", { type: "group", name: groupId });
+  const found = await budget.each(topics, async (one) => {
+    const of = mayCommit ? topicOf(one, call) : { errorCode: errorCodes.groupAuthorizationFailed };
+    if ("errorCode" in of) return of;
+    if (one.partitions.length === 0) return { errorCode: 0 };
+    return { ...of, partitions: await budget.map(one.partitions, offsetOf) };
   });
-  const outcomes = answer.ok ? [...answer.topics] : [];
+  const who = { groupId, memberId, generation: request.generationIdOrMemberEpoch, instanceId };
+  const answer = mayCommit
+    ? await commit({ ...who, topics: found.filter((one) => "partitions" in one) })
+    : { ok: true as const, topics: [] };
+  let [at, next] = [0, 0];
   return {
-    topics: found.map(({ one, of }) => {
-      if ("errorCode" in of) return refused(one, of.errorCode);
-      if (!answer.ok) return refused(one, groupErrorCode(answer));
-      const partitions = outcomes.shift()?.partitions ?? [];
+    topics: await budget.each(topics, async (one) => {
+      const of = found[at++];
+      if ("errorCode" in of) return await refused(one, of.errorCode, call);
+      if (!answer.ok) return await refused(one, groupErrorCode(answer), call);
       return {
         ...one,
-        partitions: partitions.map(({ partition: partitionIndex, code }) => {
-          return { partitionIndex, errorCode: code === null ? 0 : codes[code].kafka };
-        }),
+        partitions: await budget.map(answer.topics[next++].partitions, partitionOutcome),
       };
     }),
   };
@@ -94,21 +93,19 @@ export async function answerCommit(
 
 type Asked = Read<typeof asked>;
 
-function offsets({ partitions }: Asked) {
+function offsetOf(one: Asked["partitions"][number]) {
   return {
-    partitions: partitions.map((one) => ({
-      partition: one.partitionIndex,
-      offset: one.committedOffset,
-      leaderEpoch: one.committedLeaderEpoch,
-      metadata: one.committedMetadata ?? "",
-    })),
+    partition: one.partitionIndex,
+    offset: one.committedOffset,
+    leaderEpoch: one.committedLeaderEpoch,
+    metadata: one.committedMetadata ?? "",
   };
 }
 
-function refused({ name, topicId, partitions }: Asked, errorCode: number) {
-  return {
-    name,
-    topicId,
-    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
-  };
+async function refused(one: Asked, errorCode: number, { budget }: Call) {
+  const partitions = await budget.map(one.partitions, ({ partitionIndex }) => ({
+    partitionIndex,
+    errorCode,
+  }));
+  return { ...one, partitions };
 }

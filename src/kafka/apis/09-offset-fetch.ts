@@ -70,19 +70,23 @@ export const offsetFetch = api({
   handle: async ({ groupId, topics, groups, requireStable }, call) => {
     if (call.version >= 8)
       return {
-        groups: await call.each(
-          distinct(groups, (one) => one.groupId),
+        groups: await call.budget.each(
+          await distinct(groups, (one) => one.groupId, call.budget),
           (one) => offsetsOf({ ...one, requireStable }, call),
         ),
       };
-    const wanted = topics?.map((one) => ({ ...one, topicId: noUuid })) ?? null;
+    const wanted =
+      topics && (await call.budget.map(topics, (one) => ({ ...one, topicId: noUuid })));
     const found = await offsetsOf(
       { groupId, memberId: null, memberEpoch: -1, topics: wanted, requireStable },
       call,
     );
     // Version 1 has no other place for an error of the whole group.
     const isOld = call.version < 2 && found.errorCode !== 0;
-    return isOld ? { topics: refused(wanted ?? [], found.errorCode) } : found;
+    if (!isOld) return found;
+    return {
+      topics: await call.budget.each(wanted ?? [], (one) => refused(one, found.errorCode, call)),
+    };
   },
 });
 
@@ -94,37 +98,33 @@ async function offsetsOf(wanted: WantedGroup, call: Call) {
   const none = { groupId, topics: [] };
   if (!call.may("describe", { type: "group", name: groupId }))
     return { ...none, errorCode: errorCodes.groupAuthorizationFailed };
-  const found =
-    topics && distinctPartitions(topics).map((one) => ({ one, of: topicOf(one, call) }));
+  const { budget } = call;
+  const named = await distinctPartitions(topics ?? [], budget);
+  const found = await budget.map(named, (one) => {
+    const of = one.partitionIndexes.length === 0 ? { errorCode: 0 } : topicOf(one, call);
+    return "errorCode" in of ? of : { ...of, partitions: one.partitionIndexes };
+  });
   const answer = await call.services.groups.ask({
     kind: "fetchOffsets",
     groupId,
     memberId,
     memberEpoch,
-    topics:
-      found?.flatMap(({ one, of }) =>
-        "errorCode" in of ? [] : [{ ...of, partitions: one.partitionIndexes }],
-      ) ?? null,
+    topics: topics && found.filter((one) => "partitions" in one),
   });
   if (!answer.ok) return { ...none, errorCode: groupErrorCode(answer) };
   const mayRead = ({ topic }: { readonly topic: string }): boolean =>
     call.may("read", { type: "topic", name: topic });
-  if (found === null)
-    return {
-      groupId,
-      topics: answer.topics.filter(mayRead).map((one) => told(one, wanted)),
-      errorCode: 0,
-    };
-  const answers = answer.topics.map((one) => told(one, wanted));
-  return {
-    groupId,
-    topics: found.flatMap(({ one, of }) => {
-      if ("errorCode" in of) return refused([one], of.errorCode);
-      const next = answers.shift();
-      return next === undefined ? [] : [{ ...next, name: one.name, topicId: one.topicId }];
-    }),
-    errorCode: 0,
-  };
+  let [at, next] = [0, 0];
+  const all =
+    topics === null
+      ? budget.each(answer.topics.filter(mayRead), (one) => told(one, wanted, call))
+      : budget.each(named, (one) => {
+          const of = found[at++];
+          if ("errorCode" in of) return refused(one, of.errorCode, call);
+          const { partitions } = answer.topics[next++];
+          return told({ topic: one.name, topicId: one.topicId, partitions }, wanted, call);
+        });
+  return { groupId, topics: await all, errorCode: 0 };
 }
 
 const unstable = {
@@ -134,14 +134,15 @@ const unstable = {
   errorCode: errorCodes.unstableOffsetCommit,
 };
 
-function told(
+async function told(
   { topic: name, topicId, partitions }: OfTopic<FetchedOffset>,
   { requireStable }: WantedGroup,
+  { budget }: Call,
 ) {
   return {
     name,
     topicId,
-    partitions: partitions.map((one) => ({
+    partitions: await budget.map(partitions, (one) => ({
       partitionIndex: one.partition,
       committedOffset: one.offset,
       committedLeaderEpoch: one.leaderEpoch,
@@ -152,12 +153,13 @@ function told(
   };
 }
 
-function refused(topics: readonly WantedTopic[], errorCode: number) {
-  return topics.map(({ name, topicId, partitionIndexes }) => ({
-    name,
-    topicId,
-    partitions: partitionIndexes.map((partitionIndex) => {
-      return { partitionIndex, committedOffset: -1, metadata: "", errorCode };
-    }),
-  }));
+async function refused(
+  { name, topicId, partitionIndexes }: WantedTopic,
+  errorCode: number,
+  { budget }: Call,
+) {
+  const partitions = await budget.map(partitionIndexes, (partitionIndex) => {
+    return { partitionIndex, committedOffset: -1, metadata: "", errorCode };
+  });
+  return { name, topicId, partitions };
 }

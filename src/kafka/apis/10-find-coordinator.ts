@@ -37,7 +37,7 @@ export const findCoordinator = api({
   handle: async ({ key, keyType, coordinatorKeys }, call) => {
     if (call.version < 4) return find(key, keyType, call);
     return {
-      coordinators: await call.each(coordinatorKeys, (one) => find(one, keyType, call)),
+      coordinators: await call.budget.each(coordinatorKeys, (one) => find(one, keyType, call)),
     };
   },
 });

@@ -1,6 +1,7 @@
 // A member joins a classic group, and waits until all have.
 
 import { api } from "../api.ts";
+import { shortList } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { clientOf, newMemberId } from "../group-requests.ts";
 import { array, bool, bytes, int16, int32, string } from "../../schema/field.ts";
@@ -17,7 +18,7 @@ export const joinGroup = api({
     memberId: string(),
     groupInstanceId: string({ from: 5, nullable: 5, default: null }),
     protocolType: string(),
-    protocols: array({ name: string(), metadata: bytes() }),
+    protocols: array({ name: string(), metadata: bytes() }, shortList),
     reason: string({ from: 8, nullable: 8, default: null }),
   },
   response: {

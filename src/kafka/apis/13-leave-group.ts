@@ -2,6 +2,7 @@
 
 import { codes } from "../../errors.ts";
 import { api } from "../api.ts";
+import { longList } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, string } from "../../schema/field.ts";
 
@@ -19,7 +20,7 @@ export const leaveGroup = api({
         groupInstanceId: string({ nullable: 3, default: null }),
         reason: string({ from: 5, nullable: 5, default: null }),
       },
-      { from: 3 },
+      { from: 3, ...longList },
     ),
   },
   response: {
@@ -42,14 +43,20 @@ export const leaveGroup = api({
     const answer = await call.services.groups.ask({
       kind: "leaveGroup",
       groupId,
-      members: leaving.map(({ groupInstanceId: instanceId, ...one }) => ({ ...one, instanceId })),
+      members: await call.budget.map(leaving, ({ groupInstanceId: instanceId, ...one }) => ({
+        ...one,
+        instanceId,
+      })),
     });
     if (!answer.ok) return { errorCode: groupErrorCode(answer) };
-    const outcomes = answer.members.map(({ code, instanceId: groupInstanceId, ...one }) => ({
-      memberId: one.memberId,
-      groupInstanceId,
-      errorCode: code === null ? 0 : codes[code].kafka,
-    }));
+    const outcomes = await call.budget.map(
+      answer.members,
+      ({ code, instanceId: groupInstanceId, ...one }) => ({
+        memberId: one.memberId,
+        groupInstanceId,
+        errorCode: code === null ? 0 : codes[code].kafka,
+      }),
+    );
     return { errorCode: call.version < 3 ? outcomes[0].errorCode : 0, members: outcomes };
   },
 });

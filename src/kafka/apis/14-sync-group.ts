@@ -39,7 +39,10 @@ export const syncGroup = api({
       protocolType: request.protocolType,
       protocol: request.protocolName,
       // The group keeps it, the request's memory is given back.
-      assignments: assignments.map((one) => ({ ...one, assignment: one.assignment.slice() })),
+      assignments: await call.budget.map(assignments, (one) => ({
+        ...one,
+        assignment: one.assignment.slice(),
+      })),
     });
     if (!answer.ok) return { ...none, errorCode: groupErrorCode(answer) };
     const { protocolType, protocol: protocolName, assignment } = answer;

@@ -1,6 +1,7 @@
 // Classic groups and who is in them. One that is not there is "Dead"; so is a consumer group, which has an API of its own.
 
 import { api, type Call } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { authorizedOperations } from "../authorized-operations.ts";
 import { codes } from "../../errors.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
@@ -33,7 +34,7 @@ export const describeGroups = api({
     }),
   },
   handle: async ({ groups, includeAuthorizedOperations }, call) => ({
-    groups: await call.each([...new Set(groups)], async (name) => ({
+    groups: await call.budget.each(await distinct(groups, String, call.budget), async (name) => ({
       ...(await described(name, call)),
       ...(includeAuthorizedOperations && {
         authorizedOperations: authorizedOperations({ type: "group", name }, call),

@@ -1,6 +1,7 @@
 // The groups that a node coordinates; clients ask every node.
 
 import { api } from "../api.ts";
+import { shortList } from "../request-lists.ts";
 import { groupErrorCode } from "../errors.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
 
@@ -10,8 +11,8 @@ export const listGroups = api({
   versions: [0, 5],
   flexible: 3,
   request: {
-    statesFilter: list(string(), { from: 4 }),
-    typesFilter: list(string(), { from: 5 }),
+    statesFilter: list(string(), { from: 4, ...shortList }),
+    typesFilter: list(string(), { from: 5, ...shortList }),
   },
   response: {
     throttleTimeMs: int32({ from: 1, default: 0 }),

@@ -5,6 +5,7 @@ import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
+import { longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
 
 export const createTopics = api({
@@ -13,13 +14,19 @@ export const createTopics = api({
   versions: [2, 7],
   flexible: 5,
   request: {
-    topics: array({
-      name: string(),
-      numPartitions: int32(),
-      replicationFactor: int16(),
-      assignments: array({ partitionIndex: int32(), brokerIds: list(int32()) }),
-      configs: array({ name: string(), value: string({ nullable: 0 }) }),
-    }),
+    topics: array(
+      {
+        name: string(),
+        numPartitions: int32(),
+        replicationFactor: int16(),
+        assignments: array(
+          { partitionIndex: int32(), brokerIds: list(int32(), shortList) },
+          longList,
+        ),
+        configs: array({ name: string(), value: string({ nullable: 0 }) }, shortList),
+      },
+      longList,
+    ),
     timeoutMs: int32({ default: 60000 }),
     validateOnly: bool({ default: false }),
   },
@@ -48,28 +55,32 @@ export const createTopics = api({
   handle: async ({ topics, validateOnly }, call) => {
     const mayCreate = call.may("create", theCluster);
     const counts = new Map<string, number>();
-    for (const { name } of topics) counts.set(name, (counts.get(name) ?? 0) + 1);
+    await call.budget.map(topics, ({ name }) => counts.set(name, (counts.get(name) ?? 0) + 1));
     return {
-      topics: await call.each(topics, async (wish) => {
-        const { name } = wish;
-        const none = { name, topicId: noUuid, configs: [] };
-        if (!mayCreate) return { ...none, errorCode: errorCodes.clusterAuthorizationFailed };
-        if ((counts.get(name) ?? 0) > 1)
-          return {
-            ...none,
-            errorCode: errorCodes.invalidRequest,
-            errorMessage: `Topic ${name} is asked for twice`,
-          };
-        const asked = newTopic(wish);
-        if ("error" in asked)
-          return { ...none, errorCode: asked.error, errorMessage: asked.detail };
-        const made = await call.services.broker.topics.create(asked, { validateOnly });
-        if ("ok" in made)
-          return { ...none, errorCode: controllerErrorCode(made), errorMessage: made.detail };
-        const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
-        const told = configs.map(describedConfig);
-        return { name, topicId, errorCode: 0, numPartitions, replicationFactor, configs: told };
-      }),
+      topics: await call.budget.each(
+        topics,
+        async (wish) => {
+          const { name } = wish;
+          const none = { name, topicId: noUuid, configs: [] };
+          if (!mayCreate) return { ...none, errorCode: errorCodes.clusterAuthorizationFailed };
+          if ((counts.get(name) ?? 0) > 1)
+            return {
+              ...none,
+              errorCode: errorCodes.invalidRequest,
+              errorMessage: `Topic ${name} is asked for twice`,
+            };
+          const asked = newTopic(wish);
+          if ("error" in asked)
+            return { ...none, errorCode: asked.error, errorMessage: asked.detail };
+          const made = await call.services.broker.topics.create(asked, { validateOnly });
+          if ("ok" in made)
+            return { ...none, errorCode: controllerErrorCode(made), errorMessage: made.detail };
+          const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
+          const told = configs.map(describedConfig);
+          return { name, topicId, errorCode: 0, numPartitions, replicationFactor, configs: told };
+        },
+        stepsOf,
+      ),
     };
   },
 });
@@ -84,6 +95,10 @@ interface Wish {
   }[];
   readonly configs: readonly { readonly name: string; readonly value: string | null }[];
 }
+
+/** Each partition is placed, and some thirty configs are described. */
+const stepsOf = ({ numPartitions, assignments, configs }: Wish): number =>
+  Math.max(numPartitions, assignments.length) + configs.length + 30;
 
 /** -1 asks for the default. */
 function newTopic(wish: Wish): NewTopic | { readonly error: number; readonly detail: string } {

@@ -24,9 +24,12 @@ export const deleteTopics = api({
     }),
   },
   handle: async ({ topics, topicNames }, call) => {
-    const asked = [...topics, ...topicNames.map((name) => ({ name, topicId: noUuid }))];
+    const asked =
+      topicNames.length === 0
+        ? topics
+        : await call.budget.map(topicNames, (name) => ({ name, topicId: noUuid }));
     return {
-      responses: await call.each(asked, async ({ name: given, topicId }) => {
+      responses: await call.budget.each(asked, async ({ name: given, topicId }) => {
         const name = given ?? call.services.topicName(topicId);
         if (name === null)
           return {

@@ -24,11 +24,11 @@ export const deleteRecords = api({
     }),
   },
   handle: async ({ topics }, call) => ({
-    topics: await call.each(topics, async ({ name, partitions }) => {
+    topics: await call.budget.each(topics, async ({ name, partitions }) => {
       const mayDelete = call.may("delete", { type: "topic", name });
       return {
         name,
-        partitions: await call.each(partitions, async ({ partitionIndex, offset }) => {
+        partitions: await call.budget.each(partitions, async ({ partitionIndex, offset }) => {
           const none = { partitionIndex, lowWatermark: -1 };
           if (!mayDelete) return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
           const moved = await call.services.broker.records.deleteRecords(

@@ -36,11 +36,11 @@ export const offsetForLeaderEpoch = api({
     }),
   },
   handle: async ({ topics }, call) => ({
-    topics: await call.each(topics, async ({ topic, partitions }) => {
+    topics: await call.budget.each(topics, async ({ topic, partitions }) => {
       const mayRead = call.may("describe", { type: "topic", name: topic });
       return {
         topic,
-        partitions: await call.each(partitions, async ({ partition, leaderEpoch }) => {
+        partitions: await call.budget.each(partitions, async ({ partition, leaderEpoch }) => {
           if (!mayRead) return { partition, errorCode: errorCodes.topicAuthorizationFailed };
           const wanted = [{ topic, partition, at: "latest" as const }];
           const [found] = await call.services.records.listOffsets(wanted);

@@ -2,6 +2,7 @@
 // them for its brokers, but some clients choose them.
 
 import { api, type Call } from "../api.ts";
+import type { Place } from "../records.ts";
 import { errorCodes } from "../errors.ts";
 import { refuseWriter, transactionErrorCode } from "../transaction-requests.ts";
 import { array, bool, int16, int32, int64, list, string, type Read } from "../../schema/field.ts";
@@ -43,7 +44,7 @@ export const addPartitionsToTxn = api({
   handle: async (request, call) => {
     if (call.version >= 4)
       return {
-        resultsByTransaction: await call.each(request.transactions, (one) => add(one, call)),
+        resultsByTransaction: await call.budget.each(request.transactions, (one) => add(one, call)),
       };
     const only = {
       transactionalId: request.v3AndBelowTransactionalId,
@@ -59,30 +60,33 @@ export const addPartitionsToTxn = api({
 /** All partitions, or none. */
 async function add({ topics, ...who }: Read<typeof transaction>, call: Call) {
   const { broker, where } = call.services;
-  const told = (codeOf: (name: string, partition: number) => number) => ({
+  const { budget } = call;
+  const told = async (codeOf: (name: string, partition: number) => number) => ({
     transactionalId: who.transactionalId,
-    topicResults: topics.map(({ name, partitions }) => ({
+    topicResults: await budget.each(topics, async ({ name, partitions }) => ({
       name,
-      resultsByPartition: partitions.map((at) => ({
+      resultsByPartition: await budget.map(partitions, (at) => ({
         partitionIndex: at,
         partitionErrorCode: codeOf(name, at),
       })),
     })),
   });
   const refusal = refuseWriter(call, who.transactionalId);
-  const partitions = topics.flatMap((one) =>
-    one.partitions.map((partition) => ({ topic: one.name, partition })),
-  );
-  if (
-    refusal === null &&
-    partitions.some((one) => faultOf(one.topic, one.partition, call) !== null)
-  )
-    return told(
+  const places = new Map<string, Place>();
+  let faults = 0;
+  for (const { name, partitions } of topics)
+    await budget.map(partitions, (partition) => {
+      if (faultOf(name, partition, call) !== null) faults += 1;
+      else places.set(`${name}/${partition}`, { topic: name, partition });
+    });
+  if (refusal === null && faults > 0)
+    return await told(
       (name, partition) => faultOf(name, partition, call) ?? errorCodes.operationNotAttempted,
     );
+  const partitions = [...places.values()];
   const added =
     refusal ?? (await broker.transactions.addPartitions({ ...who, version: 1, partitions }, where));
-  return told(() => transactionErrorCode(added, call, 2));
+  return await told(() => transactionErrorCode(added, call, 2));
 }
 
 function faultOf(name: string, partition: number, call: Call): number | null {

@@ -2,6 +2,7 @@
 
 import { theCluster } from "../../authorize.ts";
 import { api, type Call } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import type { Place } from "../records.ts";
 import {
@@ -41,14 +42,17 @@ export const writeTxnMarkers = api({
     }),
   },
   handle: async ({ markers }, call) => ({
-    markers: await call.each(markers, async (one) => ({
+    markers: await call.budget.each(markers, async (one) => ({
       producerId: one.producerId,
-      topics: await call.each(one.topics, async ({ name, partitionIndexes }) => ({
+      topics: await call.budget.each(one.topics, async ({ name, partitionIndexes }) => ({
         name,
-        partitions: await call.each([...new Set(partitionIndexes)], async (partition) => ({
-          partitionIndex: partition,
-          errorCode: await write({ topic: name, partition }, one, call),
-        })),
+        partitions: await call.budget.each(
+          await distinct(partitionIndexes, Number, call.budget),
+          async (partition) => ({
+            partitionIndex: partition,
+            errorCode: await write({ topic: name, partition }, one, call),
+          }),
+        ),
       })),
     })),
   }),

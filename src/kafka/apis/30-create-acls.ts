@@ -24,8 +24,8 @@ export const createAcls = api({
     throttleTimeMs: int32({ default: 0 }),
     results: array({ errorCode: int16(), errorMessage: string({ nullable: 0, default: null }) }),
   },
-  handle: ({ creations }) => ({
-    results: creations.map(() => ({
+  handle: async ({ creations }, { budget }) => ({
+    results: await budget.map(creations, () => ({
       errorCode: errorCodes.securityDisabled,
       errorMessage: "No authorizer is configured",
     })),

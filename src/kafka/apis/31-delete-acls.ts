@@ -38,8 +38,8 @@ export const deleteAcls = api({
       }),
     }),
   },
-  handle: ({ filters }) => ({
-    filterResults: filters.map(() => ({
+  handle: async ({ filters }, { budget }) => ({
+    filterResults: await budget.map(filters, () => ({
       errorCode: errorCodes.securityDisabled,
       errorMessage: "No authorizer is configured",
       matchingAcls: [],

@@ -4,7 +4,7 @@ import { theCluster } from "../../authorize.ts";
 import { brokerConfigs } from "../broker-configs.ts";
 import { describedConfig, resourceType, type DescribedConfig } from "../configs.ts";
 import type { Call } from "../api.ts";
-import { distinct } from "../request-lists.ts";
+import { distinct, shortList } from "../request-lists.ts";
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { groupConfigs } from "../group-configs.ts";
@@ -19,7 +19,7 @@ export const describeConfigs = api({
     resources: array({
       resourceType: int8(),
       resourceName: string(),
-      configurationKeys: list(string(), { nullable: 0 }),
+      configurationKeys: list(string(), { nullable: 0, ...shortList }),
     }),
     includeSynonyms: bool({ default: false }),
     includeDocumentation: bool({ from: 3, default: false }),
@@ -44,8 +44,8 @@ export const describeConfigs = api({
     }),
   },
   handle: async ({ resources }, call) => ({
-    results: await call.each(
-      distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`),
+    results: await call.budget.each(
+      await distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`, call.budget),
       async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
         const found = await (type === resourceType.group
           ? groupConfigs(name, call)
@@ -53,12 +53,12 @@ export const describeConfigs = api({
         const resource = { resourceType: type, resourceName: name };
         if ("error" in found)
           return { ...resource, errorCode: found.error, errorMessage: found.detail, configs: [] };
-        const configs =
-          keys === null || keys.length === 0
-            ? found
-            : found.filter((config) => keys.includes(config.name));
+        const named = new Set(keys);
+        const configs = named.size === 0 ? found : found.filter((one) => named.has(one.name));
         return { ...resource, errorCode: 0, configs };
       },
+      // A topic has some thirty configs.
+      ({ configurationKeys }) => 30 + (configurationKeys?.length ?? 0),
     ),
   }),
 });

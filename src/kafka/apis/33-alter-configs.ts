@@ -2,6 +2,7 @@
 
 import { alterTopicConfigs } from "../configs.ts";
 import { api } from "../api.ts";
+import { shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
 
 export const alterConfigs = api({
@@ -13,7 +14,7 @@ export const alterConfigs = api({
     resources: array({
       resourceType: int8(),
       resourceName: string(),
-      configs: array({ name: string(), value: string({ nullable: 0 }) }),
+      configs: array({ name: string(), value: string({ nullable: 0 }) }, shortList),
     }),
     validateOnly: bool(),
   },
@@ -27,18 +28,22 @@ export const alterConfigs = api({
     }),
   },
   handle: async ({ resources, validateOnly }, call) => ({
-    responses: await call.each(resources, async ({ resourceType, resourceName, configs }) => {
-      const before = call.services.broker.topics.describe(resourceName);
-      const own = "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
-      const changes = {
-        ...Object.fromEntries(own.map(({ name }) => [name, null])),
-        ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
-      };
-      const resource = { resourceType, resourceName };
-      return {
-        ...resource,
-        ...(await alterTopicConfigs(resource, changes, { validateOnly, call })),
-      };
-    }),
+    responses: await call.budget.each(
+      resources,
+      async ({ resourceType, resourceName, configs }) => {
+        const before = call.services.broker.topics.describe(resourceName);
+        const own = "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
+        const changes = {
+          ...Object.fromEntries(own.map(({ name }) => [name, null])),
+          ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
+        };
+        const resource = { resourceType, resourceName };
+        return {
+          ...resource,
+          ...(await alterTopicConfigs(resource, changes, { validateOnly, call })),
+        };
+      },
+      ({ configs }) => configs.length,
+    ),
   }),
 });

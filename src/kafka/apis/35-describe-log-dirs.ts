@@ -4,7 +4,7 @@ import { theCluster } from "../../authorize.ts";
 import { errorCodes } from "../errors.ts";
 import type { Services } from "../services.ts";
 import { api } from "../api.ts";
-import { distinct } from "../request-lists.ts";
+import { distinct, longList } from "../request-lists.ts";
 import { array, bool, int16, int32, int64, list, string } from "../../schema/field.ts";
 
 export const describeLogDirs = api({
@@ -12,7 +12,9 @@ export const describeLogDirs = api({
   name: "DescribeLogDirs",
   versions: [1, 5],
   flexible: 2,
-  request: { topics: array({ topic: string(), partitions: list(int32()) }, { nullable: 0 }) },
+  request: {
+    topics: array({ topic: string(), partitions: list(int32(), longList) }, { nullable: 0 }),
+  },
   response: {
     throttleTimeMs: int32({ default: 0 }),
     errorCode: int16({ from: 3 }),
@@ -39,8 +41,8 @@ export const describeLogDirs = api({
     const asked =
       topics === null
         ? services.topicNames().map((topic) => ({ topic, partitions: null }))
-        : distinct(topics, ({ topic }) => topic);
-    const told = await call.each(asked, (one: Asked) => sizesOf(one, services));
+        : await distinct(topics, ({ topic }) => topic, call.budget);
+    const told = await call.budget.each(asked, (one: Asked) => sizesOf(one, services));
     const shown = told.filter(({ partitions }) => partitions.length > 0);
     return { errorCode: 0, results: [{ errorCode: 0, logDir: services.logDir, topics: shown }] };
   },

@@ -2,6 +2,7 @@
 
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
+import { longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 
 export const createPartitions = api({
@@ -13,7 +14,7 @@ export const createPartitions = api({
     topics: array({
       name: string(),
       count: int32(),
-      assignments: array({ brokerIds: list(int32()) }, { nullable: 0 }),
+      assignments: array({ brokerIds: list(int32(), shortList) }, { nullable: 0, ...longList }),
     }),
     timeoutMs: int32(),
     validateOnly: bool(),
@@ -27,17 +28,21 @@ export const createPartitions = api({
     }),
   },
   handle: async ({ topics, validateOnly }, call) => ({
-    results: await call.each(topics, async ({ name, count, assignments }) => {
-      if (!call.may("alter", { type: "topic", name }))
-        return { name, errorCode: errorCodes.topicAuthorizationFailed };
-      const raised = await call.services.broker.topics.addPartitions(name, count, {
-        validateOnly,
-        ...(assignments === null
-          ? {}
-          : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
-      });
-      if (!("ok" in raised)) return { name, errorCode: 0 };
-      return { name, errorCode: controllerErrorCode(raised), errorMessage: raised.detail };
-    }),
+    results: await call.budget.each(
+      topics,
+      async ({ name, count, assignments }) => {
+        if (!call.may("alter", { type: "topic", name }))
+          return { name, errorCode: errorCodes.topicAuthorizationFailed };
+        const raised = await call.services.broker.topics.addPartitions(name, count, {
+          validateOnly,
+          ...(assignments === null
+            ? {}
+            : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
+        });
+        if (!("ok" in raised)) return { name, errorCode: 0 };
+        return { name, errorCode: controllerErrorCode(raised), errorMessage: raised.detail };
+      },
+      ({ count }) => count,
+    ),
   }),
 });

@@ -19,7 +19,7 @@ export const deleteGroups = api({
     }),
   },
   handle: async ({ groupsNames }, call) => ({
-    results: await call.each(groupsNames, async (groupId) => {
+    results: await call.budget.each(groupsNames, async (groupId) => {
       if (!call.may("delete", { type: "group", name: groupId }))
         return { groupId, errorCode: errorCodes.groupAuthorizationFailed };
       const gone = await call.services.groups.ask({ kind: "deleteGroup", groupId });

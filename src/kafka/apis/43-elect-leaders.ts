@@ -36,12 +36,12 @@ export const electLeaders = api({
       readonly topic: string;
       readonly partitions: readonly number[] | null;
     }[] = topicPartitions ?? services.topicNames().map((topic) => ({ topic, partitions: null }));
-    const replicaElectionResults = await call.each(
-      distinct(asked, ({ topic }) => topic),
+    const replicaElectionResults = await call.budget.each(
+      await distinct(asked, ({ topic }) => topic, call.budget),
       async ({ topic, partitions }) => {
         const known = services.leaders(topic);
         const wanted = partitions ?? known.map(({ partition }) => partition);
-        const partitionResult = await call.each(wanted, async (partitionId) => ({
+        const partitionResult = await call.budget.each(wanted, async (partitionId) => ({
           partitionId,
           ...(await elect({ topic, known: known[partitionId] }, electionType, services)),
         }));

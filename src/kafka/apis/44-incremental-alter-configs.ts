@@ -3,6 +3,7 @@
 import { alterTopicConfigs, changesOf, resourceType as types } from "../configs.ts";
 import { alterGroupConfigs } from "../group-configs.ts";
 import { api } from "../api.ts";
+import { shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, string } from "../../schema/field.ts";
 
 export const incrementalAlterConfigs = api({
@@ -14,7 +15,10 @@ export const incrementalAlterConfigs = api({
     resources: array({
       resourceType: int8(),
       resourceName: string(),
-      configs: array({ name: string(), configOperation: int8(), value: string({ nullable: 0 }) }),
+      configs: array(
+        { name: string(), configOperation: int8(), value: string({ nullable: 0 }) },
+        shortList,
+      ),
     }),
     validateOnly: bool(),
   },
@@ -28,18 +32,22 @@ export const incrementalAlterConfigs = api({
     }),
   },
   handle: async ({ resources, validateOnly }, call) => ({
-    responses: await call.each(resources, async ({ resourceType, resourceName, configs }) => {
-      const resource = { resourceType, resourceName };
-      if (resourceType === types.group) {
-        const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
-        return { ...resource, ...outcome };
-      }
-      const changes = changesOf(configs, call.services.broker.topics.describe(resourceName));
-      if ("errorCode" in changes) return { ...resource, ...changes };
-      return {
-        ...resource,
-        ...(await alterTopicConfigs(resource, changes.changes, { validateOnly, call })),
-      };
-    }),
+    responses: await call.budget.each(
+      resources,
+      async ({ resourceType, resourceName, configs }) => {
+        const resource = { resourceType, resourceName };
+        if (resourceType === types.group) {
+          const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
+          return { ...resource, ...outcome };
+        }
+        const changes = changesOf(configs, call.services.broker.topics.describe(resourceName));
+        if ("errorCode" in changes) return { ...resource, ...changes };
+        return {
+          ...resource,
+          ...(await alterTopicConfigs(resource, changes.changes, { validateOnly, call })),
+        };
+      },
+      ({ configs }) => configs.length,
+    ),
   }),
 });

@@ -4,6 +4,9 @@ import { theCluster } from "../../authorize.ts";
 import type { Refusal } from "../../errors.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
+import { portions, shortList } from "../request-lists.ts";
+import { stepsPerCall, stepsPerTurn } from "../budget.ts";
+import type { ShownLeadership } from "../services.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
 
 export const alterPartitionReassignments = api({
@@ -18,7 +21,7 @@ export const alterPartitionReassignments = api({
       name: string(),
       partitions: array({
         partitionIndex: int32(),
-        replicas: list(int32(), { nullable: 0, default: null }),
+        replicas: list(int32(), { nullable: 0, default: null, ...shortList }),
       }),
     }),
   },
@@ -40,27 +43,32 @@ export const alterPartitionReassignments = api({
     const told = { allowReplicationFactorChange, responses: [] };
     if (!call.may("alter", theCluster))
       return { ...told, errorCode: errorCodes.clusterAuthorizationFailed };
-    const wanted = topics.flatMap(({ name: topic, partitions }) =>
-      partitions.map(({ partitionIndex: partition, replicas: nodes }) => ({
-        topic,
-        partition,
-        nodes,
-      })),
-    );
-    const names = new Set(topics.map(({ name }) => name));
-    const before = new Map(Array.from(names, (name) => [name, services.leaders(name)]));
-    const isResized = ({ topic, partition, nodes }: (typeof wanted)[number]): boolean => {
-      const known = before.get(topic)?.[partition]?.replicas.length ?? nodes?.length;
-      return !allowReplicationFactorChange && nodes !== null && nodes.length !== known;
-    };
-    const moved = await services.broker.cluster.reassign(wanted.filter((one) => !isResized(one)));
-    let next = 0;
-    const outcomes = wanted.map((one) => (isResized(one) ? resized : toldOf(moved[next++])));
-    let at = 0;
-    const responses = topics.map(({ name, partitions }) => ({
-      name,
-      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...outcomes[at++] })),
-    }));
+    const before = new Map<string, readonly ShownLeadership[]>();
+    const responses = [];
+    for (const { name: topic, partitions } of topics) {
+      const wanted = await call.budget.map(
+        partitions,
+        ({ partitionIndex: partition, replicas: nodes }) => ({ topic, partition, nodes }),
+      );
+      const known = before.get(topic) ?? services.leaders(topic);
+      before.set(topic, known);
+      const isResized = ({ partition, nodes }: (typeof wanted)[number]): boolean =>
+        !allowReplicationFactorChange &&
+        nodes !== null &&
+        nodes.length !== (known[partition]?.replicas ?? nodes).length;
+      const outcomes = [];
+      for (const some of portions(wanted, stepsPerTurn / stepsPerCall)) {
+        await call.budget.spend(some.length * stepsPerCall);
+        const moved = await services.broker.cluster.reassign(some.filter((one) => !isResized(one)));
+        let next = 0;
+        for (const one of some)
+          outcomes.push({
+            partitionIndex: one.partition,
+            ...(isResized(one) ? resized : toldOf(moved[next++])),
+          });
+      }
+      responses.push({ name: topic, partitions: outcomes });
+    }
     return { ...told, errorCode: 0, responses };
   },
 });

@@ -3,6 +3,7 @@
 import { theCluster } from "../../authorize.ts";
 import { errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
+import { distinctPartitions } from "../request-lists.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
 
 export const listPartitionReassignments = api({
@@ -36,22 +37,25 @@ export const listPartitionReassignments = api({
       return { errorCode: errorCodes.clusterAuthorizationFailed, topics: [] };
     // Clients of a gateway see one node, from which nothing can move.
     const moves = services.addresses.isGateway ? [] : await services.broker.cluster.reassignments();
-    const wanted = moves.filter(
-      ({ topic, partition }) =>
-        asked === null ||
-        asked.some((one) => one.name === topic && one.partitionIndexes.includes(partition)),
+    const named = new Map<string, Set<number>>();
+    await call.budget.map(await distinctPartitions(asked ?? [], call.budget), (one) =>
+      named.set(one.name, new Set(one.partitionIndexes)),
     );
-    const topics = [...new Set(wanted.map(({ topic }) => topic))].map((name) => ({
-      name,
-      partitions: wanted
-        .filter(({ topic }) => topic === name)
-        .map(({ partition: partitionIndex, wanted: nodes, adding, removing }) => ({
+    const wanted = moves.filter(
+      ({ topic, partition }) => asked === null || named.get(topic)?.has(partition) === true,
+    );
+    const topics = Array.from(
+      Map.groupBy(wanted, ({ topic }) => topic),
+      ([name, own]) => ({
+        name,
+        partitions: own.map(({ partition: partitionIndex, wanted: nodes, adding, removing }) => ({
           partitionIndex,
           replicas: [...nodes, ...removing],
           addingReplicas: adding,
           removingReplicas: removing,
         })),
-    }));
+      }),
+    );
     return { errorCode: 0, topics };
   },
 });

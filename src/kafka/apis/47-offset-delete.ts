@@ -1,6 +1,6 @@
 // Forgets committed offsets of topics that no member of the group reads.
 
-import { codes } from "../../errors.ts";
+import { partitionOutcome } from "../group-requests.ts";
 import { api } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, noUuid, string } from "../../schema/field.ts";
@@ -25,36 +25,32 @@ export const offsetDelete = api({
   handle: async ({ groupId, topics }, call) => {
     if (!call.may("delete", { type: "group", name: groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed, topics: [] };
-    const mayRead = (name: string): boolean => call.may("read", { type: "topic", name });
-    const answer = await call.services.groups.ask({
-      kind: "deleteOffsets",
-      groupId,
-      topics: topics
-        .filter(({ name }) => mayRead(name))
-        .map(({ name: topic, partitions }) => ({
-          topic,
-          topicId: noUuid,
-          partitions: partitions.map(({ partitionIndex }) => partitionIndex),
-        })),
-    });
+    const { budget, services } = call;
+    const asked = await budget.each(topics, async ({ name, partitions }) => ({
+      topic: name,
+      topicId: noUuid,
+      partitions: await budget.map(partitions, ({ partitionIndex }) => partitionIndex),
+    }));
+    const isAllowed = await budget.map(
+      topics,
+      ({ name, partitions }) => partitions.length > 0 && call.may("read", { type: "topic", name }),
+    );
+    const allowed = asked.filter((_, at) => isAllowed[at]);
+    const answer = await services.groups.ask({ kind: "deleteOffsets", groupId, topics: allowed });
     if (!answer.ok) return { errorCode: groupErrorCode(answer), topics: [] };
-    const refused = topics.filter(({ name }) => !mayRead(name));
+    let [at, next] = [0, 0];
     return {
       errorCode: 0,
-      topics: [
-        ...answer.topics.map(({ topic: name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partition: partitionIndex, code }) => {
-            return { partitionIndex, errorCode: code === null ? 0 : codes[code].kafka };
-          }),
-        })),
-        ...refused.map(({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex }) => {
-            return { partitionIndex, errorCode: errorCodes.topicAuthorizationFailed };
-          }),
-        })),
-      ],
+      topics: await budget.each(asked, async ({ topic: name, partitions }) => ({
+        name,
+        partitions: isAllowed[at++]
+          ? await budget.map(answer.topics[next++].partitions, partitionOutcome)
+          : await budget.map(partitions, denied),
+      })),
     };
   },
 });
+
+function denied(partitionIndex: number) {
+  return { partitionIndex, errorCode: errorCodes.topicAuthorizationFailed };
+}

@@ -15,13 +15,19 @@ const replicaState = {
   lastCaughtUpTimestamp: int64({ from: 1, default: -1 }),
 };
 
+/** Only one partition has a quorum. */
+const few = { max: 32 } as const;
+
 export const describeQuorum = api({
   key: 55,
   name: "DescribeQuorum",
   versions: [0, 2],
   flexible: 0,
   request: {
-    topics: array({ topicName: string(), partitions: array({ partitionIndex: int32() }) }),
+    topics: array(
+      { topicName: string(), partitions: array({ partitionIndex: int32() }, few) },
+      few,
+    ),
   },
   response: {
     errorCode: int16(),

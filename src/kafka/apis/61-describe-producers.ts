@@ -31,11 +31,11 @@ export const describeProducers = api({
     }),
   },
   handle: async ({ topics: asked }, call) => {
-    const topics = await call.each(
-      distinctPartitions(asked),
+    const topics = await call.budget.each(
+      await distinctPartitions(asked, call.budget),
       async ({ name, partitionIndexes }) => ({
         name,
-        partitions: await call.each(partitionIndexes, async (partitionIndex) => ({
+        partitions: await call.budget.each(partitionIndexes, async (partitionIndex) => ({
           partitionIndex,
           ...(await producersOf(name, partitionIndex, call)),
         })),

@@ -1,6 +1,7 @@
 // The state of transactional ids, and the partitions of their open transactions (KIP-664).
 
 import { api, type Call } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
 
@@ -24,7 +25,10 @@ export const describeTransactions = api({
     }),
   },
   handle: async ({ transactionalIds }, call) => ({
-    transactionStates: await call.each([...new Set(transactionalIds)], (id) => describe(id, call)),
+    transactionStates: await call.budget.each(
+      await distinct(transactionalIds, String, call.budget),
+      (id) => describe(id, call),
+    ),
   }),
 });
 

@@ -3,6 +3,7 @@
 import type { ListedTransaction } from "../../broker/transactions.ts";
 import { refuse, type Refusal } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
+import { longList, shortList } from "../request-lists.ts";
 import { groupErrorCode } from "../errors.ts";
 import { array, int16, int32, int64, list, string } from "../../schema/field.ts";
 
@@ -12,8 +13,8 @@ export const listTransactions = api({
   versions: [0, 2],
   flexible: 0,
   request: {
-    stateFilters: list(string()),
-    producerIdFilters: list(int64()),
+    stateFilters: list(string(), shortList),
+    producerIdFilters: list(int64(), longList),
     durationFilter: int64({ from: 1, default: -1 }),
     transactionalIdPattern: string({ from: 2, nullable: 2, default: null }),
   },

@@ -1,11 +1,12 @@
 // A member of a consumer group joins, lives and leaves by one request, and the group assigns for it (KIP-848).
 
 import { api } from "../api.ts";
+import { longList } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { clientOf, newMemberId } from "../group-requests.ts";
 import { array, int16, int32, list, string, struct, uuid } from "../../schema/field.ts";
 
-const topicPartitions = { topicId: uuid(), partitions: list(int32()) };
+const topicPartitions = { topicId: uuid(), partitions: list(int32(), longList) };
 
 export const consumerGroupHeartbeat = api({
   key: 68,
@@ -49,7 +50,13 @@ export const consumerGroupHeartbeat = api({
       instanceId,
       rackId,
       rebalanceTimeoutMs,
-      topics: topics?.filter((name) => call.may("describe", { type: "topic", name })) ?? null,
+      topics:
+        topics &&
+        (
+          await call.budget.map(topics, (name) =>
+            call.may("describe", { type: "topic", name }) ? name : null,
+          )
+        ).filter((name) => name !== null),
       pattern: subscribedTopicRegex,
       assignor: request.serverAssignor,
       owned: request.topicPartitions,

@@ -3,6 +3,7 @@
 import type { OfTopic } from "../../broker/groups.ts";
 import { codes } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
+import { distinct } from "../request-lists.ts";
 import { authorizedOperations } from "../authorized-operations.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { array, bool, int16, int32, int8, list, string, struct, uuid } from "../../schema/field.ts";
@@ -45,7 +46,7 @@ export const consumerGroupDescribe = api({
     }),
   },
   handle: async ({ groupIds, includeAuthorizedOperations }, call) => ({
-    groups: await call.each([...new Set(groupIds)], async (name) => ({
+    groups: await call.budget.each(await distinct(groupIds, String, call.budget), async (name) => ({
       ...(await described(name, call)),
       ...(includeAuthorizedOperations && {
         authorizedOperations: authorizedOperations({ type: "group", name }, call),

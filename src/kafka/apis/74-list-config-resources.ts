@@ -4,6 +4,7 @@ import { theCluster } from "../../authorize.ts";
 import { resourceType } from "../configs.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { api } from "../api.ts";
+import { shortList } from "../request-lists.ts";
 import { array, int16, int32, int8, list, string } from "../../schema/field.ts";
 
 export const listConfigResources = api({
@@ -11,7 +12,7 @@ export const listConfigResources = api({
   name: "ListConfigResources",
   versions: [0, 1],
   flexible: 0,
-  request: { resourceTypes: list(int8(), { from: 1 }) },
+  request: { resourceTypes: list(int8(), { from: 1, ...shortList }) },
   response: {
     throttleTimeMs: int32({ default: 0 }),
     errorCode: int16(),

@@ -2,6 +2,8 @@
 
 import { describeTopic } from "../topic-metadata.ts";
 import { api } from "../api.ts";
+import { distinct } from "../request-lists.ts";
+import { stepsPerCall } from "../budget.ts";
 import {
   array,
   bool,
@@ -53,16 +55,20 @@ export const describeTopicPartitions = api({
     ),
   },
   handle: async ({ topics, responsePartitionLimit, cursor }, call) => {
-    const names = topics.length === 0 ? call.services.topicNames() : topics.map(({ name }) => name);
-    const sorted = [...new Set(names)].sort((a, b) => (a < b ? -1 : 1));
+    const names =
+      topics.length === 0
+        ? call.services.topicNames()
+        : await call.budget.map(topics, ({ name }) => name);
+    const sorted = (await distinct(names, String, call.budget)).toSorted();
     const from = cursor === null ? sorted : sorted.filter((name) => name >= cursor.topicName);
     const limit = Math.min(Math.max(responsePartitionLimit, 1), partitionsMax);
     const told = [];
     let left = limit;
     for (const name of from) {
+      await call.budget.spend(stepsPerCall);
       const topic = await describeTopic(
         { name, topicId: noUuid },
-        { mayCreate: false, tellsRights: true, call },
+        { mayCreate: () => false, tellsRights: true, call },
       );
       const first = cursor?.topicName === name ? cursor.partitionIndex : 0;
       // Java's client reads these two even where it could be told that there are none.

@@ -1,0 +1,122 @@
+// What a Fetch asks of the broker: what is there, and else a wait for more.
+//
+// Promise: the broker is asked about a few hundred partitions in a turn, however many the request names; only the first batch
+// of an answer may exceed its limits (KIP-74). Left to others: sessions and the answer's form (apis/01-fetch.ts).
+
+import type { FetchRequest, FetchResponse } from "../broker/broker.ts";
+import type { Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
+import type { Call } from "./api.ts";
+import { stepsPerTurn } from "./budget.ts";
+import { portions } from "./request-lists.ts";
+
+type Asked = Omit<FetchRequest, "where">;
+type Fetched = FetchResponse | Refusal;
+type Partitions = FetchResponse["partitions"];
+
+/** In one call of the broker, which may have to open them ... */
+const readMax = 256;
+/** ... and when they are open. */
+const watchedMax = 1_024;
+const crowdedWaitMs = 500;
+
+/** What is there already may come from the disk, and many may ask for it at once: such reads share their room. What a wait
+ *  brings is new, and lies in memory for all. The caller releases the answer. */
+export async function readOrWait(asked: Asked, call: Call): Promise<Fetched> {
+  const room = call.answerRoom.take();
+  try {
+    const maxBytes = Math.min(asked.maxBytes, room.bytesMax);
+    const there = await read({ ...asked, maxBytes, maxWaitMs: 0 }, call);
+    if ("ok" in there || asked.maxWaitMs <= 0) return there;
+    const isEnough = bytesOf(there.partitions) >= Math.min(asked.minBytes, maxBytes);
+    if (isEnough || there.partitions.some(({ ok }) => !ok)) return there;
+    there.release();
+  } finally {
+    room.release();
+  }
+  const waiting = { ...asked, maxBytes: Math.min(asked.maxBytes, limits.messageBytesMax) };
+  const isNarrow = asked.positions.length <= watchedMax;
+  const waited = await (isNarrow ? wait(waiting, call) : waitForAny(waiting, call));
+  return waited ?? (await read({ ...waiting, maxWaitMs: 0 }, call));
+}
+
+function read(asked: Asked, call: Call): Promise<Fetched> {
+  const isNarrow = asked.positions.length <= readMax;
+  return isNarrow ? call.services.records.fetch(asked) : readInPortions(asked, call);
+}
+
+async function readInPortions(asked: Asked, { budget, services }: Call): Promise<Fetched> {
+  const partitions: Partitions[number][] = [];
+  using held = new DisposableStack();
+  let bytes = 0;
+  for (const positions of portions(asked.positions, readMax)) {
+    await budget.spend(stepsPerTurn);
+    const maxBytes = Math.max(0, asked.maxBytes - bytes);
+    const some = await services.records.fetch({ ...asked, positions, maxBytes });
+    if ("ok" in some) return some;
+    // The broker grants each call a first batch of any size.
+    const kept = some.partitions.map((one, at) => {
+      const isTooLarge = bytesOf([one]) > Math.max(0, Math.min(maxBytes, positions[at].maxBytes));
+      return bytes > 0 && isTooLarge ? { ...one, batches: [], aborted: undefined } : one;
+    });
+    if (bytesOf(kept) === 0) some.release();
+    else held.defer(() => some.release());
+    bytes += bytesOf(kept);
+    partitions.push(...kept);
+  }
+  const all = held.move();
+  return { partitions, release: () => all.dispose() };
+}
+
+/** null: it is time to read again. */
+async function wait(asked: Asked, { services }: Call): Promise<Fetched | null> {
+  const waited = await services.records.fetch(asked);
+  if (!("ok" in waited) || waited.code !== "overloaded") return waited;
+  // Too many wait already. A consumer that is refused asks again at once: this one hears of new records a little later.
+  const pauseMs = Math.min(asked.maxWaitMs, crowdedWaitMs);
+  await new Promise<void>((resolve) => void services.world.setTimer(pauseMs, resolve));
+  return null;
+}
+
+/** Until one portion has its share of `minBytes`, which is no later than when all together have enough. */
+async function waitForAny(asked: Asked, call: Call): Promise<null> {
+  const all = portions(asked.positions, watchedMax);
+  const minBytes = Math.ceil(asked.minBytes / all.length);
+  const first = Promise.withResolvers<void>();
+  const end = (): void => first.resolve();
+  const timer = call.services.world.setTimer(call.signal.aborted ? 0 : asked.maxWaitMs, end);
+  call.signal.addEventListener("abort", end);
+  const stops: AbortController[] = [];
+  try {
+    for (const positions of all) {
+      await call.budget.spend(stepsPerTurn);
+      const stop = new AbortController();
+      stops.push(stop);
+      // Their own timers would end them all in the same turn.
+      const until = { maxWaitMs: 2 * limits.waitMsMax, signal: stop.signal };
+      // A fault is met again by the read that follows.
+      wait({ ...asked, ...until, positions, minBytes }, call)
+        .then(discard)
+        .then(end, end);
+    }
+    await first.promise;
+    return null;
+  } finally {
+    timer.cancel();
+    call.signal.removeEventListener("abort", end);
+    for (const stop of stops) {
+      await call.budget.spend(stepsPerTurn);
+      stop.abort();
+    }
+  }
+}
+
+function discard(fetched: Fetched | null): void {
+  if (fetched !== null && !("ok" in fetched)) fetched.release();
+}
+
+function bytesOf(partitions: Partitions): number {
+  let bytes = 0;
+  for (const one of partitions) if (one.ok) for (const { length } of one.batches) bytes += length;
+  return bytes;
+}
