@@ -1,6 +1,7 @@
 // CRC-32C against published values, and the traps of the native library that a change of version could bring back.
 
 import { describe, expect, test } from "bun:test";
+import { crc32c as native } from "@node-rs/crc32";
 import { crc32c } from "../../src/bytes/crc32c.ts";
 
 const ascii = (text: string) => new TextEncoder().encode(text);
@@ -24,6 +25,19 @@ describe("crc32c()", () => {
     for (let cut = 0; cut <= whole.length; cut++) {
       expect(crc32c(whole.subarray(cut), crc32c(whole.subarray(0, cut)))).toBe(crc32c(whole));
     }
+  });
+
+  test("gives the library's sum at every length, short or long, in shared memory", () => {
+    const bytes = Uint8Array.from(
+      { length: 600 },
+      (_, i) => Math.imul(i + 1, 2_654_435_761) >>> 13,
+    );
+    const shared = new Uint8Array(new SharedArrayBuffer(bytes.length));
+    shared.set(bytes);
+    for (let end = 3; end <= bytes.length; end++)
+      expect(crc32c(shared.subarray(3, end), 0xfedc_ba98)).toBe(
+        native(bytes.slice(3, end), 0xfedc_ba98),
+      );
   });
 
   test("takes a view over a SharedArrayBuffer, at any position, without reading its neighbours", () => {
