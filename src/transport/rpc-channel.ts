@@ -23,7 +23,14 @@ import {
   encodeFault,
   encodeHead,
 } from "./call-message.ts";
-import type { CallAnswer, CallHandler, CallRequest, CallResult, Calls } from "./calls.ts";
+import type {
+  CallAnswer,
+  CallHandler,
+  CallRequest,
+  CallResult,
+  Calls,
+  IncomingCall,
+} from "./calls.ts";
 import { unpackFromPeer } from "./message-pack.ts";
 import { bytesOf } from "./packet.ts";
 import type { PeerLog } from "./peer-log.ts";
@@ -60,6 +67,7 @@ interface Outgoing {
   readonly to: number;
   readonly verb: string;
   readonly bytes: number;
+  readonly giveUp: (why: string) => void;
   /** The transport has let go of the borrowed body. */
   released: boolean;
   /** How the call ended while its body was not released yet. */
@@ -69,11 +77,26 @@ interface Outgoing {
   reject(fault: Fault): void;
 }
 
-interface Incoming {
+/** A question under way here. Few handlers wait, so its signal is made when one asks for it. */
+class Incoming implements IncomingCall {
   readonly from: number;
-  readonly id: number;
-  readonly bytes: number;
-  readonly controller: AbortController;
+  readonly head: unknown;
+  readonly body: Uint8Array;
+  #controller: AbortController | null = null;
+
+  constructor(from: number, head: unknown, body: Uint8Array) {
+    this.from = from;
+    this.head = head;
+    this.body = body;
+  }
+
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  abort(): void {
+    (this.#controller ??= new AbortController()).abort();
+  }
 }
 
 class LaneCalls implements RpcChannel {
@@ -91,6 +114,8 @@ class LaneCalls implements RpcChannel {
   readonly #counts = { calls_made: 0, calls_failed: 0, calls_served: 0, calls_refused: 0 };
   /** Nodes that are connected and have not been heard for a while. */
   readonly #silent = new Set<number>();
+  /** The calls under way that each signal gives up. */
+  readonly #signals = new WeakMap<AbortSignal, Set<Outgoing>>();
   #nextId: number;
   #outgoingBytes = 0;
   #incomingBytes = 0;
@@ -151,7 +176,7 @@ class LaneCalls implements RpcChannel {
         this.#failed(packet.from, message.id, decodeFault(packet.body));
         break;
       case "cancel":
-        this.#incoming.get(keyOf(packet.from, message.id))?.controller.abort();
+        this.#incoming.get(keyOf(packet.from, message.id))?.abort();
         break;
       case "lost":
         this.#connectionLost(packet.from, "The other node lost packets of the call lane");
@@ -191,7 +216,7 @@ class LaneCalls implements RpcChannel {
           sideEffects: "unknown",
         }),
       );
-    for (const { controller } of this.#incoming.values()) controller.abort();
+    for (const call of this.#incoming.values()) call.abort();
   }
 
   metrics(): Readonly<Record<string, number>> {
@@ -238,19 +263,19 @@ class LaneCalls implements RpcChannel {
     const timer = this.#world.setTimer(timeoutMs, () =>
       giveUp(`an answer is wanted within ${timeoutMs} ms`),
     );
-    const onAbort = (): void => giveUp("nobody waits for it any more");
-    signal?.addEventListener("abort", onAbort, { once: true });
+    const ofSignal = signal && this.#callsOf(signal);
     const call: Outgoing = {
       to,
       verb,
       bytes,
+      giveUp,
       released: request.body === undefined || request.release !== undefined,
       ended: null,
       settle: (end) => {
         if (!this.#outgoing.delete(id)) return;
         this.#outgoingBytes -= bytes;
         timer.cancel();
-        signal?.removeEventListener("abort", onAbort);
+        ofSignal?.delete(call);
         // The body is borrowed until the call settles, and the transport may still be reading it.
         if (call.released) end();
         else call.ended = end;
@@ -261,9 +286,24 @@ class LaneCalls implements RpcChannel {
         call.settle(() => promise.reject(fault));
       },
     };
+    ofSignal?.add(call);
     this.#outgoing.set(id, call);
     this.#outgoingBytes += bytes;
     return call;
+  }
+
+  /** One listener a signal: thousands of calls share the signal of the node's stop, and adding a listener to it or
+   *  removing one walks all the others. */
+  #callsOf(signal: AbortSignal): Set<Outgoing> {
+    const known = this.#signals.get(signal);
+    if (known !== undefined) return known;
+    const calls = new Set<Outgoing>();
+    this.#signals.set(signal, calls);
+    const onAbort = (): void => {
+      for (const call of calls) call.giveUp("nobody waits for it any more");
+    };
+    signal.addEventListener("abort", onAbort, { once: true });
+    return calls;
   }
 
   #answered({ from, body }: InPacket, { id, headLength }: CallMessage): void {
@@ -293,33 +333,35 @@ class LaneCalls implements RpcChannel {
     const head = unpackFromPeer(owned.subarray(0, headLength));
     if (handler === undefined || !head.ok)
       return this.#refuse(packet, id, new Fault("invalid_request", unknown(this.#nodeId, verb)));
-    const call: Incoming = { from, id, bytes: body.length, controller: new AbortController() };
-    this.#incoming.set(keyOf(from, id), call);
-    this.#incomingBytes += call.bytes;
     this.#counts.calls_served += 1;
-    const { signal } = call.controller;
-    const asked = { from, head: head.value, body: owned.subarray(headLength), signal };
-    void this.#run(call, () => handler(asked));
+    const call = new Incoming(from, head.value, owned.subarray(headLength));
+    void this.#run(handler, call, { id, bytes: body.length });
   }
 
-  async #run(call: Incoming, handle: () => Promise<CallResult>): Promise<void> {
-    // Within the promise, so that a handler that throws at once is a fault like any other.
-    const handled = new Promise<CallResult>((resolve) => resolve(handle()));
-    const answer = await handled.then(
-      (result) => () => this.#answer(call, result),
-      (thrown: unknown) => () => this.#sendFault(call.from, call.id, thrown),
-    );
-    this.#incoming.delete(keyOf(call.from, call.id));
-    this.#incomingBytes -= call.bytes;
+  async #run(
+    handler: CallHandler,
+    call: Incoming,
+    { id, bytes }: { id: number; bytes: number },
+  ): Promise<void> {
+    const { from } = call;
+    const key = keyOf(from, id);
+    this.#incoming.set(key, call);
+    this.#incomingBytes += bytes;
     try {
-      answer();
+      this.#answer({ from, id }, await handler(call));
     } catch (thrown) {
-      // The answer's head cannot be packed.
-      this.#sendFault(call.from, call.id, thrown);
+      // The handler's own, or the answer's head cannot be packed.
+      this.#sendFault(from, id, thrown);
+    } finally {
+      this.#incoming.delete(key);
+      this.#incomingBytes -= bytes;
     }
   }
 
-  #answer({ from, id }: Incoming, { head, body = [], release }: CallResult): void {
+  #answer(
+    { from, id }: { from: number; id: number },
+    { head, body = [], release }: CallResult,
+  ): void {
     let headBytes: Uint8Array;
     try {
       headBytes = encodeHead(head);
@@ -381,8 +423,7 @@ class LaneCalls implements RpcChannel {
 
   #connectionLost(nodeId: number, why: string): void {
     this.#failAll(nodeId, why);
-    for (const { from, controller } of this.#incoming.values())
-      if (from === nodeId) controller.abort();
+    for (const call of this.#incoming.values()) if (call.from === nodeId) call.abort();
   }
 
   #failAll(nodeId: number, why: string): void {

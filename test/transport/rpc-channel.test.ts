@@ -67,7 +67,7 @@ function holding(
   const held: (IncomingCall & { answer: (v: string) => void })[] = [];
   calls.serve(verb, (call) => {
     const { promise, resolve } = Promise.withResolvers<{ head: string }>();
-    held.push({ ...call, answer: (head) => resolve({ head }) });
+    held.push({ ...call, signal: call.signal, answer: (head) => resolve({ head }) });
     return promise;
   });
   return held;
