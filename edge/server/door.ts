@@ -6,6 +6,7 @@
 // Promise: every answer is one of the declared shapes or a problem; a thrown fault never leaves it as anything else.
 // Left to others: sockets (serve.ts), what a request does (the route files), storage (the broker).
 
+import { Buffer } from "node:buffer";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { SmartRouter } from "hono/router/smart-router";
 import { TrieRouter } from "hono/router/trie-router";
@@ -72,6 +73,7 @@ const defaults: DoorOptions = {
   requestTimeoutMs: 30_000,
   authorize: allowAll,
   log: null,
+  logsAll: true,
 };
 
 /** The routing table: all that this door can do. */
@@ -218,7 +220,8 @@ function finish(
   const { metrics, options, world } = services;
   const ms = started.startedAt === 0 ? 0 : world.monotonic() - started.startedAt;
   metrics.answered(started.id, response.status, ms);
-  if (options.log !== null) logAnswer(services, context, { outcome, status: response.status });
+  if (options.log !== null && (options.logsAll || response.status >= 500))
+    logAnswer(services, context, { outcome, status: response.status });
   return response;
 }
 
@@ -295,7 +298,7 @@ function roundRobin(world: World): (partitions: number) => number {
 }
 
 function requestIds(world: World): () => string {
-  const prefix = Array.from(world.randomBytes(6), (byte) => byte.toString(16).padStart(2, "0"));
+  const prefix = Buffer.from(world.randomBytes(6)).toString("hex");
   let next = 0;
-  return () => `${prefix.join("")}-${(next++).toString(36)}`;
+  return () => `${prefix}-${(next++).toString(36)}`;
 }

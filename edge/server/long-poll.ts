@@ -21,7 +21,7 @@ export class LongPoll implements Member {
     const { world, closing } = services;
     this.address = context.request.address;
     this.#services = services;
-    this.#until = world.monotonic() + waitMs;
+    this.#until = waitMs === 0 ? 0 : world.monotonic() + waitMs;
     this.#early = waitMs === 0 ? null : new AbortController();
     // A signal of several costs a microsecond: only what waits needs one.
     this.signal =
@@ -32,6 +32,7 @@ export class LongPoll implements Member {
 
   /** Whole ms that are left. */
   get leftMs(): number {
+    if (this.#early === null) return 0;
     return Math.max(0, Math.floor(this.#until - this.#services.world.monotonic()));
   }
 

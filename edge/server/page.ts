@@ -79,11 +79,33 @@ export interface Page {
 }
 
 export async function readPage(services: Services, request: PageRequest): Promise<Page | Refusal> {
-  const fetched = await fetchInTurn(services, request.context, async (again) => {
-    if (again && request.isLeft()) return left;
+  const fetched = await fetchInTurn(services, request.context, (again) => {
+    if (again && request.isLeft()) return Promise.resolve(left);
     return fetchRecords(services, again ? { ...request, waitMs: 0 } : request);
   });
-  return "ok" in fetched ? fetched : await pageOf(services, request, fetched);
+  if ("ok" in fetched) return fetched;
+  const rotated = rotate(request.positions, offsetOf);
+  try {
+    const readers: RecordReader[] = [];
+    for (const [i, part] of fetched.partitions.entries()) {
+      if (!part.ok)
+        return refusedPart(services, request.view, { refusal: part, position: rotated[i] });
+      readers.push(new RecordReader(part, rotated[i].offset));
+    }
+    const { address } = request.context.request;
+    const filter =
+      request.filter &&
+      (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));
+    const { records, bytes, full } = takeFairly(
+      readers,
+      filter === null ? request : { ...request, filter },
+    );
+    readers.sort((a, b) => a.partition - b.partition);
+    const parts = readers.map((reader) => partOf(reader, request.isolation));
+    return { ok: true, records, bytes, full, scannedBytes: storedBytes(fetched), parts };
+  } finally {
+    fetched.release();
+  }
 }
 
 /** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn
@@ -143,7 +165,7 @@ function fetchRecords(
 ): Promise<FetchResponse | Refusal> {
   const { view, positions, fetchBytes, minBytes, waitMs, consistency, signal } = request;
   return broker.records.fetch({
-    ...(consistency === undefined ? {} : { consistency }),
+    consistency,
     positions: rotate(positions, offsetOf).map(({ partition, offset }) => ({
       topic: view.name,
       partition,
@@ -155,35 +177,8 @@ function fetchRecords(
     maxWaitMs: waitMs,
     isolation: request.isolation,
     plain: true,
-    ...(waitMs === 0 ? {} : { signal }),
+    signal: waitMs === 0 ? undefined : signal,
   });
-}
-
-/** Releases what was fetched. */
-async function pageOf(
-  services: Services,
-  request: PageRequest,
-  fetched: FetchResponse,
-): Promise<Page | Refusal> {
-  const rotated = rotate(request.positions, offsetOf);
-  try {
-    const feeds: RecordReader[] = [];
-    for (const [i, part] of fetched.partitions.entries()) {
-      if (!part.ok)
-        return refusedPart(services, request.view, { refusal: part, position: rotated[i] });
-      feeds.push(new RecordReader(part, rotated[i].offset));
-    }
-    const { address } = request.context.request;
-    const filter =
-      request.filter &&
-      (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));
-    const taken = takeFairly(feeds, filter === null ? request : { ...request, filter });
-    feeds.sort((a, b) => a.partition - b.partition);
-    const parts = feeds.map((feed) => partOf(feed, request.isolation));
-    return { ok: true, ...taken, scannedBytes: storedBytes(fetched), parts };
-  } finally {
-    fetched.release();
-  }
 }
 
 export function positionsOf({ parts }: Page): readonly Position[] {
@@ -211,25 +206,25 @@ function refusedPart(
 
 /** Each partition gives its share in turn, then what is left of the room goes round again. */
 export function takeFairly(
-  feeds: readonly RecordReader[],
+  readers: readonly RecordReader[],
   room: PageRoom,
 ): Pick<Page, "records" | "bytes" | "full"> {
   const { maxRecords, maxBytes, as, filter } = room;
   const records: string[] = [];
-  const share = Math.max(1, Math.floor(maxRecords / Math.max(1, feeds.length)));
+  const share = Math.max(1, Math.floor(maxRecords / Math.max(1, readers.length)));
   let bytes = 0;
   for (let before = -1; before < records.length;) {
     before = records.length;
-    for (const feed of feeds) {
+    for (const reader of readers) {
       for (let taken = 0; taken < share; taken++) {
-        const cursor = feed.peekWanted(filter);
+        const cursor = reader.peekWanted(filter);
         if (cursor === null) break;
         if (records.length >= maxRecords) return { records, bytes, full: true };
-        const text = recordText(cursor, feed, as);
+        const text = recordText(cursor, reader, as);
         const more = utf8Length(text) + 1;
         if (records.length > 0 && bytes + more > maxBytes) return { records, bytes, full: true };
         bytes += more;
-        feed.take();
+        reader.take();
         records.push(text);
       }
     }

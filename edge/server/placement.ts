@@ -97,11 +97,14 @@ export function checkRecords(
   records: readonly RecordInput[],
 ): readonly InputError[] {
   const errors: InputError[] = [];
-  const rules = { ...view, now: call.services.world.now() };
+  let rules: (TopicView & { readonly now: number }) | undefined;
   const timed = view.timestampType === "CreateTime";
   for (let index = 0; index < records.length && errors.length < errorsMax; index++) {
     const { partition, timestamp } = records[index];
-    const late = timed && timestamp >= 0 ? timestampFault(timestamp, rules) : null;
+    const late =
+      timed && timestamp >= 0
+        ? timestampFault(timestamp, (rules ??= { ...view, now: call.services.world.now() }))
+        : null;
     if (late !== null) errors.push({ index, code: "invalid_timestamp", detail: late });
     if (partition < 0) continue;
     if (call.partition >= 0 && partition !== call.partition) {

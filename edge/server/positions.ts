@@ -62,6 +62,8 @@ export const readFields = {
 
 export type StartQuery = Parsed<typeof startFields>;
 
+const startNames = Object.keys(startFields) as (keyof StartQuery)[];
+
 export interface StartRequest {
   readonly view: TopicView;
   readonly query: StartQuery;
@@ -83,23 +85,21 @@ export interface Start {
 }
 
 /** The positions, or why there are none. */
-export async function resolveStart(
+export function resolveStart(
   services: Services,
   request: StartRequest,
-): Promise<Start | Refusal> {
+): Start | Refusal | Promise<Start | Refusal> {
   const { view, query, partitions } = request;
-  const given = Object.keys(startFields).filter(
-    (name) => query[name as keyof StartQuery] !== undefined,
-  );
+  const given = startNames.filter((name) => query[name] !== undefined);
   if (given.length > 1) return invalid(`Only one of ${given.join(", ")} is wanted`);
   const beyond = partitions.find((partition) => partition >= view.partitions);
   if (beyond !== undefined) return unknownPartition(view.name, beyond, view);
   if (query.cursor !== undefined) return startAtCursor(request, query.cursor);
+  if (query.offset !== undefined) return startAtOffset(request, query.offset);
   const bounds = boundsOf(services, request);
-  const chosen = bounds instanceof Promise ? await bounds : bounds;
-  if ("ok" in chosen) return chosen;
-  const positions = await startOffsets(services, request, chosen);
-  return "ok" in positions ? positions : { ok: true, all: partitions.length === 0, positions };
+  return bounds instanceof Promise
+    ? bounds.then((late) => startWithin(services, request, late))
+    : startWithin(services, request, bounds);
 }
 
 /** In order of partition, as fresh as the caller wants them. */
@@ -142,25 +142,37 @@ function startAtCursor(request: StartRequest, text: string): Start | Refusal {
   return { ok: true, all: false, positions };
 }
 
-async function startOffsets(
+/** No leader is asked: the read itself finds out whether the log has that offset. */
+function startAtOffset({ view, partitions }: StartRequest, offset: number): Start | Refusal {
+  const all = partitions.length === 0;
+  if ((all ? view.partitions : partitions.length) !== 1)
+    return invalid("offset is for one partition; use cursor for several");
+  return { ok: true, all, positions: [{ partition: all ? 0 : partitions[0], offset }] };
+}
+
+function startWithin(
   services: Services,
-  { view, query, otherwise, consistency, isolation }: StartRequest,
-  chosen: readonly PartitionBounds[],
-): Promise<readonly Position[] | Refusal> {
+  { view, query, partitions, otherwise, consistency, isolation }: StartRequest,
+  chosen: readonly PartitionBounds[] | Refusal,
+): Start | Refusal | Promise<Start | Refusal> {
+  if ("ok" in chosen) return chosen;
+  const all = partitions.length === 0;
   if (query.timestamp !== undefined)
-    return offsetsAt(services, view, { chosen, text: query.timestamp, consistency, isolation });
-  if (query.offset !== undefined) {
-    if (chosen.length !== 1) return invalid("offset is for one partition; use cursor for several");
-    return [{ partition: chosen[0].partition, offset: query.offset }];
-  }
+    return offsetsAt(services, view, {
+      chosen,
+      text: query.timestamp,
+      consistency,
+      isolation,
+    }).then((positions) => ("ok" in positions ? positions : { ok: true, all, positions }));
   const { last } = query;
   const from = query.from ?? otherwise;
-  return chosen.map((bounds) => {
+  const positions = chosen.map((bounds) => {
     const { partition, logStartOffset } = bounds;
     const end = readEnd(bounds, isolation);
     if (last !== undefined) return { partition, offset: Math.max(logStartOffset, end - last) };
     return { partition, offset: from === "earliest" ? logStartOffset : end };
   });
+  return { ok: true, all, positions };
 }
 
 async function offsetsAt(
@@ -250,7 +262,7 @@ export function askedPartitions(
   asked: readonly number[] | undefined,
 ): readonly number[] {
   if (pathPartition >= 0) return [pathPartition];
-  return [...new Set(asked)];
+  return asked === undefined ? [] : [...new Set(asked)];
 }
 
 export function tooManyToTail(count: number): Refusal | null {

@@ -97,6 +97,7 @@ function decodePair(part: string): readonly [string, string] | null {
   const at = part.indexOf("=");
   const name = at < 0 ? part : part.slice(0, at);
   const value = at < 0 ? "" : part.slice(at + 1);
+  if (!part.includes("%") && !part.includes("+")) return [name, value];
   try {
     return [decode(name), decode(value)];
   } catch {

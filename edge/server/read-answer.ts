@@ -97,17 +97,13 @@ export class ReadAnswer {
     return this.#parts;
   }
 
-  /** How far the answer shows the topic that begins with this piece: what comes behind it is not known yet. */
-  #seen({ over }: Piece): readonly Position[] {
-    if (over || this.#ends === null) return this.#positions;
-    return [...this.#ends].map(([partition, offset]) => ({ partition, offset }));
-  }
-
-  /** The first piece, waited for as long as the request says; a refusal when there is nothing to answer with. */
-  async first(): Promise<Piece | Refusal> {
-    const piece = await this.#next();
-    if (piece.ok) this.#call.setSessionHeader(this.#request.view.topicId, this.#seen(piece));
-    return piece;
+  /** Says how far the answer shows the topic that begins with this piece: what comes behind it is not known yet. */
+  setSessionHeader({ over }: Piece): void {
+    const seen =
+      over || this.#ends === null
+        ? this.#positions
+        : [...this.#ends].map(([partition, offset]) => ({ partition, offset }));
+    this.#call.setSessionHeader(this.#request.view.topicId, seen);
   }
 
   /** What was made first, and what is behind it, each piece made when it is asked for. The encoder is closed with it.
@@ -138,7 +134,7 @@ export class ReadAnswer {
   /** A large page has its turn until it is encoded. */
   async #make(encoder: ChunkEncoder | null): Promise<Encoded> {
     try {
-      const piece = await this.#next().catch((thrown: unknown) => refusalOf(thrown));
+      const piece = await this.next().catch((thrown: unknown) => refusalOf(thrown));
       return await this.encoded(piece, encoder);
     } finally {
       endTurn(this.#call.context);
@@ -152,8 +148,9 @@ export class ReadAnswer {
     return { bytes: encoded ?? bytes, isLast };
   }
 
-  /** The records of the next page that has any, and the end when it was the last. */
-  async #next(): Promise<Piece | Refusal> {
+  /** The records of the next page that has any, and the end when it was the last. The first record is waited for as long
+   *  as the request says. */
+  async next(): Promise<Piece | Refusal> {
     const { context } = this.#call;
     const { metrics, steps } = this.#call.services;
     for (;;) {
@@ -168,7 +165,9 @@ export class ReadAnswer {
       metrics.recordsRead += page.records.length;
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
-        return { ok: true, texts: [...this.#told(page), over ? this.#end() : ""], over };
+        const texts = this.#textsOf(page);
+        if (over) texts.push(this.#end());
+        return { ok: true, texts, over };
       }
       endTurn(this.#call.context);
       // Pages without a wanted record come out of memory: others are to have their turn between them.
@@ -218,13 +217,16 @@ export class ReadAnswer {
   }
 
   /** The page's records in the answer's form. */
-  #told({ records }: Page): readonly string[] {
-    if (this.#request.form === "lines") return records.flatMap((record) => [oneLine(record), "\n"]);
-    const separated = records.flatMap((record) => [",", record]).slice(1);
-    const before = this.#begun ? "," : '{"records":[';
-    if (this.#begun && records.length === 0) return [];
+  #textsOf({ records }: Page): string[] {
+    const texts: string[] = [];
+    if (this.#request.form === "lines") {
+      for (const record of records) texts.push(oneLine(record), "\n");
+      return texts;
+    }
+    for (const record of records) texts.push(",", record);
+    if (!this.#begun) texts[0] = '{"records":[';
     this.#begun = true;
-    return [before, ...separated];
+    return texts;
   }
 
   #end(): string {

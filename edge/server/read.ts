@@ -5,7 +5,7 @@
 // Promise: at least one record comes when one is there, however large; never more than maxRecords; the answer says
 // where to go on. Left to others: waking (the broker).
 
-import type { HttpAnswer } from "../http/message.ts";
+import type { Answering, HttpAnswer } from "../http/message.ts";
 import { encodeUtf8All } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -118,7 +118,7 @@ export const readRoutes: readonly Route[] = [
   }),
 ];
 
-async function handleRead(call: ReadCall): Promise<HttpAnswer> {
+function handleRead(call: ReadCall): Answering {
   const { services, query } = call;
   const view = services.broker.topics.named(call.topic);
   if (view === null) return call.refuse(unknownTopic(call));
@@ -139,7 +139,18 @@ async function handleRead(call: ReadCall): Promise<HttpAnswer> {
     consistency,
     isolation,
   } as const;
-  const start = await resolveStart(services, asked);
+  const start = resolveStart(services, asked);
+  return start instanceof Promise
+    ? start.then((late) => readFrom(call, late, asked))
+    : readFrom(call, start, asked);
+}
+
+function readFrom(
+  call: ReadCall,
+  start: Start | Refusal,
+  { view, filter }: Pick<ReadRequest, "view" | "filter">,
+): Answering {
+  const { query } = call;
   if (!start.ok) return call.refuse(start);
   const { as = "auto" } = query;
   if (as === "raw") return readRawValue(call, view, start.positions[0]);
@@ -219,8 +230,9 @@ async function respondWith(
   answer: ReadAnswer,
   form: "object" | "lines",
 ): Promise<HttpAnswer> {
-  const first = await answer.first();
+  const first = await answer.next();
   if (!first.ok) return call.refuse(first);
+  answer.setSessionHeader(first);
   const { parts } = answer;
   if (form === "object" && parts.length === 1)
     call.setTermHeader(parts[0].partition, parts[0].leaderEpoch);

@@ -14,7 +14,7 @@ const statusMs = 100;
 export class ResponseHeaders {
   readonly #broker: Broker;
   readonly #world: World;
-  #common: HeaderTable = {};
+  #status = { version: "", node: "", term: "" };
   #readAt = -Infinity;
 
   constructor(broker: Broker, world: World) {
@@ -24,26 +24,26 @@ export class ResponseHeaders {
 
   /** Headers of an answer: the common ones, the context's own, and the media type (null: no body). */
   of({ requestId, ownHeaders }: RequestContext, type: string | null): HeaderTable {
-    this.#refresh();
-    const id = { [headerNames.requestId]: requestId };
-    return type === null
-      ? { ...this.#common, ...id, ...ownHeaders }
-      : { ...this.#common, ...id, "content-type": type, ...ownHeaders };
-  }
-
-  #refresh(): void {
     const now = this.#world.monotonic();
-    if (now - this.#readAt < statusMs) return;
-    this.#readAt = now;
-    const { version, nodeId, term } = this.#broker.status();
-    this.#common = {
+    if (now - this.#readAt >= statusMs) this.#refresh(now);
+    const { version, node, term } = this.#status;
+    const headers: Record<string, string> = {
       "cache-control": "no-cache",
       vary: "Origin, Authorization, Accept, Accept-Encoding",
       "x-content-type-options": "nosniff",
       [headerNames.version]: version,
-      [headerNames.node]: String(nodeId),
-      [headerNames.term]: String(term),
+      [headerNames.node]: node,
+      [headerNames.term]: term,
+      [headerNames.requestId]: requestId,
     };
+    if (type !== null) headers["content-type"] = type;
+    return Object.assign(headers, ownHeaders);
+  }
+
+  #refresh(now: number): void {
+    this.#readAt = now;
+    const { version, nodeId, term } = this.#broker.status();
+    this.#status = { version, node: String(nodeId), term: String(term) };
   }
 }
 

@@ -105,17 +105,17 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
    *  known yet, so that a later answer needs all that is committed. */
   setSessionHeader(topicId: string, seen: readonly SeenOffset[] | null): void {
     if (seen?.length === 0) return;
-    const offsets =
-      seen === null ? null : new Map(seen.map(({ partition, offset }) => [partition, offset]));
-    const session = mergeSessions(this.session, { topicId, offsets });
+    const offsets = new Map<number, number>();
+    for (const { partition, offset } of seen ?? []) offsets.set(partition, offset);
+    const session = mergeSessions(this.session, { topicId, offsets: seen && offsets });
     this.setHeader(headerNames.session, sessionText(session));
   }
 
   /** Says which node led the one partition that this answer is about, and in which term. */
   setTermHeader(partition: number, term: number): void {
     this.setHeader(headerNames.term, String(term));
-    const leader = this.services.broker.cluster.leaderOf(this.topic, partition);
-    if (leader !== null) this.setHeader(headerNames.leader, String(leader.nodeId));
+    const leader = this.services.broker.cluster.leaderIdOf(this.topic, partition);
+    if (leader !== null) this.setHeader(headerNames.leader, String(leader));
   }
 
   /** Answers a JSON value. */

@@ -37,8 +37,10 @@ export interface DoorOptions {
   /** How long an append may take before the answer is request_timed_out, ms. */
   readonly requestTimeoutMs: number;
   readonly authorize: Authorize;
-  /** Called for each answer; null: nobody listens and nothing is built. */
+  /** Called for each answer of status 500 or above; null: nobody listens. */
   readonly log: ((line: DoorLogLine) => void) | null;
+  /** `log` is called for all other answers too, at the level debug. */
+  readonly logsAll: boolean;
 }
 
 export interface Services {

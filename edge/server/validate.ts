@@ -12,10 +12,11 @@ const faultsMax = 20;
 
 /** What is wrong, as sentences; empty when the value is of the schema. `place` names it ("partitions"). */
 export function faultsOf(schema: Schema, value: unknown, place: string): string[] {
-  const types = schema.type === undefined ? [] : [schema.type].flat();
-  if (types.length > 0 && !types.some((type) => isOfType(type, value))) {
-    return [`${place} must be ${types.join(" or ")}, got ${shown(value)}`];
-  }
+  const { type } = schema;
+  const fits =
+    typeof type === "string" ? isOfType(type, value) : type?.some((one) => isOfType(one, value));
+  if (fits === false)
+    return [`${place} must be ${[type].flat().join(" or ")}, got ${shown(value)}`];
   if (typeof value === "number") return numberFaults(schema, value, place);
   if (typeof value === "string") return textFaults(schema, value, place);
   if (Array.isArray(value)) return listFaults(schema, value, place);

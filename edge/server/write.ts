@@ -7,7 +7,7 @@
 // its receipt in its own place. Left to others: atomicity, conditions and idempotency (the broker), JSON
 // (record-json.ts).
 
-import type { HttpAnswer } from "../http/message.ts";
+import type { Answering, HttpAnswer } from "../http/message.ts";
 import { createHash } from "node:crypto";
 import type {
   Acks,
@@ -199,12 +199,15 @@ export const writeRoutes: readonly Route[] = [
   }),
 ];
 
-async function handleWrite(call: WriteCall): Promise<HttpAnswer> {
+function handleWrite(call: WriteCall): Answering {
   const refused = contradiction(call);
   if (refused !== null) return call.refuse(refused);
   if (call.mediaType === mediaTypes.batches) return writeBatches(call, batchesPlanOf(call));
   if (call.mediaType === mediaTypes.lines) return writeLines(call, planOf(call));
-  return writeWhole(call, parseBody, await call.body());
+  const body = call.body();
+  return body instanceof Promise
+    ? body.then((late) => writeWhole(call, parseBody, late))
+    : writeWhole(call, parseBody, body);
 }
 
 /** A webhook's sender chooses neither the form of its body nor its Content-Type: whatever comes is one record. */
@@ -264,8 +267,7 @@ async function writeBody(
   if ("ok" in request) return call.refuse(request);
   try {
     const outcomes = await call.services.broker.records.produce(request);
-    const failed = outcomes.filter(isWithoutTopic);
-    if (failed.length === outcomes.length) return worstOf(failed);
+    if (outcomes.every(isWithoutTopic)) return worstOf(outcomes);
     if (isLong) await call.step();
     return answerOutcomes(call, tried, { placed, outcomes });
   } finally {
@@ -486,7 +488,7 @@ function answerOutcomes(
     return call.refuse(worstOf(failed));
   const expired = countExpired(placed.records, view, call.services.world);
   if (expired > 0) call.setHeader(headerNames.recordsExpired, String(expired));
-  tellIdempotency(call, outcomes);
+  setIdempotencyHeaders(call, outcomes);
   if (outcomes.length === 1 && outcomes[0].ok)
     call.setTermHeader(outcomes[0].partition, outcomes[0].leaderEpoch);
   call.setSessionHeader(view.topicId, writtenBy(outcomes));
@@ -496,7 +498,7 @@ function answerOutcomes(
 
 /** Receipts in request order as JSON text, joined by commas. */
 function receiptsOf(call: WriteCall, placed: Placed, outcomes: readonly Outcome[]): string {
-  const texts = Array.from<string>({ length: placed.records.length });
+  const texts = placed.records.map(() => "");
   placed.appends.forEach(({ partition, records, places }, at) => {
     const outcome = outcomes[at];
     const problem = outcome.ok
@@ -511,7 +513,7 @@ function receiptsOf(call: WriteCall, placed: Placed, outcomes: readonly Outcome[
   return texts.join(",");
 }
 
-function tellIdempotency(call: WriteCall, outcomes: readonly Outcome[]): void {
+function setIdempotencyHeaders(call: WriteCall, outcomes: readonly Outcome[]): void {
   let expires = Infinity;
   let replayed = true;
   for (const outcome of outcomes) {
@@ -524,10 +526,9 @@ function tellIdempotency(call: WriteCall, outcomes: readonly Outcome[]): void {
 }
 
 /** How far the partitions go that were written. */
-export function writtenBy(outcomes: readonly Outcome[]): readonly SeenOffset[] {
-  return outcomes.flatMap((outcome) =>
-    outcome.ok
-      ? { partition: outcome.partition, offset: outcome.baseOffset + outcome.recordCount }
-      : [],
-  );
+function writtenBy(outcomes: readonly Outcome[]): readonly SeenOffset[] {
+  const seen: SeenOffset[] = [];
+  for (const one of outcomes)
+    if (one.ok) seen.push({ partition: one.partition, offset: one.baseOffset + one.recordCount });
+  return seen;
 }

@@ -468,7 +468,7 @@ export interface RecordVerbs {
    *  lag behind. Cost: one object for each of them. */
   bounds(topic: string, partitions?: readonly number[]): readonly PartitionBounds[] | Refusal;
   /** bounds() as the leaders tell them, with "linearizable" behind a majority's word, with "local" as this node has them;
-   *  their last stable offsets are exact. The value itself when this node leads all of them.
+   *  their last stable offsets are exact. The value itself when all of them are open and led here.
    *  Refuses also as fetch() does when a leader cannot be asked. */
   currentBounds(
     topic: string,
@@ -512,6 +512,8 @@ export interface ClusterVerbs {
   /** Who leads a partition as far as this node knows; null: it does not know, or there is no such partition. Cost: two
    *  map look-ups. */
   leaderOf(topic: string, partition: number): PartitionLeader | null;
+  /** The node id of leaderOf() alone, for the header of every answer. */
+  leaderIdOf(topic: string, partition: number): number | null;
   /** Node ids where a partition's replicas shall lie, and who of its members is in sync: none where this node does not
    *  lead it. Cost: one object a member. */
   replicasOf(

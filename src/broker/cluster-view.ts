@@ -61,11 +61,10 @@ export class ClusterView {
   }
 
   leaderOf(name: string, partition: number): PartitionLeader | null {
-    const { topics, logs, controller } = this.#parts;
+    const { topics, controller } = this.#parts;
     const topic = topics.byName(name);
-    if (topic === null || !topic.has(partition)) return null;
-    const nodeId = logs.leaderOf(topic.logId(partition));
-    if (nodeId === null) return null;
+    const nodeId = topic?.leaderOf(partition) ?? null;
+    if (topic === null || nodeId === null) return null;
     const { leaderEpoch } = topic.bounds(partition);
     return { nodeId, leaderEpoch, http: controller.state.nodes.get(nodeId)?.http ?? null };
   }

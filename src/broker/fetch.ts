@@ -52,23 +52,24 @@ export class Fetching {
   async fetch(request: FetchRequest): Promise<FetchResponse | Refusal> {
     if (this.#parts.shutdown.isOver) return stopping();
     this.counters.requests += 1;
-    const gathering = new PendingFetch(this.#parts, request);
-    const opening = gathering.open();
+    const pending = new PendingFetch(this.#parts, request);
+    const opening = pending.open();
     if (opening !== null) await opening;
-    await gathering.fill();
-    if (!gathering.enough && request.maxWaitMs > 0 && request.signal?.aborted !== true) {
-      const refusal = await this.#wait(gathering, request);
+    await pending.fill();
+    if (!pending.enough && request.maxWaitMs > 0 && request.signal?.aborted !== true) {
+      const refusal = await this.#wait(pending, request);
       if (refusal !== null) return refusal;
     }
-    this.counters.bytes += gathering.bytes;
-    const response = gathering.response();
-    return request.plain === true ? await this.#plain(response, request) : response;
+    this.counters.bytes += pending.bytes;
+    const response = pending.response();
+    return request.plain === true && hasPacked(response)
+      ? await this.#plain(response, request)
+      : response;
   }
 
   async #plain(response: FetchResponse, { positions }: FetchRequest): Promise<FetchResponse> {
     const { partitions } = response;
     const release = (): void => response.release();
-    if (partitions.every((one) => !one.ok || one.batches.every(isPlain))) return response;
     try {
       const plain = await Promise.all(
         partitions.map(async (one, at) => {
@@ -84,25 +85,25 @@ export class Fetching {
     }
   }
 
-  async #wait(gathering: PendingFetch, request: FetchRequest): Promise<Refusal | null> {
+  async #wait(pending: PendingFetch, request: FetchRequest): Promise<Refusal | null> {
     const wait = { ms: request.maxWaitMs, signal: request.signal };
     const { room, world } = this.#parts;
     const waiter = room.enter(world, wait);
     if (waiter === null) {
-      gathering.release();
+      pending.release();
       return tooManyWaiters(room.count);
     }
     this.counters.waits += 1;
     try {
-      gathering.onWake(waiter.wake, (stop) => waiter.onLeave(stop));
+      pending.onWake(waiter.wake, (stop) => waiter.onLeave(stop));
       // A commit may have come between the last read and the subscription: look before each pause. What is believed to
       // be there and is not brought by a read (a leader elsewhere has just changed) waits for the next wake.
-      for (let isStuck = false; !waiter.over && !gathering.enough;) {
-        if (isStuck || !gathering.behind) await waiter.pause();
-        if (waiter.over || !gathering.behind) continue;
-        const before = gathering.bytes;
-        await gathering.fill();
-        isStuck = gathering.bytes === before;
+      for (let isStuck = false; !waiter.over && !pending.enough;) {
+        if (isStuck || !pending.behind) await waiter.pause();
+        if (waiter.over || !pending.behind) continue;
+        const before = pending.bytes;
+        await pending.fill();
+        isStuck = pending.bytes === before;
       }
       return null;
     } finally {
@@ -238,8 +239,8 @@ class Position {
         ? this.#read(log, room)
         : admitted.then((refusal) => refusal ?? this.#read(log, room));
     return read instanceof Promise
-      ? read.then((late) => this.#took(late, { room, first }))
-      : this.#took(read, { room, first });
+      ? read.then((late) => this.#take(late, { room, first }))
+      : this.#take(read, { room, first });
   }
 
   result(): FetchedPartition | (Refusal & { readonly partition: number }) {
@@ -266,7 +267,7 @@ class Position {
   }
 
   release(): void {
-    for (const read of this.#reads.splice(0)) read.release();
+    while (this.#reads.length > 0) this.#reads.pop()!.release();
   }
 
   #read(
@@ -280,11 +281,8 @@ class Position {
     return log.fetch({ offset: this.#next, maxBytes: Math.max(room, 1), consistency, isolation });
   }
 
-  #took(read: FetchedBatches | Refusal, of: { room: number; first: boolean }): number {
-    return read.ok ? this.#take(read, of) : this.#refused(read);
-  }
-
-  #take(read: FetchedBatches, { room, first }: { room: number; first: boolean }): number {
+  #take(read: FetchedBatches | Refusal, { room, first }: { room: number; first: boolean }): number {
+    if (!read.ok) return this.#refused(read);
     let taken = 0;
     for (const batch of read.batches) {
       const forced = first && taken === 0;
@@ -313,6 +311,12 @@ class Position {
     }
     return 0;
   }
+}
+
+/** Some batch must be unpacked or cut before its records are walked. */
+function hasPacked({ partitions }: FetchResponse): boolean {
+  for (const one of partitions) if (one.ok && !one.batches.every(isPlain)) return true;
+  return false;
 }
 
 type Batches = Pick<FetchedPartition, "batches" | "aborted">;

@@ -44,7 +44,7 @@ export class LeaderFinder {
   /** The replica here, when there is one and it is open. Set by the owner. */
   here: Partition | null = null;
   /** What an answer said last. */
-  #told: number | null = null;
+  #leaderHint: number | null = null;
   /** Node id -> until when it is passed over, monotonic ms. */
   readonly #passedOver = new Map<number, number>();
   #searching: Promise<Refusal | null> | null = null;
@@ -65,12 +65,12 @@ export class LeaderFinder {
   now(): number | null {
     const { here } = this;
     if (here !== null) {
-      if (here.answers && !this.#isPassedOver(this.#nodeId)) return this.#nodeId;
+      if (here.isConfirmedLeader && !this.#isPassedOver(this.#nodeId)) return this.#nodeId;
       const { leaderId } = here.replica.role;
       if (leaderId !== 0 && leaderId !== this.#nodeId && !this.#isPassedOver(leaderId))
         return leaderId;
     }
-    const told = this.#told;
+    const told = this.#leaderHint;
     if (told === null || told === this.#nodeId || this.#isPassedOver(told)) return null;
     return told;
   }
@@ -84,7 +84,7 @@ export class LeaderFinder {
   /** Like now(), for a person: also a leader that was passed over for a moment. */
   known(): number | null {
     const leaderId = this.here?.replica.role.leaderId ?? 0;
-    return leaderId === 0 ? this.#told : leaderId;
+    return leaderId === 0 ? this.#leaderHint : leaderId;
   }
 
   /** A leader's node id as soon as one is known; not_leader_or_follower when time is over, unknown_topic_or_partition
@@ -125,8 +125,8 @@ export class LeaderFinder {
   moved(from: number, leader: number | null): void {
     const ms = from === this.#nodeId ? handingOverMs : passedOverMs;
     this.#passedOver.set(from, this.#parts.world.monotonic() + ms);
-    if (this.#told === from) this.#told = null;
-    if (leader !== null && leader !== from) this.#told = leader;
+    if (this.#leaderHint === from) this.#leaderHint = null;
+    if (leader !== null && leader !== from) this.#leaderHint = leader;
   }
 
   /** For a request that only this node may answer: who leads. */
@@ -170,7 +170,7 @@ export class LeaderFinder {
   async #askHere(here: Partition): Promise<void> {
     try {
       const leader = await here.replica.leader(askMs);
-      if (leader !== this.#nodeId) this.#told = leader;
+      if (leader !== this.#nodeId) this.#leaderHint = leader;
     } catch {
       // No election has succeeded yet; the search goes on, or its time is over.
     }
@@ -180,7 +180,7 @@ export class LeaderFinder {
     const asked = { to: nodeId, logId: this.logId, timeoutMs: askMs + answerMs };
     // One that is down, or too busy, says nothing: the next one is asked.
     const answer = await this.#parts.peers.ask(leaderCall, { waitMs: askMs }, asked);
-    if (answer.ok && answer.leader > 0) this.#told = answer.leader;
+    if (answer.ok && answer.leader > 0) this.#leaderHint = answer.leader;
   }
 
   #isPassedOver(nodeId: number): boolean {

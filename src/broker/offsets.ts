@@ -24,6 +24,8 @@ export type Found = FoundOffset | (Refusal & { readonly partition: number });
 /** By log id. */
 type KnownBounds = ReadonlyMap<string, { readonly bounds: LogBounds }>;
 
+const noBounds: KnownBounds = new Map();
+
 export class Offsets {
   readonly #topics: Topics;
   readonly #logs: PartitionLogs;
@@ -43,7 +45,7 @@ export class Offsets {
     return wantedOf(topic, partitions).map((one) => boundsOf(one, topic.bounds(one)));
   }
 
-  /** As the leaders tell them; the value itself when this node leads all of them. */
+  /** As the leaders tell them; the value itself when all of them are open and led here. */
   currentBounds(
     name: string,
     partitions: readonly number[] = [],
@@ -52,11 +54,15 @@ export class Offsets {
     const topic = this.#topics.byName(name);
     if (topic === null) return unknownTopic(name);
     const wanted = wantedOf(topic, partitions);
+    const here = consistency === "linearizable" ? null : boundsLedHere(topic, wanted);
+    if (here !== null) return here;
     if (consistency === "local") {
       const known = wanted.map((one) => [topic.logId(one), { bounds: topic.bounds(one) }] as const);
       return askLeaders(topic, wanted, new Map(known), consistency);
     }
-    if (consistency === "linearizable") return askLeaders(topic, wanted, new Map(), consistency);
+    // Reports save calls where there are many partitions; one partition's readers share their calls.
+    if (consistency === "linearizable" || wanted.length === 1)
+      return askLeaders(topic, wanted, noBounds, consistency);
     const told = this.#logs.reports(wanted.map((one) => topic.logId(one)));
     if (
       told instanceof Promise ||
@@ -103,8 +109,19 @@ export class Offsets {
 /** In order of partition; none named: all. */
 function wantedOf(topic: Topic, partitions: readonly number[]): readonly number[] {
   const count = topic.partitions;
-  if (partitions.length === 0) return Array.from({ length: count }, (_, partition) => partition);
+  if (partitions.length === 0) return [...topic.state.assignments.keys()];
   return partitions.filter((one) => one < count).sort((a, b) => a - b);
+}
+
+/** null: one of them is not led here, or has a last stable offset that may not be exact. */
+function boundsLedHere(topic: Topic, wanted: readonly number[]): readonly PartitionBounds[] | null {
+  const all: PartitionBounds[] = [];
+  for (const partition of wanted) {
+    const bounds = topic.ledLog(partition)?.bounds();
+    if (bounds === undefined || bounds.lastStableOffset < bounds.highWatermark) return null;
+    all.push(boundsOf(partition, bounds));
+  }
+  return all;
 }
 
 function boundsOf(partition: number, bounds: LogBounds): PartitionBounds {

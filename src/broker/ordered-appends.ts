@@ -184,15 +184,10 @@ function waitMsOf({ timeoutMs, where }: LogAppend): number {
 function ask(peers: PeerCalls, asked: Asked, append: LogAppend): Promise<AppendOutcome> {
   const { batch, acks, conditions, idempotency, verification, timeoutMs } = append;
   const { stampTime = false, minInsyncReplicas = 1 } = append;
-  const question = {
-    acks,
-    conditions,
-    idempotency,
-    verification,
-    stampTime,
-    minInsyncReplicas,
-    timeoutMs,
-  };
+  const plain = { acks, stampTime, minInsyncReplicas, timeoutMs };
+  // A field that is undefined is packed, sent and unpacked like any other.
+  const isPlain = (conditions ?? idempotency ?? verification) === undefined;
+  const question = isPlain ? plain : { ...plain, conditions, idempotency, verification };
   batch.retain();
   const body = { body: [batch.bytes], release: () => batch.release() };
   return peers.ask(appendCall, question, asked, body);

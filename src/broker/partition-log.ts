@@ -64,7 +64,8 @@ export class PartitionLog {
   readonly finder: LeaderFinder;
   readonly #parts: LogParts;
   readonly #appends: OrderedAppends;
-  readonly #watch: AdvanceWatch;
+  /** Made when first needed: most partitions have a replica here, or nobody who waits. */
+  #watch: AdvanceWatch | null = null;
   readonly #wakes = new Set<() => void>();
   #watchers = 0;
   /** Until then nobody is asked for advances: a topic may have thousands of partitions that nobody reads. */
@@ -72,16 +73,17 @@ export class PartitionLog {
   #isOver = false;
   #stopHearing: (() => void) | null = null;
   /** What a leader elsewhere told last. */
-  #told: PartitionBounds | null = null;
+  #leaderBounds: PartitionBounds | null = null;
+  /** The question for the leader's bounds that leaves at the end of this turn. */
+  #nextBounds: Promise<PartitionBounds | Refusal> | null = null;
 
   constructor(parts: LogParts, logId: string) {
     this.logId = logId;
     this.#parts = parts;
-    this.finder = new LeaderFinder({ ...parts, open: () => this.open() }, logId);
-    const shared = { ...parts, finder: this.finder };
-    this.#appends = new OrderedAppends(shared);
-    const told = (bounds: PartitionBounds): void => this.#heard(bounds);
-    this.#watch = new AdvanceWatch({ ...shared, known: () => this.#told, told });
+    const { world, nodeId, shutdown, peers, assignments, budget } = parts;
+    const open = (): Promise<Refusal | null> | null => this.open();
+    this.finder = new LeaderFinder({ world, shutdown, peers, assignments, open }, logId);
+    this.#appends = new OrderedAppends({ world, nodeId, peers, budget, finder: this.finder });
   }
 
   /** The replica on this node, when there is one and it is open. */
@@ -91,7 +93,7 @@ export class PartitionLog {
 
   /** This node leads, and has everything that was committed before. */
   get isLedHere(): boolean {
-    return this.here?.answers === true;
+    return this.here?.isConfirmedLeader === true;
   }
 
   /** The topic was deleted. */
@@ -101,7 +103,7 @@ export class PartitionLog {
 
   /** A call waits at the leader for what comes next. */
   get watching(): boolean {
-    return this.#watch.running;
+    return this.#watch?.running === true;
   }
 
   /** The replica here was opened; null: it was dropped. */
@@ -122,7 +124,7 @@ export class PartitionLog {
   /** The node stops: no leader is waited for or asked for advances any more. */
   stop(): void {
     this.finder.heard();
-    this.#watch.stop();
+    this.#watch?.stop();
   }
 
   /** null when there is nothing to open: the replica here is open, or none belongs here. Else settles when it is, with
@@ -138,10 +140,10 @@ export class PartitionLog {
   /** As this node knows them, with "local" its own replica's; no wait, and nothing is opened. */
   bounds(consistency?: ReadConsistency): PartitionBounds {
     const { here } = this;
-    const told = this.#told;
+    const told = this.#leaderBounds;
     if (here === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
     const own = here.bounds();
-    if (told === null || consistency === "local" || here.answers) return own;
+    if (told === null || consistency === "local" || here.isConfirmedLeader) return own;
     const isAhead =
       told.highWatermark > own.highWatermark || told.lastStableOffset > own.lastStableOffset;
     return isAhead ? told : own;
@@ -260,15 +262,16 @@ export class PartitionLog {
   ): PartitionBounds | Refusal | Promise<PartitionBounds | Refusal> {
     const { here } = this;
     if (consistency === "linearizable") return this.#askBounds(requestMs, consistency);
-    if (here !== null && (consistency === "local" || here.answers)) return here.leaderBounds();
-    return this.#askBounds(requestMs);
+    if (here !== null && (consistency === "local" || here.isConfirmedLeader))
+      return here.leaderBounds();
+    return this.#askBoundsTogether();
   }
 
   #fetch(from: LogFetch): Read | Promise<Read> {
     const { here } = this;
     if (here === null) return this.#fetchLed(from);
     if (from.consistency === "local") return this.#fetchLocal(here, from);
-    if (here.answers) return this.#fetchHere(here, from);
+    if (here.isConfirmedLeader) return this.#fetchHere(here, from);
     const isHere = from.offset < readEnd(here.bounds(), from.isolation);
     return isHere ? this.#fetchCopy(from) : this.#fetchLed(from);
   }
@@ -293,12 +296,13 @@ export class PartitionLog {
   #read(here: Partition, from: LogFetch): Read | Promise<Read> {
     const mended = (read: Read): Read | Promise<Read> =>
       !read.ok && read.code === "storage_damaged" && !here.leads ? this.#fetchLed(from) : read;
-    const read = here.fetch({ ...from, consistency: "local" });
+    const { offset, maxBytes, isolation } = from;
+    const read = here.fetch({ offset, maxBytes, isolation, consistency: "local" });
     return read instanceof Promise ? read.then(mended) : mended(read);
   }
 
   async #lookBeyond(here: Partition, from: LogFetch): Promise<Read> {
-    const known = this.#told?.logEndOffset ?? -1;
+    const known = this.#leaderBounds?.logEndOffset ?? -1;
     if (from.offset <= known) return await here.fetch(from);
     const bounds = await this.#askBounds(lookMs);
     // A leader that cannot be asked cannot say that the offset is wrong.
@@ -309,7 +313,7 @@ export class PartitionLog {
   /** The leader says how far its log reaches; what this replica has of it is read here, and the rest by the next read.
    *  So readers at every node cost their leader a few bytes each. */
   async #fetchCopy(from: LogFetch): Promise<Read> {
-    const bounds = await this.#askBounds(requestMs, from.consistency);
+    const bounds = await this.#currentBounds(from.consistency);
     if ("ok" in bounds) return bounds;
     const { here } = this;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
@@ -319,8 +323,19 @@ export class PartitionLog {
   async #fetchLed({ consistency, ...from }: LogFetch): Promise<Read> {
     const wanted = consistency === "linearizable" ? "linearizable" : "leader";
     const read = await this.atLeader(verbs.fetch, { ...from, consistency: wanted });
-    if (read.ok && !this.isLedHere) this.#told = reaching(read.bounds, read.batches);
+    if (read.ok && !this.isLedHere) this.#heard(reaching(read.bounds, read.batches));
     return read;
+  }
+
+  /** All readers of one turn of the event loop share one call. Nobody joins a call that has left: its answer may be
+   *  older than a write that was acknowledged before the reader came. */
+  #askBoundsTogether(): Promise<PartitionBounds | Refusal> {
+    return (this.#nextBounds ??= new Promise((resolve) => {
+      this.#parts.world.defer(() => {
+        this.#nextBounds = null;
+        resolve(this.#askBounds(requestMs));
+      });
+    }));
   }
 
   async #askBounds(
@@ -329,7 +344,7 @@ export class PartitionLog {
   ): Promise<PartitionBounds | Refusal> {
     const told = await this.atLeader(verbs.bounds, { consistency }, timeoutMs);
     if (!told.ok) return told;
-    if (!this.isLedHere) this.#told = told.bounds;
+    if (!this.isLedHere) this.#heard(told.bounds);
     return told.bounds;
   }
 
@@ -364,18 +379,25 @@ export class PartitionLog {
   /** The replica here follows the leader by itself. */
   #follow(): void {
     const isWanted = this.#watchers > 0 && this.#isUsed && this.here === null && !this.#isOver;
-    if (isWanted) this.#watch.start();
-    else this.#watch.stop();
+    if (!isWanted) return this.#watch?.stop();
+    this.#watch ??= new AdvanceWatch({
+      ...this.#parts,
+      finder: this.finder,
+      known: () => this.#leaderBounds,
+      told: (bounds) => this.#heard(bounds),
+    });
+    this.#watch.start();
   }
 
+  /** Without a replica here, whichever answer tells of an advance first must wake: the next one brings no news. */
   #heard(bounds: PartitionBounds): void {
-    const before = this.#told;
-    this.#told = bounds;
+    const before = this.#leaderBounds;
+    this.#leaderBounds = bounds;
     const hasMoved =
       before === null ||
       bounds.highWatermark > before.highWatermark ||
       bounds.logStartOffset > before.logStartOffset;
-    if (hasMoved) this.#wake();
+    if (hasMoved && this.here === null) this.#wake();
   }
 
   /** The replica here has moved on, or its role has changed. */

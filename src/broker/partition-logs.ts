@@ -21,11 +21,11 @@ import type { World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import { Shutdown } from "./shutdown.ts";
 import { askLeaders, type PartitionReports } from "./leader-reports.ts";
-import { PartitionLog } from "./partition-log.ts";
+import { PartitionLog, type LogParts } from "./partition-log.ts";
 import { PeerCalls } from "./peer-calls.ts";
 
 /** How long appends under way to other nodes may hold up a stop, ms. */
-const farewellMs = 2_000;
+const stopGraceMs = 2_000;
 /** Logs of a new topic that hold their first elections at once. */
 const electionsAtOnce = 64;
 
@@ -42,6 +42,7 @@ export interface PartitionLogsParts {
 export class PartitionLogs {
   readonly peers: PeerCalls;
   readonly #parts: PartitionLogsParts;
+  readonly #logParts: LogParts;
   readonly #shutdown = new Shutdown();
   readonly #stop = new AbortController();
   readonly #budget = { bytes: 0 };
@@ -52,25 +53,22 @@ export class PartitionLogs {
   constructor(parts: PartitionLogsParts) {
     this.#parts = parts;
     this.peers = new PeerCalls(parts.calls, this.#stop.signal);
+    this.#logParts = {
+      ...parts,
+      shutdown: this.#shutdown,
+      peers: this.peers,
+      budget: this.#budget,
+      host: (logId) => this.host(logId),
+      peek: (logId) => parts.partitions.peek(logId),
+    };
   }
 
   /** Cost when it was used before: a map look-up. */
   log(logId: string): PartitionLog {
     const known = this.#logs.get(logId);
     if (known !== undefined) return known;
-    const { partitions } = this.#parts;
-    const log = new PartitionLog(
-      {
-        ...this.#parts,
-        shutdown: this.#shutdown,
-        peers: this.peers,
-        budget: this.#budget,
-        host: (of) => this.host(of),
-        peek: (of) => partitions.peek(of),
-      },
-      logId,
-    );
-    const here = partitions.opened(logId);
+    const log = new PartitionLog(this.#logParts, logId);
+    const here = this.#parts.partitions.opened(logId);
     if (here !== null) log.host(here);
     this.#logs.set(logId, log);
     return log;
@@ -184,7 +182,7 @@ export class PartitionLogs {
     const told = new Map<string, PartitionReport>();
     for (const logId of logIds) {
       const here = partitions.opened(logId);
-      if (here?.answers === true) told.set(logId, here.report());
+      if (here?.isConfirmedLeader === true) told.set(logId, here.report());
       else if (here === null && assignments.isAlone) told.set(logId, this.#reportAlone(logId));
     }
     return told;
@@ -214,7 +212,7 @@ export class PartitionLogs {
   async close(): Promise<void> {
     await Promise.allSettled(this.#opening.values());
     this.#shutdown.close();
-    this.#parts.world.setTimer(farewellMs, () => this.#stop.abort());
+    this.#parts.world.setTimer(stopGraceMs, () => this.#stop.abort());
     for (const log of this.#logs.values()) log.stop();
   }
 
@@ -229,7 +227,7 @@ export class PartitionLogs {
       if (watching) watches += 1;
     }
     for (const partition of this.#parts.partitions.all()) {
-      if (partition.answers) led += 1;
+      if (partition.isConfirmedLeader) led += 1;
       else if (partition.replica.role.leaderId === 0) leaderless += 1;
     }
     const { forwarded, appendBytes, fetchBytes, failed } = this.peers.counters;

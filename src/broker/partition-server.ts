@@ -110,7 +110,7 @@ export class PartitionServer {
     const { waitMs } = leaderCall.question(head, leaderCall.name);
     const partition = await this.#hosted(logIdOf(head));
     if ("ok" in partition) return { head: partition };
-    if (partition.answers) return { head: { ok: true, leader: this.#parts.nodeId } };
+    if (partition.isConfirmedLeader) return { head: { ok: true, leader: this.#parts.nodeId } };
     return { head: { ok: true, leader: await partition.replica.leader(waitMs) } };
   }
 
@@ -123,7 +123,7 @@ export class PartitionServer {
     for (const logId of logIds) {
       const partition = partitions.opened(logId);
       const leader = logs.leaderOf(logId);
-      if (partition?.answers === true) reports.push([logId, partition.report()]);
+      if (partition?.isConfirmedLeader === true) reports.push([logId, partition.report()]);
       else if (leader !== null) elsewhere.push([logId, leader]);
     }
     return { head: { ok: true, reports, elsewhere } };
@@ -132,7 +132,7 @@ export class PartitionServer {
   /** A leader that was just elected knows in a moment how far its log is committed. */
   async #untilReady(logId: string): Promise<void> {
     const partition = this.#parts.partitions.opened(logId);
-    if (partition === null || partition.answers || !partition.leads) return;
+    if (partition === null || partition.isConfirmedLeader || !partition.leads) return;
     await partition.replica.leader(electionMs).catch(() => undefined);
   }
 
@@ -154,27 +154,24 @@ export class PartitionServer {
     const question = appendCall.question(head, appendCall.name);
     const logId = logIdOf(head);
     const partition = this.#parts.partitions.opened(logId);
-    if (partition?.answers === true) return this.#appendTo(partition, question, body);
+    if (partition?.isConfirmedLeader === true) return this.#appendTo(partition, question, body);
     return this.#led(logId).then((led) =>
       "ok" in led ? { head: led } : this.#appendTo(led, question, body),
     );
   }
 
-  async #appendTo(
-    partition: Partition,
-    question: AppendQuestion,
-    body: Uint8Array,
-  ): Promise<CallResult> {
+  #appendTo(partition: Partition, question: AppendQuestion, body: Uint8Array): Promise<CallResult> {
     // Its sender has walked the records; what this node's own log relies on is looked at again.
     const header = inspectBatch(body);
-    if (!header.ok) return { head: header };
+    if (!header.ok) return Promise.resolve({ head: header });
     const batch = this.#parts.slabs.allocate(body.length);
-    try {
-      batch.bytes.set(body);
-      return { head: await partition.append({ ...question, batch }) };
-    } finally {
-      batch.release();
-    }
+    batch.bytes.set(body);
+    return new Promise((resolve) => {
+      partition.submit({ ...question, batch }, (head) => {
+        batch.release();
+        resolve({ head });
+      });
+    });
   }
 
   /** Answers at the first advance beyond what the asker knows, when this node leads no more, or when its time is over.
@@ -198,7 +195,7 @@ export class PartitionServer {
         resolve();
       };
       const look = (): void => {
-        if (hasMoved() || !partition.answers) end();
+        if (hasMoved() || !partition.isConfirmedLeader) end();
       };
       const stopHearing = partition.onAdvance(look);
       const timer = this.#parts.world.setTimer(waitMs, end);
@@ -206,20 +203,20 @@ export class PartitionServer {
       look();
     });
     this.#waits -= 1;
-    if (partition.answers) return { head: { ok: true, bounds: partition.bounds() } };
+    if (partition.isConfirmedLeader) return { head: { ok: true, bounds: partition.bounds() } };
     return { head: this.#notLed(partition.logId, partition.replica.role.leaderId) };
   }
 
   /** The partition, if this node leads it; else who does. */
   async #led(logId: string): Promise<Partition | Refusal> {
     const partition = await this.#hosted(logId);
-    if ("ok" in partition || partition.answers) return partition;
+    if ("ok" in partition || partition.isConfirmedLeader) return partition;
     const { leaderId } = partition.replica.role;
     const isElsewhere = leaderId !== 0 && leaderId !== this.#parts.nodeId;
     const leader = isElsewhere
       ? leaderId
       : await partition.replica.leader(electionMs).catch(() => 0);
-    return partition.answers ? partition : this.#notLed(logId, leader);
+    return partition.isConfirmedLeader ? partition : this.#notLed(logId, leader);
   }
 
   #notLed(logId: string, leader: number): Refusal {

@@ -53,7 +53,8 @@ export class PeerCalls {
         verb: call.name,
         head,
         timeoutMs,
-        ...more,
+        body: more.body,
+        release: more.release,
         signal,
       });
       const refusal = refusalIn(answer.head);
@@ -69,7 +70,7 @@ export class PeerCalls {
 
 /** Batches lie back to back in the body; the head says how long each is. */
 function withBatches(head: unknown, body: Uint8Array): unknown {
-  const { lengths, ...rest } = fieldsOf(head);
+  const { lengths } = fieldsOf(head);
   if (lengths === undefined) return head;
   let at = 0;
   const batches = list(number)(lengths, "lengths").map((length) => {
@@ -79,5 +80,5 @@ function withBatches(head: unknown, body: Uint8Array): unknown {
     at = end;
     return batch;
   });
-  return { ...rest, batches };
+  return { ...fieldsOf(head), batches };
 }

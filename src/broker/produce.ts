@@ -65,21 +65,19 @@ export class Producing {
   produce(request: ProduceRequest): Promise<readonly Produced[]> {
     this.counters.requests += 1;
     return new Promise((answer) => {
-      const round = new PendingProduce(request, (ended) => {
+      const pending = new PendingProduce(request, (ended) => {
         this.#timeouts.end(request.timeoutMs, ended);
         this.#underWay -= 1;
         answer(this.#produced(ended));
         if (this.#underWay === 0) for (const wake of this.#idle.splice(0)) wake();
       });
       const verifying = verifyProduce(this.#parts, request);
-      if (verifying !== null) this.#holdUntil(verifying, round);
-      request.appends.forEach((append, at) =>
-        this.#appendOne(round, append, (outcome) => round.settle(at, outcome)),
-      );
-      if (round.left === 0) return answer(this.#produced(round));
-      round.isWaitedFor = true;
+      if (verifying !== null) this.#holdUntil(verifying, pending);
+      for (let at = 0; at < request.appends.length; at += 1) this.#appendOne(pending, at);
+      if (pending.left === 0) return answer(this.#produced(pending));
+      pending.isWaitedFor = true;
       this.#underWay += 1;
-      this.#timeouts.begin(request.timeoutMs, round);
+      this.#timeouts.begin(request.timeoutMs, pending);
     });
   }
 
@@ -90,37 +88,30 @@ export class Producing {
   }
 
   /** The request's batches, and those that its sender sends behind them, wait for the coordinator's answer. */
-  #holdUntil(verifying: Promise<Verified | Refusal>, round: PendingProduce): void {
-    const sender = round.request.sender ?? round.request;
+  #holdUntil(verifying: Promise<Verified | Refusal>, pending: PendingProduce): void {
+    const sender = pending.request.sender ?? pending.request;
     const both = Promise.all([verifying, this.#lines.get(sender)]);
     this.#lines.set(
       sender,
-      both.then(([verified]) => void (round.verified = verified)),
+      both.then(([verified]) => void (pending.verified = verified)),
     );
   }
 
   /** A batch whose check takes long is waited for by those that its sender sent behind it, and by no others. */
-  #appendOne(
-    round: PendingProduce,
-    append: PartitionAppend,
-    answer: (outcome: AppendOutcome) => void,
-  ): void {
-    const { request } = round;
+  #appendOne(pending: PendingProduce, at: number): void {
+    const { request } = pending;
+    const append = request.appends[at];
     const sender = request.sender ?? request;
     const ahead = this.#lines.size === 0 ? undefined : this.#lines.get(sender);
     const checked =
       ahead === undefined
         ? this.#check(request, append)
         : ahead.then(() => this.#check(request, append));
-    const go = (batch: Slice | Refusal): void =>
-      "ok" in batch
-        ? answer(batch)
-        : this.#submit(round, batch === append.batch ? append : { ...append, batch }, answer);
-    if (!(checked instanceof Promise)) return go(checked);
+    if (!(checked instanceof Promise)) return this.#submit(pending, at, checked);
     // Its request may be over before.
     append.batch.retain();
     const end = (batch: Slice | Refusal): void => {
-      go(batch);
+      this.#submit(pending, at, batch);
       append.batch.release();
       if (this.#lines.get(sender) === line) this.#lines.delete(sender);
     };
@@ -129,11 +120,12 @@ export class Producing {
   }
 
   /** Hands the batch to its log: up to there without an await while this node leads, so what was checked still holds. */
-  #submit(
-    { request: { acks, idempotency, timeoutMs, where, transaction }, verified }: PendingProduce,
-    { topic: name, partition, batch, conditions }: PartitionAppend,
-    answer: (outcome: AppendOutcome) => void,
-  ): void {
+  #submit(pending: PendingProduce, at: number, batch: Slice | Refusal): void {
+    const { request, verified } = pending;
+    const { acks, idempotency, timeoutMs, where, transaction } = request;
+    const { topic: name, partition, conditions } = request.appends[at];
+    const answer = (outcome: AppendOutcome): void => pending.settle(at, outcome);
+    if ("ok" in batch) return answer(batch);
     if (this.#shutdown.isOver) return answer(stopping());
     const topic = this.#topics.byName(name);
     if (topic === null) return answer(unknownTopic(name));
@@ -195,10 +187,10 @@ export class Producing {
     return null;
   }
 
-  #produced(round: PendingProduce): Produced[] {
-    const { appends, timeoutMs } = round.request;
+  #produced(pending: PendingProduce): Produced[] {
+    const { appends, timeoutMs } = pending.request;
     return appends.map((append, at) =>
-      this.#count(append, round.outcomes[at] ?? timedOut(timeoutMs)),
+      this.#count(append, pending.outcomes[at] ?? timedOut(timeoutMs)),
     );
   }
 
@@ -228,22 +220,21 @@ export class Producing {
 /** The appends of one request until all have settled or its time is over. */
 class PendingProduce implements Expiring {
   readonly request: ProduceRequest;
-  /** Each in its place; null: not settled. */
-  readonly outcomes: (AppendOutcome | null)[];
+  /** Each in its place, once it has settled. */
+  readonly outcomes: (AppendOutcome | undefined)[] = [];
   /** Appends that have not settled. */
   left: number;
   /** Its caller sleeps: the last append to settle ends it. */
   isWaitedFor = false;
   /** What its transaction's coordinator has said; null: it was not asked. */
   verified: Verified | Refusal | null = null;
-  readonly #onEnd: (round: PendingProduce) => void;
+  readonly #onEnd: (pending: PendingProduce) => void;
   #ended = false;
 
   /** `onEnd` is called once, if it is waited for. */
-  constructor(request: ProduceRequest, onEnd: (round: PendingProduce) => void) {
+  constructor(request: ProduceRequest, onEnd: (pending: PendingProduce) => void) {
     this.request = request;
     this.left = request.appends.length;
-    this.outcomes = request.appends.map(() => null);
     this.#onEnd = onEnd;
   }
 

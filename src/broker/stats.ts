@@ -204,7 +204,7 @@ export class Stats implements StatsVerbs {
   #seriesOf(partition: Partition): string | null {
     const { logId } = partition;
     if (!this.#lookHowWide()) return logId;
-    return partition.answers ? logId.slice(0, logId.lastIndexOf("/")) : null;
+    return partition.isConfirmedLeader ? logId.slice(0, logId.lastIndexOf("/")) : null;
   }
 
   #told(names: readonly string[], step: Step): Told {

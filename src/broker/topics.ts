@@ -92,9 +92,15 @@ export class Topic {
     if (this.#deleted || !this.has(partition)) return null;
     const log = this.#logs.log(this.logId(partition));
     this.#used[partition] = log;
-    log.onWake(() => this.#wake());
+    log.onWake(this.#wake);
     if (this.#subscribers.size > 0) this.#unwatches.push(log.watch());
     return log;
+  }
+
+  /** The partition's log if it was used and is led here; nothing is made or opened. */
+  ledLog(partition: number): PartitionLog | null {
+    const log = this.#used[partition];
+    return log?.isLedHere === true ? log : null;
   }
 
   has(partition: number): boolean {
@@ -103,9 +109,16 @@ export class Topic {
 
   /** "<topicId>/<partition>". */
   logId(partition: number): string {
-    const logId = this.#logIds[partition] ?? `${this.#state.topicId}/${partition}`;
+    const known = this.#logIds[partition];
+    if (known !== undefined) return known;
+    const logId = `${this.#state.topicId}/${partition}`;
     if (this.has(partition)) this.#logIds[partition] = logId;
     return logId;
+  }
+
+  /** Node id of its leader as far as this node knows; null: it does not know, or there is no such partition. */
+  leaderOf(partition: number): number | null {
+    return this.has(partition) ? this.#logs.leaderOf(this.logId(partition)) : null;
   }
 
   /** Where the partition's log begins and ends as this node knows, without opening it. */
@@ -173,7 +186,7 @@ export class Topic {
   leaders(): readonly PartitionLeadership[] {
     return this.#state.assignments.map((replicas, partition) => ({
       partition,
-      leader: this.#logs.leaderOf(this.logId(partition)),
+      leader: this.leaderOf(partition),
       leaderEpoch: this.bounds(partition).leaderEpoch,
       replicas: replicas.map(({ nodeId }) => nodeId),
     }));
@@ -199,9 +212,9 @@ export class Topic {
     });
   }
 
-  #wake(): void {
+  readonly #wake = (): void => {
     for (const subscriber of this.#subscribers) subscriber();
-  }
+  };
 }
 
 /** What the leaders tell; the value itself when this node leads all. Partitions without a leader hold their elections

@@ -69,6 +69,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     nodes: () => cluster.nodes(),
     reaches: (nodeId) => cluster.reaches(nodeId),
     leaderOf: (topic, partition) => cluster.leaderOf(topic, partition),
+    leaderIdOf: (topic, partition) => topics.byName(topic)?.leaderOf(partition) ?? null,
     replicasOf: (topic, partition) => cluster.replicasOf(topic, partition),
     status: (of) => cluster.status(of),
     replicas: () => replicaCounts(host, topics),

@@ -163,8 +163,11 @@ export class WrittenHistory {
 }
 
 /** What it gets now was written before: to a replica that was moved here, or that comes back. */
-function isCatchingUp({ answers, replica, endWhenOpened }: Partition, seconds: number): boolean {
-  if (answers) return false;
+function isCatchingUp(
+  { isConfirmedLeader, replica, endWhenOpened }: Partition,
+  seconds: number,
+): boolean {
+  if (isConfirmedLeader) return false;
   const { members, identity } = replica;
   const votes = members.voters.some(({ nodeId }) => nodeId === identity.nodeId);
   return !votes || (endWhenOpened > 0 && seconds < catchUpSeconds);

@@ -461,6 +461,7 @@ async function openDoor(
       hosts: [...hosts, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
       corsOrigins,
       log: log === silentLog ? null : (line) => logAnswer(log, line),
+      logsAll: log.level === "debug",
     },
   });
   const served = await serveHere({ door, host: http.host, port: http.port });

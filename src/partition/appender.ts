@@ -61,7 +61,7 @@ export class Appender {
   readonly #refused = new RefusedBatches();
   #queue: Pending[] = [];
   #queueBytes = 0;
-  readonly #gather = new Linger();
+  readonly #linger = new Linger();
   readonly #underWay = new Proposals<readonly Pending[]>();
   /** Index of the newest entry that is durable here. */
   #flushed = 0;
@@ -158,7 +158,7 @@ export class Appender {
   propose(): void {
     this.#wakeWanted = false;
     if (!this.#mayPropose(0)) return;
-    if (this.#gathers()) return this.#wake();
+    if (this.#lingers()) return this.#wake();
     let at = 0;
     let bytes = 0;
     while (at < this.#queue.length && bytes < turnBytesMax && this.#mayPropose(bytes)) {
@@ -232,8 +232,8 @@ export class Appender {
     return refusal ?? this.#parts.replica.admit(request.isOwn === true ? 0 : totalBytes);
   }
 
-  #gathers(): boolean {
-    return this.#queueBytes < limits.entryBytesMax && this.#gather.goesOn(this.#queue.length);
+  #lingers(): boolean {
+    return this.#queueBytes < limits.entryBytesMax && this.#linger.goesOn(this.#queue.length);
   }
 
   #mayPropose(bytesThisTurn: number): boolean {
@@ -269,7 +269,7 @@ export class Appender {
     if (!proposed.ok) return proposed;
     for (const item of items) if (item.kind === "append") item.batch.release();
     this.#underWay.add(proposed, items);
-    this.#gather.proposed(items.length);
+    this.#linger.proposed(items.length);
     return null;
   }
 

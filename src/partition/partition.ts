@@ -163,7 +163,7 @@ export class Partition {
   }
 
   /** It leads and has everything that was committed before; or it is the only voter, whose reads need no term. */
-  get answers(): boolean {
+  get isConfirmedLeader(): boolean {
     const { ready, members } = this.#replica;
     return ready || (members.voters.length === 1 && this.leads);
   }
@@ -369,7 +369,7 @@ export class Partition {
 
   /** Hands the leadership to the voter on that node; settles once it leads. */
   async transfer(toNode: number): Promise<Done> {
-    if (toNode === this.#replica.identity.nodeId && this.answers) return { ok: true };
+    if (toNode === this.#replica.identity.nodeId && this.isConfirmedLeader) return { ok: true };
     return await this.#replica.transferLeadership(toNode);
   }
 

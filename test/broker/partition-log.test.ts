@@ -19,7 +19,11 @@ const bounds = {
 };
 
 /** A follower on node 1 whose rows are damaged, and the leader on node 2 whose are not. */
-function damagedFollower(): { readonly log: PartitionLog; readonly asked: string[] } {
+function damagedFollower(): {
+  readonly log: PartitionLog;
+  readonly asked: string[];
+  readonly world: VirtualWorld;
+} {
   const world = new VirtualWorld(1);
   const asked: string[] = [];
   const { bytes } = batchOf("whole");
@@ -38,7 +42,7 @@ function damagedFollower(): { readonly log: PartitionLog; readonly asked: string
   const none = { budget: { bytes: 0 }, host: () => null, peek: () => null };
   const log = new PartitionLog({ ...parts, ...none }, "t/0");
   const hosted = {
-    answers: false,
+    isConfirmedLeader: false,
     leads: false,
     replica: { highWatermark: 1, role: { leaderId: 2 } },
     bounds: () => bounds,
@@ -46,16 +50,37 @@ function damagedFollower(): { readonly log: PartitionLog; readonly asked: string
     onAdvance: () => () => undefined,
   };
   log.host(hosted as unknown as Partition);
-  return { log, asked };
+  return { log, asked, world };
 }
 
 test.each(["leader", "local"] as const)(
   "what is damaged in the replica here is read from the leader (%p)",
   async (consistency) => {
-    const { log, asked } = damagedFollower();
-    const read = await log.fetch({ offset: 0, maxBytes: 1_000, consistency });
+    const { log, asked, world } = damagedFollower();
+    const read = await world.until(
+      Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000, consistency })),
+    );
     if (!read.ok) throw new Error(read.detail);
     expect(read.batches.flatMap((batch) => valuesIn(batch))).toEqual(["whole"]);
     expect(asked).toEqual(consistency === "local" ? ["fetch"] : ["bounds", "fetch"]);
   },
 );
+
+test("readers of one turn share a question to the leader, and nobody joins one that has left", async () => {
+  const { log, asked, world } = damagedFollower();
+  const ask = async () => await log.currentBounds();
+  const early = [ask(), ask(), ask()];
+  const late = new Promise((resolve) => world.defer(() => resolve(ask())));
+  await world.until(Promise.all([...early, late]));
+  expect(asked).toEqual(["bounds", "bounds"]);
+});
+
+test("without a replica here, an advance that another reader learns of wakes those who wait", async () => {
+  const { log, world } = damagedFollower();
+  log.host(null);
+  log.finder.moved(3, 2);
+  let wakes = 0;
+  log.onWake(() => (wakes += 1));
+  await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
+  expect(wakes).toBe(1);
+});

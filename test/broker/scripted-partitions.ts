@@ -13,7 +13,7 @@ import type { FetchedBatches } from "../../src/partition/reader.ts";
 import { nextOffsetAt, recordCountAt, stampBatch } from "../../src/records/batch-layout.ts";
 
 export class ScriptedPartition {
-  readonly answers = true;
+  readonly isConfirmedLeader = true;
   readonly leads = true;
   readonly batches: Uint8Array[] = [];
   readonly appends: AppendRequest[] = [];

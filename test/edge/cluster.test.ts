@@ -270,7 +270,7 @@ test("a read's consistency reaches the broker, whichever way it reads", async ()
 
 test("an answer about one partition says who led it, in which term", async () => {
   const node = await door((broker) => ({
-    cluster: { leaderOf: () => ({ nodeId: 3, leaderEpoch: 77, http: null }) },
+    cluster: { leaderIdOf: () => 3 },
     records: {
       async produce(request) {
         const outcomes = await broker.records.produce(request);
