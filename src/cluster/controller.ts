@@ -12,7 +12,7 @@
 
 import { assert } from "../assert.ts";
 import { controllerLogId } from "../consensus/identity.ts";
-import { Proposals } from "../consensus/proposals.ts";
+import { Proposer } from "../consensus/proposer.ts";
 import type { InitialMembers, Replica, ReplicaHost, Role } from "../consensus/replica.ts";
 import type { StateMachine, StateSink } from "../consensus/replica.ts";
 import { partsOf, whole } from "../consensus/state-parts.ts";
@@ -77,7 +77,7 @@ export class Controller implements StateMachine {
   readonly #listeners = new Set<ChangeListener>();
   readonly #roleListeners = new Set<(role: Role) => void>();
   /** Each with who waits for it. */
-  readonly #proposals = new Proposals<(outcome: Outcome) => void>();
+  readonly #proposer = new Proposer<(outcome: Outcome) => void>();
   /** Newest last; only with others. */
   readonly #outcomes = new Map<number, Applied>();
   /** Called after each apply. */
@@ -285,7 +285,7 @@ export class Controller implements StateMachine {
   onFlushed(_index: LogIndex, _term: Term): void {}
 
   onLost(index: LogIndex, refusal: Refusal): void {
-    for (const { meant: settle } of this.#proposals.lost(index))
+    for (const { meant: settle } of this.#proposer.lost(index))
       settle({ applied: { ...refusal, sideEffects: "unknown" }, index: 0 });
     this.#passed();
   }
@@ -497,19 +497,17 @@ export class Controller implements StateMachine {
   }
 
   #propose(replica: Replica, term: Term, meta: Uint8Array): Promise<Outcome> | Outcome {
-    const proposed = replica.propose(
-      {
-        kind: entryKinds.command,
-        baseOffset: replica.nextOffset,
-        offsetCount: 0,
-        maxTimestamp: -1,
-        meta,
-        batch: null,
-      },
-      term,
-    );
-    if (!proposed.ok) return { applied: proposed, index: 0 };
-    return new Promise((settle) => this.#proposals.add(proposed, settle));
+    const draft = {
+      kind: entryKinds.command,
+      baseOffset: replica.nextOffset,
+      offsetCount: 0,
+      maxTimestamp: -1,
+      meta,
+      batch: null,
+    };
+    const { promise, resolve } = Promise.withResolvers<Outcome>();
+    const refusal = this.#proposer.propose(replica, draft, { term, meant: resolve });
+    return refusal === null ? promise : { applied: refusal, index: 0 };
   }
 
   #applyOne(entry: LogEntry, meta: Uint8Array): void {
@@ -521,7 +519,7 @@ export class Controller implements StateMachine {
       this.#tell(applied.change);
     }
     if (this.#route !== null) this.#remember(entry.index, applied);
-    this.#proposals.applied(entry)?.meant({ applied, index: entry.index });
+    this.#proposer.applied(entry)?.meant({ applied, index: entry.index });
   }
 
   /** Writes in the cluster's level from now on. */

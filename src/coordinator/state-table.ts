@@ -6,6 +6,7 @@
 // Promise: get() shows every decision so far; dropping what is pending leaves exactly what the log's committed records
 // make. Cost: a map look-up or two. Left to others: what records mean (machine.ts), the log.
 
+import { ProposedState } from "../consensus/proposer.ts";
 import type { States } from "./machine.ts";
 
 /** What the records of one decision make of the states; undefined: there is none any more. */
@@ -13,13 +14,12 @@ export type Changes<State> = ReadonlyMap<string, State | undefined>;
 
 export class StateTable<State> implements States<State> {
   readonly #committed = new Map<string, State>();
-  readonly #pending = new Map<string, Changes<State>>();
+  readonly #pending = new ProposedState(this.#committed);
   /** Every key, and some that are gone; null: to be made anew. */
   #sorted: readonly string[] | null = null;
 
   get(key: string): State | undefined {
-    const pending = this.#pending.get(key);
-    return pending === undefined ? this.#committed.get(key) : pending.get(key);
+    return this.#pending.get(key);
   }
 
   *keys(): Generator<string, void, undefined> {
@@ -62,9 +62,9 @@ export class StateTable<State> implements States<State> {
 
   /** From now on get() shows them. */
   propose(changes: Changes<State>): void {
-    for (const key of changes.keys()) {
+    for (const [key, state] of changes) {
       this.#notice(key);
-      this.#pending.set(key, changes);
+      this.#pending.set(key, state, changes);
     }
   }
 
@@ -72,7 +72,7 @@ export class StateTable<State> implements States<State> {
   commit(changes: Changes<State>): void {
     for (const [key, state] of changes) {
       this.set(key, state);
-      if (this.#pending.get(key) === changes) this.#pending.delete(key);
+      this.#pending.applied(key, changes);
     }
   }
 

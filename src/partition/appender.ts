@@ -10,7 +10,7 @@
 
 import { assert } from "../assert.ts";
 import type { SlabPool } from "../bytes/slab.ts";
-import { Proposals, type Proposal } from "../consensus/proposals.ts";
+import { Proposer, type Proposal } from "../consensus/proposer.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
@@ -62,7 +62,7 @@ export class Appender {
   #queue: Pending[] = [];
   #queueBytes = 0;
   readonly #linger = new Linger();
-  readonly #underWay = new Proposals<readonly Pending[]>();
+  readonly #proposer = new Proposer<readonly Pending[]>();
   /** Index of the newest entry that is durable here. */
   #flushed = 0;
   #nextOffset = 0;
@@ -182,7 +182,7 @@ export class Appender {
   /** Entries up to `index` are durable here. */
   flushed(index: LogIndex): void {
     this.#flushed = Math.max(this.#flushed, index);
-    for (const entry of this.#underWay.open) {
+    for (const entry of this.#proposer.open) {
       if (entry.index > index) break;
       for (const item of entry.meant) if (isForLeader(item)) this.#answerAppend(item, entry);
     }
@@ -191,13 +191,13 @@ export class Appender {
 
   /** An entry was committed and the state holds it. */
   applied(entry: LogEntry): void {
-    const proposed = this.#underWay.applied(entry);
+    const proposed = this.#proposer.applied(entry);
     if (proposed !== null) for (const item of proposed.meant) this.#commit(item, proposed);
   }
 
   /** What was proposed at and above `index` may or may not come to be; what was only queued will not. */
   lost(index: LogIndex, refusal: Refusal): void {
-    const lost = this.#underWay.lost(index);
+    const lost = this.#proposer.lost(index);
     this.#pendingState.clear();
     this.#flushed = 0;
     for (const entry of lost) for (const item of entry.meant) this.#refuse(item, refusal);
@@ -238,7 +238,7 @@ export class Appender {
 
   #mayPropose(bytesThisTurn: number): boolean {
     if (this.#queue.length === 0) return false;
-    const newest = this.#underWay.open.at(-1);
+    const newest = this.#proposer.open.at(-1);
     const allFlushed = newest === undefined || newest.index <= this.#flushed;
     return allFlushed || bytesThisTurn > 0 || this.#queueBytes >= limits.entryBytesMax;
   }
@@ -264,11 +264,10 @@ export class Appender {
     const draft = isAppends(items)
       ? dataDraft(items, { leaderEpoch: term, now: replica.clock() }, slabs)
       : fenceDraft(items[0] as Pending & { kind: "fence" }, replica.nextOffset);
-    const proposed = replica.propose(draft, term);
+    const refusal = this.#proposer.propose(replica, draft, { term, meant: items });
     draft.batch?.release();
-    if (!proposed.ok) return proposed;
+    if (refusal !== null) return refusal;
     for (const item of items) if (item.kind === "append") item.batch.release();
-    this.#underWay.add(proposed, items);
     this.#linger.proposed(items.length);
     return null;
   }
@@ -312,7 +311,7 @@ export class Appender {
     this.#queue = [];
     this.#queueBytes = 0;
     this.#nextOffset = this.#parts.replica.nextOffset;
-    const underWay = this.#underWay.open.flatMap(({ meant }) => meant);
+    const underWay = this.#proposer.open.flatMap(({ meant }) => meant);
     this.#pendingState.keep(underWay, this.#now());
     for (const item of queue) {
       this.#refuse(item, refusal);

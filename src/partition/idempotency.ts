@@ -2,7 +2,7 @@
 //
 // Promise: a state of the log in bounded memory: at most 100,000 keys, each for at most 24 h of entry time, the oldest
 // out first. Columns in typed arrays and one map, so that a snapshot is a copy and not a walk over objects.
-// Left to others: hashing (keyHashOf is here, bodies are hashed by the door), keys in flight (proposals.ts).
+// Left to others: hashing (keyHashOf is here, bodies are hashed by the door), keys in flight (pending-state.ts).
 //
 //   ring   ... head |oldest|  ...  |newest| tail ...        one slot: key 16 bytes, body 16 bytes, five numbers
 
@@ -52,14 +52,17 @@ export function sameHash(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }
 
+/** Shared by all tables that never held a key: most partitions'. */
+const [noHashes, noNumbers] = [new Uint8Array(0), new Float64Array(0)];
+
 export class KeyTable {
-  /** Key hash -> position counted since the table's initialMembers; slot = position % capacity. */
+  /** Key hash -> position counted since the table was made; slot = position % capacity. */
   readonly #positions = new Map<string, number>();
   #head = 0;
   #tail = 0;
   #capacity = 0;
-  #hashes = new Uint8Array(0);
-  #numbers = new Float64Array(0);
+  #hashes = noHashes;
+  #numbers = noNumbers;
 
   get size(): number {
     return this.#tail - this.#head;

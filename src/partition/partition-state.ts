@@ -2,7 +2,7 @@
 //
 // Promise: state(log) == live state, whoever applies and in whatever pages: apply() reads nothing but the entry, and
 // time is the entry's own. The snapshot is canonical: equal states give equal bytes. Bounded by limits.ts.
-// Left to others: positions (high watermark and log start are the replica's), proposals in flight (proposals.ts).
+// Left to others: positions (high watermark and log start are the replica's), proposals in flight (pending-state.ts).
 
 import { pack } from "msgpackr/pack";
 import { unpack } from "msgpackr/unpack";

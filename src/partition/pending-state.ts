@@ -1,13 +1,14 @@
 // Proposals of one partition that are not committed yet: what they would make of the state if they all commit.
 //
-//   committed state      | overlay: proposed or queued, in offset order      | log end
+//   committed state      | pending: proposed or queued, in offset order      | log end
 //   producer 7: seq 41  | producer 7: seq 42-43 (pending), 44 (pending)     |
 //
-// Promise: conditions are checked against state + overlay, so a pipelined client meets the state that its own earlier
-// appends will have made; a duplicate of a pending append finds the original and waits for it. The overlay dies with
+// Promise: conditions are checked against both, so a pipelined client meets the state that its own earlier
+// appends will have made; a duplicate of a pending append finds the original and waits for it. What is pending ends with
 // the term. Left to others: forming entries (appender.ts), checking (append.ts).
 
 import type { Slice } from "../bytes/slab.ts";
+import { ProposedState } from "../consensus/proposer.ts";
 import type { Refusal } from "../errors.ts";
 import { hashText } from "./idempotency.ts";
 import type { Acks, AppendOutcome } from "./append.ts";
@@ -53,53 +54,58 @@ export interface PendingFence {
 
 export type Pending = PendingAppend | PendingFence;
 
-interface PendingProducer {
-  state: ProducerState<PendingAppend>;
-  pending: number;
-}
+/** A key that is committed has a receipt (idempotency.ts), and no append to wait for. */
+const noAppends = new Map<string, PendingAppend>();
 
 export class PendingState {
-  readonly #state: PartitionState;
-  readonly #producers = new Map<number, PendingProducer>();
-  readonly #keys = new Map<string, PendingAppend>();
-  /** undefined: no change is pending. */
-  #fence: string | null | undefined;
-  #fencesPending = 0;
+  readonly #producers: ProposedState<number, ProducerState<PendingAppend>>;
+  readonly #keys = new ProposedState(noAppends);
+  readonly #fence: ProposedState<"fence", string | null>;
 
   constructor(state: PartitionState) {
-    this.#state = state;
+    this.#producers = new ProposedState<number, ProducerState<PendingAppend>>(state.producers);
+    this.#fence = new ProposedState({ get: () => state.fence });
   }
 
   get fence(): string | null {
-    return this.#fence === undefined ? this.#state.fence : this.#fence;
+    return this.#fence.get("fence") ?? null;
   }
 
   producer(producerId: number): ProducerState<PendingAppend> | undefined {
-    return this.#producers.get(producerId)?.state ?? this.#state.producers.get(producerId);
+    return this.#producers.get(producerId);
   }
 
   key(keyHash: Uint8Array): PendingAppend | undefined {
-    return this.#keys.size === 0 ? undefined : this.#keys.get(hashText(keyHash));
+    return this.#keys.get(hashText(keyHash));
   }
 
   add(pending: Pending, time: number): void {
-    if (pending.kind === "fence") {
-      this.#fence = pending.token;
-      this.#fencesPending += 1;
-      return;
-    }
-    if (pending.key !== null) this.#keys.set(hashText(pending.key.keyHash), pending);
-    if (pending.producer !== null) this.#addProducer(pending, pending.producer, time);
+    if (pending.kind === "fence") return this.#fence.set("fence", pending.token, pending);
+    const { key, producer, baseOffset, maxTimestamp, marker } = pending;
+    if (key !== null) this.#keys.set(hashText(key.keyHash), pending, pending);
+    if (producer === null) return;
+    const place = { baseOffset, maxTimestamp, time, marker, pending };
+    const state = nextProducerState<PendingAppend>(
+      this.producer(producer.producerId),
+      producer,
+      place,
+    );
+    this.#producers.set(producer.producerId, state, pending);
   }
 
   /** Committed: the state holds it now. */
   remove(pending: Pending): void {
-    if (pending.kind === "fence") {
-      if (this.#fencesPending > 0 && --this.#fencesPending === 0) this.#fence = undefined;
-      return;
-    }
-    if (pending.key !== null) this.#removeKey(pending, pending.key);
-    if (pending.producer !== null) this.#removeProducer(pending, pending.producer);
+    if (pending.kind === "fence") return this.#fence.applied("fence", pending);
+    const { key, producer } = pending;
+    if (key !== null) this.#keys.applied(hashText(key.keyHash), pending);
+    if (producer === null) return;
+    // While others of its producer are pending, it is a written batch among them: nobody waits for it.
+    this.#producers.applied(producer.producerId, pending, (newer) => ({
+      ...newer,
+      batches: newer.batches.map((batch) =>
+        batch.pending === pending ? { ...batch, pending: null } : batch,
+      ),
+    }));
   }
 
   /** Of all that is pending only these, in order of their offsets, still can commit. */
@@ -112,40 +118,6 @@ export class PendingState {
   clear(): void {
     this.#producers.clear();
     this.#keys.clear();
-    this.#fence = undefined;
-    this.#fencesPending = 0;
-  }
-
-  #addProducer(pending: PendingAppend, producer: ProducerBatch, time: number): void {
-    const { producerId } = producer;
-    const { baseOffset, maxTimestamp, marker } = pending;
-    const state = nextProducerState<PendingAppend>(this.producer(producerId), producer, {
-      baseOffset,
-      maxTimestamp,
-      time,
-      marker,
-      pending,
-    });
-    const overlay = this.#producers.get(producerId);
-    if (overlay === undefined) this.#producers.set(producerId, { state, pending: 1 });
-    else Object.assign(overlay, { state, pending: overlay.pending + 1 });
-  }
-
-  /** While others of its producer are pending, what was committed is a written batch among them: nobody waits for it.
-   *  */
-  #removeProducer(pending: PendingAppend, { producerId }: ProducerBatch): void {
-    const overlay = this.#producers.get(producerId);
-    if (overlay === undefined) return;
-    overlay.pending -= 1;
-    if (overlay.pending === 0) this.#producers.delete(producerId);
-    const batches = overlay.state.batches.map((batch) =>
-      batch.pending === pending ? { ...batch, pending: null } : batch,
-    );
-    overlay.state = { ...overlay.state, batches };
-  }
-
-  #removeKey(pending: PendingAppend, key: PendingKey): void {
-    const text = hashText(key.keyHash);
-    if (this.#keys.get(text) === pending) this.#keys.delete(text);
+    this.#fence.clear();
   }
 }

@@ -2,7 +2,7 @@
 //
 // Promise: check() and next() are pure, and the table is a state of the log: it knows no clock but the time of entries.
 // The last five batches of a producer are remembered, as Kafka does, for a client keeps at most five in flight.
-// Left to others: reading headers (records), proposals in flight (proposals.ts).
+// Left to others: reading headers (records), proposals in flight (pending-state.ts).
 //
 //   state   epoch 3   | seq 10-14 at 100 | 15-15 at 105 | 16-20 at 106 |      next sequence 21
 //   batch   epoch 3     16-20  -> duplicate, answers offset 106
