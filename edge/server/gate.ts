@@ -5,6 +5,8 @@
 // Promise: no web page reaches this node but its own and those of listed origins: neither from elsewhere (Origin), nor
 // under a foreign name that was made to resolve to it (Host). Left to others: authorize, which each route asks for
 // itself.
+//
+// Why our own: Hono's middleware for the gate and the headers was measured at 10 us a request.
 
 import type { HttpAnswer } from "../http/message.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";

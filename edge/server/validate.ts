@@ -2,6 +2,8 @@
 //
 // For small bodies of the admin routes and for query values. Records have their own parser (record-json.ts), which pays
 // nothing per record for generality.
+//
+// Why our own, like the OpenAPI document from the same schemas: loading zod was measured at 30 ms of each start.
 
 import { unreachable } from "../../src/assert.ts";
 import { nearestName } from "../../src/cluster/nearest-name.ts";

@@ -18,17 +18,19 @@ import type {
   Idempotency,
   Isolation,
   ReadConsistency,
+  Where,
 } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import type { SoughtRecord } from "../partition/reader.ts";
-import type { ReplicaMember } from "../partition/report.ts";
+import type { ControllerStatus, LogStatus } from "../partition/report.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { MovingPartition, WantedReplicas } from "./reassignments.ts";
 import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TransactionVerbs } from "./transactions.ts";
 
 export { readEnd } from "../partition/append.ts";
-export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency };
+export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
+export type { ControllerStatus, LogStatus };
 
 /** Where a config's value comes from, Kafka's words. */
 export type ConfigSource = "topic" | "broker" | "default";
@@ -105,11 +107,6 @@ export interface KeyedPlacement {
   /** The partitions to which its records would go if the topic had `count` of them. */
   readonly partitionsOf: (count: number) => readonly number[];
 }
-
-/** Who may answer what a partition's leader decides. `here`: this node, if it leads; else not_leader_or_follower, whose
- *  members {leader, leaderEpoch} say who does (0: unknown), and nothing was tried. Where nobody leads yet, the request
- *  causes the election and waits for it, a second at most. `anywhere`: this node asks the leader, wherever it is. */
-export type Where = "here" | "anywhere";
 
 export interface PartitionAppend {
   readonly topic: string;
@@ -279,18 +276,7 @@ export interface ClusterNode {
   readonly clockAheadMs: number | null;
 }
 
-/** One Raft group: the controller, or a partition. */
-export interface LogStatus {
-  /** null: nobody leads, as far as the answering node could find out. */
-  readonly leader: number | null;
-  readonly term: number;
-  /** A change of the configuration is under way (joint consensus). */
-  readonly joint: boolean;
-  /** By node id; empty when the leader did not tell. */
-  readonly members: readonly ReplicaMember[];
-}
-
-/** One Raft group of which a replica is open on this node, in numbers. */
+/** One log of which a replica is open on this node, in numbers. */
 export interface ReplicaCounts {
   /** null: the controller. */
   readonly place: { readonly topic: string; readonly partition: number } | null;
@@ -304,11 +290,6 @@ export interface ReplicaCounts {
   readonly unappliedEntries: number;
   /** Of the other members, as this node knows them when it leads; else none. */
   readonly lags: readonly { readonly nodeId: number; readonly entries: number }[];
-}
-
-export interface ControllerStatus extends LogStatus {
-  /** Of its leader's last entry; left out by who did not tell. */
-  readonly lastIndex?: number | undefined;
 }
 
 export interface PartitionStatus extends LogStatus {

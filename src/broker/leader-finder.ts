@@ -48,8 +48,9 @@ export class LeaderFinder {
   /** Node id -> until when it is passed over, monotonic ms. */
   readonly #passedOver = new Map<number, number>();
   #searching: Promise<Refusal | null> | null = null;
-  /** Who waits for the search. A race with a promise that lives long would keep each of them. */
-  readonly #waiting = new Set<(refusal: null) => void>();
+  /** Who waits for the search. A race with a promise that lives long would keep each of them. null: nobody; an
+   *  emptied set keeps 256 bytes. */
+  #waiting: Set<(refusal: null) => void> | null = null;
   /** A search found nobody. */
   #isMissed = false;
   /** Searches begun. */
@@ -109,7 +110,7 @@ export class LeaderFinder {
 
   /** The replica here may have heard of another leader, or the node stops: who searches looks again. */
   heard(): void {
-    if (this.#waiting.size > 0) for (const wake of this.#waiting) wake(null);
+    if (this.#waiting !== null) for (const wake of this.#waiting) wake(null);
   }
 
   /** Another node than `from` may be able to do what that one refused. */
@@ -200,9 +201,11 @@ export class LeaderFinder {
   async #atMost(ms: number, work: Promise<Refusal | null>): Promise<Refusal | null> {
     const { promise: woken, resolve } = Promise.withResolvers<null>();
     const timer = this.#parts.world.setTimer(ms, () => resolve(null));
-    this.#waiting.add(resolve);
+    const waiting = (this.#waiting ??= new Set());
+    waiting.add(resolve);
     const first = await Promise.race([work, woken]);
-    this.#waiting.delete(resolve);
+    waiting.delete(resolve);
+    if (waiting.size === 0) this.#waiting = null;
     timer.cancel();
     return first;
   }

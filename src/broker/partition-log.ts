@@ -21,6 +21,7 @@ import {
   type LogFetch,
   type PartitionBounds,
   type ReadConsistency,
+  type Where,
 } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { FetchedBatches, FoundRecord, SoughtRecord } from "../partition/reader.ts";
@@ -28,7 +29,6 @@ import { nextOffsetAt } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import { AdvanceWatch } from "./advance-watch.ts";
 import type { Assignments } from "./assignments.ts";
-import type { Where } from "./broker.ts";
 import type { Shutdown } from "./shutdown.ts";
 import { LeaderFinder } from "./leader-finder.ts";
 import { OrderedAppends, type ForwardBudget, type LogAppend } from "./ordered-appends.ts";
@@ -311,7 +311,7 @@ export class PartitionLog {
   }
 
   /** The leader says how far its log reaches; what this replica has of it is read here, and the rest by the next read.
-   *  So readers at every node cost their leader a few bytes each. */
+   *  So readers at every node cost their leader a few bytes a turn. */
   async #fetchCopy(from: LogFetch): Promise<Read> {
     const bounds = await this.#currentBounds(from.consistency);
     if ("ok" in bounds) return bounds;

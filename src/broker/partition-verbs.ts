@@ -16,9 +16,8 @@ import type {
 import type { Partition } from "../partition/partition.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import type { FetchedBatches, FoundRecord, SoughtRecord } from "../partition/reader.ts";
-import type { ReplicaMember, PartitionReport } from "../partition/report.ts";
+import type { ControllerStatus, ReplicaMember, PartitionReport } from "../partition/report.ts";
 import { noSerial, type TransactionMarker } from "../partition/transaction-rules.ts";
-import type { ControllerStatus } from "./broker.ts";
 import {
   fieldsOf,
   flag,

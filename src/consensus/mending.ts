@@ -9,23 +9,30 @@
 
 import { Fault } from "../errors.ts";
 import type { Block } from "../journal/block.ts";
-import type { IndexRange } from "../journal/journal.ts";
+import type { IndexRange, Journal } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
-import type { DurableLog } from "./durable-log.ts";
+import type { World } from "../world.ts";
 import { raftIdOf } from "./identity.ts";
-import type { ReplicaContext } from "./replica-context.ts";
 import { damageOf, type FoundDamage } from "./replica-faults.ts";
 import { decodeBlocks, encodeBlocks } from "./wire/block-pages.ts";
+import type { MessageSender } from "./wire/message-sender.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
 
 const answerMsMax = 2_000;
 /** How often a silent peer is asked for one page: after a start it may not be connected yet. */
 const roundsMax = 3;
 
-export interface MendingParts extends Pick<
-  ReplicaContext,
-  "world" | "journal" | "sender" | "nodeId"
-> {
+/** What is needed of an open log (durable-log.ts). */
+interface OpenLog {
+  readonly feed: { readonly applied: number };
+  readonly configurations: { peersOf(raftId: number): number[] };
+}
+
+export interface MendingParts {
+  readonly world: World;
+  readonly journal: Journal;
+  readonly sender: MessageSender;
+  readonly nodeId: number;
   /** An attempt is over: what is still damaged should be looked at again. */
   readonly onEnd: (replica: LocalReplicaId) => void;
 }
@@ -37,7 +44,7 @@ interface Asker extends Pick<StateMark, "logId" | "from"> {
 
 export class Mending {
   readonly #parts: MendingParts;
-  readonly #attempts = new WeakMap<DurableLog, "under way" | "failed">();
+  readonly #attempts = new WeakMap<OpenLog, "under way" | "failed">();
   /** By the number of their question. */
   readonly #waiting = new Map<number, (page: Uint8Array | null) => void>();
   #questions = 0;
@@ -47,7 +54,7 @@ export class Mending {
   }
 
   /** Why the replica must be replaced. Null: it is whole, or being mended, which this call begins. */
-  damageOf(replica: LocalReplicaId, log: DurableLog): FoundDamage | null {
+  damageOf(replica: LocalReplicaId, log: OpenLog): FoundDamage | null {
     const { journal } = this.#parts;
     const found = damageOf(this.#parts, replica);
     const attempt = this.#attempts.get(log);
@@ -76,7 +83,7 @@ export class Mending {
     sender.sendState(from, encodeStatePacket(mark, encodeBlocks(logId, blocks)));
   }
 
-  async #mend(replica: LocalReplicaId, log: DurableLog): Promise<void> {
+  async #mend(replica: LocalReplicaId, log: OpenLog): Promise<void> {
     const { journal, nodeId, onEnd } = this.#parts;
     const { logId, incarnation } = journal.state(replica);
     const from = raftIdOf({ nodeId, incarnation });

@@ -1,12 +1,11 @@
 // What a replica answers when it is not the one that is wanted, or is not whole.
 
 import { Fault, refuse, type Refusal } from "../errors.ts";
-import type { ReplicaState } from "../journal/journal.ts";
+import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { LocalReplicaId, Term } from "../quantities.ts";
 import { committedIn } from "./committed-index.ts";
 import { decodeConfiguration } from "./configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "./identity.ts";
-import type { ReplicaContext } from "./replica-context.ts";
 import type { DamagedReplica, Replica, Role } from "./replica.ts";
 
 /** Nothing was done. Members: {leader: node id, 0 when unknown} where another leads. */
@@ -51,7 +50,7 @@ export interface FoundDamage {
 
 /** Null: the replica is whole. */
 export function damageOf(
-  { journal, nodeId }: Pick<ReplicaContext, "journal" | "nodeId">,
+  { journal, nodeId }: { readonly journal: Journal; readonly nodeId: number },
   replica: LocalReplicaId,
 ): FoundDamage | null {
   const state = journal.state(replica);

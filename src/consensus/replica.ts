@@ -150,7 +150,8 @@ export interface Replica {
 
   /** The time that an entry proposed now would carry: max(own clock, previous entry's time), ms. */
   clock(): number;
-  /** Asks for a turn, and so for onTurn(). Idempotent until then. */
+  /** Asks for a turn, and so for onTurn(). Idempotent until then. The host keeps who has asked and visits only those:
+   *  asking every replica for proposals would make each turn cost as much as there are idle partitions. */
   wake(): void;
   /** Refuses what would not find room: overloaded, storage_full, storage_failed, shutting_down; else counts the bytes
    *  until leave(). For proposers that queue before they propose. */

@@ -98,6 +98,11 @@ export const emptyBounds: PartitionBounds = {
  *  confirmed it. */
 export type ReadConsistency = "leader" | "local" | "linearizable";
 
+/** Who may answer what a partition's leader decides. `here`: this node, if it leads; else not_leader_or_follower, whose
+ *  members {leader, leaderEpoch} say who does (0: unknown), and nothing was tried. Where nobody leads yet, the request
+ *  causes the election and waits for it, a second at most. `anywhere`: this node asks the leader, wherever it is. */
+export type Where = "here" | "anywhere";
+
 /** `committed`: up to the last stable offset, and aborted transactions are told. `uncommitted`: up to the high
  *  watermark. */
 export type Isolation = "committed" | "uncommitted";

@@ -19,6 +19,22 @@ export interface ReplicaMember {
   readonly lagMs: number;
 }
 
+/** One replicated log: the controller, or a partition. */
+export interface LogStatus {
+  /** null: nobody leads, as far as the answering node could find out. */
+  readonly leader: number | null;
+  readonly term: number;
+  /** A change of the configuration is under way (joint consensus). */
+  readonly joint: boolean;
+  /** By node id; empty when the leader did not tell. */
+  readonly members: readonly ReplicaMember[];
+}
+
+export interface ControllerStatus extends LogStatus {
+  /** Of its leader's last entry; left out by who did not tell. */
+  readonly lastIndex?: number | undefined;
+}
+
 export interface PartitionReport {
   /** Node id. */
   readonly leader: number;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Deadlines } from "../../src/coordinator/deadlines.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 
-class StillWorld extends VirtualWorld {
+class PausingWorld extends VirtualWorld {
   stoodMs = 0;
   override monotonic(): number {
     return super.monotonic() + this.stoodMs;
@@ -39,7 +39,7 @@ test("each name is due once, at its newest time, whatever was set before (20 see
 });
 
 test("whoever spoke while the process stood still is heard before anything is due", async () => {
-  const world = new StillWorld(1);
+  const world = new PausingWorld(1);
   const due: (string | null)[] = [];
   const deadlines = new Deadlines(world, () => {
     for (let name = deadlines.due(); name !== null; name = deadlines.due()) due.push(name);
@@ -65,7 +65,7 @@ test("what ends and begins again keeps no more room than what is due soon", asyn
 });
 
 test("a deadline that is always due again lets others have the thread", async () => {
-  const world = new StillWorld(1);
+  const world = new PausingWorld(1);
   const rounds: number[] = [];
   let left = 10;
   const deadlines = new Deadlines(world, () => {
