@@ -4,7 +4,8 @@
 //   follower            "1 next, index 1"             "2 next, index 812" ...          one write installs both
 //
 // Promise: a copy that was cut off goes on where it ended if the sender's log is still of the same version, and begins anew
-// if not; one that nobody continues for a minute is deleted. Left to others: the files (journal/log-copies.ts).
+// if not; one that nobody continues for a minute is deleted. Where the old log leaves the copy no room, the replica asks to be
+// replaced, which deletes the old one first. Left to others: the files (journal/log-copies.ts).
 
 import { Fault } from "../errors.ts";
 import { unpackCopy } from "../journal/control-rows.ts";
@@ -12,6 +13,7 @@ import type { IncomingCopy } from "../journal/journal.ts";
 import type { LocalReplicaId } from "../quantities.ts";
 import type { Timer } from "../world.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+import { accusedReplica } from "./replica-faults.ts";
 import { decodeBlocks } from "./wire/block-pages.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
 
@@ -36,6 +38,7 @@ export class CopyStore {
   readonly #parts: CopyStoreParts;
   #arriving: Arriving | null = null;
   #timer: Timer | null = null;
+  #hasAskedForRoom = false;
 
   constructor(parts: CopyStoreParts) {
     this.#parts = parts;
@@ -86,6 +89,7 @@ export class CopyStore {
       return await arriving.copy.add(number === 0 ? [] : decodeBlocks(logId, bytes));
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
+      if (error.members["replicaTakesRoom"] === true) this.#askForRoom(error);
       if (arriving === this.#arriving && !this.#parts.installs()) this.#discard();
       return null;
     }
@@ -103,6 +107,15 @@ export class CopyStore {
     this.#discard();
     const copy = context.journal.copies.receive(replica, head);
     return (this.#arriving = { copy, from, version, transfer });
+  }
+
+  /** Nothing of the replica is lost, so it goes on voting until it is replaced. */
+  #askForRoom({ message }: Fault): void {
+    if (this.#hasAskedForRoom) return;
+    this.#hasAskedForRoom = true;
+    const { context, replica } = this.#parts;
+    const { logId, incarnation } = context.journal.state(replica);
+    context.damaged(accusedReplica(logId, { nodeId: context.nodeId, incarnation }, message));
   }
 
   #discard(): void {

@@ -41,6 +41,9 @@ export interface CompactorParts {
 /** What one read of sealed data brings. */
 const pageBytes = 1_048_576;
 
+/** Free bytes that a segment of so many needs, so that the flat files keep ample room. */
+export const roomFor = (bytes: number): number => 4 * bytes;
+
 export class Compactor {
   readonly #parts: CompactorParts;
   readonly #waiting: ((hasRoom: boolean) => void)[] = [];
@@ -134,9 +137,9 @@ export class Compactor {
     await this.#parts.segments.adopt(name, blocks);
   }
 
-  /** Throws storage_full unless a segment of so many bytes leaves the flat files ample room. */
+  /** Throws storage_full unless there is room for a segment of so many bytes. */
   checkRoom(bytes: number): void {
-    const [free, wanted] = [this.#parts.freeBytes(), 4 * bytes];
+    const [free, wanted] = [this.#parts.freeBytes(), roomFor(bytes)];
     if (free >= wanted) return;
     throw new Fault(
       "storage_full",

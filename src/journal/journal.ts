@@ -250,7 +250,8 @@ export interface IncomingCopy {
   readonly nextIndex: number;
   /** All blocks are durable. */
   readonly isWhole: boolean;
-  /** Takes the next blocks and owns them; resolves with nextIndex. After a Fault it takes no more. */
+  /** Takes the next blocks and owns them; resolves with nextIndex. After a Fault it takes no more. One with the member
+   *  `replicaTakesRoom` says that there is no room beside the log that it is to replace. */
   add(blocks: readonly Block[]): Promise<number>;
   /** Deletes it, unless it was installed. Never rejects. */
   close(): Promise<void>;

@@ -11,6 +11,7 @@
 import { Fault } from "../errors.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import { blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
+import { roomFor } from "./compactor.ts";
 import { controlRow, packNumbers } from "./control-rows.ts";
 import type { Copies, CopyHead, IncomingCopy, IndexRange, OutgoingCopy } from "./journal.ts";
 import type { LogCleanerParts } from "./cleaning/log-cleaner.ts";
@@ -206,8 +207,21 @@ class Incoming implements IncomingCopy {
     const { index, offset } = this.head.cleaned;
     const isLast = this.#last?.lastIndex === index && this.#last.nextOffset === offset;
     if (!isLast && bytesOf(this.#blocks) < settings.cleanedFileBytes) return;
+    await this.#checkRoom();
     await compactor.adopt({ log: this.number, logId: this.#log.logId }, this.#blocks.splice(0));
     this.isWhole = isLast;
+  }
+
+  /** A copy stops before the node would refuse the clients of all its other logs. */
+  async #checkRoom(): Promise<void> {
+    const { space, settings } = this.#parts;
+    await space.look();
+    const { logId, liveBytes, dropped } = this.#log;
+    const lackedBytes = settings.freeBytesMin + roomFor(bytesOf(this.#blocks)) - space.freeBytes;
+    if (lackedBytes <= 0) return;
+    const detail = `Cannot take a copy of ${logId} beside the ${liveBytes} bytes that it has here: ${space.freeBytes} bytes are free`;
+    const replicaTakesRoom = !dropped && liveBytes >= lackedBytes;
+    throw new Fault("storage_full", detail, { members: { replicaTakesRoom } });
   }
 
   #follows({ firstIndex, firstOffset }: Block): boolean {

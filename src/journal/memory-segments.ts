@@ -90,6 +90,8 @@ export class MemorySegments implements Segments {
     const log: Cleanable = {
       read: (read) => this.#read(read),
       replace: (blocks) => [this.#replace(job.log, blocks)],
+      spans: () => [],
+      keep: () => false,
     };
     for (const steps = cleanPass(log, job); ;) {
       const { done, value } = steps.next();

@@ -125,7 +125,7 @@ class OpenJournal implements Journal {
       onWritten: () => this.#space.onWritten(),
       onDied: (log) => this.#compactor.died(log),
     });
-    const { writer, reading } = { writer: this.#writer, reading: this.#reading };
+    const [writer, reading, space] = [this.#writer, this.#reading, this.#space];
     const files = new FullFiles({ wal, table, writer, reading, onDamage });
     this.#files = files;
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
@@ -133,7 +133,7 @@ class OpenJournal implements Journal {
     const compactor = new Compactor({ world, segments, files, table, busy, freeBytes, onDamage });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
-    const parts = { world, settings, table, writer, reading, segments, compactor, seal };
+    const parts = { world, settings, table, writer, reading, segments, compactor, space, seal };
     this.cleaner = new LogCleaner(parts);
     this.copies = new LogCopies(parts);
   }

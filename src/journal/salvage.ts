@@ -21,7 +21,7 @@ import { firstWholeIndex, isCleaned, type LogEntry } from "./journal.ts";
 import { LogTable } from "./log-table.ts";
 import { emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
-import { CannotOpen, partSum, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
+import { partSum, wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
 import { jobOf, writeSegments } from "./segment-job.ts";
 import type { FullFile, SealRange } from "./segments.ts";
 import { openSqlite } from "./sqlite.ts";
@@ -43,6 +43,9 @@ export interface SalvageParts {
   readonly metadataLogId: string;
   /** Logs that are known from elsewhere: their offsets jump too, also where nothing is left of them. */
   readonly logIds: Iterable<string>;
+  /** Told of each entry that is left, and then once before the journal becomes usable. */
+  readonly onEntry?: (entry: LogEntry) => void;
+  readonly onRead?: () => void;
 }
 
 /** The journal is not open. Answers the offset behind the last record that is left, by log id. Rejects with
@@ -54,7 +57,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
     .filter((name) => walNumber(name) !== null);
   const left = new FlatRemains(headsOf(files));
   left.seal(flat, parts);
-  const table = tableOf(files, left.dropped);
+  const table = tableOf(parts, left.dropped);
   const byId = new Map([...table.logs.values()].map((log) => [log.logId, log]));
   const metadata = byId.get(metadataLogId);
   if (metadata === undefined || (metadata.state === null && metadata.logStart.index > 1)) {
@@ -67,6 +70,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   for (const log of logs)
     log.hardState = { term: term(log.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
   const partitions = logs.filter((log) => log !== metadata);
+  parts.onRead?.();
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
   // A gap in the numbers keeps the journal closed while the new file is empty.
@@ -133,19 +137,11 @@ class FlatRemains {
   }
 }
 
-function headsOf(files: SegmentFiles): SegmentHead[] {
-  return files.list().flatMap((name) => {
-    try {
-      return files.open(name)?.head() ?? [];
-    } catch (error) {
-      if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
-      return [];
-    }
-  });
-}
+const headsOf = (files: SegmentFiles): SegmentHead[] =>
+  files.list().flatMap((name) => wholeHead(files, name) ?? []);
 
 /** All logs that segments hold. What is missing between their entries is named as damage when the journal opens. */
-function tableOf(files: SegmentFiles, dropped: ReadonlySet<number>): LogTable {
+function tableOf({ files, onEntry }: SalvageParts, dropped: ReadonlySet<number>): LogTable {
   const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
   catalogue.enter(headsOf(files));
   const all = catalogue.files().flatMap(({ name }) => catalogue.contents(name).states);
@@ -156,9 +152,10 @@ function tableOf(files: SegmentFiles, dropped: ReadonlySet<number>): LogTable {
   const table = new LogTable();
   for (const number of catalogue.logs()) {
     const log = addLog(table, number, catalogue.logId(number));
-    for (const span of catalogue.spans(number, 0))
-      for (const item of blocksOf(files, { ...span, logId: log.logId }, { index: span.firstIndex }))
-        if (!isDamage(item)) for (const entry of entriesOf(item)) extend(log, entry);
+    for (const entry of wholeEntries(log, { files, catalogue })) {
+      extend(log, entry);
+      onEntry?.(entry);
+    }
     log.seal(log.lastIndex, 0);
     for (const { index } of states.get(number) ?? [])
       log.state ??= wholeState(log, index, { files, catalogue });
@@ -167,6 +164,17 @@ function tableOf(files: SegmentFiles, dropped: ReadonlySet<number>): LogTable {
   catalogue.close();
   files.forget(files.list());
   return table;
+}
+
+interface SealedRemains {
+  readonly files: SegmentFiles;
+  readonly catalogue: Catalogue;
+}
+
+function* wholeEntries({ replica, logId }: ReplicaLog, { files, catalogue }: SealedRemains) {
+  for (const span of catalogue.spans(replica, 0))
+    for (const item of blocksOf(files, { ...span, logId }, { index: span.firstIndex }))
+      if (!isDamage(item)) yield* entriesOf(item);
 }
 
 function addLog(table: LogTable, number: number, logId: string): ReplicaLog {
@@ -195,7 +203,7 @@ function extend(log: ReplicaLog, entry: LogEntry): void {
 function wholeState(
   log: ReplicaLog,
   index: number,
-  { files, catalogue }: { readonly files: SegmentFiles; readonly catalogue: Catalogue },
+  { files, catalogue }: SealedRemains,
 ): StoredState | null {
   const { replica, logId, lastIndex } = log;
   if (index < firstWholeIndex(log) - 1 || index > lastIndex) return null;

@@ -5,9 +5,8 @@
 // log any more, or lies in other files by those files' own heads; and if none has the newest state of a log in it alone. Cost:
 // the heads of the file and of those that took its place. Left to others: what follows for one that lives (segment-keeper.ts).
 
-import { Fault } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
-import { CannotOpen, type SegmentFiles, type SegmentHead, type Span } from "./segment-file.ts";
+import { wholeHead, type SegmentFiles, type SegmentHead, type Span } from "./segment-file.ts";
 import type { Dead } from "./segments.ts";
 
 export class SegmentDeaths {
@@ -37,11 +36,11 @@ export class SegmentDeaths {
     else this.#logs.set(dead.log, dead);
   }
 
-  /** The head of a file that must stay; null: nothing in it lives. */
+  /** The head of a file that must stay; null: nothing in it lives, or it has no head that could say otherwise. */
   livingHead(name: string): SegmentHead | null {
     const heads = new Map<string, SegmentHead | null>();
     const headOf = (file: string): SegmentHead | null => {
-      if (!heads.has(file)) heads.set(file, this.#head(file));
+      if (!heads.has(file)) heads.set(file, wholeHead(this.#files, file));
       return heads.get(file)!;
     };
     const head = headOf(name);
@@ -50,16 +49,6 @@ export class SegmentDeaths {
       head.spans.some((span) => !this.#liesElsewhere(span, name, headOf)) ||
       head.states.some((state) => this.#isOnlyState(state, head, headOf));
     return lives ? head : null;
-  }
-
-  /** Null: it is gone, or cannot be read, and then nothing speaks against the catalogue. */
-  #head(name: string): SegmentHead | null {
-    try {
-      return this.#files.open(name)?.head() ?? null;
-    } catch (error) {
-      if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
-      return null;
-    }
   }
 
   /** What lives of the run is in other files. */

@@ -11,10 +11,12 @@
 import {
   closeSync,
   existsSync,
+  linkSync,
   mkdirSync,
   openSync,
   readdirSync,
   rmSync,
+  statSync,
   truncateSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -105,6 +107,8 @@ export interface SegmentFiles {
   create(name: string): SegmentWriter;
   /** Null when there is no such file. Throws CannotOpen, as the reader's first block() may. */
   open(name: string): SegmentReader | null;
+  /** Gives a file a second name, durably. False: the file system cannot. */
+  link(names: { readonly from: string; readonly to: string }): boolean;
   /** Handles of these files are let go. */
   forget(names: readonly string[]): void;
   /** Deletes files; nobody reads them any more. */
@@ -115,6 +119,16 @@ export interface SegmentFiles {
 
 /** No descriptor, no memory or no right to open a segment: that says nothing about what it holds. */
 export class CannotOpen extends Fault {}
+
+/** Null: the file is gone, unfinished or damaged. Throws CannotOpen. */
+export function wholeHead(files: SegmentFiles, name: string): SegmentHead | null {
+  try {
+    return files.open(name)?.head() ?? null;
+  } catch (error) {
+    if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
+    return null;
+  }
+}
 
 function opening<T>(path: string, open: () => T): T {
   try {
@@ -160,6 +174,19 @@ export class LibsqlFiles implements SegmentFiles {
     return reader;
   }
 
+  link({ from, to }: { readonly from: string; readonly to: string }): boolean {
+    try {
+      linkSync(this.#path(from), this.#path(to));
+    } catch {
+      return false;
+    }
+    // Where a file system does not count names, discard() would empty the file under both.
+    const isCounted = statSync(this.#path(from)).nlink > 1;
+    if (!isCounted) rmSync(this.#path(to));
+    this.sync();
+    return isCounted;
+  }
+
   forget(names: readonly string[]): void {
     for (const name of names) {
       this.#open.get(name)?.close();
@@ -167,7 +194,6 @@ export class LibsqlFiles implements SegmentFiles {
     }
   }
 
-  /** Cut to nothing first: a handle lives until its statements were collected, and would keep the room. */
   remove(names: readonly string[]): void {
     this.forget(names);
     for (const name of names) discard(this.#path(name));
@@ -182,17 +208,11 @@ export class LibsqlFiles implements SegmentFiles {
   }
 }
 
+/** Cut to nothing first, unless it has another name: a handle lives until its statements were collected, and would keep the room. */
 function discard(path: string): void {
-  try {
-    truncateSync(path, 0);
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-  }
+  if (statSync(path, { throwIfNoEntry: false })?.nlink === 1) truncateSync(path, 0);
   rmSync(path, { force: true });
 }
-
-const isMissing = (error: unknown): boolean =>
-  error instanceof Error && "code" in error && error.code === "ENOENT";
 
 const runColumns = "first_idx, last_idx, first_offset, next_offset, max_timestamp";
 const spanColumns = `id, log, log_id, ${runColumns}, last_term, bytes`;

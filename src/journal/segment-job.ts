@@ -47,7 +47,7 @@ export function* writeSegments(
   try {
     for (const [i, logs] of groups.entries()) {
       if (logs.length === 0) continue;
-      const name = `${String(job.number).padStart(10, "0")}-${i}`;
+      const name = segmentName(job.number, i);
       written.push(yield* writeFile(files, { name, merges: job.merges, logs }));
     }
     files.sync();
@@ -61,6 +61,8 @@ export function* writeSegments(
 const ownFile = ({ bytes }: LogSource): boolean => bytes >= ownFileBytes;
 
 /** Names order files by their job. */
+export const segmentName = (job: number, file: number): string =>
+  `${String(job).padStart(10, "0")}-${file}`;
 export const jobOf = (name: string): number => Number.parseInt(name, 10);
 /** Of many logs; those with a file of their own are not merged. */
 export const isShared = (name: string): boolean => name.endsWith("-0");

@@ -13,13 +13,13 @@ import { Fault } from "../errors.ts";
 import type { Catalogue, FileState } from "./catalogue.ts";
 import { flatSources, type FlatFile } from "./flat-source.ts";
 import { mergeSources } from "./merge-source.ts";
-import { CannotOpen, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
+import { wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
 import { SegmentDeaths } from "./segment-deaths.ts";
-import { isShared, jobOf, writeSegments } from "./segment-job.ts";
+import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
 import type { SegmentDamage, SegmentsFound } from "./segments.ts";
 import type { CleanResult, LogName } from "./segments.ts";
-import type { Block } from "./block.ts";
+import type { Block, Run } from "./block.ts";
 import {
   cleanPass,
   type CleanJob,
@@ -100,13 +100,9 @@ export class SegmentKeeper {
     const heads: SegmentHead[] = [];
     const broken: string[] = [];
     for (const name of names) {
-      try {
-        const head = this.#files.open(name)?.head();
-        if (head !== undefined) heads.push(head);
-      } catch (error) {
-        if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
-        broken.push(name);
-      }
+      const head = wholeHead(this.#files, name);
+      if (head === null) broken.push(name);
+      else heads.push(head);
     }
     this.#files.forget(names);
     this.#enterHeads(heads);
@@ -180,6 +176,8 @@ export class SegmentKeeper {
     const log: SealedLog = {
       read: (read) => pageOf(read, reading.read(read)),
       replace: (blocks) => this.adopt(job, blocks),
+      spans: () => reading.spans(job.log),
+      keep: (run) => this.#keep(job.log, run),
     };
     const firstJob = this.#nextJob;
     const outcome = yield* cleanPass(log, job);
@@ -191,7 +189,25 @@ export class SegmentKeeper {
     this.#deaths.begins(log);
     const bytes = blocks.reduce((sum, { batches }) => sum + batches.length, 0);
     const logs = [{ log, logId, bytes, blocks: () => blocks, parts: () => [] }];
-    const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
+    this.#enterOrRemove(
+      yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs }),
+    );
+  }
+
+  /** The file gets the name of a new job, for all that older jobs hold is dead after a pass (Dead.rewritten). */
+  #keep(log: number, run: Pick<Run, "firstIndex" | "lastIndex">): boolean {
+    const isRun = (span: Run): boolean =>
+      span.firstIndex === run.firstIndex && span.lastIndex === run.lastIndex;
+    const span = this.#catalogue.spanAt(log, run.firstIndex);
+    const head = span !== null && isRun(span) ? wholeHead(this.#files, span.file) : null;
+    if (head?.spans.length !== 1 || !isRun(head.spans[0]) || head.states.length > 0) return false;
+    const name = segmentName(this.#nextJob++, isShared(head.name) ? 0 : 1);
+    if (!this.#files.link({ from: head.name, to: name })) return false;
+    this.#enterOrRemove([{ ...head, name }]);
+    return true;
+  }
+
+  #enterOrRemove(heads: readonly SegmentHead[]): void {
     try {
       this.#enterHeads(heads);
     } catch (error) {

@@ -2,7 +2,14 @@
 //
 // Promise: a journal that can be opened is left as it is; where each partition's records end is written to the log.
 
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { Broker } from "../broker/broker.ts";
+import {
+  endTransactions,
+  noteCommits,
+  type CommitTimes,
+} from "../broker/transactions-after-loss.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
 import { Fault } from "../errors.ts";
@@ -11,7 +18,7 @@ import { recover } from "../journal/recovery.ts";
 import { offsetsSkipped, salvage } from "../journal/salvage.ts";
 import { LibsqlFiles } from "../journal/segment-file.ts";
 import type { World } from "../world.ts";
-import { isMember, journalFolder } from "./data-folder.ts";
+import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 import type { Opened } from "./storage.ts";
 import { storedTopics } from "./topic-names.ts";
@@ -37,6 +44,7 @@ export async function acceptLoss(
     for (let partition = 0; partition < partitions; partition++)
       names.set(logIdOf({ topicId, partition }), `${name}-${partition}`);
   const folder = journalFolder(dir);
+  const commitTimes: CommitTimes = {};
   const ends = await salvage({
     world,
     disk,
@@ -44,6 +52,8 @@ export async function acceptLoss(
     openFlat: (name) => openFlatFile(join(folder, name)),
     metadataLogId: controllerLogId,
     logIds: names.keys(),
+    onEntry: (entry) => noteCommits(commitTimes, entry),
+    onRead: () => writeWhole(dir, lossFile(dir), JSON.stringify(commitTimes)),
   });
   for (const [logId, fromOffset] of ends) {
     const facts = {
@@ -53,4 +63,12 @@ export async function acceptLoss(
     };
     log.write("warn", "Records may be lost", facts);
   }
+}
+
+/** When the broker runs, and before clients come. */
+export async function finishLoss(dir: string, broker: Broker, log: Log): Promise<void> {
+  const commitTimes = JSON.parse(readFileSync(lossFile(dir), "utf8")) as CommitTimes;
+  for await (const answer of endTransactions(broker, commitTimes))
+    if (!answer.ok) log.write("error", "A transaction may stay open", { detail: answer.detail });
+  rmSync(lossFile(dir));
 }

@@ -75,6 +75,8 @@ export const newcomer: Identity = {
 
 export const journalFolder = (dir: string): string => join(dir, "journal");
 export const readModelFile = (dir: string): string => join(dir, "state.db");
+/** There from an accepted loss until its transactions are ended (accept-loss.ts). */
+export const lossFile = (dir: string): string => join(dir, "accepted-loss.json");
 export const identityFile = (dir: string): string => join(dir, "identity.json");
 
 /** The folder's identity; writes a new one where there is none. Throws Fault storage_failed for a newer format or a

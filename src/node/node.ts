@@ -43,7 +43,9 @@ import {
   bornAs,
   confirmCluster,
   isMember,
+  lossFile,
   readModelFile,
+  readOrNull,
   type Identity,
 } from "./data-folder.ts";
 import { handOver } from "./handover.ts";
@@ -160,8 +162,7 @@ async function startOnce(
   const begun: Begun = { peers: null, broker: null };
   let membership: Membership | null = null;
   try {
-    if (options.acceptLoss === true)
-      await (await import("./accept-loss.ts")).acceptLoss(opened, world, log);
+    if (options.acceptLoss === true) await (await loadLoss()).acceptLoss(opened, world, log);
     const settled = await settleMembership(opened, places, needs);
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
     membership = { ...settled, identity: known };
@@ -175,6 +176,7 @@ async function startOnce(
     if (founding === null) await confirmed;
     else
       confirmed.catch((fault) => log.write("error", "Cannot remember who this node is", { fault }));
+    await finishLoss(parts, broker);
     const { door, served, kafka } = await openDoors(timed, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
@@ -191,6 +193,14 @@ async function startOnce(
     log.write("error", "What this node holds cannot be used: it begins anew", { fault });
     return await startOnce(options, fault);
   }
+}
+
+const loadLoss = () => import("./accept-loss.ts");
+
+/** Also without the option: the start that had it may have crashed. */
+async function finishLoss({ opened: { dir }, log }: Parts, broker: LocalBroker): Promise<void> {
+  if (dir === null || readOrNull(lossFile(dir)) === null) return;
+  await (await loadLoss()).finishLoss(dir, broker, log);
 }
 
 function placeIn({ peer = null, http, durability = "full" }: NodeOptions) {

@@ -31,6 +31,8 @@ interface Exchanges {
       readonly timeoutMs: number;
       /** Who recovers from an error names itself, and is refused if another has come since; null: a new instance. */
       readonly current: Producer | null;
+      /** Fences also a producer whose epoch is ahead of the coordinator's, as after a loss. */
+      readonly renewsProducerId?: boolean;
     };
     answer: Producer;
   };

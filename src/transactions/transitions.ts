@@ -47,7 +47,9 @@ export function init(
     const isRepeat = isPrevious(before, current) && before.status !== "Ongoing";
     return { answer: isRepeat ? { ok: true, ...producerOf(before) } : fenced(request, before) };
   }
-  const next = { ...raised(before, at), ...(current === null && noPrevious), fenceEpoch: 0 };
+  const last =
+    request.renewsProducerId === true ? { ...before, producerEpoch: epochMax - 1 } : before;
+  const next = { ...raised(last, at), ...(current === null && noPrevious), fenceEpoch: 0 };
   // Its records would be committed with the next transaction's.
   if (before.status === "Ongoing") return { state: prepared(next, "abort"), answer: "later" };
   const state = { ...completed(next), ...empty };

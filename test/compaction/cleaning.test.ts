@@ -86,6 +86,21 @@ test("retention by age reaches into a cleaned block", () => {
   expect(start).toMatchObject({ index: 1, offset: 2 });
 });
 
+test("only files in which something dies are written again", () => {
+  const log = new KeyedLog();
+  const written = () => log.journal.metrics()["compaction_bytes_written"];
+  // Enough for a file of its own, which no merge takes.
+  log.put(["stays", "x".repeat(8_400_000)]);
+  log.put(["a", "1"]);
+  log.clean();
+  const before = written();
+  log.put(["a", "2"]);
+  expect(log.clean()).toEqual([0, 2]);
+  expect(written() - before).toBeLessThan(200);
+  log.crash();
+  log.check();
+});
+
 test("an old segment does not stand in for a cleaned one that is lost", () => {
   const log = new KeyedLog();
   log.put(["a", "secret"], ["large", "x".repeat(500)]);

@@ -21,6 +21,8 @@ class Pair {
   readonly leader = new KeyedLog(1);
   readonly follower = new KeyedLog(2, this.leader);
   readonly store: CopyStore;
+  /** Why the follower asked to be replaced. */
+  readonly complaints: string[] = [];
   #wanted = { number: 0, index: 0 };
   #transfer = 0;
 
@@ -32,7 +34,14 @@ class Pair {
       const mark = decodeStatePacket({ from: 2, head, body: new Uint8Array(0) }, 1);
       if (mark.ok) this.#wanted = mark;
     };
-    const context = { world, journal, sender: { sendAnswer } } as unknown as ReplicaContext;
+    const damaged: ReplicaContext["damaged"] = ({ fault }) =>
+      void this.complaints.push(fault.message);
+    const context = {
+      world,
+      journal,
+      damaged,
+      sender: { sendAnswer },
+    } as unknown as ReplicaContext;
     this.store = new CopyStore({ context, replica, installs: () => false });
   }
 
@@ -132,4 +141,16 @@ test("a cleaned block that is damaged is not mended; a sole voter sends the rest
   expect(follower.pages(1e6).flatMap((page) => page.map((one) => one.offset))).toEqual([
     0, 1, 3, 4, 5, 6, 7, 8, 9,
   ]);
+});
+
+test("a replica without room for a copy asks once to be replaced, if that would make room", () => {
+  const pair = new Pair();
+  const { follower, complaints } = pair;
+  follower.store.disk.space = async () => ({ freeBytes: 1_000, usedBytes: 0 });
+  pair.send(1);
+  expect(complaints).toEqual([]);
+  follower.put(["old", "x".repeat(5_000)]);
+  pair.send(1);
+  pair.send(1);
+  expect(complaints).toEqual([expect.stringContaining("1000 bytes are free")]);
 });

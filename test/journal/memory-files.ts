@@ -55,6 +55,11 @@ export class MemoryFiles implements SegmentFiles {
     return file === undefined ? null : new MemoryReader(name, file);
   }
 
+  link({ from, to }: { readonly from: string; readonly to: string }): boolean {
+    this.#files.set(to, this.#files.get(from)!);
+    return true;
+  }
+
   forget(): void {
     // No handles are kept.
   }

@@ -48,3 +48,12 @@ test("a block from the pages equals the row of SQL", () => {
   pages.close();
   db.close();
 }, 30_000);
+
+test("a segment is whole under its second name when the first is removed", () => {
+  const files = new LibsqlFiles(dir);
+  files.create("first").finish({ merges: 7, spans: [] });
+  expect(files.link({ from: "first", to: "second" })).toBe(true);
+  files.remove(["first"]);
+  expect(files.open("second")!.head().merges).toBe(7);
+  files.remove(["second"]);
+});

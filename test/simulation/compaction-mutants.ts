@@ -11,6 +11,13 @@ export const compactionMutants: readonly Mutant[] = [
     test: "test/consensus/behind.test.ts",
   },
   {
+    id: "a cleaned file stays though records in it die",
+    file: "src/journal/cleaning/clean-pass.ts",
+    find: "file.isChanged ||= left !== batch;",
+    replace: "",
+    test: "test/compaction/cleaning.test.ts",
+  },
+  {
     id: "a hole at the end of a clean",
     file: "src/journal/cleaning/clean-pass.ts",
     find: "    if (offset + 1 === this.#end.offset) return true;\n",

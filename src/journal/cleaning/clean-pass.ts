@@ -2,7 +2,7 @@
 //
 //   1 transactions   batch headers of the dirty part: which batches are aborted, where the first open transaction begins
 //   2 keys           records of the dirty part, up to there: the newest offset of each key, as many as fit
-//   3 rewrite        from the log's start, lowest index first, a file at a time
+//   3 rewrite        from the log's start, lowest index first, a file at a time; a cleaned file in which nothing dies stays
 //
 // What goes: a record whose key has a newer one, or that has no key; a tombstone whose time is over; aborted batches;
 // markers. The last record stays whatever it is, so that every reader gets to the end.
@@ -16,9 +16,9 @@ import { eachBatch, maxTimestampAt, type BatchHeader } from "../../records/batch
 import { readMarker } from "../../records/control-batch.ts";
 import { filterBatch } from "../../records/filter-batch.ts";
 import { openInspected, type RecordCursor } from "../../records/record-iterator.ts";
-import { blockBytesMax, cleanedBlock, runOf, type Block } from "../block.ts";
+import { blockBytesMax, cleanedBlock, runOf, type Block, type Run } from "../block.ts";
 import { isCleaned, type LogEntry } from "../journal.ts";
-import type { LogName, Place, SegmentPage, SegmentRead } from "../segments.ts";
+import type { LogName, Place, SegmentPage, SegmentRead, SizedRun } from "../segments.ts";
 import type { Cleaned } from "./cleaned.ts";
 import { OffsetMap } from "./offset-map.ts";
 
@@ -44,7 +44,7 @@ export interface CleanOutcome {
   readonly dirtyOffset: number;
   /** Offset of the newest tombstone below dirtyOffset that a later pass may remove; -1: there is none. */
   readonly tombstoneOffset: number;
-  /** Batch bytes before and after. */
+  /** Batch bytes. */
   readonly bytesRead: number;
   readonly bytesWritten: number;
 }
@@ -56,6 +56,9 @@ export interface SealedLog {
   read(read: SegmentRead): SegmentPage;
   /** The blocks take the place of what lies at their indexes, all at once. */
   replace(blocks: readonly Block[]): Iterable<void>;
+  spans(): readonly SizedRun[];
+  /** A file that holds this run and nothing else counts as written now. False: there is none. */
+  keep(run: Pick<Run, "firstIndex" | "lastIndex">): boolean;
 }
 
 const pageBytes = 1024 * 1024;
@@ -167,13 +170,16 @@ class CleanPass {
 
   *#rewrite(): Steps<Pick<CleanOutcome, "bytesRead" | "bytesWritten">> {
     const { start, fileBytes } = this.#job;
+    const borders = this.#borders();
     let file = new CleanedBlocks();
     let [bytesRead, bytesWritten] = [0, 0];
     for (const entry of this.#entries({ index: start.index }, this.#end.index + 1)) {
       const batches: Uint8Array[] = [];
       let grownBytes = 0;
       for (const header of headersOf(entry)) {
-        const left = this.#filter(entry, header);
+        const batch = entry.batch!.bytes.subarray(header.at, header.at + header.totalBytes);
+        const left = this.#filter(entry, header, batch);
+        file.isChanged ||= left !== batch;
         grownBytes += (left?.length ?? 0) - header.totalBytes;
         checkGrowth(entry, grownBytes);
         if (left !== null) batches.push(left);
@@ -181,19 +187,34 @@ class CleanPass {
         if (this.#mustPause()) yield;
       }
       file.add(entry, batches);
-      if (file.bytes < fileBytes && entry.index < this.#end.index) continue;
-      yield* this.#log.replace(file.finish());
-      bytesWritten += file.bytes;
+      if (file.bytes < fileBytes && !borders.has(entry.index) && entry.index < this.#end.index)
+        continue;
+      const blocks = file.finish();
+      const run = { firstIndex: blocks[0].firstIndex, lastIndex: entry.index };
+      if (file.isChanged || !this.#log.keep(run)) {
+        yield* this.#log.replace(blocks);
+        bytesWritten += file.bytes;
+      }
       file = new CleanedBlocks();
       yield;
     }
     return { bytesRead, bytesWritten };
   }
 
-  /** What is left of the batch. */
-  #filter(entry: LogEntry, header: BatchHeader): Uint8Array | null {
-    const { at, totalBytes, baseOffset, lastOffsetDelta } = header;
-    const batch = entry.batch!.bytes.subarray(at, at + totalBytes);
+  /** Indexes at which a file must end, so that a large cleaned one can stay as it is. Small ones are joined. */
+  #borders(): Set<number> {
+    const { cleaned, fileBytes } = this.#job;
+    const large = this.#log
+      .spans()
+      .filter(
+        ({ lastIndex, bytes }) => lastIndex <= cleaned.rewritten.index && bytes >= fileBytes / 2,
+      );
+    return new Set(large.flatMap(({ firstIndex, lastIndex }) => [firstIndex - 1, lastIndex]));
+  }
+
+  /** What is left of the batch: the same object where nothing changes. */
+  #filter(entry: LogEntry, header: BatchHeader, batch: Uint8Array): Uint8Array | null {
+    const { baseOffset, lastOffsetDelta } = header;
     if (this.#counts(entry, header))
       return filterBatch(batch, this.#records(entry, header), this.#stays);
     return baseOffset + lastOffsetDelta + 1 === this.#end.offset ? batch : null;
@@ -258,6 +279,8 @@ class CleanPass {
 /** Gathers what is left of consecutive entries into cleaned blocks. */
 class CleanedBlocks {
   bytes = 0;
+  /** They differ from the blocks that were read. */
+  isChanged = false;
   readonly #blocks: Block[] = [];
   #open: { first: LogEntry; last: LogEntry; maxTimestamp: number } | null = null;
   #batches: Uint8Array[] = [];
@@ -265,6 +288,7 @@ class CleanedBlocks {
 
   add(entry: LogEntry, batches: readonly Uint8Array[]): void {
     const bytes = batches.reduce((sum, { length }) => sum + length, 0);
+    this.isChanged ||= !isCleaned(entry);
     const isFull = this.#openBytes > 0 && this.#openBytes + bytes > blockBytesMax;
     if (bytes > 0 && isFull) this.#close();
     const open = (this.#open ??= { first: entry, last: entry, maxTimestamp: -1 });

@@ -17,6 +17,7 @@ import type { Reading } from "../reading.ts";
 import type { ReplicaLog } from "../replica-log.ts";
 import type { Segments } from "../segments.ts";
 import type { JournalSettings } from "../settings.ts";
+import type { SpaceWatch } from "../space-watch.ts";
 import type { Writer } from "../writer.ts";
 import type { CleanJob } from "./clean-pass.ts";
 import { withDate, type Cleaned, type TombstoneDate } from "./cleaned.ts";
@@ -32,6 +33,7 @@ export interface LogCleanerParts {
   readonly reading: Reading;
   readonly segments: Segments;
   readonly compactor: Compactor;
+  readonly space: SpaceWatch;
   /** Settles when the log is sealed up to the index, or cannot be for now. */
   readonly seal: (log: ReplicaLog, index: number) => Promise<void>;
 }

@@ -1,0 +1,111 @@
+// Transactions of a node that has lost its newest flat file, and whose producers live on.
+
+import { afterEach, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { transactionsTopic } from "../../src/broker/coordinators.ts";
+import { startNode, type RunningNode } from "../../src/node/node.ts";
+import { FolderJournal } from "../journal/folder-journal.ts";
+import { topic, Writer } from "../transactions/writer.ts";
+import { json, until } from "./cluster-processes.ts";
+
+setDefaultTimeout(120_000);
+
+const ok = { ok: true };
+let dir: string;
+let node: RunningNode;
+
+async function start(more: { readonly acceptLoss?: true } = {}): Promise<void> {
+  const http = { host: "127.0.0.1", port: 0, loopback: true };
+  node = (await startNode({ storage: { dir }, http, version: "0", ...more })) as RunningNode;
+}
+
+/** The last one is empty, and shows that the one before is the newest. */
+const flatFiles = (): string[] =>
+  readdirSync(join(dir, "journal"))
+    .filter((name) => name.startsWith("wal-"))
+    .sort();
+
+const stop = () => node.stop({ graceMs: 0 });
+
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), "rivulet-lost-transactions-"));
+  await start();
+  await node.broker.topics.create({ name: topic, partitions: 2 });
+});
+afterEach(async () => {
+  await stop();
+  rmSync(dir, { recursive: true });
+});
+
+async function writerOf(transactionalId: string, version: 1 | 2): Promise<Writer> {
+  const writer = new Writer((ask) => ask(node.broker), { transactionalId, version });
+  expect(await writer.init(900_000)).toMatchObject(ok);
+  return writer;
+}
+
+/** What the stopped node does in its next life is lost. */
+async function lose(life: () => Promise<void>): Promise<void> {
+  await start();
+  await life();
+  await stop();
+  rmSync(join(dir, "journal", flatFiles().at(-2)!));
+  await start({ acceptLoss: true });
+}
+
+/** Of both partitions, up to a transaction that is written now. */
+async function committedValues(): Promise<string[]> {
+  const writer = await writerOf("last", 2);
+  await writer.send("last", [0, 1]);
+  await writer.end("commit");
+  let values: string[] = [];
+  await until("the last transaction to be readable", async () => {
+    const { records } = await json(`${node.url}/v1/topics/${topic}/records`);
+    values = records.map(({ value }: { value: string }) => value);
+    return values.filter((value) => value === "last").length === 2;
+  });
+  return values.filter((value) => value !== "last");
+}
+
+test.each([1, 2] as const)(
+  "version %d: no producer commits what is left of its records",
+  async (version) => {
+    const [open, idle] = [await writerOf("open", version), await writerOf("idle", version)];
+    expect(await open.send("half", [0])).toMatchObject(ok);
+    await stop();
+    await lose(async () => {
+      // In version 2 its epoch is now the one that a plain fencing would give out.
+      await idle.send("lost whole", [1]);
+      await idle.end("commit");
+      for (const writer of [open, idle])
+        expect(await writer.send("lost half", [1])).toMatchObject(ok);
+    });
+    await idle.send("half", [0]);
+    for (const writer of [open, idle])
+      expect(await writer.end("commit")).toMatchObject({ ok: false });
+    expect(await committedValues()).toEqual([]);
+  },
+);
+
+test("what the coordinator has forgotten ends, as it did in other partitions", async () => {
+  const [open, decided] = [await writerOf("open", 2), await writerOf("decided", 2)];
+  await decided.send("decided", [0, 1]);
+  await open.send("earlier", [0]);
+  await open.end("commit");
+  await open.send("open", [0, 1]);
+  const marker = { ...decided.producer, type: "commit", coordinatorEpoch: 1 } as const;
+  expect(await node.broker.transactions.writeMarker({ topic, partition: 0 }, marker)).toMatchObject(
+    ok,
+  );
+  const { topicId } = node.broker.topics.describe(transactionsTopic) as { topicId: string };
+  await stop();
+  // As if the lost file had held the coordinators' saved states.
+  const journal = await new FolderJournal({}, join(dir, "journal")).open();
+  const coordinators = [...journal.replicas()].filter(({ logId }) => logId.startsWith(topicId));
+  await Promise.all(coordinators.map(({ replica }) => journal.drop(replica)));
+  await journal.close();
+  rmSync(join(dir, "journal", flatFiles().at(-1)!));
+  await start({ acceptLoss: true });
+  expect((await committedValues()).sort()).toEqual(["decided", "decided", "earlier"]);
+});
