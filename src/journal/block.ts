@@ -44,6 +44,8 @@ export type EntryHead = Omit<LogEntry, "batch" | "kind" | "firstIndex"> & { read
 /** Entries that were read one by one cost 22 CPU s a GB of small records, blocks of this size 2.2; larger ones gain
  *  nothing, and a small read pays for all of it. */
 export const blockBytesMax = 64 * 1024;
+/** From here on a block counts as full. */
+export const largeBlockBytes = blockBytesMax / 2;
 
 const flag = { kind: 0x07, cleaned: 0x10, meta: 0x20, batch: 0x40, maxTimestamp: 0x80 } as const;
 /** Flags and five numbers, without meta. */
@@ -84,7 +86,7 @@ export class BlockBuilder {
   /** Takes the entry whose batch lies in room(). */
   add(head: EntryHead, batchBytes: number): void {
     const last = this.#last;
-    const next = last === null ? head.baseOffset : last.baseOffset + last.offsetCount;
+    const next = last === null ? head.baseOffset : nextOffsetOf(last);
     assert(
       head.baseOffset === next,
       () => `Entry ${head.index} must begin at offset ${next}, got ${head.baseOffset}`,
@@ -94,6 +96,13 @@ export class BlockBuilder {
     this.#first ??= head;
     this.#last = head;
     this.#maxTimestamp = Math.max(this.#maxTimestamp, head.maxTimestamp);
+  }
+
+  /** Takes a copy of the entry. */
+  push(entry: LogEntry): void {
+    const bytes = batchOf(entry);
+    this.room(bytes.length).set(bytes);
+    this.add(entry, bytes.length);
   }
 
   #put(head: EntryHead, before: { term: number; time: number; batchBytes: number }): void {
@@ -130,7 +139,7 @@ export class BlockBuilder {
       firstIndex: first.index,
       lastIndex: last.index,
       firstOffset: first.baseOffset,
-      nextOffset: last.baseOffset + last.offsetCount,
+      nextOffset: nextOffsetOf(last),
       maxTimestamp: this.#maxTimestamp,
       entries: this.#entries.subarray(0, this.#headBytes),
       batches: this.#batches.subarray(0, this.#batchBytes),
@@ -145,6 +154,14 @@ export class BlockBuilder {
   }
 }
 
+export const batchOf = ({ batch }: LogEntry): Uint8Array => batch?.bytes ?? new Uint8Array(0);
+
+export const nextOffsetOf = ({ baseOffset, offsetCount }: EntryHead): number =>
+  baseOffset + offsetCount;
+
+export const batchBytesOf = (blocks: readonly Block[]): number =>
+  blocks.reduce((sum, { batches }) => sum + batches.length, 0);
+
 /** A run with term and time of its last entry. */
 type CleanedRun = Run & Pick<LogEntry, "term" | "time">;
 
@@ -153,7 +170,7 @@ export const runOf = ([first, last]: readonly [LogEntry, LogEntry]): CleanedRun 
   firstIndex: first.firstIndex ?? first.index,
   lastIndex: last.index,
   firstOffset: first.baseOffset,
-  nextOffset: last.baseOffset + last.offsetCount,
+  nextOffset: nextOffsetOf(last),
   maxTimestamp: last.maxTimestamp,
   term: last.term,
   time: last.time,
@@ -180,16 +197,13 @@ export function blocksOfEntries(entries: readonly LogEntry[]): Block[] {
   const blocks: Block[] = [];
   let builder = new BlockBuilder();
   for (const entry of entries) {
-    const bytes = entry.batch?.bytes ?? new Uint8Array(0);
+    const bytes = batchOf(entry);
     if (!builder.empty && (isCleaned(entry) || !builder.takes(entry, bytes.length))) {
       blocks.push(builder.finish());
       builder = new BlockBuilder();
     }
     if (isCleaned(entry)) blocks.push(cleanedBlock(runOf([entry, entry]), [bytes]));
-    else {
-      builder.room(bytes.length).set(bytes);
-      builder.add(entry, bytes.length);
-    }
+    else builder.push(entry);
   }
   return builder.empty ? blocks : [...blocks, builder.finish()];
 }
@@ -262,6 +276,7 @@ export function blockSum(seed: number, block: Block): number {
 const headsSum = (block: Block): number =>
   crc32c(block.entries.subarray(sumBytes), numbersSum(0, numbersOf(block)));
 
+/** In the order of the columns. */
 export const numbersOf = (run: Run): number[] => [
   run.firstIndex,
   run.lastIndex,
@@ -270,11 +285,22 @@ export const numbersOf = (run: Run): number[] => [
   run.maxTimestamp,
 ];
 
+export function runOfColumns(columns: readonly unknown[]): Run {
+  const [firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp] = columns
+    .slice(0, 5)
+    .map(Number);
+  return { firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp };
+}
+
 /** True when the block's numbers and heads are whole, whatever its batches are. */
 export const hasWholeHeads = (block: Block): boolean =>
   block.entries.length > sumBytes && uint32At(block.entries, 0) === headsSum(block);
 
-/** CRC-32C over numbers as float64. */
+/** Room for the numbers of one sum. */
+const summed = new Float64Array(16);
+
+/** CRC-32C over at most 16 numbers, as float64. */
 export function numbersSum(seed: number, numbers: readonly number[]): number {
-  return crc32c(new Uint8Array(Float64Array.from(numbers, (n) => n + 0).buffer), seed);
+  for (let i = 0; i < numbers.length; i++) summed[i] = numbers[i] + 0;
+  return crc32c(new Uint8Array(summed.buffer, 0, 8 * numbers.length), seed);
 }

@@ -10,9 +10,9 @@ import { rmSync } from "node:fs";
 import { Fault } from "../errors.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
-import type { Run } from "./block.ts";
+import { numbersOf, runOfColumns, type Run } from "./block.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
-import type { Dead, LogBytes } from "./segments.ts";
+import type { Dead, LogBytes, LogName, SegmentDamage } from "./segments.ts";
 
 /** A living run, and where it lies; `id` is the span's in its file. */
 export interface PlacedSpan extends Omit<Span, "logId"> {
@@ -110,18 +110,14 @@ export class Catalogue {
   }
 
   /** Ranges from first to last (inclusive) that no run has. Behind the last run the offsets are those of its end. */
-  holes(log: number, first: number, last: number): Omit<Run, "maxTimestamp">[] {
-    const holes: Omit<Run, "maxTimestamp">[] = [];
-    let [index, offset] = [first, this.spanBefore(log, first)?.nextOffset ?? 0];
-    const end = { firstIndex: last + 1, lastIndex: last, firstOffset: null, nextOffset: 0 };
-    for (const run of [...this.spans(log, first), end]) {
-      const lastIndex = Math.min(run.firstIndex - 1, last);
-      const nextOffset = run.firstOffset ?? offset;
-      if (index <= lastIndex)
-        holes.push({ firstIndex: index, lastIndex, firstOffset: offset, nextOffset });
-      [index, offset] = [run.lastIndex + 1, run.nextOffset];
-    }
-    return holes;
+  holes(name: LogName, firstIndex: number, lastIndex: number): SegmentDamage[] {
+    const firstOffset = this.spanBefore(name.log, firstIndex)?.nextOffset ?? 0;
+    return holesAmong(this.spans(name.log, firstIndex), {
+      ...name,
+      firstIndex,
+      lastIndex,
+      firstOffset,
+    });
   }
 
   /** Numbers of all logs that have something here. */
@@ -187,9 +183,11 @@ export class Catalogue {
     merged: readonly string[] = [],
     measure: (rest: PlacedSpan) => number = () => 0,
   ): void {
-    this.#change(() => {
-      const touched = new Set(merged);
-      for (const name of merged) this.#run("DELETE FROM state WHERE file = ?", [name]);
+    this.#change((touched) => {
+      for (const name of merged) {
+        this.#run("DELETE FROM state WHERE file = ?", [name]);
+        touched.add(name);
+      }
       for (const head of heads) {
         this.#enterFile(head);
         for (const span of head.spans)
@@ -201,14 +199,12 @@ export class Catalogue {
       for (const name of touched)
         for (const rest of this.#all(rests, [name]).map(spanOf))
           this.#run(update, [measure(rest), rest.log, rest.lastIndex]);
-      return touched;
     });
   }
 
   /** Lets what is dead go. Cost: two look-ups a log. */
   drop(dead: readonly Dead[]): void {
-    this.#change(() => {
-      const touched = new Set<string>();
+    this.#change((touched) => {
       for (const { log, firstIndex, stateIndex, rewritten } of dead) {
         const below = Math.min(firstIndex, Number.MAX_SAFE_INTEGER);
         this.#delete("segment", "log = ? AND last_idx < ?", [log, below], touched);
@@ -219,17 +215,14 @@ export class Catalogue {
         const state = firstIndex === Infinity ? below : stateIndex;
         this.#delete("state", "log = ? AND idx < ?", [log, state], touched);
       }
-      return touched;
     });
   }
 
   /** States newer than the newest whole one: their writer is gone, and another may begin at the same index. */
   dropUnfinished(logs: readonly Dead[]): void {
-    this.#change(() => {
-      const touched = new Set<string>();
+    this.#change((touched) => {
       for (const { log, stateIndex } of logs)
         this.#delete("state", "log = ? AND idx > ?", [log, stateIndex], touched);
-      return touched;
     });
   }
 
@@ -237,13 +230,8 @@ export class Catalogue {
   forget(names: readonly string[]): void {
     this.#change(() => {
       for (const name of names)
-        for (const [table, column] of [
-          ["segment", "file"],
-          ["state", "file"],
-          ["file", "name"],
-        ])
-          this.#run(`DELETE FROM ${table} WHERE ${column} = ?`, [name]);
-      return new Set();
+        for (const rows of ["segment WHERE file", "state WHERE file", "file WHERE name"])
+          this.#run(`DELETE FROM ${rows} = ?`, [name]);
     });
   }
 
@@ -289,11 +277,7 @@ export class Catalogue {
         one.log,
         one.id,
         one.file,
-        one.firstIndex,
-        one.lastIndex,
-        one.firstOffset,
-        one.nextOffset,
-        one.maxTimestamp,
+        ...numbersOf(one),
         one.lastTerm,
         one.bytes,
       ]);
@@ -307,10 +291,12 @@ export class Catalogue {
   }
 
   /** One transaction; the touched files are counted anew in it. */
-  #change(work: () => ReadonlySet<string>): void {
+  #change(work: (touched: Set<string>) => void): void {
+    const touched = new Set<string>();
     this.#db.exec("BEGIN IMMEDIATE");
     try {
-      for (const name of work()) this.#count(name);
+      work(touched);
+      for (const name of touched) this.#count(name);
       this.#db.exec("COMMIT");
     } catch (error) {
       this.#db.rollBack();
@@ -338,10 +324,29 @@ export class Catalogue {
 }
 
 function spanOf(row: SqlRow): PlacedSpan {
-  const [log, id, , firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, lastTerm, bytes] =
-    row.map(Number);
-  const run = { firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp };
-  return { log, id, file: String(row[2]), ...run, lastTerm, bytes };
+  const [log, id, lastTerm, bytes] = [...row.slice(0, 2), ...row.slice(-2)].map(Number);
+  return { log, id, file: String(row[2]), ...runOfColumns(row.slice(3)), lastTerm, bytes };
+}
+
+/** What none of the runs has of a log's range. They are ordered by their first index, and may overlap. */
+export function holesAmong(
+  runs: readonly Run[],
+  range: LogName & Pick<Run, "firstIndex" | "lastIndex" | "firstOffset"> & Partial<Run>,
+): SegmentDamage[] {
+  const missing = { log: range.log, logId: range.logId, file: "", detail: "no segment has them" };
+  const holes: SegmentDamage[] = [];
+  let { firstIndex, firstOffset } = range;
+  const missUpTo = (lastIndex: number, nextOffset: number): void => {
+    if (firstIndex <= lastIndex)
+      holes.push({ ...missing, firstIndex, lastIndex, firstOffset, nextOffset });
+  };
+  for (const run of runs) {
+    missUpTo(Math.min(run.firstIndex - 1, range.lastIndex), run.firstOffset);
+    if (run.lastIndex >= firstIndex)
+      [firstIndex, firstOffset] = [run.lastIndex + 1, run.nextOffset];
+  }
+  missUpTo(range.lastIndex, range.nextOffset ?? firstOffset);
+  return holes;
 }
 
 /** The runs without overlaps: of two that hold the same index, the one of the later job keeps it. */

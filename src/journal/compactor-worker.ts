@@ -70,7 +70,8 @@ function storageFaults<T>(work: () => T): T {
     return work();
   } catch (error) {
     if (!(error instanceof Error) || !("code" in error) || error instanceof Fault) throw error;
-    const code = error.code === "ENOSPC" ? "storage_full" : "storage_failed";
+    const code =
+      error.code === "ENOSPC" || error.code === "EDQUOT" ? "storage_full" : "storage_failed";
     throw new Fault(code, `Cannot write segments: ${error.message}`, { cause: error });
   }
 }

@@ -14,7 +14,7 @@ import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Dead, LivingLog, LogBytes, LogName, Segments } from "./segments.ts";
-import type { Block } from "./block.ts";
+import { batchBytesOf, type Block } from "./block.ts";
 
 /** Full files that may wait before the writer does. */
 const fullFilesMax = 2;
@@ -132,7 +132,7 @@ export class Compactor {
 
   /** Segments.adopt(), with the segments open. */
   async adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
-    this.checkRoom(blocks.reduce((sum, { batches }) => sum + batches.length, 0));
+    this.checkRoom(batchBytesOf(blocks));
     await this.#ready();
     await this.#parts.segments.adopt(name, blocks);
   }
@@ -216,12 +216,11 @@ export class Compactor {
 
   /** First index behind sealedIndex that segments do not have whole either. */
   async #sealedEnd(log: ReplicaLog): Promise<number> {
-    const { sealedAs, logId } = log;
     const endIndex = unplacedEnd(log);
     let index = log.rows.first;
     while (index < endIndex) {
       const from = { index };
-      const read = { log: sealedAs, logId, from, endIndex, maxBytes: pageBytes, dataOnly: false };
+      const read = { ...log.sealedName, from, endIndex, maxBytes: pageBytes, dataOnly: false };
       const { nextIndex, damage } = await this.#parts.segments.read(read);
       if (damage !== null || nextIndex <= index) return nextIndex;
       index = nextIndex;

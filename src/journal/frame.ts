@@ -215,28 +215,19 @@ export function readHeads(a: Uint8Array, header: FrameHeader): RowHead[] {
 }
 
 function readHead(reader: VarintReader, batchPosition: number): RowHead {
-  const log = reader.varlong();
-  const kind = reader.varlong();
-  const index = logIndex(reader.varlong());
-  const termOfRow = term(reader.varlong());
-  const baseOffset = offset(reader.varlong());
-  const offsetCount = reader.varlong();
-  const time = reader.varlong();
-  const maxTimestamp = reader.varlong();
-  const meta = readMeta(reader);
-  const batchBytes = Math.max(0, reader.varlong());
-  const sum = reader.varlong();
-  const place = { log, batchBytes, sum, batchPosition };
   return {
-    ...place,
-    kind,
-    index,
-    term: termOfRow,
-    baseOffset,
-    offsetCount,
-    time,
-    maxTimestamp,
-    meta,
+    log: reader.varlong(),
+    kind: reader.varlong(),
+    index: logIndex(reader.varlong()),
+    term: term(reader.varlong()),
+    baseOffset: offset(reader.varlong()),
+    offsetCount: reader.varlong(),
+    time: reader.varlong(),
+    maxTimestamp: reader.varlong(),
+    meta: readMeta(reader),
+    batchBytes: Math.max(0, reader.varlong()),
+    sum: reader.varlong(),
+    batchPosition,
   };
 }
 

@@ -82,7 +82,7 @@ export class FullFiles {
   async #move(log: ReplicaLog, file: WalFile): Promise<void> {
     const { reading, writer } = this.#parts;
     for (let indexes = rowsIn(log, file); indexes.length > 0; indexes = rowsIn(log, file)) {
-      const { entries, damage } = await reading.rows(log, file, indexes);
+      const { entries, damage } = await reading.rows(log, file.number, indexes);
       const rows = entries.map((entry): LogRow => ({ log: log.replica, row: movedRow(entry) }));
       if (damage !== null) this.#lose(log, damage);
       await writer.note(rows);

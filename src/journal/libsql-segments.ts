@@ -34,26 +34,20 @@ import type {
 import type { Block } from "./block.ts";
 import type { CleanEnd, CleanJob } from "./cleaning/clean-pass.ts";
 
-export interface LibsqlSegmentsOptions {
-  /** Folder of the journal: flat files lie in it, segments and catalogue below. */
-  readonly dir: string;
-  /** Reader Workers at most. */
-  readonly readersMax?: number;
-}
+const readersMax = 2;
 
 export class LibsqlSegments implements Segments {
   readonly #folders: SegmentFolders;
-  readonly #readersMax: number;
   /** Started when first asked. */
   #started: WorkerPort<CompactorVerbs> | null = null;
   #readers: WorkerPort<ReaderVerbs>[] = [];
   #opened: Promise<unknown> = Promise.resolve();
   #closed = false;
 
-  constructor({ dir, readersMax = 2 }: LibsqlSegmentsOptions) {
+  /** `dir`: flat files lie in it, segments and catalogue below. */
+  constructor({ dir }: { readonly dir: string }) {
     const [segments, catalogue] = [join(dir, "segments"), join(dir, "catalogue.db")];
     this.#folders = { flat: dir, segments, catalogue };
-    this.#readersMax = readersMax;
   }
 
   get dead(): boolean {
@@ -164,7 +158,7 @@ export class LibsqlSegments implements Segments {
     this.#readers = this.#readers.filter(({ dead }) => !dead);
     const idle = this.#readers.find((reader) => reader.pending === 0);
     if (idle !== undefined) return idle;
-    if (this.#readers.length === this.#readersMax)
+    if (this.#readers.length === readersMax)
       return this.#readers.reduce((a, b) => (b.pending < a.pending ? b : a));
     const reader = new WorkerPort<ReaderVerbs>("segment-reader-worker");
     this.#readers.push(reader);

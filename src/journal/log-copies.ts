@@ -10,7 +10,7 @@
 
 import { Fault } from "../errors.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
-import { blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
+import { batchBytesOf, blocksOfEntries, entriesOf, isCleanedBlock, type Block } from "./block.ts";
 import { roomFor } from "./compactor.ts";
 import { controlRow, packNumbers } from "./control-rows.ts";
 import type { Copies, CopyHead, IncomingCopy, IndexRange, OutgoingCopy } from "./journal.ts";
@@ -103,7 +103,7 @@ export class LogCopies implements Copies {
         blocks.push(block);
         index = block.lastIndex + 1;
       }
-      if (index === endIndex || bytesOf(blocks) >= settings.cleanedFileBytes)
+      if (index === endIndex || batchBytesOf(blocks) >= settings.cleanedFileBytes)
         await compactor.adopt(log.sealedName, blocks.splice(0));
     }
     const row = controlRow("mended", { meta: packNumbers([firstIndex, lastIndex]) });
@@ -139,9 +139,6 @@ function isOwn(log: ReplicaLog, block: Block): boolean {
   if (isCleanedBlock(block) || block.firstIndex <= log.cleaned.index) return false;
   return entriesOf(block).every(({ index, term }) => log.termAt(index) === term);
 }
-
-const bytesOf = (blocks: readonly Block[]): number =>
-  blocks.reduce((sum, { batches }) => sum + batches.length, 0);
 
 /** Pages of 1 MiB, with the default size of a file. */
 const pagesPerFile = 16;
@@ -206,7 +203,7 @@ class Incoming implements IncomingCopy {
     }
     const { index, offset } = this.head.cleaned;
     const isLast = this.#last?.lastIndex === index && this.#last.nextOffset === offset;
-    if (!isLast && bytesOf(this.#blocks) < settings.cleanedFileBytes) return;
+    if (!isLast && batchBytesOf(this.#blocks) < settings.cleanedFileBytes) return;
     await this.#checkRoom();
     await compactor.adopt({ log: this.number, logId: this.#log.logId }, this.#blocks.splice(0));
     this.isWhole = isLast;
@@ -217,7 +214,8 @@ class Incoming implements IncomingCopy {
     const { space, settings } = this.#parts;
     await space.look();
     const { logId, liveBytes, dropped } = this.#log;
-    const lackedBytes = settings.freeBytesMin + roomFor(bytesOf(this.#blocks)) - space.freeBytes;
+    const lackedBytes =
+      settings.freeBytesMin + roomFor(batchBytesOf(this.#blocks)) - space.freeBytes;
     if (lackedBytes <= 0) return;
     const detail = `Cannot take a copy of ${logId} beside the ${liveBytes} bytes that it has here: ${space.freeBytes} bytes are free`;
     const replicaTakesRoom = !dropped && liveBytes >= lackedBytes;

@@ -53,7 +53,7 @@ export class LogTable {
 
   follow(number: number, row: RowFacts, place: RowPlace): void {
     const kind = entryKindOf(row.kind);
-    const log = this.logs.get(number);
+    const log = this.#changing(number);
     if (kind !== null) return this.#entry(log, row, { kind, place });
     switch (row.kind) {
       case rowKinds.log:
@@ -99,10 +99,16 @@ export class LogTable {
     if (head.kind === rowKinds.part) log.locatePart(head.index, head.baseOffset, place);
   }
 
+  /** The log, which the next checkpoint must pack anew. */
+  #changing(number: number): ReplicaLog | undefined {
+    const log = this.logs.get(number);
+    if (log !== undefined) log.packed = null;
+    return log;
+  }
+
   #entry(log: ReplicaLog | undefined, row: RowFacts, at: { kind: number; place: RowPlace }): void {
     if (at.kind > entryKinds.gap) throw unknownKind(row.kind);
     if (log === undefined) return;
-    log.packed = null;
     if (isMoved(row.kind)) return log.move(row, at.kind, at.place);
     if (this.gapped) bridge(log, row);
     log.append(row, at.kind, at.place);
@@ -115,7 +121,6 @@ export class LogTable {
     this.logs.set(number, log);
     log.configuration = identity.configuration;
     log.declared = true;
-    log.packed = null;
   }
 
   #copied(log: ReplicaLog, row: RowFacts): void {
@@ -127,9 +132,8 @@ export class LogTable {
 
   #hardStates(row: RowFacts): void {
     for (const [number, hardState] of unpackHardStates(row)) {
-      const log = this.logs.get(number);
+      const log = this.#changing(number);
       if (log === undefined) continue;
-      log.packed = null;
       const { term, vote, commit } = log.hardState;
       // The commit index moved on while the row was under way.
       if (term === hardState.term && vote === hardState.vote && commit > hardState.commit) continue;
@@ -140,26 +144,20 @@ export class LogTable {
 
   #starts(row: RowFacts): void {
     for (const [number, start] of unpackStarts(row)) {
-      const log = this.logs.get(number);
+      const log = this.#changing(number);
       if (log === undefined) continue;
-      log.packed = null;
       if (startsLater(start, log.logStart)) log.trim(start);
       if (startsLater(start, log.durableStart)) log.durableStart = start;
     }
   }
 
   #sealed(row: RowFacts): void {
-    for (const [number, lastIndex, bytes] of unpackSealed(row)) {
-      const log = this.logs.get(number);
-      if (log === undefined) continue;
-      log.packed = null;
-      log.seal(lastIndex, bytes);
-    }
+    for (const [number, lastIndex, bytes] of unpackSealed(row))
+      this.#changing(number)?.seal(lastIndex, bytes);
   }
 
   #part(log: ReplicaLog, row: RowFacts, place: RowPlace): void {
     const { index, baseOffset: number } = row;
-    log.packed = null;
     // Behind a lost part the rest of that state is of no use; the one before it stays.
     const follows = number === 0 || log.partial?.parts.length === number;
     if (this.gapped && !follows) log.partial = null;
@@ -169,7 +167,6 @@ export class LogTable {
   #damage(log: ReplicaLog, row: RowFacts): void {
     const { index: firstIndex, baseOffset: firstOffset, offsetCount } = row;
     const nextOffset = firstOffset + offsetCount;
-    log.packed = null;
     log.noteDamage({ firstIndex, firstOffset, nextOffset, ...unpackDamage(row) });
   }
 }

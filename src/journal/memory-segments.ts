@@ -3,7 +3,7 @@
 // Promise: what segments.ts says, as far as memory can break it. Left to others: what can go wrong on a disk; the tests'
 // simulated segments run the real code over files that are lost, torn and flipped.
 
-import { blocksWithin, entriesOf, type Block } from "./block.ts";
+import { batchBytesOf, blocksWithin, entriesOf, type Block } from "./block.ts";
 import { flatSources, type FlatFile } from "./flat-source.ts";
 import type { LogSource } from "./segment-job.ts";
 import { takesOffsets } from "./journal.ts";
@@ -114,8 +114,7 @@ export class MemorySegments implements Segments {
   }
 
   async spans(log: number): Promise<readonly SizedRun[]> {
-    const blocks = this.#logs.get(log)?.blocks ?? [];
-    return blocks.map((block) => ({ ...block, bytes: block.batches.length }));
+    return this.#logs.get(log)?.blocks.map(sized) ?? [];
   }
 
   async read(read: SegmentRead): Promise<SegmentPage> {
@@ -143,11 +142,7 @@ export class MemorySegments implements Segments {
   async find({ log }: LogName, wanted: Wanted): Promise<Place | null> {
     const known = this.#logs.get(log)?.blocks ?? [];
     const blocks = known.filter(({ lastIndex }) => lastIndex >= wanted.fromIndex);
-    if ("keptBytes" in wanted)
-      return firstKept(
-        blocks.map((block) => ({ ...block, bytes: block.batches.length })),
-        wanted,
-      );
+    if ("keptBytes" in wanted) return firstKept(blocks.map(sized), wanted);
     const since = "timestamp" in wanted ? wanted.timestamp : wanted.youngerThan;
     for (const block of blocks) {
       if (block.maxTimestamp < since) continue;
@@ -173,13 +168,14 @@ export class MemorySegments implements Segments {
   }
 
   #bytes(log: number): LogBytes {
-    const blocks = this.#logs.get(log)?.blocks ?? [];
-    return { log, bytes: blocks.reduce((sum, { batches }) => sum + batches.length, 0) };
+    return { log, bytes: batchBytesOf(this.#logs.get(log)?.blocks ?? []) };
   }
 
   close(): Promise<void> {
     return Promise.resolve();
   }
 }
+
+const sized = (block: Block): SizedRun => ({ ...block, bytes: block.batches.length });
 
 const isSame = (a: PartPlace, b: PartPlace): boolean => a.index === b.index && a.part === b.part;

@@ -8,8 +8,9 @@
 
 import { Fault } from "../errors.ts";
 import {
+  batchOf,
   BlockBuilder,
-  blockBytesMax,
+  largeBlockBytes,
   entriesOf,
   isCleanedBlock,
   seedOf,
@@ -19,9 +20,6 @@ import type { Catalogue, FileContents, PlacedSpan } from "./catalogue.ts";
 import { partSum, type Part, type SegmentFiles } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
-
-/** A block that is half full is taken as it is. */
-const largeBlockBytes = blockBytesMax / 2;
 
 /** The logs that live in these files, each with all that does. */
 export function mergeSources(
@@ -68,11 +66,9 @@ class MergeSource implements LogSource {
           yield block;
           continue;
         }
-        for (const { batch, ...head } of entriesOf(block)) {
-          const bytes = batch?.bytes ?? new Uint8Array(0);
-          if (!builder.takes(head, bytes.length)) yield builder.finish();
-          builder.room(bytes.length).set(bytes);
-          builder.add(head, bytes.length);
+        for (const entry of entriesOf(block)) {
+          if (!builder.takes(entry, batchOf(entry).length)) yield builder.finish();
+          builder.push(entry);
         }
       }
     if (!builder.empty) yield builder.finish();

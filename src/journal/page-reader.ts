@@ -1,5 +1,4 @@
-// Reads blocks out of a segment's pages, past SQL: a third of the CPU, and three quarters of what the disk gives instead of
-// two fifths.
+// Reads blocks out of a segment's pages, past SQL, at a third of its CPU. The kernel reads ahead.
 //
 //   table b-tree   | interior: child, key ... | -> | leaf: length, id, beginning of the row, first overflow page |
 //   overflow       | next | row ... | next | row ... | 0 | row ... |        side by side, for the file was written in one go
@@ -8,8 +7,7 @@
 // others: what null means (segment-file.ts asks SQL then). Source: sqlite.org/fileformat2.html.
 
 import { Buffer } from "node:buffer";
-import { openSync } from "node:fs";
-import { ReadAhead } from "./read-ahead.ts";
+import { closeSync, openSync, readSync } from "node:fs";
 import { uint32At } from "../bytes/big-endian.ts";
 import type { StoredBlock } from "./segment-file.ts";
 
@@ -17,8 +15,8 @@ export const pageBytes = 16 * 1024;
 /** A page's first bytes in an overflow chain name the next one. */
 const linkBytes = 4;
 const pageKinds = { interior: 5, leaf: 13 } as const;
-/** Interior pages. */
-const pagesKept = 16;
+/** Overflow pages of one read: few enough to be copied out of the processor's cache. */
+const chain = new Uint8Array(8 * pageBytes);
 
 /** Of a row's bytes as many stand in the leaf. */
 function localBytes(rowBytes: number): number {
@@ -29,14 +27,12 @@ function localBytes(rowBytes: number): number {
   return wanted <= most ? wanted : least;
 }
 
-/** For all files of this thread. */
-const ahead = new ReadAhead();
-
 export class PageReader {
   readonly #fd: number;
   /** First page of the table. */
   readonly #root: number;
-  readonly #pages = new Map<number, Uint8Array>();
+  /** The pages from the root to the last row that was read. */
+  readonly #path: { number: number; readonly bytes: Uint8Array }[] = [];
 
   constructor(path: string, root: number) {
     this.#fd = openSync(path, "r");
@@ -50,13 +46,13 @@ export class PageReader {
   }
 
   close(): void {
-    ahead.close(this.#fd);
+    closeSync(this.#fd);
   }
 
   #row(id: number): Uint8Array<ArrayBuffer> | null {
     let number = this.#root;
     for (let depth = 0; depth < 8; depth++) {
-      const page = this.#page(number);
+      const page = this.#page({ number, depth });
       if (page[0] === pageKinds.leaf) return this.#rowIn(page, id);
       if (page[0] !== pageKinds.interior) return null;
       // The first cell whose key is not below the id leads there, or the rightmost child.
@@ -89,30 +85,27 @@ export class PageReader {
   /** Fills the row from `at` on; false when its pages do not follow one another. */
   #overflow(row: Uint8Array, at: number, first: number): boolean {
     const room = pageBytes - linkBytes;
-    const count = Math.ceil((row.length - at) / room);
-    const raw = ahead.bytes(this.#fd, (first - 1) * pageBytes, count * pageBytes);
-    if (raw.length < count * pageBytes) return false;
-    for (let i = 0; i < count; i++) {
-      const page = i * pageBytes;
-      if (uint32At(raw, page) !== (i === count - 1 ? 0 : first + i + 1)) return false;
-      const part = Math.min(room, row.length - at);
-      row.set(raw.subarray(page + linkBytes, page + linkBytes + part), at);
-      at += part;
+    for (let number = first; at < row.length;) {
+      const bytes = Math.min(chain.length, Math.ceil((row.length - at) / room) * pageBytes);
+      if (readSync(this.#fd, chain, 0, bytes, (number - 1) * pageBytes) < bytes) return false;
+      for (let page = 0; page < bytes; page += pageBytes) {
+        const part = Math.min(room, row.length - at);
+        row.set(chain.subarray(page + linkBytes, page + linkBytes + part), at);
+        at += part;
+        if (uint32At(chain, page) !== (at === row.length ? 0 : ++number)) return false;
+      }
     }
     return true;
   }
 
-  /** A leaf is borrowed until the next bytes are read. */
-  #page(number: number): Uint8Array {
-    const known = this.#pages.get(number);
-    if (known !== undefined) return known;
-    const page = ahead.bytes(this.#fd, (number - 1) * pageBytes, pageBytes);
-    if (page[0] !== pageKinds.interior) return page;
-    const [oldest] = this.#pages.keys();
-    if (this.#pages.size >= pagesKept) this.#pages.delete(oldest);
-    const kept = page.slice();
-    this.#pages.set(number, kept);
-    return kept;
+  /** Borrowed until another page of that depth is read; zeros behind the file's end. */
+  #page({ number, depth }: { readonly number: number; readonly depth: number }): Uint8Array {
+    const page = (this.#path[depth] ??= { number: -1, bytes: new Uint8Array(pageBytes) });
+    if (page.number === number) return page.bytes;
+    page.number = -1;
+    page.bytes.fill(0, readSync(this.#fd, page.bytes, 0, pageBytes, (number - 1) * pageBytes));
+    page.number = number;
+    return page.bytes;
   }
 }
 
@@ -184,6 +177,17 @@ function blockOf(id: number, row: Uint8Array): StoredBlock | null {
     return row.subarray(body.at, (body.at += length));
   };
   const [, span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum] = numbers;
-  const run = { firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp };
-  return { id, span, sum, ...run, entries: blob(), batches: blob() };
+  const [entries, batches] = [blob(), blob()];
+  return {
+    id,
+    span,
+    sum,
+    firstIndex,
+    lastIndex,
+    firstOffset,
+    nextOffset,
+    maxTimestamp,
+    entries,
+    batches,
+  };
 }

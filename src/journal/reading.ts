@@ -14,14 +14,14 @@ import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, type FileReading } from "./frame-reader.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
-import type { Place, Segments, Wanted } from "./segments.ts";
+import type { Place, SegmentRead, Segments, Wanted } from "./segments.ts";
 import { heldResult, type TailCache } from "./tail-cache.ts";
-import type { Wal, WalFile } from "./wal.ts";
+import type { Wal } from "./wal.ts";
 
 const nothing: ReadResult = heldResult([]);
 
-/** A place to begin at, after the bounds of the log were looked at. */
-type From = { readonly index: number } | { readonly offset: number };
+type From = SegmentRead["from"];
+type Bounds = Pick<SegmentRead, "endIndex" | "maxBytes" | "dataOnly">;
 
 /** A page, and where the next one begins. */
 interface Page extends EntriesRead {
@@ -77,7 +77,7 @@ export class Reading {
       : this.#flatPage(log, index, request);
   }
 
-  async #sealedPage(log: ReplicaLog, from: From, request: ReadRequest): Promise<Page> {
+  async #sealedPage(log: ReplicaLog, from: From, request: Bounds): Promise<Page> {
     this.counters.sealedPages++;
     const { sealedAs, logId, sealedIndex } = log;
     const endIndex = Math.min(request.endIndex, sealedIndex + 1);
@@ -88,15 +88,11 @@ export class Reading {
 
   async #flatPage(log: ReplicaLog, index: number, request: ReadRequest): Promise<Page> {
     this.counters.flatPages++;
-    const { rows } = log;
     const wanted = wantedRows(log, index, request);
     const nextIndex = wanted.endIndex;
     if (wanted.indexes.length === 0) return { entries: [], damage: wanted.damage, nextIndex };
-    const places = wanted.indexes.map((each) => ({ ...rows.at(each), index: each }));
-    const { file } = places[0];
-    const { entries, damage } = await this.#readFile(file, (bytes) =>
-      readEntries(bytes, log.replica, places),
-    );
+    const file = log.rows.file(index);
+    const { entries, damage } = await this.rows(log, file, wanted.indexes);
     // The file was sealed and deleted meanwhile: the entry lies elsewhere now.
     const gone = damage !== null && !liesIn(log, damage.firstIndex, file);
     return gone
@@ -104,10 +100,10 @@ export class Reading {
       : { entries, damage, nextIndex };
   }
 
-  /** Entries of one flat file, for the one who deletes it. */
-  rows(log: ReplicaLog, file: WalFile, indexes: readonly number[]): Promise<EntriesRead> {
+  /** Entries of the flat file with that number. */
+  rows(log: ReplicaLog, file: number, indexes: readonly number[]): Promise<EntriesRead> {
     const places = indexes.map((index) => ({ ...log.rows.at(index), index }));
-    return this.#readFile(file.number, (bytes) => readEntries(bytes, log.replica, places));
+    return this.#readFile(file, (bytes) => readEntries(bytes, log.replica, places));
   }
 
   /** A file that is gone meanwhile reads as empty: what was wanted is sealed then. */
@@ -218,13 +214,8 @@ export class Reading {
 
   async #placeOf(log: ReplicaLog, index: number): Promise<Place | null> {
     if (index >= log.rows.first) return placeAt(log, Math.min(index, log.rows.end));
-    const replica = log.replica;
-    const bounds = { endIndex: logIndex(index + 1), maxBytes: 0, dataOnly: false };
-    const { entries } = await this.#sealedPage(
-      log,
-      { index },
-      { replica, from: { index: logIndex(index) }, ...bounds },
-    );
+    const bounds = { endIndex: index + 1, maxBytes: 0, dataOnly: false };
+    const { entries } = await this.#sealedPage(log, { index }, bounds);
     return entries.length === 0 ? null : { index, offset: entries[0].baseOffset };
   }
 
@@ -237,14 +228,10 @@ export class Reading {
     if (state?.index !== wanted.index || wanted.number >= state.parts.length) return null;
     const place = state.parts[wanted.number];
     const last = wanted.number === state.parts.length - 1;
+    const sealed = { index: wanted.index, part: wanted.number };
     const bytes =
       place === null
-        ? (
-            await this.#parts.segments.readPart(
-              { log: replica, logId },
-              { index: wanted.index, part: wanted.number },
-            )
-          )?.bytes
+        ? (await this.#parts.segments.readPart({ log: replica, logId }, sealed))?.bytes
         : await this.#readFile(place.file, (length) => readPart(length, place));
     if (bytes !== undefined && bytes !== null) return { ...wanted, last, bytes };
     // Another state took its place, or the part was sealed meanwhile.

@@ -66,6 +66,8 @@ export interface QueuedEnd {
   unfinished: { readonly index: number; readonly parts: number } | null;
 }
 
+type EntryNumbers = Omit<LogEntry, "kind" | "meta" | "batch">;
+
 const noHardState: HardState = { term: term(0), vote: 0, commit: logIndex(0) };
 const firstStart: LogStart = { index: logIndex(1), prevTerm: term(0), offset: offset(0) };
 
@@ -150,7 +152,6 @@ export class ReplicaLog implements ReplicaState {
   /** Segments have these entries whole again; both inclusive. */
   noteMended([first, last]: readonly number[]): void {
     this.#forgetDamage(({ firstIndex, lastIndex }) => firstIndex >= first && lastIndex <= last);
-    this.packed = null;
     // A read that is under way may have met the old block.
     this.generation++;
   }
@@ -183,7 +184,7 @@ export class ReplicaLog implements ReplicaState {
     return { lastIndex, lastTerm, nextOffset, term, vote, unfinished };
   }
 
-  append(entry: Omit<LogEntry, "kind" | "meta" | "batch">, kind: number, place: RowPlace): void {
+  append(entry: EntryNumbers, kind: number, place: RowPlace): void {
     const { index, baseOffset } = entry;
     assert(
       index === this.lastIndex + 1 && baseOffset === this.nextOffset,
@@ -196,7 +197,7 @@ export class ReplicaLog implements ReplicaState {
   }
 
   /** The entry is the last one now, wherever it lies. */
-  endWith(entry: Omit<LogEntry, "kind" | "meta" | "batch">): void {
+  endWith(entry: EntryNumbers): void {
     const { index, baseOffset } = entry;
     if (entry.term !== this.lastTerm || this.epochs.length === 0)
       this.epochs.push({ term: entry.term, index, offset: baseOffset });
@@ -207,7 +208,7 @@ export class ReplicaLog implements ReplicaState {
   }
 
   /** An entry was written again elsewhere. Ignored unless the log has exactly this one. */
-  move(entry: Omit<LogEntry, "kind" | "meta" | "batch">, kind: number, place: RowPlace): void {
+  move(entry: EntryNumbers, kind: number, place: RowPlace): void {
     const { index, baseOffset, maxTimestamp } = entry;
     if (index < this.rows.first || index > this.lastIndex) return;
     if (this.termAt(index) === entry.term)
@@ -215,7 +216,7 @@ export class ReplicaLog implements ReplicaState {
   }
 
   /** At a start: an older file has the entry too. The newest one that has it counts. */
-  locate(entry: Omit<LogEntry, "kind" | "meta" | "batch">, kind: number, place: RowPlace): void {
+  locate(entry: EntryNumbers, kind: number, place: RowPlace): void {
     const { rows } = this;
     const { index, baseOffset, offsetCount } = entry;
     if (index < rows.first || index >= rows.end || this.termAt(index) !== entry.term) return;

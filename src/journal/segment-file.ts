@@ -26,7 +26,7 @@ import { createSchema, checkVersion } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { pageBytes, PageReader } from "./page-reader.ts";
-import { numbersSum, seedOf, type Block, type Run } from "./block.ts";
+import { numbersOf, numbersSum, runOfColumns, seedOf, type Block, type Run } from "./block.ts";
 
 /** A run of one log in one file. */
 export interface Span extends Run {
@@ -249,16 +249,25 @@ class LibsqlWriter implements SegmentWriter {
     this.#path = path;
     discard(path);
     this.#db = openSqlite(path, "rw");
-    this.#db.exec(`PRAGMA page_size=${pageBytes}; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF`);
-    createSchema(this.#db, "segment");
-    this.#db.exec("BEGIN");
-    // Closed when the last transaction has ended: its close would drop that one's lock.
-    this.#fd = openSync(path, "r+");
+    try {
+      this.#db.exec(
+        `PRAGMA page_size=${pageBytes}; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF`,
+      );
+      createSchema(this.#db, "segment");
+      this.#db.exec("BEGIN");
+      // Closed when the last transaction has ended: its close would drop that one's lock.
+      this.#fd = openSync(path, "r+");
+    } catch (error) {
+      // Else every try on a full disk would leave a file.
+      this.#db.close();
+      discard(path);
+      throw error;
+    }
   }
 
   block(block: Block, { span, sum }: { readonly span: number; readonly sum: number }): void {
     const { entries, batches } = block;
-    this.#run(insert.block, [++this.#blocks, span, ...runValues(block), sum, entries, batches]);
+    this.#run(insert.block, [++this.#blocks, span, ...numbersOf(block), sum, entries, batches]);
     this.#syncAfter(batches.length);
   }
 
@@ -274,7 +283,7 @@ class LibsqlWriter implements SegmentWriter {
         span.id,
         span.log,
         span.logId,
-        ...runValues(span),
+        ...numbersOf(span),
         span.lastTerm,
         span.bytes,
       ]);
@@ -305,14 +314,6 @@ class LibsqlWriter implements SegmentWriter {
     syncFile(this.#fd);
   }
 }
-
-const runValues = (run: Run): number[] => [
-  run.firstIndex,
-  run.lastIndex,
-  run.firstOffset,
-  run.nextOffset,
-  run.maxTimestamp,
-];
 
 class LibsqlReader implements SegmentReader {
   readonly #db: Connection;
@@ -372,10 +373,7 @@ class LibsqlReader implements SegmentReader {
     const sql = `SELECT span, ${runColumns}, sum, entries, batches FROM block WHERE id = ?`;
     const row = this.#get(sql, [id]);
     if (row === undefined) return null;
-    const [span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum] = row
-      .slice(0, 7)
-      .map(Number);
-    const run = { firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp };
+    const [span, run, sum] = [Number(row[0]), runOfColumns(row.slice(1)), Number(row[6])];
     return { id, span, sum, ...run, entries: bytesOf(row[7]), batches: bytesOf(row[8]) };
   }
 
@@ -420,10 +418,8 @@ class LibsqlReader implements SegmentReader {
 }
 
 function spanOf(row: SqlRow): Span {
-  const [id, log, , firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, lastTerm, bytes] =
-    row.map(Number);
-  const run = { firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp };
-  return { id, log, logId: String(row[2]), ...run, lastTerm, bytes };
+  const [id, log, lastTerm, bytes] = [...row.slice(0, 2), ...row.slice(-2)].map(Number);
+  return { id, log, logId: String(row[2]), ...runOfColumns(row.slice(3)), lastTerm, bytes };
 }
 
 /** No bytes for what is none (a flipped bit in a row's header): the sum tells. */
@@ -431,14 +427,14 @@ const bytesOf = (value: SqlValue | undefined): Uint8Array =>
   value instanceof Uint8Array ? value : new Uint8Array(0);
 
 /** The head's sum: over its counts and all spans. */
-export function headSum(counts: readonly number[], spans: readonly Span[]): number {
+function headSum(counts: readonly number[], spans: readonly Span[]): number {
   return spans.reduce(
     (sum, span) =>
       numbersSum(sum, [
         seedOf(span.logId),
         span.id,
         span.log,
-        ...runValues(span),
+        ...numbersOf(span),
         span.lastTerm,
         span.bytes,
       ]),

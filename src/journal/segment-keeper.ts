@@ -19,7 +19,7 @@ import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
 import type { SegmentDamage, SegmentsFound } from "./segments.ts";
 import type { CleanResult, LogName } from "./segments.ts";
-import type { Block, Run } from "./block.ts";
+import { batchBytesOf, type Block, type Run } from "./block.ts";
 import {
   cleanPass,
   type CleanJob,
@@ -92,7 +92,7 @@ export class SegmentKeeper {
   #living(logs: readonly LivingLog[]): SegmentDamage[] {
     this.#catalogue.drop([...logs, ...this.#strangers(logs)]);
     this.#catalogue.dropUnfinished(logs);
-    return logs.flatMap((log) => this.#holes(log));
+    return logs.flatMap((log) => this.#catalogue.holes(log, log.firstIndex, log.sealedIndex));
   }
 
   /** Enters whole files; returns the others. */
@@ -125,11 +125,6 @@ export class SegmentKeeper {
     const living = new Set(logs.map(({ log }) => log));
     const others = this.#catalogue.logs().filter((log) => !living.has(log));
     return others.map((log) => ({ log, firstIndex: Infinity, stateIndex: 0 }));
-  }
-
-  #holes({ log, logId, firstIndex, sealedIndex }: LivingLog): SegmentDamage[] {
-    const holes = this.#catalogue.holes(log, firstIndex, sealedIndex);
-    return holes.map((hole) => ({ log, logId, file: "", ...hole, detail: "no segment has them" }));
   }
 
   /** Seals flat files, a few MB a step. */
@@ -187,8 +182,9 @@ export class SegmentKeeper {
   /** Writes the blocks into one file, a few MB a step. */
   *adopt({ log, logId }: LogName, blocks: readonly Block[]): Generator<void, void, undefined> {
     this.#deaths.begins(log);
-    const bytes = blocks.reduce((sum, { batches }) => sum + batches.length, 0);
-    const logs = [{ log, logId, bytes, blocks: () => blocks, parts: () => [] }];
+    const logs = [
+      { log, logId, bytes: batchBytesOf(blocks), blocks: () => blocks, parts: () => [] },
+    ];
     this.#enterOrRemove(
       yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs }),
     );

@@ -7,11 +7,12 @@
 
 import { Fault } from "../errors.ts";
 import { isCleaned, takesOffsets, type LogEntry } from "./journal.ts";
-import { entriesOf, isCleanedBlock, seedOf, type Block, type Run } from "./block.ts";
+import { entriesOf, isCleanedBlock, largeBlockBytes, nextOffsetOf, seedOf } from "./block.ts";
+import type { Block } from "./block.ts";
 import type { Catalogue, PlacedSpan } from "./catalogue.ts";
 import { partSum, type BlockPlace, type SegmentFiles } from "./segment-file.ts";
 import type { LogName, PartPlace, Place, SegmentDamage } from "./segments.ts";
-import type { SegmentPage, SegmentRead, StatePart, Wanted } from "./segments.ts";
+import type { SegmentPage, SegmentRead, SizedRun, StatePart, Wanted } from "./segments.ts";
 import { blocksOf, isDamage, type BlockOrDamage } from "./stored-blocks.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
 
@@ -46,7 +47,9 @@ export class SegmentReading {
         blocks.push(item);
         bytes += item.batches.length;
       }
-      if (nextIndex >= endIndex || (blocks.length > 0 && bytes >= maxBytes)) break;
+      // Behind a full block comes another: if that passed the bound, the next page would read it again.
+      const nextBytes = item.batches.length >= largeBlockBytes ? item.batches.length : 1;
+      if (nextIndex >= endIndex || (blocks.length > 0 && bytes + nextBytes > maxBytes)) break;
     }
     if (nextIndex >= 0) return { blocks, damage: null, nextIndex };
     const damage = this.#hole(read, from, endIndex - 1);
@@ -108,11 +111,10 @@ export class SegmentReading {
   }
 
   /** Sealed entries that no file has, from the place up to `lastIndex`. */
-  #hole({ log, logId }: LogName, place: BlockPlace, lastIndex: number): SegmentDamage {
-    const before = this.#catalogue.spanBefore(log, lastIndex + 1);
+  #hole(name: LogName, place: BlockPlace, lastIndex: number): SegmentDamage {
+    const before = this.#catalogue.spanBefore(name.log, lastIndex + 1);
     const first = "index" in place ? place.index : (before?.lastIndex ?? 0) + 1;
-    const [hole] = this.#catalogue.holes(log, first, lastIndex);
-    return { log, logId, file: "", ...hole, detail: "no segment has them" };
+    return this.#catalogue.holes(name, first, lastIndex)[0];
   }
 
   #runAt(log: number, place: BlockPlace): PlacedSpan | null {
@@ -131,7 +133,7 @@ function isMissing(run: PlacedSpan, place: BlockPlace): boolean {
 
 /** The first run without which less than wanted would be left. */
 export function firstKept(
-  runs: readonly (Run & { readonly bytes: number })[],
+  runs: readonly SizedRun[],
   { keptBytes, endIndex }: Extract<Wanted, { keptBytes: number }>,
 ): Place | null {
   const found = runs.filter((run) => run.firstIndex < endIndex);
@@ -172,8 +174,6 @@ function continues(last: LogEntry | undefined, entry: LogEntry): boolean {
   if (last === undefined) return true;
   return isCleaned(last) === isCleaned(entry) && (entry.firstIndex ?? entry.index) > last.index;
 }
-
-const nextOffsetOf = ({ baseOffset, offsetCount }: LogEntry): number => baseOffset + offsetCount;
 
 /** The entries of the page that the read asked for; in the asking thread, whose memory they stay in. */
 export function pageOf(read: SegmentRead, page: BlockPage): SegmentPage {

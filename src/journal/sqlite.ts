@@ -85,31 +85,22 @@ export class Statement {
 
   run(values: readonly SqlValue[]): void {
     assertValues(values);
-    try {
-      this.#native.run(values);
-    } catch (error) {
-      throw faultOf(error, `write to ${this.#path}`);
-    }
+    guarded(`write to ${this.#path}`, () => this.#native.run(values));
   }
 
   /** The first row, or undefined. */
   get(values: readonly SqlValue[]): SqlRow | undefined {
     assertValues(values);
-    try {
-      return this.#native.raw().get(values) as SqlRow | undefined;
-    } catch (error) {
-      throw faultOf(error, `read ${this.#path}`);
-    }
+    return guarded(
+      `read ${this.#path}`,
+      () => this.#native.raw().get(values) as SqlRow | undefined,
+    );
   }
 
   /** All rows. Fetches a hundred at a time: select blobs only with a bound on how many. */
   all(values: readonly SqlValue[]): SqlRow[] {
     assertValues(values);
-    try {
-      return this.#native.raw().all(values) as SqlRow[];
-    } catch (error) {
-      throw faultOf(error, `read ${this.#path}`);
-    }
+    return guarded(`read ${this.#path}`, () => this.#native.raw().all(values) as SqlRow[]);
   }
 }
 
@@ -160,7 +151,7 @@ export function faultOf(error: unknown, action: string): Fault | Bug {
 }
 
 /** Primary result code (the low byte), or null when the error is none of SQLite's. */
-export function resultCode(error: unknown): number | null {
+function resultCode(error: unknown): number | null {
   if (!(error instanceof Error) || !("rawCode" in error)) return null;
   return typeof error.rawCode === "number" ? error.rawCode & 0xff : null;
 }

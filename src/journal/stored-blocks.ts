@@ -10,17 +10,19 @@
 
 import { Bug } from "../assert.ts";
 import {
-  BlockBuilder,
+  blocksOfEntries,
   blockSum,
   entriesOf,
   hasWholeHeads,
   isCleanedBlock,
   blocksWithin,
+  nextOffsetOf,
   seedOf,
 } from "./block.ts";
 import type { Block, Run } from "./block.ts";
 import type { PlacedSpan } from "./catalogue.ts";
 import { batchFault } from "./frame.ts";
+import type { LogEntry } from "./journal.ts";
 import {
   CannotOpen,
   type BlockPlace,
@@ -86,26 +88,31 @@ function* blocksOfSpan(
 
 /** The entries of a block with whole heads whose batches have passed their own sums, and each that has not. */
 function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, undefined> {
-  let builder = new BlockBuilder();
-  for (const { batch, ...head } of entriesOf(block)) {
-    const bytes = batch?.bytes ?? new Uint8Array(0);
+  const { log, logId, file } = run;
+  const whole: LogEntry[] = [];
+  for (const entry of entriesOf(block)) {
+    const { batch, index, baseOffset: firstOffset } = entry;
     // -1: record batches, which have sums of their own.
-    const stored = { ...head, batchBytes: bytes.length, sum: -1 };
-    const detail = batch === null ? null : batchFault(bytes, stored);
+    const detail =
+      batch && batchFault(batch.bytes, { ...entry, batchBytes: batch.bytes.length, sum: -1 });
     if (detail === null) {
-      builder.room(bytes.length).set(bytes);
-      builder.add(head, bytes.length);
+      whole.push(entry);
       continue;
     }
-    if (!builder.empty) yield builder.finish();
-    // What was yielded is borrowed from its builder.
-    builder = new BlockBuilder();
-    const { log, logId, file } = run;
-    const [firstIndex, firstOffset] = [head.index, head.baseOffset];
-    const nextOffset = firstOffset + head.offsetCount;
-    yield { log, logId, file, firstIndex, lastIndex: firstIndex, firstOffset, nextOffset, detail };
+    yield* blocksOfEntries(whole.splice(0));
+    const nextOffset = nextOffsetOf(entry);
+    yield {
+      log,
+      logId,
+      file,
+      firstIndex: index,
+      lastIndex: index,
+      firstOffset,
+      nextOffset,
+      detail,
+    };
   }
-  if (!builder.empty) yield builder.finish();
+  yield* blocksOfEntries(whole);
 }
 
 const endsBefore = (item: BlockOrDamage, place: BlockPlace): boolean =>

@@ -13,6 +13,8 @@ import { lockFolder, type LockOwner } from "./folder-lock.ts";
 import type { Damage } from "./journal.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
 import { seedOf } from "./block.ts";
+import { holesAmong } from "./catalogue.ts";
+import type { FoundFile } from "./disk.ts";
 import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
@@ -29,7 +31,7 @@ import { readFlat } from "./flat-source.ts";
 
 export interface VerifyReport {
   readonly dir: string;
-  readonly files: readonly { readonly name: string; readonly bytes: number }[];
+  readonly files: readonly FoundFile[];
   /** Entries that were looked at; one that was written again counts twice. */
   readonly entries: number;
   readonly bytes: number;
@@ -99,7 +101,7 @@ class Verification {
     const files = [...flat, ...sealed.map(({ name, bytes }) => ({ name, bytes }))];
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0);
     let bytesDone = 0;
-    const done = ({ name: file, bytes }: { name: string; bytes: number }) =>
+    const done = ({ name: file, bytes }: FoundFile) =>
       this.#onProgress({ file, bytesDone: (bytesDone += bytes), bytesTotal });
     this.#verifyFlat(flat, done);
     for (const file of sealed) {
@@ -114,10 +116,7 @@ class Verification {
     return { files, entries: this.#entries, bytes: bytesTotal, ...found };
   }
 
-  #verifyFlat(
-    files: readonly { name: string; bytes: number }[],
-    done: (file: { name: string; bytes: number }) => void,
-  ): void {
+  #verifyFlat(files: readonly FoundFile[], done: (file: FoundFile) => void): void {
     const newest = files.at(-1);
     if (newest === undefined) return this.#fileDamage("journal", "there is no flat file");
     if (newest.bytes > 0)
@@ -253,26 +252,10 @@ class Verification {
 
 /** Sealed entries that none of the log's spans has. */
 function holesOf(log: ReplicaLog, spans: readonly Span[]): SegmentDamage[] {
-  const { logStart, sealedIndex, flatOffset } = log;
-  const end = {
-    firstIndex: sealedIndex + 1,
-    lastIndex: Infinity,
-    firstOffset: flatOffset,
-    nextOffset: 0,
-  };
-  const holes: SegmentDamage[] = [];
-  let next: { firstIndex: number; firstOffset: number } = {
-    firstIndex: logStart.index,
-    firstOffset: logStart.offset,
-  };
-  for (const span of [...spans, end].sort((a, b) => a.firstIndex - b.firstIndex)) {
-    const hole = { ...next, lastIndex: span.firstIndex - 1, nextOffset: span.firstOffset };
-    if (hole.lastIndex >= hole.firstIndex)
-      holes.push({ ...log.sealedName, ...hole, file: "", detail: "no segment has them" });
-    if (span.lastIndex >= next.firstIndex)
-      next = { firstIndex: span.lastIndex + 1, firstOffset: span.nextOffset };
-  }
-  return holes;
+  const { logStart, sealedIndex: lastIndex, flatOffset: nextOffset } = log;
+  const range = { firstIndex: logStart.index, lastIndex, firstOffset: logStart.offset, nextOffset };
+  const ordered = spans.toSorted((a, b) => a.firstIndex - b.firstIndex);
+  return holesAmong(ordered, { ...log.sealedName, ...range });
 }
 
 function sealedDamage(file: string, found: SegmentDamage): Damage {

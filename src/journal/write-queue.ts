@@ -13,7 +13,7 @@ import type { ReplicaLog } from "./replica-log.ts";
 
 export class WriteQueue {
   /** Insertion order is the round. */
-  readonly #fifos = new Map<ReplicaLog, Fifo>();
+  readonly #fifos = new Map<ReplicaLog, QueuedWrite[]>();
   #bytes = 0;
 
   /** Bytes that wait; what a flush took no longer counts. */
@@ -31,7 +31,7 @@ export class WriteQueue {
 
   push(write: QueuedWrite): void {
     let fifo = this.#fifos.get(write.log);
-    if (fifo === undefined) this.#fifos.set(write.log, (fifo = new Fifo()));
+    if (fifo === undefined) this.#fifos.set(write.log, (fifo = []));
     fifo.push(write);
     this.#bytes += write.bytes;
   }
@@ -41,14 +41,14 @@ export class WriteQueue {
     const taken: QueuedWrite[] = [];
     let bytes = 0;
     for (const [log, fifo] of this.#fifos) {
-      const next = fifo.peek()!;
+      const next = fifo[0];
       if (taken.length > 0 && bytes + next.bytes > bytesMax) break;
       fifo.shift();
       taken.push(next);
       bytes += next.bytes;
       // A Map visits what is added while it is walked: the replica goes to the end of the round.
       this.#fifos.delete(log);
-      if (fifo.peek() !== undefined) this.#fifos.set(log, fifo);
+      if (fifo.length > 0) this.#fifos.set(log, fifo);
     }
     this.#bytes -= bytes;
     return taken;
@@ -56,44 +56,17 @@ export class WriteQueue {
 
   /** Takes everything that one replica queued. */
   takeAllOf(log: ReplicaLog): QueuedWrite[] {
-    const fifo = this.#fifos.get(log);
-    if (fifo === undefined) return [];
+    const taken = this.#fifos.get(log) ?? [];
     this.#fifos.delete(log);
-    const taken = fifo.rest();
     for (const write of taken) this.#bytes -= write.bytes;
     return taken;
   }
 
   someOf(log: ReplicaLog, holds: (write: QueuedWrite) => boolean): boolean {
-    return this.#fifos.get(log)?.rest().some(holds) ?? false;
+    return this.#fifos.get(log)?.some(holds) ?? false;
   }
 
   logs(): ReplicaLog[] {
     return [...this.#fifos.keys()];
-  }
-}
-
-/** An array with a moving head: shift() without moving what is left. */
-class Fifo {
-  readonly #writes: QueuedWrite[] = [];
-  #head = 0;
-
-  push(write: QueuedWrite): void {
-    this.#writes.push(write);
-  }
-
-  peek(): QueuedWrite | undefined {
-    return this.#writes[this.#head];
-  }
-
-  shift(): void {
-    this.#head++;
-    if (this.#head < 1_024 || this.#head * 2 < this.#writes.length) return;
-    this.#writes.splice(0, this.#head);
-    this.#head = 0;
-  }
-
-  rest(): QueuedWrite[] {
-    return this.#writes.slice(this.#head);
   }
 }

@@ -336,7 +336,7 @@ export class Writer {
     for (const log of this.queue.logs())
       if (this.queue.someOf(log, ({ entries }) => holdsData(entries)))
         this.#rejectQueued(log, fault);
-    this.#parts.world.setTimer(probeMs, () => void this.probe());
+    this.#parts.world.setTimer(probeMs, () => void this.#probe());
   }
 
   #fail(fault: Fault): void {
@@ -346,7 +346,7 @@ export class Writer {
   }
 
   /** Looks for room; with some, the next file's checkpoint decides. */
-  async probe(): Promise<void> {
+  async #probe(): Promise<void> {
     if (!this.stopped || this.#running || this.#closed) return;
     this.#running = true;
     try {

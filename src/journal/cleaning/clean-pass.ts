@@ -16,7 +16,8 @@ import { eachBatch, maxTimestampAt, type BatchHeader } from "../../records/batch
 import { readMarker } from "../../records/control-batch.ts";
 import { filterBatch } from "../../records/filter-batch.ts";
 import { openInspected, type RecordCursor } from "../../records/record-iterator.ts";
-import { blockBytesMax, cleanedBlock, runOf, type Block, type Run } from "../block.ts";
+import { blockBytesMax, cleanedBlock, nextOffsetOf, runOf } from "../block.ts";
+import type { Block, Run } from "../block.ts";
 import { isCleaned, type LogEntry } from "../journal.ts";
 import type { LogName, Place, SegmentPage, SegmentRead, SizedRun } from "../segments.ts";
 import type { Cleaned } from "./cleaned.ts";
@@ -338,8 +339,6 @@ function checkGrowth({ index, batch }: LogEntry, grownBytes: number): void {
 /** Transactions stand in the map in the order in which they began. */
 const firstOpen = (open: ReadonlyMap<number, readonly number[]>, end: number): number =>
   open.values().next().value?.[0] ?? end;
-
-const nextOffsetOf = ({ baseOffset, offsetCount }: LogEntry): number => baseOffset + offsetCount;
 
 const unreadable = (index: number, detail: string): Fault =>
   new Fault("storage_damaged", `Cannot compact entry ${index}: ${detail}`, { members: { index } });
