@@ -23,6 +23,7 @@ import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantitie
 import { batchBytes, buildBatch, type NewRecord } from "../../src/records/batch-builder.ts";
 import { systemWorld } from "../../src/world.ts";
 import type { JournalFigures, JournalLoad } from "./journal-load.ts";
+import { journalLoads } from "./journal-loads.ts";
 import { usageOf } from "./process-usage.ts";
 import { measureRawDisk } from "./raw-disk.ts";
 import { openReport, quantile, type BenchRow } from "./report.ts";
@@ -177,18 +178,10 @@ async function appendRow(load: Load): Promise<BenchRow> {
   };
 }
 
-const loads = [
-  { bytes: 1_048_576, inFlight: 8, logs: 1, appends: 300 },
-  { bytes: 65_536, inFlight: 64, logs: 8, appends: 4_000 },
-  { bytes: 16_384, inFlight: 64, logs: 64, appends: 16_000 },
-  { bytes: 1_024, inFlight: 256, logs: 1_000, appends: 150_000 },
-  { bytes: 200, inFlight: 64, logs: 64, appends: 100_000 },
-] as const;
-
 /** Medians over the rounds. */
 async function loadsTable(): Promise<void> {
   const rows: BenchRow[] = [];
-  for (const load of loads) {
+  for (const load of journalLoads) {
     const appends = report.smoke ? Math.ceil(load.appends / 100) : load.appends;
     const found: JournalFigures[] = [];
     for (let round = 0; round < (report.smoke ? 1 : 3); round++)
