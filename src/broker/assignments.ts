@@ -5,14 +5,17 @@
 
 import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { Quarantine } from "../cluster/quarantine.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 
 export class Assignments {
   readonly nodeId: number;
   readonly #cluster: () => ClusterState;
+  readonly #quarantine: Quarantine | null;
 
-  constructor(cluster: () => ClusterState, nodeId: number) {
+  constructor(cluster: () => ClusterState, nodeId: number, quarantine: Quarantine | null = null) {
+ this.#quarantine = quarantine;
     this.#cluster = cluster;
     this.nodeId = nodeId;
   }
@@ -51,7 +54,13 @@ export class Assignments {
 
   /** How the replica on this node is born; null: none belongs here. */
   initialMembersHere(logId: string): InitialMembers | null {
-    return initialMembersOf(this.#cluster(), logId, this.nodeId);
+    const initial = initialMembersOf(this.#cluster(), logId, this.nodeId);
+    return initial && this.#quarantine?.isOutgrown(logId) === true ? { ...initial, voters: [] } : initial;
+  }
+
+  /** The replica on this node must be neither opened nor created for now. */
+  isQuarantined(logId: string): boolean {
+    return this.#quarantine?.holds(logId) === true;
   }
 
   /** A committed record says that this node's replica of that incarnation is out of the log for good. */

@@ -2,6 +2,7 @@
 //
 //   settings    a wrong one stops the start before anything is touched
 //   controller  leads (among others: follows) and has replayed the metadata: now it is known which topics there are
+//   quarantine  replicas that may have forgotten something stay closed until they are checked
 //   node        the cluster gets its id at its very first start; every start registers the node
 //   leftovers   replicas of deleted topics that a crash left behind are dropped, behind the first answers
 //   read model  is filled in a Worker, and nobody waits for it
@@ -15,17 +16,14 @@ import { placeOf } from "../cluster/initial-members.ts";
 import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
-import { Controller, controllerLogId } from "../cluster/controller.ts";
+import { Controller } from "../cluster/controller.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
-import {
-  distrustLearners,
-  serveConfigurations,
-  updateOlderConfigurations,
-} from "../cluster/older-configurations.ts";
+import { serveCopies } from "../cluster/peer-copies.ts";
+import { Quarantine } from "../cluster/quarantine.ts";
 import {
   refuseOlderMetadata,
   serveMetadataEnd,
@@ -143,7 +141,8 @@ export async function startBroker(
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
   const starting = { world, journal: needs.journal, nodeId, calls };
-  const { listen, controller, assignments } = await openMetadata(starting, host, access);
+  const metadata = await openMetadata(starting, host, access);
+  const { listen, controller, assignments } = metadata;
   const known = new KnownTopics(() => controller.state);
   listen((change) => known.changed(change));
   // Coordinators are opened by the logs, to which they write markers.
@@ -165,8 +164,7 @@ export async function startBroker(
     logs,
     server,
     access,
-    controller,
-    listen,
+    ...metadata,
     large,
     transactionMetrics,
   });
@@ -185,18 +183,12 @@ async function openMetadata(
   if (access !== null) {
     await refuseOlderMetadata(starting);
     serveMetadataEnd(calls, journal);
-    serveConfigurations(calls, journal);
+    serveCopies(starting, host);
   }
-  const found = host.incarnationOf(controllerLogId);
   const { listen, controller } = await openController({ world, nodeId, host, access });
-  const assignments = new Assignments(() => controller.state, nodeId);
-  if (access !== null) {
-    const assigned = (logId: string) => assignments.of(logId);
-    if (found !== controller.replica.identity.incarnation)
-      await distrustLearners(starting, assigned);
-    await updateOlderConfigurations(starting, assigned);
-  }
-  return { listen, controller, assignments };
+  const quarantine = access && (await Quarantine.open({ ...starting, host, controller }));
+  const assignments = new Assignments(() => controller.state, nodeId, quarantine);
+  return { listen, controller, assignments, quarantine };
 }
 
 /** Of a node without a peer port. */
@@ -233,6 +225,7 @@ interface BuildNeeds extends Needs {
   readonly server: PartitionServer;
   readonly access: PeerAccess | null;
   readonly controller: Controller;
+  readonly quarantine: Quarantine | null;
   readonly listen: Listen;
   readonly transactionMetrics: TransactionMetrics;
   readonly large: LargeBatches;
@@ -341,18 +334,18 @@ function servicesOf(
     offsets: new Offsets(topics, logs),
     sessions,
     fences: new Fences(topics),
-    keyCounts: new IdempotentPlacement(world, topics),
+    keyCounts: new IdempotentPlacement({ world, topics, controller, sessions }),
   };
 }
 
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
-function moversOf({ world, controller, host, journal, options, logs, access }: BuildNeeds) {
+function moversOf({ world, controller, host, journal, options, logs, quarantine }: BuildNeeds) {
   const rise = new LevelRise({ world, controller });
-  if (access === null) return [rise];
+  if (quarantine === null) return [rise];
   const { nodeId } = options;
   const damaged = damagedPartitions(journal);
   const reconciled = { world, controller, host, logs: logs, nodeId, damaged };
-  return [rise, new Planner({ world, controller }), new Reconciler(reconciled)];
+  return [rise, quarantine, new Planner({ world, controller }), new Reconciler(reconciled)];
 }
 
 /** Partition logs with damaged rows on this disk: replaced from the others. */

@@ -74,7 +74,8 @@ export class PartitionLogs {
     return log;
   }
 
-  /** The replica here, opened or created if the metadata wants one; null: it does not. Rejects as opening does. */
+  /** The replica here, opened or created if the metadata wants one; null: it does not, or the replica is in quarantine.
+   *  Rejects as opening does. */
   host(logId: string): Partition | null | Promise<Partition | null> {
     const { partitions, assignments } = this.#parts;
     const open = partitions.opened(logId);
@@ -83,6 +84,7 @@ export class PartitionLogs {
     if (opening !== undefined) return opening;
     if (assignments.initialMembersHere(logId) === null && partitions.incarnationOf(logId) === null)
       return null;
+    if (assignments.isQuarantined(logId)) return null;
     const begun = this.#host(logId).finally(() => this.#opening.delete(logId));
     this.#opening.set(logId, begun);
     return begun;

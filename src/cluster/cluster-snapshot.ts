@@ -42,6 +42,7 @@ interface PackedNode {
   readonly removedAt: number | null;
   readonly levels?: LevelRange;
   readonly kafka?: string | null;
+  readonly quarantined?: boolean;
 }
 interface PackedTopic {
   readonly name: string;
@@ -88,6 +89,7 @@ const columns: {
     removedAt: 2,
     levels: 2,
     kafka: 2,
+    quarantined: 2,
   },
   topic: {
     name: 2,
@@ -189,8 +191,8 @@ export function nodeRow({ peer, ...node }: NodeState, at = everything): Packed {
 }
 
 function unpackNode(packed: Packed): NodeState {
-  const { host, port, levels = firstRange, kafka = null, ...node } = unpack("node", packed);
-  return { ...node, peer: host === null ? null : { host, port }, levels, kafka };
+  const { host, port, levels = firstRange, kafka = null, quarantined = false, ...node } = unpack("node", packed);
+  return { ...node, peer: host === null ? null : { host, port }, levels, kafka, quarantined };
 }
 
 /** One topic as a snapshot holds it; left out: with all that is known. */

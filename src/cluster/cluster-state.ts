@@ -185,6 +185,8 @@ export class ClusterState {
         return this.#setVoters(command);
       case "replaceControllerReplica":
         return this.#replaceController(command);
+      case "endQuarantine":
+        return nodeChange(this.#nodes.endQuarantine(command));
       case "createTopic":
         return this.#create(command, time);
       case "deleteTopic":
@@ -276,8 +278,7 @@ export class ClusterState {
   }
 
   #replaceController(command: Command & { kind: "replaceControllerReplica" }): Applied {
-    const { nodeId, incarnation } = command;
-    const outcome = this.#nodes.replaceController(nodeId, incarnation, this.#nextIncarnation);
+    const outcome = this.#nodes.replaceController(command, this.#nextIncarnation);
     if (outcome.ok && outcome.node !== outcome.before) this.#nextIncarnation += 1;
     return nodeChange(outcome);
   }

@@ -78,7 +78,12 @@ export type Command =
       readonly kind: "replaceControllerReplica";
       readonly nodeId: number;
       readonly incarnation: number;
+      /** The node goes on with its disk, which may have lost more (quarantine.ts). Left out: false. */
+      readonly quarantined?: boolean;
     }
+  /** The node has checked its partitions' replicas. Changes nothing when its replica of the controller's log is no
+   *  longer that incarnation. */
+  | { readonly kind: "endQuarantine"; readonly nodeId: number; readonly incarnation: number }
   /** The proposer made the topic id and placed the partitions. The same topic id again changes nothing. */
   | {
       readonly kind: "createTopic";
@@ -162,6 +167,7 @@ export const commandRows: {
   removeNode: { since: 2, repeatable: true },
   setControllerVoters: { since: 2, repeatable: false },
   replaceControllerReplica: { since: 2, repeatable: true },
+  endQuarantine: { since: 2, repeatable: true },
   createTopic: { since: 2, repeatable: true },
   deleteTopic: { since: 2, repeatable: false },
   forgetTopics: { since: 2, repeatable: true },

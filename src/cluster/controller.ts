@@ -22,7 +22,6 @@ import { misfit, type Levels } from "../levels.ts";
 import { logIndex, type LogIndex, type Term } from "../quantities.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
-import { logIdOf } from "./initial-members.ts";
 import { changesBetween } from "./changes-between.ts";
 import { decodeState, encodeState } from "./cluster-snapshot.ts";
 import { ClusterState, type Applied, type Change } from "./cluster-state.ts";
@@ -34,7 +33,6 @@ import {
   type Outcome,
   type CommandResult,
 } from "./controller-route.ts";
-import { replacements } from "./member-service.ts";
 import { askForPeers } from "./peer-list.ts";
 import { Successions } from "./successions.ts";
 import { isSame } from "./topic-state.ts";
@@ -90,6 +88,7 @@ export class Controller implements StateMachine {
   #misfit: Fault | null = null;
   readonly #levels: Levels;
 
+  #hasCaughtUp = false;
   #renewing = false;
   /** The latest incarnation of this node's replica that a peer has spoken to. */
   #wantedIncarnation = 0;
@@ -172,6 +171,16 @@ export class Controller implements StateMachine {
     const { members, identity } = this.replica;
     const [voter] = members.voters;
     return members.voters.length === 1 && isSame(voter, identity);
+  }
+
+  /** The state is known to hold all that was committed before this node started. */
+  get hasCaughtUp(): boolean {
+    return this.#hasCaughtUp || this.leads;
+  }
+
+  /** The replica here has lost something, and the state is not yet that of its successor. */
+  get isBeingReplaced(): boolean {
+    return this.#renewing || this.#coming !== null || this.replica.damaged;
   }
 
   /** Node id of the controller's leader, 0 when unknown. */
@@ -323,44 +332,23 @@ export class Controller implements StateMachine {
 
   /** Another incarnation in place of the replica here, which has lost what it once acknowledged. */
   async #beginAnew(incarnation: number): Promise<void> {
-    await this.#host.remove(controllerLogId);
+    this.#replica = await this.#host.replace(controllerLogId, this, incarnation);
     this.#coming = new ClusterState();
     this.#outcomes.clear();
     this.#appliedIndex = 0;
-    this.#replica = this.#host.create(controllerLogId, this, { incarnation, voters: [] });
   }
 
   /** Waits until the replica that began anew has everything, and goes on with its state. */
   async #arrive(): Promise<Refusal | { readonly ok: true }> {
-    const first = await this.replica.readBarrier(joinMsMax);
-    if (!first.ok || this.#coming === null) return first;
-    const replaced = await this.#replaceMissing(this.#coming);
-    if (!replaced.ok) return replaced;
     const barrier = await this.replica.readBarrier(joinMsMax);
     const coming = this.#coming;
     if (!barrier.ok || coming === null) return barrier;
     this.#coming = null;
+    this.#hasCaughtUp = true;
     this.#become(coming);
     this.#followLevel();
     this.#passed();
     return barrier;
-  }
-
-  /** Replicas of partitions that the node is to have and that are not on its disk may have been there, and have voted:
-   *  made anew as what they were, they would vote again. With fewer than three that does no harm
-   *  (consensus/recollection.ts). */
-  async #replaceMissing(state: ClusterState): Promise<Refusal | { readonly ok: true }> {
-    for (const command of replacements(state, this.#access!.nodeId)) {
-      const { topicId, partition } = command;
-      const { length } = state.topicById(topicId)?.assignments[partition] ?? [];
-      const isHere = this.#host.incarnationOf(logIdOf(command)) === command.replica.incarnation;
-      if (length < 3 || isHere) continue;
-      // A cluster that works in an older level cannot say it yet.
-      if (levelRefusal(command, this.#levels) !== null) continue;
-      const outcome = await this.#route!.submitElsewhere(command);
-      if (!outcome.ok && isElection(outcome)) return { ...outcome, code: "request_timed_out" };
-    }
-    return { ok: true };
   }
 
   #become(state: ClusterState): void {
@@ -384,7 +372,10 @@ export class Controller implements StateMachine {
   /** The incarnation that the others give to this node's replica instead of its damaged one. Rejects with
    *  storage_damaged when nobody does. */
   async #replaced(access: ControllerAccess): Promise<number> {
-    let command = { kind: "replaceControllerReplica", ...this.replica.identity } as const;
+    const { identity, members, lastIndex } = this.replica;
+    // One that stood aside for a recovery (sole-survivor.ts) has forgotten nothing.
+    const quarantined = members.voters.length > 0 || lastIndex === 0;
+    let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
       await this.#learnPeers(access);
@@ -411,6 +402,7 @@ export class Controller implements StateMachine {
     const waitMs = replica === "known" ? followMsMax : joinMsMax;
     const deadline = world.monotonic() + waitMs;
     const barrier = await this.replica.readBarrier(waitMs);
+    this.#hasCaughtUp = barrier.ok;
     if (!barrier.ok) await this.#recollect(world);
     if (this.replica.damaged) return;
     // Metadata that names an earlier replica of this node is older than the node: it would make partitions' replicas

@@ -30,6 +30,8 @@ export interface NodeState {
   readonly kafka: string | null;
   /** Its replica of the controller's log: (node id, this). */
   readonly controllerIncarnation: number;
+  /** Its disk has lost something, and not all of its partitions' replicas are checked yet (quarantine.ts). */
+  readonly quarantined: boolean;
   /** The request by which it joined; null for the first node. */
   readonly requestId: string | null;
   /** It is being emptied: nothing new is placed on it, and it will be removed. */
@@ -82,6 +84,7 @@ export class NodeRegistry {
     const before = this.#members.get(nodeId) ?? null;
     const kept = {
       controllerIncarnation: before?.controllerIncarnation ?? 1,
+      quarantined: before?.quarantined ?? false,
       requestId: before?.requestId ?? null,
       draining: before?.draining ?? false,
     };
@@ -104,6 +107,7 @@ export class NodeRegistry {
         nodeId,
         registeredAt: time,
         controllerIncarnation: incarnation,
+        quarantined: false,
         requestId,
         draining: false,
         removedAt: null,
@@ -145,12 +149,19 @@ export class NodeRegistry {
   }
 
   /** Gives the node's controller replica another incarnation when it still has that one; tells the node either way. */
-  replaceController(nodeId: number, incarnation: number, fresh: number): NodeOutcome {
+  replaceController(command: Command & { kind: "replaceControllerReplica" }, fresh: number): NodeOutcome {
+ const { nodeId, incarnation, quarantined = false } = command;
     const before = this.#members.get(nodeId);
     if (before === undefined) return unknownNode(nodeId, "replace the controller's replica of");
     // Told again: who asks may not have heard the first answer.
     if (before.controllerIncarnation !== incarnation) return { ok: true, node: before, before };
-    return this.#put({ ...before, controllerIncarnation: fresh }, before);
+    return this.#put({ ...before, controllerIncarnation: fresh, quarantined }, before);
+  }
+
+  endQuarantine({ nodeId, incarnation }: ReplicaIdentity): NodeOutcome {
+    const before = this.#members.get(nodeId);
+    if (before?.controllerIncarnation !== incarnation) return nothing;
+    return this.#put({ ...before, quarantined: false }, before);
   }
 
   /** Member or removed; null: no node joined by it. Cost: the nodes. */

@@ -20,6 +20,7 @@ import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import { AppendQuota } from "./append-quota.ts";
 import { CatchUp } from "./catch-up.ts";
+import { createSuccessor, newestReplicas } from "./successor-replica.ts";
 import { HostedReplica } from "./hosted-replica.ts";
 import { DamageReports, type KeepBatches } from "./damage-reports.ts";
 import { asksForVote, PendingVoteRequests } from "./pending-vote-requests.ts";
@@ -180,7 +181,7 @@ export class Host implements ReplicaHost {
     );
     this.#slabs = options.slabs ?? null;
     this.#onWanted = options.onWanted ?? (() => undefined);
-    for (const state of journal.replicas()) {
+    for (const state of newestReplicas(journal)) {
       this.#numbers.set(state.logId, state.replica);
       if (state.lastIndex > state.snapshotIndex) this.#context.schedule.recovered(state.replica);
     }
@@ -304,6 +305,14 @@ export class Host implements ReplicaHost {
     this.#context.schedule.forget(number);
     await this.#journal.drop(number);
     this.#context.recollection?.removed(number);
+  }
+
+  async replace(logId: string, machine: StateMachine, incarnation: number): Promise<Replica> {
+    const number = await createSuccessor(this.#journal, { logId, incarnation });
+    await this.remove(logId);
+    this.#assertOpen();
+    this.#numbers.set(logId, number);
+    return this.#opened(this.#host(this.#journal.state(number), machine));
   }
 
   /** Takes no more appends, lets what is under way settle, saves the states so that the next start replays nothing. */

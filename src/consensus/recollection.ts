@@ -6,7 +6,7 @@
 //
 // Harm takes three voters: with two the other has everything that was committed, and nobody is elected without it; a
 // sole voter has nobody who could take its place, and goes on. Whether a partition's learner has become one of three
-// voters, the metadata alone can tell (cluster/older-configurations.ts). Promise: a replica that was made
+// voters, the metadata alone can tell (cluster/quarantine.ts). Promise: a replica that was made
 // since the start is not concerned; a damaged one is so after every later start too, when that peer may be gone. Left
 // to others: replacing (cluster).
 
@@ -80,9 +80,9 @@ export class Recollection {
 
   #onLoss(nodeId: number): void {
     const { journal, onForgotten } = this.#parts;
-    const states = [...this.#found]
-      .filter((replica) => !this.#forgotten.has(replica) && this.#mayHarm(replica))
-      .map((replica) => journal.state(replica));
+    const states = [...journal.replicas()]
+      .filter(({ replica }) => this.#found.has(replica) && !this.#forgotten.has(replica))
+      .filter(({ replica }) => this.#mayHarm(replica));
     const notes = states.map(({ replica }) => {
       this.#forgotten.add(replica);
       return journal.noteLoss(replica, forgot(nodeId));
@@ -103,10 +103,10 @@ export class Recollection {
     const { configuration, incarnation, logId } = journal.state(replica);
     if (configuration === null) return false;
     const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
-    if (votersOutgoing.length === 0 && voters.length < 3) return false;
-    // Its learners too: the node looks for forgotten replicas of partitions when this one is replaced.
-    if (logId === controllerLogId) return true;
-    return [...voters, ...votersOutgoing].includes(raftIdOf({ nodeId, incarnation }));
+    const votes = [...voters, ...votersOutgoing].includes(raftIdOf({ nodeId, incarnation }));
+    // The metadata's learners too: the node checks its replicas of partitions when this one is replaced.
+    if (!votes) return logId === controllerLogId && voters.length > 0;
+    return votersOutgoing.length > 0 || voters.length >= 3;
   }
 }
 

@@ -170,6 +170,8 @@ export interface Replica {
   /** Node id of the leader once one is known; the own id when this replica leads and is ready. Wakes the replica, so
    *  that an election happens. Rejects with request_timed_out, and like lead(). */
   leader(timeoutMs: number): Promise<number>;
+  /** The journal may have noted damage: `damaged` follows it. */
+  lookForDamage(): void;
   /** Once it resolves with ok, everything that was committed anywhere before the call is applied here (ReadIndex).
    *  Refuses: request_timed_out, and like lead(). */
   readBarrier(timeoutMs: number): Promise<{ readonly ok: true } | Refusal>;
@@ -219,6 +221,9 @@ export interface ReplicaHost {
   onDamage(listener: (damaged: DamagedReplica) => void): () => void;
   /** Ends the replica; its rows die. Waiters hear unknown_topic_or_partition through onLost. */
   remove(logId: string): Promise<void>;
+  /** remove(), and an empty replica in its place that waits to be told who the voters are. A crash leaves one of the
+   *  two. Rejects as the journal does. */
+  replace(logId: string, machine: StateMachine, incarnation: number): Promise<Replica>;
   /** Gauges and counters by name. Cost: O(1). */
   metrics(): Readonly<Record<string, number>>;
   /** What the transport tells: packets of the lanes control, append and bulk, and the state of the links. */

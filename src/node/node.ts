@@ -171,6 +171,7 @@ async function startOnce(
     // From here on clients are served: by the time that the nodes agree on.
     const timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
     const broker = await openBroker(timed, core, begun);
+    await core.peers?.listenForMembers();
     const founding = core.peers?.founding ?? null;
     const confirmed = confirm(parts, broker, founding);
     if (founding === null) await confirmed;

@@ -185,13 +185,29 @@ export class PeerSide {
   /** A first node that is alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. Packets, unlike hellos, are authenticated. */
   #onSender(from: number): void {
-    if (this.#first.length > 0 || this.#nodeId !== 1 || this.#owner === null) return;
-    const { nodes, removedNodes } = this.#owner.state();
-    if (nodes.size !== 1 || removedNodes.size > 0 || (this.#identity.recovery ?? 0) > 0) return;
+    if (!this.#knowsNobody) return;
     const detail =
       `Node ${from} is a member of this cluster, and this folder knows of no other node. Did it come back from an older copy? ` +
       "Move it aside: the others lack what was written to it since this start. Then start with an empty folder and --join URL";
     this.end({ why: new Fault("policy_violation", detail), next: "stop" });
+  }
+
+  get #knowsNobody(): boolean {
+    if (this.#first.length > 0 || this.#nodeId !== 1 || this.#owner === null) return false;
+    const { nodes, removedNodes } = this.#owner.state();
+    return nodes.size === 1 && removedNodes.size === 0 && (this.#identity.recovery ?? 0) === 0;
+  }
+
+  /** Before clients are served. A first node that starts again and knows no other has nobody to ask whether its folder is
+   *  current, so it gives members the time to call. Rejects with Fault policy_violation when one does. */
+  async listenForMembers(): Promise<void> {
+    const { callMsMax } = this.#network;
+    if (callMsMax === undefined || this.founding !== null || !this.#knowsNobody) return;
+    const silence = Promise.withResolvers<null>();
+    const timer = this.#world.setTimer(callMsMax, () => silence.resolve(null));
+    const ending = await Promise.race([this.ended, silence.promise]);
+    timer.cancel();
+    if (ending?.next === "stop") throw ending.why;
   }
 
   #found(): Founding {

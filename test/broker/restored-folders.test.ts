@@ -149,9 +149,7 @@ test("a folder from before the topic does not begin a grown log again during a l
     expect(await cluster.until(cluster.read(nodeId, "t"))).toEqual(["a", "b"]);
 });
 
-// Known faults, described in docs/cluster.md. `bun test --todo` runs them.
-
-test.todo(
+test(
   "forgotten replicas are replaced after a crash while the metadata began anew",
   async () => {
     const { cluster, node } = await restoredFromBeforeTopic(3);
@@ -173,7 +171,7 @@ test.todo(
   },
 );
 
-test.todo(
+test(
   "a keyed retry at a node that has not heard of new partitions is written once",
   async () => {
     const cluster = await BrokerCluster.of(3);

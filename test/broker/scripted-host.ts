@@ -53,6 +53,7 @@ class ScriptedReplica implements Replica {
   clock() {
     return this.host.now();
   }
+  lookForDamage(): void {}
   wake(): void {
     queueMicrotask(() => this.machine.onTurn?.());
   }
@@ -157,6 +158,9 @@ export class ScriptedHost implements ReplicaHost {
   onUp(): void {}
   onBroken(): void {}
   onDown(): void {}
+  replace(logId: string, machine: StateMachine): Promise<Replica> {
+ return this.remove(logId).then(() => this.create(logId, machine));
+ }
   remove(logId: string): Promise<void> {
     this.logs.delete(logId);
     return Promise.resolve();

@@ -1,5 +1,7 @@
 // Nodes as far as metadata goes: controller, planner, reconciler, peers, and logs whose machine is a list of words.
 
+import { serveCopies } from "../../src/cluster/peer-copies.ts";
+import { Quarantine } from "../../src/cluster/quarantine.ts";
 import { initialMembersOf } from "../../src/cluster/initial-members.ts";
 import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import type { Command } from "../../src/cluster/commands.ts";
@@ -27,6 +29,7 @@ const versionOf = ({ levels }: Program): string => `0.${levels[1] - 1}.0`;
 /** What runs on a node's host. */
 interface Life {
   readonly controller: Controller;
+  readonly quarantine: Quarantine;
   readonly planner: Planner;
   readonly reconciler: Reconciler;
   readonly peers: PeerList;
@@ -97,7 +100,9 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     const connect = (others: readonly Peer[]): void => transport.setPeers(others);
     const access: ControllerAccess = { world, nodeId, calls, reachable, connect };
     const seated = fresh === null ? access : { ...access, initialMembers: fresh };
+    serveCopies({ ...process, nodeId }, host);
     const controller = await Controller.open(host, () => undefined, seated);
+    const quarantine = await Quarantine.open({ ...process, nodeId, controller });
     const version = versionOf(this.program);
     const told = { version, peer: { host: "memory", port: nodeId }, region: this.region };
     await registerNode({ controller, world, nodeId, told });
@@ -135,12 +140,12 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       reachable,
       recovery: 0,
     });
-    return { controller, members, planner, reconciler, peers };
+    return { controller, members, planner, reconciler, peers, quarantine };
   }
 
   override crash(): void {
-    const { planner, reconciler, peers } = this.app ?? {};
-    for (const mover of [planner, reconciler, peers]) mover?.close();
+    const { planner, reconciler, peers, quarantine } = this.app ?? {};
+    for (const mover of [planner, reconciler, peers, quarantine]) mover?.close();
     super.crash();
     this.#opening.clear();
     this.machines.clear();
@@ -194,7 +199,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
   async #open(logId: string): Promise<Replica | null> {
     await this.#removing.get(logId);
     const host = this.process?.host;
-    if (host === undefined || !this.alive) return null;
+    if (host === undefined || !this.alive || this.life.quarantine.holds(logId)) return null;
     const machine = new Words();
     const held = this.incarnationOf(logId) !== null;
     const initialMembers = initialMembersOf(this.state, logId, this.nodeId);

@@ -72,7 +72,7 @@ test("a first node that lost its disk says how to come back, and comes back", as
   expect(nodes.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3]);
 }, 60_000);
 
-test("a first node whose folder is from before the others joined stops when they reach it", async () => {
+test("a first node whose folder is from before the others joined stops before it serves", async () => {
   await using cluster = new ClusterProcesses();
   const first = await cluster.add();
   // A topic is made once the cluster is sure to be new.
@@ -86,7 +86,7 @@ test("a first node whose folder is from before the others joined stops when they
   cpSync(cluster.folder("copy"), first.data, { recursive: true });
 
   const told = await cluster.restart(first).then(
-    () => first.process.exited.then(() => first.process.output()),
+    () => "it serves",
     (fault) => String(fault),
   );
   expect(told).toContain("this folder knows of no other node");

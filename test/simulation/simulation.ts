@@ -335,6 +335,7 @@ function watch(
     create: (logId, machine, initialMembers) =>
       note(logId, machine, host.create(logId, machine, initialMembers)),
     open: async (logId, machine) => note(logId, machine, await host.open(logId, machine)),
+    replace: (logId, machine, incarnation) => host.replace(logId, machine, incarnation),
     logIds: () => host.logIds(),
     incarnationOf: (logId) => host.incarnationOf(logId),
     replica: (logId) => host.replica(logId),

@@ -115,7 +115,9 @@ export abstract class VirtualNode<App> implements TransportEvents {
     this.process = { world, slabs, journal, transport, calls, host, reachable };
     await transport.open(this);
     transport.setPeers(this.peers());
-    this.app = await this.boot(this.process);
+    const app = await this.boot(this.process);
+    // A start that a crash interrupted runs on, and must not pass for a later one.
+    if (this.store === store) this.app = app;
   }
 
   /** Its process ends at once, if there is one; what was durable stays. */

@@ -1,0 +1,62 @@
+// Asks other nodes where their replicas of some logs end, and which voters those know.
+//
+// Promise: nothing is opened or changed; a damaged replica is left out. Left to others: what follows (replica-verdict.ts).
+
+import { decodeConfiguration } from "../consensus/configuration.ts";
+import { raftIdOf } from "../consensus/identity.ts";
+import type { ReplicaHost } from "../consensus/replica.ts";
+import type { ReplicaState } from "../journal/journal.ts";
+import { askAtStart, type StartingNode } from "./older-metadata.ts";
+import type { LogCopy } from "./replica-verdict.ts";
+
+const verb = "log-ends";
+/** Logs in one call. */
+const logsMax = 100;
+/** Half of the time that the caller waits. */
+const barrierMsMax = 500;
+
+export interface PeerCopy extends LogCopy {
+  readonly logId: string;
+  /** A quorum has confirmed since the question that it leads: no other copy has more that is committed. */
+  readonly leads: boolean;
+}
+
+/** Cost of a call: O(replicas). */
+export function serveCopies({ calls, journal, nodeId }: StartingNode, host: ReplicaHost): void {
+  const describe = async (state: ReplicaState): Promise<PeerCopy> => {
+    const replica = host.replica(state.logId);
+    const leads = replica?.ready === true && (await replica.readBarrier(barrierMsMax)).ok;
+    return { ...copyOf(state, nodeId), logId: state.logId, leads };
+  };
+  calls.serve(verb, async ({ head }) => {
+    const wanted = new Set(head as readonly string[]);
+    const whole = [...journal.replicas()].filter(
+      ({ logId, configuration, damage }) =>
+        wanted.has(logId) && configuration !== null && damage.length === 0,
+    );
+    return { head: await Promise.all(whole.map(describe)) };
+  });
+}
+
+/** The node's copies by log id; null: it did not answer within a second. Never rejects. */
+export async function askForCopies(
+  node: StartingNode,
+  to: number,
+  logIds: readonly string[],
+): Promise<ReadonlyMap<string, PeerCopy> | null> {
+  const copies = new Map<string, PeerCopy>();
+  for (let at = 0; at < logIds.length; at += logsMax) {
+    const head = logIds.slice(at, at + logsMax);
+    const answer = await askAtStart<readonly PeerCopy[]>(node, { to, verb, head });
+    if (answer === null) return null;
+    for (const copy of answer) copies.set(copy.logId, copy);
+  }
+  return copies;
+}
+
+/** Of a replica whose configuration is stored. */
+export function copyOf(state: ReplicaState, nodeId: number): LogCopy {
+  const { incarnation, lastTerm, lastIndex } = state;
+  const configuration = decodeConfiguration(state.configuration!);
+  return { raftId: raftIdOf({ nodeId, incarnation }), lastTerm, lastIndex, configuration };
+}

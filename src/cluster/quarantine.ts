@@ -1,0 +1,283 @@
+// Keeps the partitions' replicas closed that this node may have forgotten something of, as after a restore from an older copy.
+//
+// The rule: such a replica is neither opened nor created until it was compared with the replicas that the current metadata
+// names, or has been replaced. That the node has lost something is durable all the way:
+//
+//   a peer's warning --> the metadata's replica here is marked damaged        on this disk (consensus/recollection.ts)
+//                    --> it is replaced, and the node marked `quarantined`    one committed command
+//                    --> each replica is admitted or replaced                 done again after a crash
+//                    --> endQuarantine                                        committed last
+//
+// Why that is enough: the metadata names a replica before it enters a configuration and until it has left it, so whatever
+// was committed with this node's help is on a node that is asked. A stored voter among three or more is not kept here: the
+// warning itself has marked it damaged.
+//
+// A warning may never come. So after every start a sole voter, which needs nobody to acknowledge, also waits for current
+// metadata, and one or two voters are compared if that names further replicas. Left to others: the comparison
+// (replica-verdict.ts), removing what was replaced (reconciler.ts). The limits are in docs/cluster.md.
+
+import { encodeConfiguration, initialConfiguration, type KnownConfiguration } from "../consensus/configuration.ts";
+import { raftIdOf, replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
+import type { ReplicaHost } from "../consensus/replica.ts";
+import { Fault } from "../errors.ts";
+import type { ReplicaState } from "../journal/journal.ts";
+import type { Timer } from "../world.ts";
+import type { Controller } from "./controller.ts";
+import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
+import type { StartingNode } from "./older-metadata.ts";
+import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
+import { verdictOn, votersOf, type LogCopy, type Verdict } from "./replica-verdict.ts";
+import { includes } from "./topic-state.ts";
+
+/** Between two rounds while something is in doubt. */
+const pauseMs = 250;
+const barrierMsMax = 1_000;
+/** Verdicts that are carried out together. */
+const verdictsAtOnce = 100;
+
+export interface QuarantineParts extends StartingNode {
+  readonly host: ReplicaHost;
+  readonly controller: Controller;
+}
+
+/** The replica of a log that this node would open or create, and what the metadata says of that log. */
+interface Candidate {
+  readonly logId: string;
+  readonly own: LogCopy;
+  /** Null: it would be created. */
+  readonly stored: ReplicaState | null;
+  /** Assigned or leaving, on other members. */
+  readonly others: readonly ReplicaIdentity[];
+  /** The log's voters; null: they are being changed. */
+  readonly settled: readonly ReplicaIdentity[] | null;
+}
+
+/** By node id; null: no answer. */
+type Answers = ReadonlyMap<number, ReadonlyMap<string, PeerCopy> | null>;
+
+export class Quarantine {
+  readonly #parts: QuarantineParts;
+  /** Raft ids of the replicas in doubt, by log id. */
+  #held = new Map<string, number>();
+  /** Incarnation of the metadata's replica by whose current state #held was chosen; 0: none yet. */
+  #chosenBy = 0;
+  /** Logs whose first voters are out of date. */
+  readonly #outgrown = new Set<string>();
+  /** The journal's replicas by log id, as of the last look. */
+  #stored = new Map<string, ReplicaState>();
+  /** Set until the round that it starts is over. */
+  #timer: Timer | null = null;
+  #closed = false;
+
+  private constructor(parts: QuarantineParts) {
+    this.#parts = parts;
+  }
+
+  /** Before any partition is opened. Waits for one round if the metadata is current; the rest goes on in the background.
+   *  Cost: O(partitions). */
+  static async open(parts: QuarantineParts): Promise<Quarantine> {
+    const quarantine = new Quarantine(parts);
+    if (parts.controller.hasCaughtUp) await quarantine.#round();
+    parts.controller.onChange(() => quarantine.#schedule());
+    quarantine.#schedule();
+    return quarantine;
+  }
+
+  /** Whether the log's replica must be neither opened nor created now. Cost as a rule: O(1). */
+  holds(logId: string): boolean {
+    if (this.#isChosen && !this.#held.has(logId)) return false;
+    const candidate = this.#candidate(logId);
+    if (candidate === null) return false;
+    if (this.#isChosen) return this.#held.get(logId) === candidate.own.raftId;
+    const isSole = votersOf(candidate.own.configuration.state).length === 1;
+    return isSole || (this.#hasLost && this.#isInDoubt(candidate));
+  }
+
+  /** Whether a replica that is created here must wait to be told who the voters are. */
+  isOutgrown(logId: string): boolean {
+    return this.#outgrown.has(logId);
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+  }
+
+  get #isChosen(): boolean {
+    const { replica } = this.#parts.controller;
+    return this.#chosenBy === replica.identity.incarnation && !replica.damaged;
+  }
+
+  get #hasLost(): boolean {
+    const { controller, nodeId } = this.#parts;
+    return controller.isBeingReplaced || controller.state.nodes.get(nodeId)?.quarantined === true;
+  }
+
+  #schedule(): void {
+    const isOver = this.#isChosen && this.#held.size === 0 && !this.#hasLost;
+    if (isOver || this.#closed) return;
+    this.#timer ??= this.#parts.world.setTimer(pauseMs, () => {
+      void this.#round().finally(() => {
+        this.#timer = null;
+        this.#schedule();
+      });
+    });
+  }
+
+  async #round(): Promise<void> {
+    const { controller } = this.#parts;
+    const { replica } = controller;
+    const isCurrent = controller.hasCaughtUp || (await replica.readBarrier(barrierMsMax)).ok;
+    const isValid = (): boolean =>
+      !this.#closed && controller.replica === replica && !controller.isBeingReplaced;
+    if (!isCurrent || !isValid()) return;
+    if (!this.#isChosen) this.#choose();
+    const held = this.#stillHeld();
+    const answers = await this.#ask(held);
+    for (let at = 0; at < held.length && isValid(); at += verdictsAtOnce)
+      await Promise.all(held.slice(at, at + verdictsAtOnce).map((one) => this.#settle(one, answers)));
+    if (isValid() && this.#hasLost && this.#stillHeld().length === 0)
+      await controller.submit({ kind: "endQuarantine", ...replica.identity });
+  }
+
+  #choose(): void {
+    const { state, replica } = this.#parts.controller;
+    this.#chosenBy = replica.identity.incarnation;
+    this.#held = new Map();
+    for (const name of state.names) {
+      const { topicId, assignments, moves } = state.topic(name)!;
+      for (const partition of (this.#hasLost ? assignments : moves).keys()) {
+        const candidate = this.#candidate(logIdOf({ topicId, partition }));
+        if (candidate !== null && this.#isInDoubt(candidate))
+          this.#held.set(candidate.logId, candidate.own.raftId);
+      }
+    }
+  }
+
+  #isInDoubt({ own, stored, others }: Candidate): boolean {
+    const voters = votersOf(own.configuration.state);
+    const votes = voters.includes(own.raftId);
+    if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
+    if (!this.#hasLost || (votes && stored !== null && own.lastIndex > 0)) return false;
+    // Both come from one counter: a later one was assigned after the loss.
+    const { controller } = this.#parts;
+    const isLater = replicaOf(own.raftId).incarnation > controller.replica.identity.incarnation;
+    return controller.isBeingReplaced || !isLater;
+  }
+
+  /** Forgets those that are gone, or have a successor. */
+  #stillHeld(): readonly Candidate[] {
+    return [...this.#held].flatMap(([logId, raftId]) => {
+      const candidate = this.#candidate(logId);
+      if (candidate?.own.raftId === raftId) return [candidate];
+      this.#held.delete(logId);
+      return [];
+    });
+  }
+
+  async #ask(held: readonly Candidate[]): Promise<Answers> {
+    const questions = held.flatMap(({ logId, others }) => others.map(({ nodeId }) => ({ nodeId, logId })));
+    const answers = [...Map.groupBy(questions, ({ nodeId }) => nodeId)].map(async ([to, asked]) => {
+      const logIds = asked.map(({ logId }) => logId);
+      return [to, await askForCopies(this.#parts, to, logIds)] as const;
+    });
+    return new Map(await Promise.all(answers));
+  }
+
+  #verdict({ logId, own, others, settled }: Candidate, answers: Answers): Verdict {
+    const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
+    const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
+    const isComplete = !isSilent || copies.some(({ leads }) => leads);
+    const found = verdictOn(own, copies);
+    const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
+    if (this.#hasLost) {
+      if (settled !== null && settled.length >= 3) return { kind: "replace" };
+      return isComplete ? verdict : { kind: "wait" };
+    }
+    // Of one or two voters each has a change before it commits, so one that the log here lacks proves a loss.
+    const isProven = copies.some(({ configuration }) => configuration.index > own.lastIndex);
+    if (isProven) return verdict;
+    // Without any sign of a loss, a node that is down must not stop a partition that is only being moved to it.
+    const isContradicted = settled !== null && own.configuration.changes.length === 0;
+    return { kind: isContradicted && !isComplete ? "wait" : "admit" };
+  }
+
+  /** What fails is tried again in the next round. */
+  async #settle(candidate: Candidate, answers: Answers): Promise<void> {
+    const { logId, own } = candidate;
+    const verdict = this.#verdict(candidate, answers);
+    if (this.#candidate(logId)?.own.raftId !== own.raftId) return;
+    try {
+      if (verdict.kind === "admit") await this.#admit(candidate, verdict);
+      else if (verdict.kind !== "wait") await this.#giveUp(candidate);
+ if (verdict.kind === "abandon") await this.#adopt(candidate, verdict.configuration);
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+    }
+  }
+
+  async #admit(candidate: Candidate, { configuration, ahead = [] }: Verdict & { kind: "admit" }): Promise<void> {
+    if (configuration !== undefined) await this.#adopt(candidate, configuration);
+    for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
+    this.#held.delete(candidate.logId);
+  }
+
+  async #adopt({ logId, own, stored }: Candidate, newer: KnownConfiguration): Promise<void> {
+    const { host, journal } = this.#parts;
+    if (stored === null) this.#outgrown.add(logId);
+    else if (newer.index > own.configuration.index && host.replica(logId) === null) {
+      const configuration = encodeConfiguration({ ...newer, changes: [] });
+      await journal.enqueue({ replica: stored.replica, configuration });
+    }
+  }
+
+  async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
+    const { host, journal } = this.#parts;
+    if (stored?.damage.length === 0) {
+      const why = "it may have forgotten votes. Did its folder come back from an older copy?";
+      await journal.noteLoss(stored.replica, why);
+      // It is open if the warning came late.
+      host.replica(logId)?.lookForDamage();
+    }
+    await this.#replace(logId, replicaOf(own.raftId));
+  }
+
+  async #replace(logId: string, replica: ReplicaIdentity): Promise<void> {
+    const { controller } = this.#parts;
+    const place = placeOf(logId)!;
+    const assigned = controller.state.topicById(place.topicId)?.assignments[place.partition];
+    if (!includes(assigned ?? [], replica)) return;
+    const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
+    if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
+  }
+
+  #candidate(logId: string): Candidate | null {
+    const { controller, nodeId } = this.#parts;
+    const { state } = controller;
+    const initial = initialMembersOf(state, logId, nodeId);
+    if (initial === null) return null;
+    const { topicId, partition } = placeOf(logId)!;
+    const { assignments, moves } = state.topicById(topicId)!;
+    const move = moves.get(partition);
+    const others = [...assignments[partition], ...(move?.leaving ?? [])].filter(
+      (one) => one.nodeId !== nodeId && state.nodes.has(one.nodeId),
+    );
+    const stored = this.#storedOf(logId);
+    const raftId = raftIdOf({ nodeId, incarnation: initial.incarnation });
+    const configuration = { state: initialConfiguration(initial), index: 0, changes: [] };
+    const empty = { raftId, lastTerm: 0, lastIndex: 0, configuration };
+    const own = stored === null ? empty : copyOf(stored, nodeId);
+    const settled = move?.settled === false ? null : assignments[partition];
+    return { logId, own, stored, others, settled };
+  }
+
+  #storedOf(logId: string): ReplicaState | null {
+    const { controller, host, journal, nodeId } = this.#parts;
+    const incarnation = host.incarnationOf(logId);
+    if (incarnation === null || isGone(controller.state, logId, { nodeId, incarnation })) return null;
+    if (this.#stored.get(logId)?.incarnation !== incarnation)
+      this.#stored = new Map([...journal.replicas()].map((state) => [state.logId, state]));
+    const stored = this.#stored.get(logId);
+    return stored === undefined || stored.configuration === null ? null : stored;
+  }
+}

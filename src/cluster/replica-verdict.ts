@@ -1,0 +1,67 @@
+// What becomes of a partition's replica that may have forgotten votes and entries, given the copies on the other nodes.
+//
+// Forgetting does harm in one way: the replica completes a quorum in which nobody has the longest log. So it is replaced
+// where the other voters are a quorum without it, and takes part again only where no such quorum exists. The exception is a
+// sole voter: what it lost had one copy, and it goes on without the learners that are ahead of it.
+//
+// Promise: pure. Left to others: which replicas are in doubt, and who must have answered (quarantine.ts).
+
+import type { ConfState } from "../../raft/types.ts";
+import type { KnownConfiguration } from "../consensus/configuration.ts";
+
+/** A replica as it is on its node's disk. */
+export interface LogCopy {
+  readonly raftId: number;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  readonly configuration: KnownConfiguration;
+}
+
+export type Verdict =
+  | { readonly kind: "wait" | "replace" }
+  /** The log needs its vote, and that could elect a copy that lacks records: only `cluster recover` helps. */
+  | { readonly kind: "abandon"; readonly configuration: KnownConfiguration }
+  | {
+      readonly kind: "admit";
+      /** To be stored first: the replica's own names voters that no longer decide. */
+      readonly configuration?: KnownConfiguration;
+      /** Raft ids of learners to be replaced first. */
+      readonly ahead?: readonly number[];
+    };
+
+/** `own`: of a replica that is not on the disk, the empty log that it would begin with. */
+export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
+  const ahead = others.filter((other) => compareEnds(other, own) > 0).sort(compareEnds);
+  const longest = ahead.at(-1);
+  if (longest === undefined) return { kind: "admit" };
+  const configuration = [own, ...ahead]
+    .map((copy) => copy.configuration)
+    .reduce((newest, next) => (next.index > newest.index ? next : newest));
+  const { state } = configuration;
+  const isSelf = (id: number): boolean => id === own.raftId;
+  const hasVoted = votersOf(own.configuration.state).some(isSelf);
+  if (!votersOf(state).some(isSelf)) return { kind: hasVoted ? "wait" : "admit" };
+  if (isQuorum(state, (id) => !isSelf(id))) return { kind: "replace" };
+  if (isQuorum(state, isSelf)) return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
+  const complete = ahead.filter((copy) => compareEnds(copy, longest) === 0);
+  const lacks = (id: number): boolean => !complete.some(({ raftId }) => raftId === id);
+  // Of two voters the other has all that is committed, even where a learner has more.
+  if (votersOf(state).length > 2 && isQuorum(state, lacks)) return { kind: "abandon", configuration };
+  const isOutdated = hasVoted && configuration !== own.configuration;
+  return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
+}
+
+/** Raft ids; of a joint configuration both halves. */
+export function votersOf({ voters, votersOutgoing }: ConfState): readonly number[] {
+  return [...new Set([...voters, ...votersOutgoing])];
+}
+
+function isQuorum({ voters, votersOutgoing }: ConfState, counts: (id: number) => boolean): boolean {
+  return [voters, votersOutgoing].every(
+    (half) => half.length === 0 || half.filter(counts).length * 2 > half.length,
+  );
+}
+
+function compareEnds(a: LogCopy, b: LogCopy): number {
+  return a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
+}
