@@ -15,7 +15,7 @@ export class Assignments {
   readonly #quarantine: Quarantine | null;
 
   constructor(cluster: () => ClusterState, nodeId: number, quarantine: Quarantine | null = null) {
- this.#quarantine = quarantine;
+    this.#quarantine = quarantine;
     this.#cluster = cluster;
     this.nodeId = nodeId;
   }
@@ -55,7 +55,9 @@ export class Assignments {
   /** How the replica on this node is born; null: none belongs here. */
   initialMembersHere(logId: string): InitialMembers | null {
     const initial = initialMembersOf(this.#cluster(), logId, this.nodeId);
-    return initial && this.#quarantine?.isOutgrown(logId) === true ? { ...initial, voters: [] } : initial;
+    return initial && this.#quarantine?.isOutgrown(logId) === true
+      ? { ...initial, voters: [] }
+      : initial;
   }
 
   /** The replica on this node must be neither opened nor created for now. */

@@ -92,7 +92,9 @@ export class IdempotentPlacement {
     const grownAt = this.#grownAt.get(topic.state.topicId) ?? this.#startedAt;
     const waitMs = Math.ceil(grownAt + graceMs - world.monotonic());
     if (waitMs <= 0 || controller.state.nodes.size < 2) return this.#search(topic, request, counts);
-    return new Promise((resolve) => void world.setTimer(waitMs, () => resolve(this.#count(request))));
+    return new Promise(
+      (resolve) => void world.setTimer(waitMs, () => resolve(this.#count(request))),
+    );
   }
 
   /** The newest count first: most retries come soon. */

@@ -191,7 +191,14 @@ export function nodeRow({ peer, ...node }: NodeState, at = everything): Packed {
 }
 
 function unpackNode(packed: Packed): NodeState {
-  const { host, port, levels = firstRange, kafka = null, quarantined = false, ...node } = unpack("node", packed);
+  const {
+    host,
+    port,
+    levels = firstRange,
+    kafka = null,
+    quarantined = false,
+    ...node
+  } = unpack("node", packed);
   return { ...node, peer: host === null ? null : { host, port }, levels, kafka, quarantined };
 }
 

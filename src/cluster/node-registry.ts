@@ -149,8 +149,11 @@ export class NodeRegistry {
   }
 
   /** Gives the node's controller replica another incarnation when it still has that one; tells the node either way. */
-  replaceController(command: Command & { kind: "replaceControllerReplica" }, fresh: number): NodeOutcome {
- const { nodeId, incarnation, quarantined = false } = command;
+  replaceController(
+    command: Command & { kind: "replaceControllerReplica" },
+    fresh: number,
+  ): NodeOutcome {
+    const { nodeId, incarnation, quarantined = false } = command;
     const before = this.#members.get(nodeId);
     if (before === undefined) return unknownNode(nodeId, "replace the controller's replica of");
     // Told again: who asks may not have heard the first answer.

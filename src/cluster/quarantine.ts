@@ -16,7 +16,11 @@
 // metadata, and one or two voters are compared if that names further replicas. Left to others: the comparison
 // (replica-verdict.ts), removing what was replaced (reconciler.ts). The limits are in docs/cluster.md.
 
-import { encodeConfiguration, initialConfiguration, type KnownConfiguration } from "../consensus/configuration.ts";
+import {
+  encodeConfiguration,
+  initialConfiguration,
+  type KnownConfiguration,
+} from "../consensus/configuration.ts";
 import { raftIdOf, replicaOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
@@ -135,7 +139,9 @@ export class Quarantine {
     const held = this.#stillHeld();
     const answers = await this.#ask(held);
     for (let at = 0; at < held.length && isValid(); at += verdictsAtOnce)
-      await Promise.all(held.slice(at, at + verdictsAtOnce).map((one) => this.#settle(one, answers)));
+      await Promise.all(
+        held.slice(at, at + verdictsAtOnce).map((one) => this.#settle(one, answers)),
+      );
     if (isValid() && this.#hasLost && this.#stillHeld().length === 0)
       await controller.submit({ kind: "endQuarantine", ...replica.identity });
   }
@@ -176,7 +182,9 @@ export class Quarantine {
   }
 
   async #ask(held: readonly Candidate[]): Promise<Answers> {
-    const questions = held.flatMap(({ logId, others }) => others.map(({ nodeId }) => ({ nodeId, logId })));
+    const questions = held.flatMap(({ logId, others }) =>
+      others.map(({ nodeId }) => ({ nodeId, logId })),
+    );
     const answers = [...Map.groupBy(questions, ({ nodeId }) => nodeId)].map(async ([to, asked]) => {
       const logIds = asked.map(({ logId }) => logId);
       return [to, await askForCopies(this.#parts, to, logIds)] as const;
@@ -190,7 +198,8 @@ export class Quarantine {
     const isComplete = !isSilent || copies.some(({ leads }) => leads);
     const found = verdictOn(own, copies);
     const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
-    if (this.#hasLost) {
+    // A recovery that has left this node alone with the metadata has accepted the loss.
+    if (this.#hasLost && !this.#parts.controller.alone) {
       if (settled !== null && settled.length >= 3) return { kind: "replace" };
       return isComplete ? verdict : { kind: "wait" };
     }
@@ -199,7 +208,9 @@ export class Quarantine {
     if (isProven) return verdict;
     // Without any sign of a loss, a node that is down must not stop a partition that is only being moved to it.
     const isContradicted = settled !== null && own.configuration.changes.length === 0;
-    return { kind: isContradicted && !isComplete ? "wait" : "admit" };
+    // A recovery contradicts the metadata on purpose.
+    const isAnswered = others.some(({ nodeId }) => answers.get(nodeId) !== null);
+    return { kind: isContradicted && isSilent && !isAnswered ? "wait" : "admit" };
   }
 
   /** What fails is tried again in the next round. */
@@ -210,13 +221,16 @@ export class Quarantine {
     try {
       if (verdict.kind === "admit") await this.#admit(candidate, verdict);
       else if (verdict.kind !== "wait") await this.#giveUp(candidate);
- if (verdict.kind === "abandon") await this.#adopt(candidate, verdict.configuration);
+      if (verdict.kind === "abandon") await this.#adopt(candidate, verdict.configuration);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
     }
   }
 
-  async #admit(candidate: Candidate, { configuration, ahead = [] }: Verdict & { kind: "admit" }): Promise<void> {
+  async #admit(
+    candidate: Candidate,
+    { configuration, ahead = [] }: Verdict & { kind: "admit" },
+  ): Promise<void> {
     if (configuration !== undefined) await this.#adopt(candidate, configuration);
     for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
     this.#held.delete(candidate.logId);
@@ -274,7 +288,8 @@ export class Quarantine {
   #storedOf(logId: string): ReplicaState | null {
     const { controller, host, journal, nodeId } = this.#parts;
     const incarnation = host.incarnationOf(logId);
-    if (incarnation === null || isGone(controller.state, logId, { nodeId, incarnation })) return null;
+    if (incarnation === null || isGone(controller.state, logId, { nodeId, incarnation }))
+      return null;
     if (this.#stored.get(logId)?.incarnation !== incarnation)
       this.#stored = new Map([...journal.replicas()].map((state) => [state.logId, state]));
     const stored = this.#stored.get(logId);

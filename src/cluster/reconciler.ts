@@ -140,7 +140,12 @@ export class Reconciler {
     const { controller } = this.#parts;
     if (logId === controllerLogId) {
       if (isSame(replica, controller.replica.identity)) controller.replaceDamaged();
-      else await controller.submit({ kind: "replaceControllerReplica", ...replica, quarantined: true });
+      else
+        await controller.submit({
+          kind: "replaceControllerReplica",
+          ...replica,
+          quarantined: true,
+        });
       return;
     }
     const place = placeOf(logId);

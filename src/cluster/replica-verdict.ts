@@ -46,7 +46,8 @@ export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
   const complete = ahead.filter((copy) => compareEnds(copy, longest) === 0);
   const lacks = (id: number): boolean => !complete.some(({ raftId }) => raftId === id);
   // Of two voters the other has all that is committed, even where a learner has more.
-  if (votersOf(state).length > 2 && isQuorum(state, lacks)) return { kind: "abandon", configuration };
+  if (votersOf(state).length > 2 && isQuorum(state, lacks))
+    return { kind: "abandon", configuration };
   const isOutdated = hasVoted && configuration !== own.configuration;
   return isOutdated ? { kind: "admit", configuration } : { kind: "admit" };
 }

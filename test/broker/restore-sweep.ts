@@ -5,11 +5,12 @@
 //
 // Afterwards the partition takes writes, its replicas are equal, they have every record that was acknowledged while the node
 // was not the only voter, and a voter among three that lost a record has been replaced.
+// `cluster recover` is allowed only if the node went down in a joint configuration, and must lose nothing either.
 
 import { deepStrictEqual, ok } from "node:assert";
 import { parseArgs } from "node:util";
 
-import { BrokerCluster } from "./broker-cluster.ts";
+import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
 /** Node ids; node 3 is restored. */
@@ -33,14 +34,14 @@ export const moves: readonly Move[] = [
   { from: [1, 3], to: [1, 2, 3] },
   { from: [1, 2], to: [1, 2, 3] },
   { from: [1], to: [1, 3] },
-  { from: [1, 2, 3], to: [1, 2] },
+  { from: [1, 2, 3], to: [3, 2, 1] },
 ];
 
 const topicId = "00000000-0000-4000-8000-000000000001";
 const logId = `${topicId}/0`;
 
 /** Rejects where a promise is broken. Resolves with the steps of the partition's life and of the restored start. */
-export async function runRestore(of: RestoreCase): Promise<{ life: number; start: number }> {
+export async function runRestore(of: RestoreCase) {
   const cluster = await BrokerCluster.of(3);
   const node = cluster.node(3);
   const promised: string[] = [];
@@ -53,6 +54,7 @@ export async function runRestore(of: RestoreCase): Promise<{ life: number; start
   });
   const mustGo = life < of.restoreAt && of.to.length === 3 && promised.length > promisedAtCopy + 1;
   const voted = node.host.incarnationOf(logId);
+  const wasJoint = cluster.nodes.some((one) => isChangingVoters(one));
   node.crash();
   node.store = copy;
   const starting = node.start().then(() => pause(cluster, 500));
@@ -62,11 +64,13 @@ export async function runRestore(of: RestoreCase): Promise<{ life: number; start
     await cluster.until(node.start());
   }
   // Through the restored node, which would answer alone if it took itself for the only voter.
-  if ((await cluster.until(cluster.append(3, "t", ["restored"]))).ok) promised.push("restored");
+  if ((await cluster.until(cluster.append(3, "t", ["restored"], { timeoutMs: 5_000 }))).ok)
+    promised.push("restored");
   await cluster.until(living, 200_000);
+  const recovered = wasJoint && (await recoverIfLeaderless(cluster));
   await check(cluster, of, promised);
   ok(!mustGo || node.host.incarnationOf(logId) !== voted, "a voter that lost records was kept");
-  return { life, start };
+  return { life, start, recovered };
 }
 
 async function live(cluster: BrokerCluster, { from, to }: Move, promised: string[]): Promise<void> {
@@ -81,21 +85,41 @@ async function live(cluster: BrokerCluster, { from, to }: Move, promised: string
   };
   must(await broker.controller.submit({ kind: "createTopic", ...topic }));
   for (const value of "ab") await write(value);
-  must((await broker.cluster.reassign([{ topic: "t", partition: 0, nodes: to }]))[0]);
+  const changes = [{ partition: 0, nodes: to, expected: from }];
+  must(await broker.controller.submit({ kind: "assignReplicas", topicId, changes }));
   for (const value of "cdef") await write(value).then(() => pause(cluster, 10));
   await pause(cluster, 1_500);
   for (const value of "gh") await write(value);
   await pause(cluster, 500);
 }
 
+const isChangingVoters = ({ host }: BrokerNode): boolean =>
+  host.replica(logId)?.members.joint === true;
+
+async function recoverIfLeaderless(cluster: BrokerCluster): Promise<boolean> {
+  if ((await cluster.until(cluster.append(1, "t", ["probe"], { timeoutMs: 5_000 }))).ok)
+    return false;
+  const { broker } = cluster.node(1);
+  must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
+  for (const node of cluster.nodes.filter(({ order }) => order !== null)) {
+    node.crash();
+    await cluster.until(node.start());
+  }
+  return true;
+}
+
 async function check(cluster: BrokerCluster, { to }: Move, promised: string[]): Promise<void> {
   const { controller } = cluster.node(1).broker;
-  const isOver = () => controller.state.unsettled === 0 && !controller.state.nodes.get(3)!.quarantined;
+  const isOver = () =>
+    controller.state.unsettled === 0 && !controller.state.nodes.get(3)!.quarantined;
   await cluster.eventually("the end of the move and of the quarantine", isOver, 40_000);
   must(await cluster.until(cluster.append(1, "t", ["last"])));
   await cluster.world.run(1_500);
   const all = await cluster.until(cluster.read(1, "t"));
-  deepStrictEqual({ lost: [...promised, "last"].filter((one) => !all.includes(one)) }, { lost: [] });
+  deepStrictEqual(
+    { lost: [...promised, "last"].filter((one) => !all.includes(one)) },
+    { lost: [] },
+  );
   for (const nodeId of to)
     deepStrictEqual(await cluster.until(cluster.read(nodeId, "t", { consistency: "local" })), all);
 }
@@ -143,16 +167,21 @@ async function* casesOf(move: Move): AsyncGenerator<RestoreCase> {
 }
 
 if (import.meta.main) {
-  const { values } = parseArgs({ options: { every: { type: "string" }, first: { type: "string" } } });
-  const counts = { cases: 0, run: 0, failed: 0 };
+  const { values } = parseArgs({
+    options: { every: { type: "string" }, first: { type: "string" } },
+  });
+  const counts = { cases: 0, run: 0, recovered: 0, failed: 0 };
   for (const move of moves)
     for await (const one of casesOf(move)) {
       if (counts.cases++ % Number(values.every ?? 1) !== Number(values.first ?? 0)) continue;
       counts.run += 1;
-      await runRestore(one).catch((error: unknown) => {
-        counts.failed += 1;
-        console.log(JSON.stringify(one), String(error).replaceAll(/\s+/g, " "));
-      });
+      await runRestore(one).then(
+        ({ recovered }) => (counts.recovered += Number(recovered)),
+        (error: unknown) => {
+          counts.failed += 1;
+          console.log(JSON.stringify(one), String(error).replaceAll(/\s+/g, " "));
+        },
+      );
     }
   console.log(counts);
   process.exit(counts.failed === 0 ? 0 : 1);

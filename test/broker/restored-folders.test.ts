@@ -2,9 +2,11 @@
 
 import { expect, test } from "bun:test";
 
+import { initialMembersOf } from "../../src/cluster/initial-members.ts";
 import { batchOf } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
+import { runRestore } from "./restore-sweep.ts";
 
 /** A node is down, the metadata's learner if there is one, with a folder from before the topic "t", in whose log it has voted as incarnation 1. */
 async function restoredFromBeforeTopic(nodes: number) {
@@ -142,6 +144,11 @@ test("a folder from before the topic does not begin a grown log again during a l
       )
     )[0],
   );
+  // Also for a node that nobody warns or answers.
+  const { state } = cluster.node(other).broker.controller;
+  expect(initialMembersOf(state, `${state.topic("t")!.topicId}/0`, node.nodeId)?.voters).toEqual(
+    [],
+  );
   node.store = copies[node.nodeId - 1];
   await cluster.until(node.start());
   must(await cluster.until(cluster.append(node.nodeId, "t", ["b"]), 60_000));
@@ -149,66 +156,159 @@ test("a folder from before the topic does not begin a grown log again during a l
     expect(await cluster.until(cluster.read(nodeId, "t"))).toEqual(["a", "b"]);
 });
 
-test(
-  "forgotten replicas are replaced after a crash while the metadata began anew",
-  async () => {
-    const { cluster, node } = await restoredFromBeforeTopic(3);
-    const before = cluster.node(1).broker.controller.state.nodes.get(3)!.controllerIncarnation;
-    void node.start().catch(() => undefined);
-    const hasBegunAnew = (): boolean => {
-      try {
-        return [...node.journal.replicas()].some(
-          (one) => one.incarnation > before && one.configuration !== null,
-        );
-      } catch {
-        return false;
-      }
-    };
-    for (let ms = 0; ms < 10_000 && !hasBegunAnew(); ms += 1) await cluster.world.run(1);
-    node.crash();
-    await cluster.until(node.start());
-    expect(assignedTo(node)).toBeGreaterThan(1);
+test("forgotten replicas are replaced after a crash while the metadata began anew", async () => {
+  const { cluster, node } = await restoredFromBeforeTopic(3);
+  const before = cluster.node(1).broker.controller.state.nodes.get(3)!.controllerIncarnation;
+  void node.start().catch(() => undefined);
+  const hasBegunAnew = (): boolean => {
+    try {
+      return [...node.journal.replicas()].some(
+        (one) => one.incarnation > before && one.configuration !== null,
+      );
+    } catch {
+      return false;
+    }
+  };
+  for (let ms = 0; ms < 10_000 && !hasBegunAnew(); ms += 1) await cluster.world.run(1);
+  node.crash();
+  await cluster.until(node.start());
+  expect(assignedTo(node)).toBeGreaterThan(1);
+});
+
+test("a keyed retry at a node that has not heard of new partitions is written once", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  cluster.network.isolate(3);
+  must(await cluster.until(cluster.broker(1).topics.addPartitions("t", 2)));
+  const send = async (id: number) => {
+    const { records } = cluster.broker(id);
+    const count = (await records.countForKey({
+      topic: "t",
+      principal: "",
+      key: "k",
+      partitionsOf: (n) => [n - 1],
+    })) as number;
+    return (
+      await records.produce({
+        acks: "all",
+        timeoutMs: 30_000,
+        trusted: false,
+        appends: [{ topic: "t", partition: count - 1, batch: batchOf("k") }],
+        idempotency: {
+          principal: "",
+          key: "k",
+          bodyHash: new Uint8Array(16),
+          partitionCount: count,
+        },
+      })
+    )[0];
+  };
+  must(await cluster.until(send(1)));
+  cluster.network.heal();
+  must(await cluster.until(send(3)));
+  expect([
+    await cluster.until(cluster.read(1, "t")),
+    await cluster.until(cluster.read(1, "t", { partition: 1 })),
+  ]).toEqual([["a"], ["k"]]);
+});
+
+test("a first try by a new count waits until no node may use the former one", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
+  await cluster.world.run(3_000);
+  const request = { topic: "t", principal: "", key: "k", partitionsOf: () => [] };
+  const countAt = (nodeId: number) =>
+    cluster.until(cluster.broker(nodeId).records.countForKey(request));
+  expect(await countAt(3)).toBe(1);
+  cluster.network.isolate(3);
+  const { controller } = cluster.node(1).broker;
+  const { topicId, assignments } = controller.state.topic("t")!;
+  must(
+    await cluster.until(
+      controller.submit({ kind: "addPartitions", topicId, first: 1, assignments }),
+    ),
+  );
+  expect(await countAt(1)).toBe(2);
+  expect(await countAt(3)).toMatchObject({ code: "not_leader_or_follower", sideEffects: "none" });
+});
+
+test("a restored sole voter that reaches nobody acknowledges nothing, and heeds a late warning", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [broker, node] = [cluster.broker(1), cluster.node(3)];
+  const moveAndWrite = async (nodes: readonly number[], value: string): Promise<void> => {
+    await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+    await cluster.world.run(3_000);
+    must(await cluster.until(cluster.append(1, "t", [value])));
+    await cluster.world.run(1_000);
+  };
+  must(await cluster.until(broker.topics.create({ name: "t", replicationFactor: 1 })));
+  await moveAndWrite([3], "a");
+  const copy = node.store.copy();
+  await moveAndWrite([1, 3], "b");
+  node.crash();
+  node.store = copy;
+  cluster.network.isolate(3);
+  await cluster.until(node.start());
+  expect((await cluster.until(cluster.append(3, "t", ["x"], { timeoutMs: 2_000 }))).ok).toBe(false);
+  cluster.network.heal();
+  must(await cluster.until(cluster.append(3, "t", ["c"])));
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
+});
+
+test("a restored learner that is warned late is replaced", async () => {
+  const { cluster, node, copy } = await promotedSinceCopy([1, 2], [1, 2, 4]);
+  const voted = assignedTo(node);
+  node.crash();
+  // No leader is left that could notice the loss.
+  cluster.node(1).crash();
+  cluster.node(2).crash();
+  node.store = copy;
+  cluster.network.isolate(4);
+  await cluster.until(node.start());
+  await cluster.until(cluster.read(4, "t", { consistency: "local" }));
+  cluster.network.heal();
+  await cluster.until(cluster.node(2).start());
+  await cluster.eventually("its successor", () => assignedTo(node) > voted);
+  expect((await cluster.until(cluster.append(2, "t", ["x"], { timeoutMs: 3_000 }))).ok).toBe(false);
+});
+
+test("two restored nodes do not elect each other without the copy that has the records", async () => {
+  const cluster = await BrokerCluster.of(5);
+  const restored = [cluster.node(4), cluster.node(5)];
+  const copies = restored.map(({ store }) => store.copy());
+  const assignments = [[3, 4, 5].map((nodeId) => ({ nodeId, incarnation: 1 }))];
+  const topic = {
+    name: "t",
+    topicId: "00000000-0000-4000-8000-000000000001",
+    assignments,
+    configs: {},
+  };
+  must(
+    await cluster.until(
+      cluster.node(1).broker.controller.submit({ kind: "createTopic", ...topic }),
+    ),
+  );
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  for (const node of [cluster.node(3), ...restored]) node.crash();
+  for (const [at, node] of restored.entries()) node.store = copies[at];
+  await cluster.until(Promise.all([cluster.node(3), ...restored].map((node) => node.start())));
+  cluster.node(3).crash();
+  expect((await cluster.until(cluster.append(4, "t", ["x"], { timeoutMs: 5_000 }))).ok).toBe(false);
+});
+
+test.each([3, 4, 5, 6, 7, 8])(
+  "a restored node may crash at flush %d of its start",
+  async (crashAt) => {
+    await runRestore({ from: [1, 2, 3], to: [3, 2, 1], copyAt: 0, restoreAt: 99, crashAt });
   },
 );
 
-test(
-  "a keyed retry at a node that has not heard of new partitions is written once",
-  async () => {
-    const cluster = await BrokerCluster.of(3);
-    must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
-    must(await cluster.until(cluster.append(1, "t", ["a"])));
-    await cluster.world.run(1_000);
-    cluster.network.isolate(3);
-    must(await cluster.until(cluster.broker(1).topics.addPartitions("t", 2)));
-    const send = async (id: number) => {
-      const { records } = cluster.broker(id);
-      const count = (await records.countForKey({
-        topic: "t",
-        principal: "",
-        key: "k",
-        partitionsOf: (n) => [n - 1],
-      })) as number;
-      return (
-        await records.produce({
-          acks: "all",
-          timeoutMs: 30_000,
-          trusted: false,
-          appends: [{ topic: "t", partition: count - 1, batch: batchOf("k") }],
-          idempotency: {
-            principal: "",
-            key: "k",
-            bodyHash: new Uint8Array(16),
-            partitionCount: count,
-          },
-        })
-      )[0];
-    };
-    must(await cluster.until(send(1)));
-    cluster.network.heal();
-    must(await cluster.until(send(3)));
-    expect([
-      await cluster.until(cluster.read(1, "t")),
-      await cluster.until(cluster.read(1, "t", { partition: 1 })),
-    ]).toEqual([["a"], ["k"]]);
+test.each([10, 12, 14, 16])(
+  "a sole voter may lose its log at flush %d of letting another in",
+  async (restoreAt) => {
+    await runRestore({ from: [3], to: [3, 1], copyAt: 0, restoreAt, crashAt: 0 });
   },
 );

@@ -159,8 +159,8 @@ export class ScriptedHost implements ReplicaHost {
   onBroken(): void {}
   onDown(): void {}
   replace(logId: string, machine: StateMachine): Promise<Replica> {
- return this.remove(logId).then(() => this.create(logId, machine));
- }
+    return this.remove(logId).then(() => this.create(logId, machine));
+  }
   remove(logId: string): Promise<void> {
     this.logs.delete(logId);
     return Promise.resolve();
