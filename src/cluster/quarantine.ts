@@ -14,7 +14,7 @@
 //
 // A warning may never come. So after every start a sole voter, which needs nobody to acknowledge, also waits for current
 // metadata, and one or two voters are compared if that names further replicas. Left to others: the comparison
-// (replica-verdict.ts), removing what was replaced (reconciler.ts). The limits are in docs/cluster.md.
+// (replica-verdict.ts), removing what was replaced (reconciler.ts).
 
 import {
   encodeConfiguration,

@@ -6,8 +6,9 @@
 //
 // Promise: pure. Left to others: which replicas are in doubt, and who must have answered (quarantine.ts).
 
-import type { ConfState } from "../../raft/types.ts";
 import type { KnownConfiguration } from "../consensus/configuration.ts";
+
+type ConfState = KnownConfiguration["state"];
 
 /** A replica as it is on its node's disk. */
 export interface LogCopy {
