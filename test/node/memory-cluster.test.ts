@@ -42,7 +42,7 @@ const write = (url: string, value: string, headers: Readonly<Record<string, stri
     body: JSON.stringify({ records: [{ value }] }),
     redirect: "manual",
     // What is under way to a node that is cut off hangs until the stall is noticed: it is given up, and sent again.
-    signal: AbortSignal.timeout(1_000),
+    signal: "idempotency-key" in headers ? AbortSignal.timeout(1_000) : null,
   });
 
 test("three nodes in one process agree, lose one, and say who leads", async () => {
