@@ -74,11 +74,7 @@ export async function threeNodes(
   try {
     await cluster.add();
     await Promise.all([cluster.add(), cluster.add()]);
-    await until("three voters", async () => {
-      const { controller } = await json(`${cluster.members[0].url}/v1/cluster`);
-      const members = controller.members as readonly { readonly voter: boolean }[];
-      return members.filter(({ voter }) => voter).length === 3;
-    });
+    await untilThreeVoters(cluster.members[0].url);
     return cluster;
   } catch (fault) {
     await cluster[Symbol.asyncDispose]();
@@ -86,9 +82,22 @@ export async function threeNodes(
   }
 }
 
+/** From then on the metadata outlives any one node. */
+export function untilThreeVoters(url: string): Promise<void> {
+  return until("three voters", async () => {
+    const { controller } = await json(`${url}/v1/cluster`);
+    const members = controller.members as readonly { readonly voter: boolean }[];
+    return !controller.joint && members.filter(({ voter }) => voter).length === 3;
+  });
+}
+
 /** What an answer holds, for tests to look into. */
 export type Json = Readonly<Record<string, never>> & {
-  readonly controller: { readonly leader: number | null; readonly members: readonly unknown[] };
+  readonly controller: {
+    readonly leader: number | null;
+    readonly joint: boolean;
+    readonly members: readonly unknown[];
+  };
   readonly items: readonly {
     readonly leader: number | null;
     readonly members: readonly { readonly nodeId: number; readonly voter: boolean }[];

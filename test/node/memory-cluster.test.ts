@@ -7,7 +7,7 @@ import { MemoryMeeting } from "../../src/node/memory-peers.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { MemoryNetwork } from "../../src/transport/memory-network.ts";
 import { systemWorld } from "../../src/world.ts";
-import { json, until } from "./cluster-processes.ts";
+import { json, until, untilThreeVoters } from "./cluster-processes.ts";
 
 const http = parseAddress("127.0.0.1:0")!;
 
@@ -63,6 +63,8 @@ test("three nodes in one process agree, lose one, and say who leads", async () =
   expect(sent.headers.get("location")).toBe(`${led.url}/v1/topics/t/records`);
   expect((await write(led.url, "b", { "rivulet-forward": "false" })).status).toBe(200);
 
+  // A write with a key needs a majority of the metadata, whose only voter is the first node at first.
+  await untilThreeVoters(first.url);
   cluster.network.isolate(leader);
   const once = { "idempotency-key": "c" };
   const goesOn = async () => (await write(others[1].url, "c", once)).status === 200;
