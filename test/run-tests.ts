@@ -9,13 +9,18 @@ import { summaryOf, closingLine } from "./test-summary.ts";
 
 /** Ends a test or hook that hangs. Bun's 5 s also end sound ones: removing an installed package took 12 s on a busy disk. */
 const timeout = "--timeout=60000";
+/** Tests marked `concurrent` mostly wait for real timers, but each has a cluster of processes. */
+const concurrency = "--max-concurrency=3";
 
-const child = Bun.spawn([process.execPath, "test", timeout, ...process.argv.slice(2)], {
-  cwd: `${import.meta.dir}/..`,
-  stdin: "ignore",
-  stdout: "inherit",
-  stderr: "pipe",
-});
+const child = Bun.spawn(
+  [process.execPath, "test", timeout, concurrency, ...process.argv.slice(2)],
+  {
+    cwd: `${import.meta.dir}/..`,
+    stdin: "ignore",
+    stdout: "inherit",
+    stderr: "pipe",
+  },
+);
 
 const decoder = new TextDecoder();
 let tail = "";

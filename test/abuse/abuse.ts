@@ -13,7 +13,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { constants, setPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { quantile, tableLines, type BenchRow } from "../bench/report.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
@@ -128,7 +128,7 @@ function noticed(
 }
 
 async function run(folder: string): Promise<readonly string[]> {
-  const peerPort = await freePort("127.0.0.1");
+  const peerPort = await sparePort();
   await using node = await startNodeProcess({
     data: join(folder, "data"),
     args: ["--peer", `127.0.0.1:${peerPort}`],

@@ -8,7 +8,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { baseOffsetAt } from "../../src/records/batch-layout.ts";
 import { hasKafka, kafkaClasses, startKafka } from "../clients/apache-kafka.ts";
 import { keyedBatch, type Pair } from "../compaction/keyed-log.ts";
@@ -142,7 +142,7 @@ async function measure(
 
 const folder = mkdtempSync(join(tmpdir(), "rivulet-compaction-"));
 try {
-  const address = `127.0.0.1:${await freePort("127.0.0.1")}`;
+  const address = `127.0.0.1:${await sparePort()}`;
   const args = ["--kafka", address, "--config", "log.cleaner.backoff.ms=50"];
   await using node = await startNodeProcess({ data: join(folder, "rivulet"), args });
   const rows = await measure("Rivulet", { address, pid: node.pid });

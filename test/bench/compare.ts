@@ -6,7 +6,7 @@
 // Both checkouts must be installed. A round takes about a minute and a half.
 
 import { join, resolve } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { load } from "./http-load.ts";
 import {
@@ -149,7 +149,7 @@ async function followerFirst(side: Side): Promise<NodeProcess[]> {
   const nodes: NodeProcess[] = [];
   for (const name of ["1", "2", "3"]) {
     const joins = nodes.length === 0 ? [] : ["--join", nodes[0].url];
-    const peer = ["--peer", `127.0.0.1:${await freePort("127.0.0.1")}`];
+    const peer = ["--peer", `127.0.0.1:${await sparePort()}`];
     nodes.push(await side.start(name, [...peer, ...joins]));
   }
   await createTopic(nodes[0].url, { name: "t", partitions: 1 });

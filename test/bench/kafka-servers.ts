@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { kafkaVersion, startKafkaNodes } from "../clients/apache-kafka.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { WireClient } from "../kafka/wire-client.ts";
@@ -42,7 +42,7 @@ export async function rivuletServer(
   args: readonly string[] = [],
 ): Promise<Server & { readonly url: string }> {
   const cluster = new ClusterProcesses();
-  const address = `127.0.0.1:${await freePort("127.0.0.1")}`;
+  const address = `127.0.0.1:${await sparePort()}`;
   const startedAt = performance.now();
   const own = ["--kafka", address, ...args];
   const nodes = [

@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { connect } from "../../edge/client/client.ts";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { flushesInRow } from "../atomic/crashes.ts";
 import { kafkaClasses, kafkaVersion, startKafka } from "../clients/apache-kafka.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
@@ -180,7 +180,7 @@ async function besideKafka(ours: Server, folder: string): Promise<void> {
 }
 
 const scratch = mkdtempSync(join(tmpdir(), "rivulet-bench-"));
-const door = `127.0.0.1:${await freePort("127.0.0.1")}`;
+const door = `127.0.0.1:${await sparePort()}`;
 const node = await startNodeProcess({ data: join(scratch, "rivulet"), args: ["--kafka", door] });
 try {
   if (part !== "http")

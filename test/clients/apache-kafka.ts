@@ -5,7 +5,7 @@
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 
 export const kafkaVersion = "4.4.0";
 
@@ -75,7 +75,7 @@ export async function startKafkaNodes(
   folder: string,
   count: number,
 ): Promise<readonly KafkaServer[]> {
-  const controllers = await Promise.all(Array.from({ length: count }, () => freePort("127.0.0.1")));
+  const controllers = await Promise.all(Array.from({ length: count }, () => sparePort()));
   return await Promise.all(
     controllers.map((_, at) =>
       startNode(classes, { folder: join(folder, `${at + 1}`), nodeId: at + 1, controllers }),
@@ -95,7 +95,7 @@ async function startNode(
   classes: string,
   { folder, nodeId, controllers }: NodePlace,
 ): Promise<KafkaServer> {
-  const [port, controller] = [await freePort("127.0.0.1"), controllers[nodeId - 1]];
+  const [port, controller] = [await sparePort(), controllers[nodeId - 1]];
   const address = `127.0.0.1:${port}`;
   mkdirSync(folder, { recursive: true });
   const config = join(folder, "server.properties");

@@ -4,6 +4,7 @@
 
 import { join } from "node:path";
 import { spawn, type ChildProcess } from "node:child_process";
+import { sparePort } from "../world/spare-port.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const readyMsMax = 20_000;
@@ -35,16 +36,24 @@ export interface NodeProcessOptions {
 /** Starts a node on a free port and resolves when /readyz (or `until`) answers 200. Throws with its output when it does not. */
 export async function startNodeProcess(options: NodeProcessOptions): Promise<NodeProcess> {
   const [program, ...before] = options.command ?? [process.execPath, join(root, "src", "main.ts")];
-  const kafka = options.args?.includes("--kafka") === true ? [] : ["--kafka", "127.0.0.1:0"];
-  const ports = ["--http", "127.0.0.1:0", ...kafka];
+  const given = options.args ?? [];
+  const ports: string[] = [];
+  // A member chooses its ports some time before it binds them.
+  for (const door of ["--http", "--kafka"].filter((one) => !given.includes(one)))
+    ports.push(door, `127.0.0.1:${given.includes("--peer") ? await sparePort() : 0}`);
   const args = [...before, "start", "--data", options.data, ...ports];
-  const child = spawn(program, [...args, ...(options.args ?? [])], {
+  const child = spawn(program, [...args, ...given], {
     env: { ...process.env, ...options.env },
     stdio: ["ignore", "pipe", "pipe"],
   });
   const output = collect(child);
   const exited = new Promise<number>((resolve) => {
-    child.once("exit", (code, signal) => resolve(code ?? (signal === null ? -1 : 128)));
+    child.once("exit", (code, signal) => {
+      const end = (): void => resolve(code ?? (signal === null ? -1 : 128));
+      // Its last output may still be in the pipes, which a wrapper's child can hold open.
+      child.once("close", end);
+      setTimeout(end, 1_000).unref();
+    });
   });
   const url = await untilReady(child, { output, exited, path: options.until ?? "/readyz" });
   return {

@@ -75,8 +75,9 @@ test("of raises of the number of partitions none is lost to a smaller one", asyn
   });
   expect(await Promise.all(answers)).toEqual([true, true, true]);
   for (const node of cluster.nodes) {
-    const topic = (await (await node.fetch("/v1/topics/raised")).json()) as { partitions: number };
-    expect(topic.partitions).toBe(5);
+    const headers = { "rivulet-consistency": "linearizable" };
+    const answer = await node.fetch("/v1/topics/raised", { headers });
+    expect(await answer.json()).toMatchObject({ partitions: 5 });
   }
 });
 

@@ -89,13 +89,20 @@ describe("a connection", () => {
   });
 
   test("that only drips its head is closed", async () => {
-    const line = newLine();
+    const { door, world } = node;
+    const timed = await serve({ door, world, host: "127.0.0.1", port: 0 });
+    await using _ = { [Symbol.asyncDispose]: () => timed.stop({ graceMs: 0 }) };
+    const line = new Line(timed.port);
+    await once(line.socket, "connect");
     line.send("GET /livez HTTP/1.1\r\nHost: localhost\r\nX: ");
-    const drip = setInterval(() => line.send("a"), 100);
+    for (let ms = 0; ms < 20_000 && !line.closed; ms += 100) {
+      line.send("a");
+      await Bun.sleep(1);
+      world.advance(100);
+    }
     await line.until(() => line.closed);
-    clearInterval(drip);
     expect(line.text).not.toContain("200");
-  }, 20_000);
+  });
 
   test("that declares more than the limit is answered at once", async () => {
     const line = newLine();

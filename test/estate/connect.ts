@@ -7,7 +7,7 @@
 
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { programClasses } from "../clients/java-programs.ts";
 import { Flow, fromTopic, type Inlet, type Outlet } from "./flow.ts";
 import { postgresPrograms, startPostgres } from "./postgres.ts";
@@ -24,7 +24,7 @@ const postgres = needed(await postgresPrograms());
 const classes = [needed(programClasses("connect")), needed(programClasses("debezium"))];
 
 await runTrial(async (trial) => {
-  const url = `http://127.0.0.1:${await freePort("127.0.0.1")}`;
+  const url = `http://127.0.0.1:${await sparePort()}`;
   const config = trial.properties("worker", {
     "bootstrap.servers": trial.kafka,
     listeners: url,

@@ -7,7 +7,7 @@
 
 import { deepStrictEqual, rejects } from "node:assert";
 import { resolve } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { range } from "./flow.ts";
 import { needed } from "./program.ts";
 import { runTrial, say, type Trial } from "./trial.ts";
@@ -15,7 +15,7 @@ import { runTrial, say, type Trial } from "./trial.ts";
 const python = needed(
   Bun.which(process.argv[2] ?? "") ?? { why: "name a Python that has Karapace" },
 );
-const port = await freePort("127.0.0.1");
+const port = await sparePort();
 
 await runTrial(async (trial) => {
   const first = start(trial, "first");

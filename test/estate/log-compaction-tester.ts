@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { kafkaClasses } from "../clients/apache-kafka.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 
@@ -23,7 +23,7 @@ const { values } = parseArgs({
 async function passes(classes: string, codec: string): Promise<boolean> {
   const folder = mkdtempSync(join(tmpdir(), "rivulet-tester-"));
   using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true }) };
-  const address = `127.0.0.1:${await freePort("127.0.0.1")}`;
+  const address = `127.0.0.1:${await sparePort()}`;
   const args = ["--kafka", address, "--config", "log.cleaner.backoff.ms=250"];
   await using _node = await startNodeProcess({ data: join(folder, "data"), args });
   const java = [

@@ -7,7 +7,7 @@
 
 import { join } from "node:path";
 import { ConfigResourceTypes, Kafka, logLevel, type Admin } from "kafkajs";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { kafkaClasses, startKafka } from "../clients/apache-kafka.ts";
 import { programClasses } from "../clients/java-programs.ts";
 import { Flow, fromTopic, recordOf, toTopic, type Inlet, type Outlet } from "./flow.ts";
@@ -49,7 +49,7 @@ await runTrial(async (trial) => {
     ...settings,
     "kafka.bootstrap.servers": server.address,
     "rivulet.bootstrap.servers": trial.kafka,
-    listeners: `http://127.0.0.1:${await freePort("127.0.0.1")}`,
+    listeners: `http://127.0.0.1:${await sparePort()}`,
   });
   trial.start({ name: "mirror-maker", command: [...mirrorMaker, config] });
 

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { $, SQL } from "bun";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import type { Trial } from "./trial.ts";
 
 /** The folder of its programs, or why there is none. */
@@ -26,7 +26,7 @@ export async function startPostgres(
   const control = async (...args: readonly string[]): Promise<void> => {
     await $`${[...asUser, join(programs, "pg_ctl"), "-D", "data", ...args]}`.cwd(folder).quiet();
   };
-  const port = await freePort("127.0.0.1");
+  const port = await sparePort();
   await control("init", "-o", "--username postgres --auth trust --encoding UTF8 --no-sync");
   const options = `-h 127.0.0.1 -p ${port} -k ${folder} -c wal_level=logical`;
   await control("start", "-l", "log", "-o", options);

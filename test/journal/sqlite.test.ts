@@ -81,6 +81,7 @@ test("faults carry codes: no database, no room, a lock, a file that is not there
   const insert = full.prepare("INSERT INTO t VALUES (?)");
   expect(code(() => insert.run([new Uint8Array(100_000)]))).toBe("storage_full");
   const second = openSqlite(join(root, "full.db"), "rw");
+  second.exec("PRAGMA busy_timeout=1");
   full.exec("BEGIN EXCLUSIVE");
   expect(code(() => second.exec("BEGIN EXCLUSIVE"))).toBe("overloaded");
   expect(

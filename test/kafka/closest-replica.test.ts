@@ -38,6 +38,7 @@ test("a consumer is sent to the replica of its region, and reads there", async (
   await using cluster = await startCluster({ regions });
   await cluster.createTopic("orders");
   await cluster.send("orders", { value: "first" });
+  for (const node of cluster.nodes) await node.waitFor("orders", 1, { consistency: "local" });
   const leader = await cluster.leaderOf("orders", 0);
   const follower = cluster.nodes.find(({ id }) => id !== leader)!;
   const near = regions[cluster.nodes.indexOf(follower)];
@@ -70,6 +71,7 @@ test("a session names a partition that is to be read elsewhere every time", asyn
   await using cluster = await startCluster({ regions: ["north", "south", "west"] });
   await cluster.createTopic("orders");
   await cluster.send("orders", { value: "first" });
+  for (const node of cluster.nodes) await node.waitFor("orders", 1, { consistency: "local" });
   const leader = await cluster.leaderOf("orders", 0);
   const near = ["north", "south", "west"][cluster.nodes.findIndex(({ id }) => id !== leader)];
   await using client = await WireClient.connect(cluster.node(leader).kafka);

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import * as fc from "fast-check";
 import { apis } from "../../src/kafka/api-table.ts";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { batchOf } from "../partition/batches.ts";
@@ -141,7 +141,7 @@ async function honest(address: string): Promise<string | null> {
 }
 
 const folder = mkdtempSync(join(tmpdir(), "kafka-fuzz-"));
-const port = await freePort("127.0.0.1");
+const port = await sparePort();
 const address = `127.0.0.1:${port}`;
 const node = await startNodeProcess({ data: folder, args: ["--kafka", address, "--json"] });
 console.log(`seed ${seed}, ${values.seconds} s`);

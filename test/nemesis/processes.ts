@@ -8,7 +8,7 @@ import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import type { Network } from "./network.ts";
 import { mountSmallDisk, type SmallDisk } from "./small-disk.ts";
 
@@ -55,8 +55,8 @@ export async function startCluster(options: {
   for (let n = 1; n <= count; n += 1) {
     const ip = network.ip(n);
     // In a namespace of its own any port is free; on loopback the nodes share them.
-    const [http, peer] = network.canCut ? [7480, 7481] : [await freePort(ip), await freePort(ip)];
-    const kafka = `${ip}:${network.canCut ? 9092 : await freePort(ip)}`;
+    const [http, peer] = network.canCut ? [7480, 7481] : [await sparePort(), await sparePort()];
+    const kafka = `${ip}:${network.canCut ? 9092 : await sparePort()}`;
     const join_ = n === 1 ? [] : ["--join", nodes[0].url];
     const data = join(folder, `node-${n}`);
     const where = `--data ${data} --http ${ip}:${http} --peer ${ip}:${peer} --kafka ${kafka}`.split(

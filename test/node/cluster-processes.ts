@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import {
   startNodeProcess,
   type NodeProcess,
@@ -30,8 +30,8 @@ export class ClusterProcesses implements AsyncDisposable {
   /** Starts a node that forms the cluster, or joins it by the URL of the first. */
   async add(...args: readonly string[]): Promise<ClusterMember> {
     const host = "127.0.0.1";
-    const url = `http://${host}:${await freePort(host)}`;
-    const peer = `${host}:${await freePort(host)}`;
+    const url = `http://${host}:${await sparePort()}`;
+    const peer = `${host}:${await sparePort()}`;
     this.#added += 1;
     const data = join(this.#folder, `data-${this.#added}`);
     const join_ = this.members.length === 0 ? [] : ["--join", this.members[0].url];
@@ -65,7 +65,7 @@ export class ClusterProcesses implements AsyncDisposable {
   }
 }
 
-/** Three nodes that vote in the controller. */
+/** Three nodes that vote in the controller, so that any one may be lost. */
 export async function threeNodes(
   program: ClusterProcesses["program"] = {},
 ): Promise<ClusterProcesses> {
@@ -100,6 +100,7 @@ export type Json = Readonly<Record<string, never>> & {
   };
   readonly items: readonly {
     readonly leader: number | null;
+    readonly joint: boolean;
     readonly members: readonly { readonly nodeId: number; readonly voter: boolean }[];
   }[];
   readonly nodes: readonly { readonly nodeId: number; readonly state: string }[];

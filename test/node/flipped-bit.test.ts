@@ -129,7 +129,7 @@ async function expectWhole(cluster: ClusterProcesses): Promise<void> {
   await untilLocal(second, all);
 }
 
-describe("a node whose files changed while it was down", () => {
+describe.concurrent("a node whose files changed while it was down", () => {
   test("by one bit in the cluster's metadata comes back whole: it stands there twice", async () => {
     await using cluster = await written();
     await damageSecond(cluster, "orders", onlyOnce());

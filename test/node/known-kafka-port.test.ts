@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kafkaPortTaken } from "../../src/cli/kafka-options.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 import { startNode } from "../../src/node/node.ts";
 
 const inMemory = () => ({
@@ -29,7 +29,7 @@ async function portOfStart(dir: string, usual: number): Promise<number> {
 
 test("a node does not leave its known port to another that speaks Kafka", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-port-"));
-  const known = await portOfStart(dir, await freePort("127.0.0.1"));
+  const known = await portOfStart(dir, await sparePort());
   const other = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => other.listen(known, "127.0.0.1", resolve));
   expect(await portOfStart(dir, known)).toBeGreaterThan(known);
@@ -47,7 +47,7 @@ test("a node does not leave its known port to another that speaks Kafka", async 
 
 test("a node keeps the Kafka port that it found at its first start", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-port-"));
-  const usual = await freePort("127.0.0.1");
+  const usual = await sparePort();
   const other = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => other.listen(usual, "127.0.0.1", resolve));
   const first = await portOfStart(dir, usual);

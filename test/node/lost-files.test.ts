@@ -1,18 +1,13 @@
 // A member whose folder lost something comes back by itself: what the others have it gets from them, and what it had is
 // set aside.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster, type TestCluster } from "../../src/testing/index.ts";
 
-let dir = "";
-beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "rivulet-lost-files-"))));
-afterEach(() => rmSync(dir, { recursive: true, force: true }));
-
 const waitMs = 20_000;
-const folder = (id: number): string => join(dir, `node-${id}`);
 
 /** Every value that the node itself has of the topic, once it has as many. */
 async function valuesAt(cluster: TestCluster, id: number, count: number): Promise<unknown[]> {
@@ -35,7 +30,8 @@ async function untilVoters(cluster: TestCluster): Promise<void> {
     const status = await cluster.node(1).running!.broker.cluster.status({ topic: "t" });
     const members = "ok" in status ? [] : status.partitions[0].members;
     const voters = members.filter(({ voter, inSync }) => voter && inSync);
-    if (voters.length === 3 && members.length === 3) return;
+    const isJoint = "ok" in status || status.partitions[0].joint;
+    if (voters.length === 3 && members.length === 3 && !isJoint) return;
     if (performance.now() > deadline) throw new Error(`Members: ${JSON.stringify(members)}`);
     await Bun.sleep(20);
   }
@@ -48,14 +44,17 @@ const losses: readonly (readonly [what: string, lose: (of: string) => void])[] =
   ["everything", (of) => rmSync(of, { recursive: true })],
 ];
 
-test.each(losses)(
+test.concurrent.each(losses)(
   "a member loses %s",
   async (_, lose) => {
+    const dir = mkdtempSync(join(tmpdir(), "rivulet-lost-files-"));
+    using _folder = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+    const folder = join(dir, "node-3");
     await using cluster = await startCluster({ storage: { dir } });
     await cluster.createTopic("t");
     await cluster.send("t", [{ value: "1" }, { value: "2" }]);
     await cluster.kill(3);
-    lose(folder(3));
+    lose(folder);
     // As its first start was: --join is passed over where the folder knows the others.
     await cluster.node(3).start(cluster.node(1).url);
     expect(await valuesAt(cluster, 3, 2)).toEqual(["1", "2"]);
@@ -65,7 +64,7 @@ test.each(losses)(
     await cluster.kill(2);
     await cluster.send("t", { value: "3" });
     expect(await valuesAt(cluster, 3, 3)).toEqual(["1", "2", "3"]);
-    const kept = join(folder(3), "set-aside");
+    const kept = join(folder, "set-aside");
     if (existsSync(kept))
       expect(readdirSync(join(kept, readdirSync(kept)[0]))).toContain("journal");
   },

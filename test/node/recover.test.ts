@@ -32,59 +32,67 @@ async function values(url: string): Promise<string> {
   return records.map(({ value }) => value).join();
 }
 
-test("cluster recover goes on with the node that is left", async () => {
-  await using cluster = await threeNodes();
-  const [left, back, lost] = cluster.members;
-  const at = ["--url", left.url];
-  expect(await write(left.url, "before")).toBe(200);
-  await until("every copy", async () => (await values(left.url)) === "before");
-  expect((await run("cluster", "recover", ...at)).said).toContain("the cluster has a leader");
+test.concurrent(
+  "cluster recover goes on with the node that is left",
+  async () => {
+    await using cluster = await threeNodes();
+    const [left, back, lost] = cluster.members;
+    const at = ["--url", left.url];
+    expect(await write(left.url, "before")).toBe(200);
+    await until("every copy", async () => (await values(left.url)) === "before");
+    expect((await run("cluster", "recover", ...at)).said).toContain("the cluster has a leader");
 
-  await Promise.all([back.process.killHard(), lost.process.killHard()]);
-  await until("the plan", async () => (await run("cluster", "recover", ...at)).code === 0);
-  const { clusterId } = (await json(`${left.url}/v1/cluster/recovery`)) as unknown as {
-    readonly clusterId: string;
-  };
-  const accept = ["cluster", "recover", ...at, "--accept-loss"];
-  expect((await run(...accept)).said).toContain(`add --cluster-id ${clusterId}`);
-  expect((await run(...accept, "--cluster-id", "another")).said).toContain("Nothing was changed");
-  expect(await run(...accept, "--cluster-id", clusterId)).toMatchObject({ code: 0 });
-  expect(await write(left.url, "after")).toBe(200);
-  expect(await values(left.url)).toBe("before,after");
+    await Promise.all([back.process.killHard(), lost.process.killHard()]);
+    await until("the plan", async () => (await run("cluster", "recover", ...at)).code === 0);
+    const { clusterId } = (await json(`${left.url}/v1/cluster/recovery`)) as unknown as {
+      readonly clusterId: string;
+    };
+    const accept = ["cluster", "recover", ...at, "--accept-loss"];
+    expect((await run(...accept)).said).toContain(`add --cluster-id ${clusterId}`);
+    expect((await run(...accept, "--cluster-id", "another")).said).toContain("Nothing was changed");
+    expect(await run(...accept, "--cluster-id", clusterId)).toMatchObject({ code: 0 });
+    expect(await write(left.url, "after")).toBe(200);
+    expect(await values(left.url)).toBe("before,after");
 
-  await cluster.restart(back);
-  await until(
-    "the lost node to join anew",
-    async () => (await values(back.url)) === "before,after",
-  );
-  const aside = join(back.data, "set-aside");
-  const verified = await run("verify", join(aside, readdirSync(aside)[0]));
-  expect(verified).toMatchObject({ code: 0, said: expect.stringContaining("no damage") });
-}, 90_000);
+    await cluster.restart(back);
+    await until(
+      "the lost node to join anew",
+      async () => (await values(back.url)) === "before,after",
+    );
+    const aside = join(back.data, "set-aside");
+    const verified = await run("verify", join(aside, readdirSync(aside)[0]));
+    expect(verified).toMatchObject({ code: 0, said: expect.stringContaining("no damage") });
+  },
+  90_000,
+);
 
-test("the first of two nodes does not start with older metadata than the other has, and says how to go on", async () => {
-  await using cluster = new ClusterProcesses();
-  const first = await cluster.add();
-  const second = await cluster.add();
-  const copy = cluster.folder("copy");
-  await first.process.stop();
-  cpSync(first.data, copy, { recursive: true });
-  await cluster.restart(first);
-  expect(await write(first.url, "since the copy")).toBe(200);
-  await until("both copies", async () => (await values(second.url)) === "since the copy");
-  await first.process.stop();
-  rmSync(first.data, { recursive: true });
-  cpSync(copy, first.data, { recursive: true });
-  const why = await cluster.restart(first).catch((error: unknown) => String(error));
-  expect(why).toMatch(/the metadata here ends at entry \d+, and node 2 has \d+/);
+test.concurrent(
+  "the first of two nodes does not start with older metadata than the other has, and says how to go on",
+  async () => {
+    await using cluster = new ClusterProcesses();
+    const first = await cluster.add();
+    const second = await cluster.add();
+    const copy = cluster.folder("copy");
+    await first.process.stop();
+    cpSync(first.data, copy, { recursive: true });
+    await cluster.restart(first);
+    expect(await write(first.url, "since the copy")).toBe(200);
+    await until("both copies", async () => (await values(second.url)) === "since the copy");
+    await first.process.stop();
+    rmSync(first.data, { recursive: true });
+    cpSync(copy, first.data, { recursive: true });
+    const why = await cluster.restart(first).catch((error: unknown) => String(error));
+    expect(why).toMatch(/the metadata here ends at entry \d+, and node 2 has \d+/);
 
-  const at = ["--url", second.url];
-  await until("the plan", async () => (await run("cluster", "recover", ...at)).code === 0);
-  const { clusterId } = (await json(`${second.url}/v1/cluster/recovery`)) as unknown as {
-    readonly clusterId: string;
-  };
-  const accept = ["--accept-loss", "--cluster-id", clusterId];
-  expect(await run("cluster", "recover", ...at, ...accept)).toMatchObject({ code: 0 });
-  await cluster.restart(first);
-  await until("its return", async () => (await values(first.url)) === "since the copy");
-}, 90_000);
+    const at = ["--url", second.url];
+    await until("the plan", async () => (await run("cluster", "recover", ...at)).code === 0);
+    const { clusterId } = (await json(`${second.url}/v1/cluster/recovery`)) as unknown as {
+      readonly clusterId: string;
+    };
+    const accept = ["--accept-loss", "--cluster-id", clusterId];
+    expect(await run("cluster", "recover", ...at, ...accept)).toMatchObject({ code: 0 });
+    await cluster.restart(first);
+    await until("its return", async () => (await values(first.url)) === "since the copy");
+  },
+  90_000,
+);

@@ -8,9 +8,11 @@ import {
   json,
   threeNodes,
   until,
+  untilThreeVoters,
   type ClusterMember,
 } from "./cluster-processes.ts";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
+import { readTopic } from "../../src/testing/records.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 
 const main = join(import.meta.dir, "../../src/main.ts");
@@ -32,9 +34,12 @@ async function values(
   { url }: ClusterMember,
   consistency: "local" | "leader" = "leader",
 ): Promise<readonly string[]> {
-  const headers = { "rivulet-consistency": consistency };
-  const path = "/v1/topics/orders/records?maxRecords=10000";
-  return (await json(url + path, { headers })).records.map(({ value }) => value);
+  const records = await readTopic(url, "orders", {
+    consistency,
+    enough: () => false,
+    waitMsMax: 0,
+  });
+  return records.map(({ value }) => String(value));
 }
 
 async function leaderOf(cluster: ClusterProcesses, of: ClusterMember): Promise<ClusterMember> {
@@ -78,18 +83,21 @@ async function allHave(
 const isDeepEqual = (a: readonly string[], b: readonly string[]): boolean =>
   JSON.stringify(a) === JSON.stringify(b);
 
-describe("three nodes", () => {
+describe.concurrent("three nodes", () => {
   test("take writes through any, outlive kill -9 of the leader, and a node that comes back catches up", async () => {
     await using cluster = await threeNodes();
     const written: string[] = [];
     for (const [i, member] of cluster.members.entries()) written.push(await write(member, `a${i}`));
     const leader = await leaderOf(cluster, cluster.members[0]);
     const [other, third] = cluster.members.filter((member) => member !== leader);
-    const watch = Bun.spawn([process.execPath, main, "status", "--watch", "--url", leader.url], {
-      stdin: "ignore",
-      stdout: "pipe",
-      stderr: "inherit",
-    });
+    await using watch = Bun.spawn(
+      [process.execPath, main, "status", "--watch", "--url", leader.url],
+      {
+        stdin: "ignore",
+        stdout: "pipe",
+        stderr: "inherit",
+      },
+    );
     const watched = { text: "" };
     const reading = (async () => {
       for await (const chunk of watch.stdout) watched.text += Buffer.from(chunk).toString();
@@ -151,6 +159,7 @@ describe("three nodes", () => {
     await using cluster = await threeNodes();
     const [first, second, third] = cluster.members;
     await write(first, "before");
+    await allHave([first], ["before"]);
     await Promise.all([second.process.killHard(), third.process.killHard()]);
     await until("words about the majority", async () => {
       const { reason } = await json(`${first.url}/readyz`);
@@ -169,7 +178,7 @@ describe("three nodes", () => {
     await write(first, "before");
     await moved.process.stop();
     await write(second, "meanwhile");
-    const elsewhere = `127.0.0.1:${await freePort("127.0.0.1")}`;
+    const elsewhere = `127.0.0.1:${await sparePort()}`;
     await cluster.restart(moved, "--peer", elsewhere);
     await until("the others to know", async () => {
       const { nodes } = await json(`${first.url}/v1/cluster`);
@@ -215,7 +224,7 @@ describe("three nodes", () => {
   }, 90_000);
 });
 
-describe("a node that was alone", () => {
+describe.concurrent("a node that was alone", () => {
   test("becomes the first of a cluster with all that it has; its topics are raised", async () => {
     await using cluster = new ClusterProcesses();
     const data = cluster.folder("data-1");
@@ -229,8 +238,9 @@ describe("a node that was alone", () => {
     const others = await Promise.all([cluster.add(), cluster.add()]);
     await until("the topic on three nodes", async () => {
       const { items } = await json(`${first.url}/v1/cluster/partitions?topic=orders`);
-      return items[0].members.filter(({ voter }) => voter).length === 3;
+      return !items[0].joint && items[0].members.filter(({ voter }) => voter).length === 3;
     });
+    await untilThreeVoters(first.url);
     // The joint configuration still needs the first node. Who has a later record knows that it has ended.
     await write(first, "meanwhile");
     await allHave([first, ...others], ["from before", "meanwhile"]);
@@ -240,14 +250,14 @@ describe("a node that was alone", () => {
   }, 90_000);
 });
 
-describe("what must not join does not", () => {
+describe.concurrent("what must not join does not", () => {
   test("a node with another secret, of another cluster, at a wrong address, without its peer port", async () => {
     await using cluster = new ClusterProcesses();
     const secret = ["--cluster-secret", "0123456789abcdef"];
     const first = await cluster.add(...secret);
     const start = (data: string, ...args: readonly string[]) =>
       run("start", "--data", cluster.folder(data), "--http", "127.0.0.1:0", ...args);
-    const peer = ["--peer", `127.0.0.1:${Number(first.peer.split(":")[1]) + 1}`];
+    const peer = ["--peer", `127.0.0.1:${await sparePort()}`];
 
     const stranger = await start("stranger", ...peer, "--join", first.url);
     expect(stranger.err).toContain("--cluster-secret-file");

@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { spawn, type ChildProcess } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../src/node/free-port.ts";
+import { sparePort } from "../world/spare-port.ts";
 
 const root = join(import.meta.dir, "..", "..");
 const front = readFileSync(join(root, "README.md"), "utf8");
@@ -76,7 +76,7 @@ test.skipIf(npm === null || curl === null)(
   async () => {
     const ports = new Map<string, string>();
     for (const [port] of threeNodes.matchAll(/\b74[89]\d\b/g))
-      if (!ports.has(port)) ports.set(port, String(await freePort("127.0.0.1")));
+      if (!ports.has(port)) ports.set(port, String(await sparePort()));
     const back = new Map([...ports].map(([shown, used]) => [used, shown]));
     const [starts] = blocks("sh", threeNodes);
     const nodes: ChildProcess[] = [];

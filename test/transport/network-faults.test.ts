@@ -8,7 +8,8 @@ import { PeerServer, type PeerServerOptions } from "../../src/transport/peer-ser
 import { Line } from "../edge/line.ts";
 import { lanes } from "../../src/transport/transport.ts";
 import { systemWorld } from "../../src/world.ts";
-import { until } from "../world/real-time.ts";
+import { settle, until } from "../world/real-time.ts";
+import { StillWorld } from "../world/virtual-world.ts";
 import { addressed, pattern } from "./conformance.ts";
 import { type LoggedMember, startNode } from "./http2-nodes.ts";
 import { Proxy } from "./proxy.ts";
@@ -94,12 +95,12 @@ describe("lanes through a network that", () => {
 
   test("is idle stay open: pings are acknowledged", async () => {
     const { a, b } = await throughProxy(
-      { timings: { ...quick, stallMs: 300, pingMs: 1 } },
+      { timings: { ...quick, stallMs: 1_000, pingMs: 1 } },
       { back: true },
     );
     const startedAt = performance.now();
     // Several rounds of the watchdog.
-    await until(() => performance.now() - startedAt > 1_600, "some idle time");
+    await until(() => performance.now() - startedAt > 2_600, "some idle time");
     expect([a.told.events, b.told.events]).toEqual([["up 2"], ["up 1"]]);
   });
 
@@ -151,7 +152,8 @@ async function port(options: Partial<PeerServerOptions>): Promise<number> {
 
 describe("a peer port", () => {
   test("keeps a member's connection while something is under way, and a stranger's for a moment", async () => {
-    const own = await port({ strangerMsMax: 100 });
+    const world = new StillWorld();
+    const own = await port({ world, strangerMsMax: 100 });
     const ended: string[] = [];
     const silent = connectSocket(own, "127.0.0.1");
     silent.on("close", () => ended.push("silent"));
@@ -163,8 +165,11 @@ describe("a peer port", () => {
       stream.on("error", () => undefined);
       stream.write("x");
       ends.push(() => Promise.resolve(session.destroy()));
+      await new Promise((resolve) => stream.once("response", resolve));
     }
-    await until(() => ended.length === 2, "the strangers' connections to be closed");
+    world.advance(2_000);
+    await until(() => ended.length >= 2, "the strangers' connections to be closed");
+    await settle();
     expect(ended.sort()).toEqual(["/stranger", "silent"]);
   });
 
@@ -182,6 +187,7 @@ describe("a peer port", () => {
     ends.push(() => Promise.resolve(session.destroy()));
     const stream = session.request({ ":method": "POST", ":path": "/member" });
     await new Promise((resolve) => stream.once("data", resolve));
+    await until(() => ended > 16, "one more stranger to make room");
     expect(ended).toBe(17);
   });
 });

@@ -8,10 +8,11 @@ import {
   campaignsPerTurn,
   ElectionThrottle,
 } from "../../../src/consensus/liveness/election-throttle.ts";
+import { seededRandom } from "../../durability/seeded-random.ts";
 
 describe("campaigns", () => {
   test("come within the spread, each once, and no more than a turn takes", () => {
-    const pace = new ElectionThrottle<number>(Math.random);
+    const pace = new ElectionThrottle<number>(seededRandom(1));
     for (let i = 0; i < 5_000; i += 1) pace.add(i, 1_000, { rank: 0, among: 300 });
     const seen = new Set<number>();
     let now = 1_000;
@@ -43,7 +44,7 @@ describe("campaigns", () => {
   });
 
   test("of many are spread over as long as their elections take, the second of each group behind the first", () => {
-    const pace = new ElectionThrottle<string>(Math.random);
+    const pace = new ElectionThrottle<string>(seededRandom(1));
     for (let i = 0; i < 3_000; i += 1) {
       pace.add(`first ${i}`, 0, { rank: 0, among: 3_000 });
       pace.add(`second ${i}`, 0, { rank: 1, among: 3_000 });

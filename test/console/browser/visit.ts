@@ -71,7 +71,8 @@ export class Visit implements AsyncDisposable {
         /\/v1\/|\/livez/.test(message.location().url);
       const text = `${message.text()} ${message.location().url}`;
       // It may ask for the icon at any change of address, also of a node that a test has killed.
-      if (!isRefusal && !/ERR_CONNECTION_\w+ \S+\/icon-\w+\.svg$/.test(text)) complain(text);
+      if (!isRefusal && !/ERR_(CONNECTION|EMPTY|SOCKET)_\w+ \S+\/icon-\w+\.svg$/.test(text))
+        complain(text);
     });
     page.on("request", (request) => {
       if (!request.url().startsWith("http://127.0.0.1:")) complain(`asked ${request.url()}`);
@@ -151,6 +152,9 @@ export class Visit implements AsyncDisposable {
 
 /** Runs in the page. */
 async function findFaults(): Promise<string[]> {
+  // What measures itself has the window's new size only after a frame.
+  await document.fonts.ready;
+  for (let frame = 0; frame < 2; frame += 1) await new Promise(requestAnimationFrame);
   const { violations } = await (window as unknown as { axe: typeof axe }).axe.run(
     // The rest are of the same kind, and take seconds.
     { exclude: [".window .record:nth-child(n + 9)", "tbody tr:nth-child(n + 9)"] },
