@@ -1,4 +1,5 @@
 // bun test/nemesis/nemesis.ts [--seconds N] [--seed S] [--nodes 3] [--faults kill,pause,cut,isolate,fill,kill-all] [--porcupine]
+//                             [--all-clients] [--pause-ms 500]
 //
 // A real cluster under a recorded load while a nemesis kills (-9), pauses (SIGSTOP), cuts links one way and both, fills a
 // disk, and kills everything at once. Then all is healed, every node's logs are read, and the history is judged.
@@ -15,6 +16,7 @@ import { parseArgs } from "node:util";
 
 import { seededRandom } from "../durability/seeded-random.ts";
 import { checkHistory, type Verdict } from "./checker.ts";
+import { MixedWorkload } from "./mixed-workload.ts";
 import { canMakeNamespaces, createNamespaces, loopback, type Network } from "./network.ts";
 import { startCluster, type ClusterProcesses } from "./processes.ts";
 import { readLog, Workload } from "./workload.ts";
@@ -29,6 +31,8 @@ export interface NemesisOptions {
   readonly faults: readonly FaultKind[];
   /** Judge with Porcupine too, where Go is there. */
   readonly porcupine: boolean;
+  /** Adds the clients of mixed-workload.ts; all then pause between two requests. */
+  readonly allClients?: { readonly pauseMs: number } | undefined;
   readonly onLine: (line: string) => void;
 }
 
@@ -55,7 +59,8 @@ export async function runNemesis(options: NemesisOptions): Promise<NemesisResult
   if (!network.canCut) options.onLine("links are not cut: network namespaces need Linux and root");
   let cluster: ClusterProcesses | null = null;
   try {
-    cluster = await startCluster({ network, count: options.nodes });
+    const args = options.allClients && ["--config", "log.cleaner.backoff.ms=5000"];
+    cluster = await startCluster({ network, count: options.nodes, args });
     return await new Nemesis(options, network, cluster).run();
   } catch (cause) {
     const told = cluster === null ? "" : tails(cluster);
@@ -81,11 +86,22 @@ class Nemesis {
     this.#random = seededRandom(options.seed);
     const urls = cluster.nodes.map((node) => node.url);
     const random = seededRandom(options.seed + 1);
-    this.#workload = new Workload({ urls, topic, partitions, writers: 6, readers: 3, random });
+    this.#workload = new Workload({
+      urls,
+      topic,
+      partitions,
+      writers: 6,
+      readers: 3,
+      random,
+      pauseMs: options.allClients?.pauseMs,
+    });
   }
 
   async run(): Promise<NemesisResult> {
     await this.#createTopic();
+    const { allClients } = this.#options;
+    using mixed = allClients && new MixedWorkload(this.#cluster.nodes, allClients.pauseMs);
+    await mixed?.start();
     this.#workload.start();
     const until = performance.now() + this.#options.seconds * 1_000;
     await Bun.sleep(1_000);
@@ -96,7 +112,8 @@ class Nemesis {
     while (performance.now() < until) {
       const fault = kinds[this.#below(kinds.length)];
       await this.#disturb(fault);
-      await Bun.sleep(1_500 + this.#below(1_500));
+      // Groups and transactions need longer to get on again.
+      await Bun.sleep(1_500 + this.#below(mixed === undefined ? 1_500 : 15_000));
       const ms = Math.round(this.#workload.longestGap()?.ms ?? 0);
       this.#gaps.push({ fault, ms });
       this.#options.onLine(`${fault}: longest gap of a partition's writers ${ms} ms`);
@@ -104,7 +121,7 @@ class Nemesis {
     }
     await this.#heal();
     await this.#workload.stop();
-    return await this.#judge();
+    return await this.#judge(mixed);
   }
 
   async #createTopic(): Promise<void> {
@@ -173,7 +190,7 @@ class Nemesis {
     await this.#cluster.untilReady();
   }
 
-  async #judge(): Promise<NemesisResult> {
+  async #judge(mixed: MixedWorkload | undefined): Promise<NemesisResult> {
     const logs = new Map<number, { readonly start: number; readonly values: readonly string[] }>();
     for (let partition = 0; partition < partitions; partition += 1)
       logs.set(partition, await this.#agreedLog(partition));
@@ -181,8 +198,10 @@ class Nemesis {
     const verdict = checkHistory(history.ops, logs);
     const violations = [
       ...verdict.violations,
+      ...((await mixed?.judge(this.#options.onLine)) ?? []),
       ...outOfRange.map((read) => `A read at an acknowledged offset was out of range: ${read}`),
     ];
+    for (const [name, count] of mixed?.counts ?? []) codes.set(name, count);
     const porcupine = this.#options.porcupine ? await this.#askPorcupine(logs) : null;
     if (porcupine?.includes("Illegal")) violations.push(porcupine);
     return { verdict: { ...verdict, violations }, codes, porcupine, gaps: this.#gaps };
@@ -246,6 +265,8 @@ if (import.meta.main) {
       nodes: { type: "string", default: "3" },
       faults: { type: "string", default: faultKinds.join(",") },
       porcupine: { type: "boolean", default: false },
+      "all-clients": { type: "boolean", default: false },
+      "pause-ms": { type: "string", default: "500" },
     },
   });
   const wanted = values.faults.split(",");
@@ -255,6 +276,7 @@ if (import.meta.main) {
     nodes: Number(values.nodes),
     faults: faultKinds.filter((kind) => wanted.includes(kind)),
     porcupine: values.porcupine,
+    allClients: values["all-clients"] ? { pauseMs: Number(values["pause-ms"]) } : undefined,
     onLine: (line) => console.log(line),
   });
   const { violations, ...counts } = result.verdict;

@@ -20,6 +20,10 @@ export interface ClusterNode {
   readonly url: string;
   /** host:port of its Kafka door, the same after a restart. */
   readonly kafka: string;
+  /** Its folder. */
+  readonly data: string;
+  /** While it is running. */
+  readonly pid: number;
   readonly running: boolean;
   readonly paused: boolean;
   start(): void;
@@ -65,9 +69,7 @@ export async function startCluster(options: {
     const safety = ["--cluster-secret-file", secret, ...(network.canCut ? ["--insecure"] : [])];
     const command = [process.execPath, join(root, "src", "main.ts"), "start"];
     const whole = network.on(n, [...command, ...where, ...safety, ...join_, ...args]);
-    nodes.push(
-      new Node({ n, url: `http://${ip}:${http}`, kafka, command: whole, log: `${data}.log` }),
-    );
+    nodes.push(new Node({ n, url: `http://${ip}:${http}`, kafka, command: whole, data }));
   }
   const untilReady = async (): Promise<void> => {
     await Promise.all(nodes.map((node) => node.untilReady()));
@@ -93,6 +95,7 @@ class Node implements ClusterNode {
   readonly n: number;
   readonly url: string;
   readonly kafka: string;
+  readonly data: string;
   paused = false;
   readonly #command: readonly string[];
   readonly #log: string;
@@ -104,13 +107,18 @@ class Node implements ClusterNode {
     readonly url: string;
     readonly kafka: string;
     readonly command: readonly string[];
-    readonly log: string;
+    readonly data: string;
   }) {
     this.n = of.n;
     this.url = of.url;
     this.kafka = of.kafka;
     this.#command = of.command;
-    this.#log = of.log;
+    this.data = of.data;
+    this.#log = `${of.data}.log`;
+  }
+
+  get pid(): number {
+    return this.#child!.pid!;
   }
 
   get running(): boolean {

@@ -14,6 +14,8 @@ export interface WorkloadOptions {
   readonly partitions: number;
   readonly writers: number;
   readonly readers: number;
+  /** Between two requests of one client. Default: none. */
+  readonly pauseMs?: number | undefined;
   readonly random: () => number;
 }
 
@@ -85,6 +87,7 @@ export class Workload {
       const op = this.history.append({ client, partition, values }, now());
       await this.#append(op);
       if (op.outcome === "unknown" || op.outcome === "refused") await Bun.sleep(20);
+      if (this.#options.pauseMs !== undefined) await Bun.sleep(this.#options.pauseMs);
     }
   }
 
@@ -124,6 +127,7 @@ export class Workload {
       const op = this.history.read({ client, partition, consistency, from }, now());
       await this.#readOnce(op);
       if (op.outcome === null) await Bun.sleep(20);
+      if (this.#options.pauseMs !== undefined) await Bun.sleep(this.#options.pauseMs);
     }
   }
 
