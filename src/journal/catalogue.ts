@@ -78,6 +78,11 @@ export class Catalogue {
     this.#db = db;
   }
 
+  /** Changes with every commit of another connection. */
+  version(): number {
+    return Number(this.#db.scalar("PRAGMA data_version"));
+  }
+
   /** The run that holds the index, or the first one behind it. */
   spanAt(log: number, index: number): PlacedSpan | null {
     return this.#span("log = ? AND last_idx >= ? ORDER BY last_idx LIMIT 1", [log, index]);

@@ -4,6 +4,7 @@ import { openSqlite } from "./sqlite.ts";
 import { serveVerbs, Transferred } from "./worker-port.ts";
 import { Catalogue } from "./catalogue.ts";
 import type { SegmentFolders } from "./compactor-worker.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import { LibsqlFiles } from "./segment-file.ts";
 import { SegmentReading, type BlockPage } from "./segment-reading.ts";
 import type { LogName, PartPlace, SegmentRead, Wanted } from "./segments.ts";
@@ -11,6 +12,7 @@ import type { LogName, PartPlace, SegmentRead, Wanted } from "./segments.ts";
 let files: LibsqlFiles;
 let cataloguePath: string;
 let opened: SegmentReading | null = null;
+let ahead: ReadAhead | null = null;
 
 /** A catalogue that cannot be opened now is tried again with the next question. */
 const reading = (): SegmentReading =>
@@ -21,7 +23,12 @@ const verbs = {
     files = new LibsqlFiles(segments);
     cataloguePath = catalogue;
   },
-  read: (read: SegmentRead) => moved(reading().read(read)),
+  read(read: SegmentRead) {
+    const pages = (ahead ??= new ReadAhead(reading()));
+    const answer = moved(pages.read(read));
+    answer.onSent = () => pages.prepare();
+    return answer;
+  },
   part: ({ name, place }: { name: LogName; place: PartPlace }) => reading().part(name, place),
   find: ({ name, wanted }: { name: LogName; wanted: Wanted }) => reading().find(name, wanted),
   spans: (log: number) => reading().spans(log),

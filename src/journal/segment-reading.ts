@@ -56,6 +56,10 @@ export class SegmentReading {
     return { blocks, damage, nextIndex: damage.firstIndex };
   }
 
+  version(): number {
+    return this.#catalogue.version();
+  }
+
   part({ log, logId }: LogName, { index, part }: PartPlace): StatePart | null {
     const seed = seedOf(logId);
     for (const { file, span } of this.#catalogue.stateFiles(log, index)) {

@@ -39,6 +39,8 @@ type Answer<V extends Verbs, K extends keyof V> =
 export class Transferred<T> {
   readonly value: T;
   readonly buffers: ArrayBuffer[];
+  /** Work for the time in which the answer is on its way. */
+  onSent: (() => void) | null = null;
   constructor(value: T, buffers: ArrayBuffer[]) {
     this.value = value;
     this.buffers = buffers;
@@ -133,6 +135,7 @@ export function serveVerbs(verbs: Verbs): void {
       const answer = verbs[data.verb](data.body as never);
       const moved = answer instanceof Transferred ? answer : new Transferred(answer, []);
       scope.postMessage({ id: data.id, value: moved.value }, moved.buffers);
+      moved.onSent?.();
     } catch (error) {
       scope.postMessage({ id: data.id, thrown: thrownOf(error) }, []);
     }

@@ -11,6 +11,20 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/tail-cache.test.ts",
   },
   {
+    id: "a page that was read ahead outlives its segment",
+    file: "src/journal/read-ahead.ts",
+    find: " && ahead.version === this.#source.version()",
+    replace: "",
+    test: "test/journal/read-ahead.test.ts",
+  },
+  {
+    id: "transactions go on after an accepted loss",
+    file: "src/node/node.ts",
+    find: "    await finishLoss(parts, broker);\n",
+    replace: "",
+    test: "test/node/transactions-after-loss.test.ts",
+  },
+  {
     id: "flushes are not synced",
     file: "src/journal/writer.ts",
     find: 'const sync = flush.sync || settings.durability === "full";',

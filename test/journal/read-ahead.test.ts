@@ -1,0 +1,61 @@
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { cleanedBlock, type Block } from "../../src/journal/block.ts";
+import { LibsqlSegments } from "../../src/journal/libsql-segments.ts";
+import { ReadAhead } from "../../src/journal/read-ahead.ts";
+import type { SegmentRead } from "../../src/journal/segments.ts";
+import { term } from "../../src/quantities.ts";
+
+const name = { log: 0, logId: "a/0" };
+
+const readAt = (index: number): SegmentRead => ({
+  ...name,
+  from: { index },
+  endIndex: 9,
+  maxBytes: 1,
+  dataOnly: false,
+});
+
+function blockAt(index: number, byte = 0): Block {
+  const run = { firstIndex: index, lastIndex: index, firstOffset: index - 1, nextOffset: index };
+  return cleanedBlock({ ...run, maxTimestamp: -1, term: term(1), time: 1 }, [Uint8Array.of(byte)]);
+}
+
+test.each([
+  ["goes on is a page ahead", [1, 2, 3], [1, 2, 3, 4]],
+  ["jumps about costs nothing more", [1, 5, 3], [1, 5, 3]],
+  ["turns back gets that page", [1, 2, 1], [1, 2, 3, 1]],
+  ["comes to the end stops there", [7, 8], [7, 8]],
+])("who %s", (_, asked, wanted) => {
+  const read: number[] = [];
+  const ahead = new ReadAhead({
+    version: () => 1,
+    read({ from }) {
+      const { index } = from as { index: number };
+      read.push(index);
+      return { blocks: [blockAt(index)], damage: null, nextIndex: index + 1 };
+    },
+  });
+  for (const index of asked) {
+    expect(ahead.read(readAt(index)).blocks[0].firstIndex).toBe(index);
+    ahead.prepare();
+  }
+  expect(read).toEqual([...wanted]);
+});
+
+test("a page that was replaced after it was read ahead is read again", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-read-ahead-"));
+  const segments = new LibsqlSegments({ dir });
+  await segments.open([]);
+  await segments.adopt(name, [blockAt(1), blockAt(2), blockAt(3)]);
+  for (const index of [1, 2]) await segments.read(readAt(index));
+  // Answered when the reader is done with the third page.
+  await segments.spans(name.log);
+  await segments.adopt(name, [blockAt(3, 7)]);
+  const { entries } = await segments.read(readAt(3));
+  await segments.close();
+  rmSync(dir, { recursive: true });
+  expect([...entries[0].batch!.bytes]).toEqual([7]);
+}, 60_000);
