@@ -66,4 +66,25 @@ export const drawnMutants: readonly Mutant[] = [
     replace: "newest",
     where: ({ newerPackets }) => newerPackets.length > 0,
   },
+  {
+    id: "replicas rejoin when all nodes have lost power at once",
+    file: "src/consensus/liveness/disk-memory.ts",
+    find: "if (durable > this.#options.reach().found) {",
+    replace: "if (durable === 0 || durable > this.#options.reach().found) {",
+    faults: ["power-cut-all"],
+  },
+  {
+    id: "a span is deleted above the newest state",
+    file: "src/journal/compactor.ts",
+    find: "log.dropped ? Infinity : log.durableStart.index",
+    replace: "log.dropped ? Infinity : log.hardState.commit",
+    faults: ["crash"],
+  },
+  {
+    id: "a leader's snapshot or copy takes the vote away",
+    file: "src/journal/flush.ts",
+    find: "if (hardState !== null) this.#hardStates.set(log, hardState);",
+    replace: "if (hardState !== null) this.#hardStates.set(log, reset === null ? hardState : Object.assign(hardState, { vote: 0 }));",
+    faults: ["crash", "isolate"],
+  },
 ];

@@ -43,6 +43,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/open-journal.ts",
     find: "try {\n      await this.#writer.begin(rows);",
     replace: "try {\n      await this.#writer.begin([]);\n      await this.#writer.note(rows);",
+    faults: ["crash-at-commit", "power-cut-all", "disk-failed"],
     test: "test/journal/journal-model.test.ts",
   },
   {
@@ -50,6 +51,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/log-table.ts",
     find: "if (isMoved(row.kind)) return",
     replace: "if (isMoved(row.kind) && this.gapped) return",
+    faults: ["power-cut-all"],
     test: "test/journal/journal-model.test.ts",
   },
   {
@@ -64,6 +66,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/full-files.ts",
     find: "Math.min(rows.end - 1, hardState.commit)",
     replace: "Math.max(rows.end - 1, hardState.commit * 0)",
+    faults: ["isolate", "crash"],
     test: "test/journal/journal-model.test.ts",
   },
   {
@@ -78,6 +81,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/reading.ts",
     find: "firstIndex >= fromIndex && firstIndex < young.index",
     replace: "firstIndex > young.index",
+    faults: ["bit-flip"],
     test: "test/journal/promises.test.ts",
   },
   {
@@ -85,6 +89,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/reading.ts",
     find: "surplus ?? log.rows.bytes - bytesMax)",
     replace: "surplus ?? log.rows.bytes - bytesMax / 2)",
+    faults: ["stop"],
     test: "test/journal/journal-faults.test.ts",
   },
   {
@@ -134,6 +139,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/writer.ts",
     find: "      this.#stop(asFault(error));\n    }\n    return true;",
     replace: "      this.#fail(asFault(error));\n    }\n    return true;",
+    faults: ["disk-full"],
     test: "test/journal/journal-faults.test.ts",
   },
   {
@@ -141,6 +147,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/flat-source.ts",
     find: "if (problem === null) builder",
     replace: "if (problem === null && this.#damage.length === 0) builder",
+    faults: ["bit-flip"],
     test: "test/journal/journal-faults.test.ts",
   },
   {
@@ -149,6 +156,7 @@ export const journalMutants: readonly Mutant[] = [
     find: "for (const log of logs) this.#deaths.died(log);",
     replace:
       "for (const log of logs) this.#deaths.died(log);\nthis.#files.remove(found.filter((name) => !inCatalogue.has(name)));",
+    faults: ["crash"],
     test: "test/journal/segments.test.ts",
   },
   {
@@ -156,6 +164,17 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/full-files.ts",
     find: "await this.#parts.writer.syncStarts();",
     replace: "",
+    faults: ["power-cut-all"],
     test: "test/journal/journal-faults.test.ts",
+  },
+  {
+    id: "the last frame is not written anew",
+    file: "src/journal/recovery.ts",
+    find: "    const last = this.#last;\n",
+    replace: `    if (this.#last !== null) this.#follow(this.#last);
+    return { table: this.#table, rows: [], files: await this.#locate(files), lastFrame: nextFrame - 1, nextFrame,
+      nextFile: spare.number, spareReady: true, unsynced: this.#relaxed, notes: this.#notes };
+    const last = this.#last;`,
+    test: "test/journal/journal-model.test.ts",
   },
 ];

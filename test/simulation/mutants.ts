@@ -22,8 +22,15 @@ const { values } = parseArgs({
 const victimSeconds = 200;
 const here = new URL("./", import.meta.url).pathname;
 
+/** One that names both faults and a test meets the seeds first. */
 async function judge(mutant: Mutant): Promise<Verdict> {
-  if (mutant.test !== undefined) return await judgeByTest(mutant.id, mutant.test);
+  const { id, test, faults } = mutant;
+  if (test === undefined) return await judgeBySeeds(mutant);
+  const verdict = faults === undefined ? null : await judgeBySeeds(mutant);
+  return verdict === null || verdict.killer === "nobody" ? await judgeByTest(id, test) : verdict;
+}
+
+async function judgeBySeeds(mutant: Mutant): Promise<Verdict> {
   // The core's simulator knows nothing of a host.
   const ofCore = mutant.file.startsWith("raft/");
   const seeds = [ofCore ? values["raft-seeds"] : "0", values["cluster-seeds"]];

@@ -12,6 +12,7 @@ import { SimulatedStore, type StoreVerb } from "../../journal/simulated-store.ts
 import type { Stream } from "../../world/random.ts";
 import type { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import type { ReplicaLog } from "../../../src/journal/replica-log.ts";
+import { Violation } from "./violation.ts";
 
 const delayMsMax: Partial<Record<StoreVerb, number>> = { read: 2, write: 30, merge: 30, space: 1 };
 const otherDelayMsMax = 3;
@@ -59,6 +60,7 @@ export class NodeDisk {
   /** Under durability "os" the power was cut, and no process has seen the disk since. */
   lostUnsynced = false;
   #powerCuts = 0;
+  #wasBroken = false;
   slabs: SlabPool = createSlabPool();
   readonly #time: VirtualTime;
   readonly #random: Stream;
@@ -89,9 +91,11 @@ export class NodeDisk {
     });
   }
 
-  /** The writer has stopped for good: only a restart helps. */
+  /** The writer has stopped for good: only a restart helps. Throws where the disk gave it no reason. */
   get failed(): boolean {
-    return this.#journal?.healthState === "failed";
+    if (this.#journal?.healthState !== "failed") return false;
+    if (this.#wasBroken) return true;
+    throw new Violation("stopped journal", `disk ${this.lineage} never failed, at most it was full`);
   }
 
   /** Ranges that the running process has mended. */
@@ -151,6 +155,7 @@ export class NodeDisk {
   failNext(verb: "append" | "create", code: "storage_full" | "storage_failed"): void {
     this.#store.disk.forgetFailures();
     this.#store.disk.failNext(verb, code);
+    this.#wasBroken ||= code === "storage_failed";
   }
 
   hang(ms: number): void {
