@@ -145,8 +145,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "damage spreads to the entries behind it",
     file: "src/journal/flat-source.ts",
-    find: "if (problem === null) builder",
-    replace: "if (problem === null && this.#damage.length === 0) builder",
+    find: "const problem = readBatch(row, builder.room(batchBytes));",
+    replace: "const problem = this.#damage[0]?.detail ?? readBatch(row, builder.room(batchBytes));",
     faults: ["bit-flip"],
     test: "test/journal/journal-faults.test.ts",
   },

@@ -356,8 +356,7 @@ export class SimulatedNode {
   }
 
   #open(life: Life, logId: string, incarnation: number | undefined): void {
-    const state = [...life.journal!.replicas()].find((one) => one.logId === logId)!;
-    if (state.incarnation !== incarnation) return this.#remove(life, logId);
+    if (life.host!.incarnationOf(logId) !== incarnation) return this.#remove(life, logId);
     this.#busy.add(logId);
     void this.#opened(life, logId);
   }
