@@ -27,7 +27,7 @@ export interface StartingNode {
 }
 
 const endIn = (journal: Journal) =>
-  [...journal.replicas()].find(({ logId }) => logId === controllerLogId);
+  [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
 
 /** Tells others what is committed here. */
 export function serveMetadataEnd(calls: Calls, journal: Journal): void {

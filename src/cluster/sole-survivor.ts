@@ -32,7 +32,7 @@ export async function makeSoleVoter(
 ): Promise<void> {
   const { logId, replica: identity, records } = of;
   const { incarnation } = identity;
-  const known = [...journal.replicas()].find((state) => state.logId === logId);
+  const known = [...journal.replicas()].findLast((state) => state.logId === logId);
   const replica = known?.replica ?? journal.createReplica({ logId, incarnation });
   const { hardState: before, lastIndex, lastTerm, lastTime, nextOffset } = journal.state(replica);
   // Of committed entries that are lost here nobody else has more: the log goes on where it ends, in a term of its own.

@@ -84,7 +84,8 @@ export const drawnMutants: readonly Mutant[] = [
     id: "a leader's snapshot or copy takes the vote away",
     file: "src/journal/flush.ts",
     find: "if (hardState !== null) this.#hardStates.set(log, hardState);",
-    replace: "if (hardState !== null) this.#hardStates.set(log, reset === null ? hardState : Object.assign(hardState, { vote: 0 }));",
+    replace:
+      "if (hardState !== null) this.#hardStates.set(log, reset === null ? hardState : Object.assign(hardState, { vote: 0 }));",
     faults: ["crash", "isolate"],
   },
 ];

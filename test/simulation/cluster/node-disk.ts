@@ -95,7 +95,10 @@ export class NodeDisk {
   get failed(): boolean {
     if (this.#journal?.healthState !== "failed") return false;
     if (this.#wasBroken) return true;
-    throw new Violation("stopped journal", `disk ${this.lineage} never failed, at most it was full`);
+    throw new Violation(
+      "stopped journal",
+      `disk ${this.lineage} never failed, at most it was full`,
+    );
   }
 
   /** Ranges that the running process has mended. */
