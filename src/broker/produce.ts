@@ -38,12 +38,17 @@ export interface ProducingParts {
   readonly transactions: TransactionVerbs;
 }
 
+/** A compressed batch takes up to a millisecond. */
+const lateChecksPerTurn = 16;
+
 export class Producing {
   readonly #parts: ProducingParts;
   readonly #world: World;
   readonly #topics: Topics;
   readonly #timeouts: Timeouts;
   #underWay = 0;
+  /** Of batches that had to wait, in this turn of the event loop. */
+  #lateChecks = 0;
   #idle: (() => void)[] = [];
   readonly counters: ProduceCounters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
 
@@ -66,7 +71,7 @@ export class Producing {
     this.counters.requests += 1;
     return new Promise((answer) => {
       const pending = new PendingProduce(request, (ended) => {
-        this.#timeouts.end(request.timeoutMs, ended);
+        this.#timeouts.end(timeout);
         this.#underWay -= 1;
         answer(this.#produced(ended));
         if (this.#underWay === 0) for (const wake of this.#idle.splice(0)) wake();
@@ -77,7 +82,7 @@ export class Producing {
       if (pending.left === 0) return answer(this.#produced(pending));
       pending.isWaitedFor = true;
       this.#underWay += 1;
-      this.#timeouts.begin(request.timeoutMs, pending);
+      const timeout = this.#timeouts.begin(request.timeoutMs, pending);
     });
   }
 
@@ -106,7 +111,7 @@ export class Producing {
     const checked =
       ahead === undefined
         ? this.#check(request, append)
-        : ahead.then(() => this.#check(request, append));
+        : ahead.then(() => this.#pause()).then(() => this.#check(request, append));
     if (!(checked instanceof Promise)) return this.#submit(pending, at, checked);
     // Its request may be over before.
     append.batch.retain();
@@ -117,6 +122,13 @@ export class Producing {
     };
     const line = checked.then(end, (thrown: unknown) => end(refusalOf(thrown)));
     this.#lines.set(sender, line);
+  }
+
+  /** Batches that waited are checked in one chain of promises: now and then it lets other clients be served. */
+  #pause(): Promise<void> | null {
+    if (this.#lateChecks === 0) this.#world.defer(() => (this.#lateChecks = 0));
+    if (++this.#lateChecks <= lateChecksPerTurn) return null;
+    return new Promise((resolve) => this.#world.defer(resolve));
   }
 
   /** Hands the batch to its log: up to there without an await while this node leads, so what was checked still holds. */

@@ -76,7 +76,8 @@ export class Reassignments {
       const topic = topics.byName(of.topic);
       const change = topic === null ? unknownTopic(of.topic) : this.#judge(topic, of, moves);
       if (topic === null || "ok" in change) outcomes.set(of, "ok" in change ? change : done);
-      else changes.set(topic, [...(changes.get(topic) ?? []), { of, change }]);
+      else if (changes.has(topic)) changes.get(topic)!.push({ of, change });
+      else changes.set(topic, [{ of, change }]);
     }
     for (const [topic, some] of changes) {
       const { topicId } = topic.state;

@@ -35,7 +35,12 @@ for (const [name, request] of Object.entries(requests)) {
     .filter(([key, calls]) => calls - (without.get(key) ?? 0) >= 0.9 * times)
     .map(([key]) => key.split("\t"));
   const files = Map.groupBy(functions, ([file]) => file);
-  console.log(`${name}: ${functions.length} functions in ${files.size} files`);
+  const ofServer = functions.filter(([file]) =>
+    /^(edge\/http\/|edge\/serve[.-]|src\/sockets\/)/.test(file),
+  );
+  console.log(
+    `${name}: ${functions.length} functions in ${files.size} files, ${ofServer.length} in the HTTP server`,
+  );
   for (const file of values.list === true ? [...files.keys()].sort() : []) {
     const names = files.get(file)!.map(([, called]) => called || "=>");
     console.log(`  ${file} ${names.length}: ${names.join(", ")}`);

@@ -28,12 +28,10 @@ describe("timeouts", () => {
 
   test("what has ended does not expire, whichever it was", async () => {
     const { world, timeouts, expired, one } = started();
-    const [a, b, c] = [one("a"), one("b"), one("c")];
-    for (const each of [a, b, c]) timeouts.begin(100, each);
-    timeouts.end(100, a);
-    timeouts.end(100, c);
+    const [a, b, c, d, e] = ["a", "b", "c", "d", "e"].map((name) => timeouts.begin(100, one(name)));
+    for (const ended of [c, a, e, d, a]) timeouts.end(ended);
     world.advance(500);
     expect(expired).toEqual([`b ${world.monotonic() - 400}`]);
-    timeouts.end(100, b);
+    timeouts.end(b);
   });
 });

@@ -68,6 +68,20 @@ test("a sender's batches keep their order, whichever takes longer to check", asy
   expect(offsets).toEqual([0, 300, 301, 302, 702]);
 });
 
+test("batches that waited for a long check are not all checked in one turn", async () => {
+  const more = { sender: {}, acks: "none" } as const;
+  await produce(batchOf([record()]));
+  let answered = 0;
+  const first = produce(manyRecords(400_000), more);
+  const behind = Array.from({ length: 100 }, () =>
+    produce(batchOf([record()]), more).then(() => (answered += 1)),
+  );
+  await first;
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(answered).toBeLessThan(50);
+  await Promise.all(behind);
+});
+
 test("a batch that unpacks to much gets the topic's codec as well", async () => {
   const configs = { "compression.type": "uncompressed" };
   await node.ask("POST /v1/topics", { name: "plain", partitions: 1, configs });
