@@ -33,15 +33,11 @@ export class Budget {
   }
 
   /** As items.map(convert), one step each and one for the list. */
-  async map<T, R>(items: readonly T[], convert: (item: T, at: number) => R): Promise<R[]> {
-    const results: R[] = [];
-    await this.spend(1);
-    for (let at = 0; at < items.length; at += 1) {
-      const pause = this.spend(1);
-      if (pause !== undefined) await pause;
-      results.push(convert(items[at], at));
-    }
-    return results;
+  map<T, R>(items: readonly T[], convert: (item: T, at: number) => R): R[] | Promise<R[]> {
+    if (this.#waiting.length > 0 || items.length >= this.#left)
+      return this.#mapInTurns(items, convert);
+    this.#left -= items.length + 1;
+    return items.map(convert);
   }
 
   /** As Promise.all(items.map(answer)), a call each and `moreSteps` beside it. */
@@ -67,6 +63,17 @@ export class Budget {
   run<R>(work: Generator<void, R>): R | Promise<R> {
     const first = work.next();
     return first.done === true ? first.value : this.#runRest(work);
+  }
+
+  async #mapInTurns<T, R>(items: readonly T[], convert: (item: T, at: number) => R): Promise<R[]> {
+    const results: R[] = [];
+    await this.spend(1);
+    for (let at = 0; at < items.length; at += 1) {
+      const pause = this.spend(1);
+      if (pause !== undefined) await pause;
+      results.push(convert(items[at], at));
+    }
+    return results;
   }
 
   async #runRest<R>(work: Generator<void, R>): Promise<R> {

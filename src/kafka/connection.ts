@@ -269,6 +269,8 @@ export class Connection implements ListedConnection {
     this.#parts.pressure.remove(bytes);
     if (this.#isClosed) return answer === "end" ? undefined : answer.release();
     slot.answer = answer;
+    // Writes that shared a flush arrive here one behind the other: their answers share a packet.
+    if (this.#slots.length > 1) await Promise.resolve();
     this.#flush();
   }
 

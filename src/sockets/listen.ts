@@ -137,10 +137,10 @@ class NodeWire implements Wire {
   write(data: string | Uint8Array): number {
     const socket = this.#socket;
     if (socket.destroyed) return -1;
-    const bytes = Buffer.from(data as string);
+    const bytes = typeof data === "string" ? Buffer.from(data) : data;
     let at = 0;
     while (at < bytes.length && !socket.writableNeedDrain) {
-      socket.write(bytes.subarray(at, at + pieceBytes));
+      socket.write(Buffer.from(bytes.subarray(at, at + pieceBytes)));
       at += pieceBytes;
     }
     this.isAwaited = at < bytes.length;

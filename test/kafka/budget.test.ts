@@ -8,6 +8,7 @@ import { WaitRoom } from "../../src/broker/wait-room.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { apis } from "../../src/kafka/api-table.ts";
 import { startNode } from "../../src/node/node.ts";
+import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { WireReader } from "../../src/schema/wire-reader.ts";
 import { WireWriter } from "../../src/schema/wire-writer.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -180,6 +181,33 @@ test("a wide fetch is woken by its last partition, and only its first batch exce
   expect(performance.now() - writtenAt).toBeLessThan(20_000);
   await excess(write("many", ["first"]));
   expect(await fetch(0)).toEqual([0]);
+});
+
+test("a transaction's first write may be wider than one turn", async () => {
+  await broker.topics.create({ name: "ledger", partitions: 300 });
+  const transactionalId = "wide-writer";
+  const made = await broker.transactions.init(
+    { transactionalId, timeoutMs: 600_000, current: null },
+    "anywhere",
+  );
+  if (!made.ok) throw new Error(made.detail);
+  const producer = { id: made.producerId, epoch: made.producerEpoch, baseSequence: 0 };
+  const records = [{ key: null, value: null, headers: [], timestamp: Date.now() }];
+  const batch = new Uint8Array(batchBytes(records));
+  buildBatch(batch, records, { producer, transactional: true });
+  const partitionData = numbers(300).map((_, index) => ({ index, records: [batch] }));
+  const body = {
+    transactionalId,
+    acks: -1,
+    timeoutMs: 60_000,
+    topicData: [{ name: "ledger", partitionData }],
+  };
+  await using client = await connect();
+  expect(await client.ask({ name: "Produce", version: 12, body })).toMatchObject({
+    responses: [
+      { partitionResponses: partitionData.map(({ index }) => ({ index, errorCode: 0 })) },
+    ],
+  });
 });
 
 test("Metadata makes a hundred topics, and the rest when it is asked again", async () => {

@@ -1,6 +1,7 @@
 // For each list of each request in the table of APIs: the request in which that list is long, and those around it have one
 // element. Names are those of a topic that is there, or all different.
 
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { apis } from "../../src/kafka/api-table.ts";
 import { limits } from "../../src/limits.ts";
 import type { Field, Fields } from "../../src/schema/field.ts";
@@ -54,7 +55,7 @@ interface Place {
   readonly at: number | null;
 }
 
-const batch = batchOf({ values: ["x"], timestamp: Date.now() }).bytes.slice();
+const batch = batchOf({ values: ["x"], timestamp: Date.now() }, createSlabPool()).bytes;
 
 /** Without which a request would be refused before its lists are looked at. */
 const given: Readonly<Record<string, unknown>> = {
