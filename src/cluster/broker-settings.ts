@@ -120,6 +120,14 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "How often retention by time and size is applied",
   },
   {
+    name: "max.connections",
+    type: "int",
+    default: "-1",
+    min: -1,
+    max: 2_147_483_647,
+    why: "Of the Kafka port, up to 20,000 and three quarters of ulimit -n; below 1 it takes a quarter",
+  },
+  {
     name: "num.partitions",
     type: "int",
     default: "1",

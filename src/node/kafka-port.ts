@@ -43,6 +43,7 @@ export async function openKafkaPort(
     settings,
     logDir,
   });
+  const wanted = Number(settings["max.connections"] ?? -1);
   const { host } = listen;
   for (let { port } = listen; ; port += 1) {
     try {
@@ -51,7 +52,7 @@ export async function openKafkaPort(
         port,
         services,
         slabs,
-        connectionsMax: connectionsMax(0.25),
+        connectionsMax: wanted > 0 ? Math.min(wanted, connectionsMax(0.75)) : connectionsMax(0.25),
         httpUrl: () => httpUrl,
         say: (level, message, facts) => log.write(level, message, { ...facts }),
       });

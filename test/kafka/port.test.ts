@@ -21,6 +21,16 @@ async function start(kafka: KafkaOptions, messages: string[] = []): Promise<Runn
   return node;
 }
 
+test("beyond max.connections the quietest connection makes room", async () => {
+  await using broker = await startBroker({ settings: { "max.connections": "1" } });
+  const asked = { name: "ApiVersions", version: 0, body: {} };
+  await using quiet = await WireClient.connect(broker.kafka);
+  await quiet.ask(asked);
+  await using next = await WireClient.connect(broker.kafka);
+  expect(await next.ask(asked)).toMatchObject({ errorCode: 0 });
+  expect(await quiet.frame()).toBeNull();
+});
+
 test("a port that nobody asked for may be the next free one, and that is said", async () => {
   const messages: string[] = [];
   const node = await start({ listen: taken, advertise: null, isMovable: true }, messages);
