@@ -15,7 +15,14 @@ import { connectionsMax } from "../../src/sockets/connections-max.ts";
 import { kafkaClasses } from "../clients/apache-kafka.ts";
 import { pythonWith } from "../clients/python.ts";
 import { echo, idle, type Latency } from "./kafka-load.ts";
-import { kafkaServer, makeTopic, rivuletServer, used, type Server } from "./kafka-servers.ts";
+import {
+  dropPageCache,
+  kafkaServer,
+  makeTopic,
+  rivuletServer,
+  used,
+  type Server,
+} from "./kafka-servers.ts";
 import { rawDiskRows } from "./raw-disk.ts";
 import { openReport, quantile, type BenchRow } from "./report.ts";
 
@@ -108,9 +115,7 @@ async function writeByKcat({ address }: Server, topic: string, of: Writing): Pro
 /** Nothing that was written so far is in the server's memory or the system's. */
 async function evict(server: Server): Promise<void> {
   await writeByKcat(server, (await newTopic(server, 1)).topic, large);
-  const drop = ["dd", "of={}", "oflag=nocache", "conv=notrunc,nocreat,fdatasync", "count=0"];
-  const files = ["find", server.folder, "-type", "f", "-size", "+1M"];
-  await Bun.spawn([...files, "-exec", ...drop, ";"], { stderr: "ignore" }).exited;
+  await dropPageCache(server);
 }
 
 const writing = (what: string, of: Writing, by = write): Measure => ({
@@ -192,8 +197,8 @@ const idling = (what: string, consumers: number): Measure => ({
   },
 });
 
-/** The Kafka port takes a quarter of the descriptors (`ulimit -n`). */
-const idleMax = Math.min(10_000, connectionsMax(0.25) - 100);
+/** The Kafka port takes at most three quarters of the descriptors (`ulimit -n`). */
+const idleMax = Math.min(10_000, connectionsMax(0.75) - 100);
 
 const measures: readonly Measure[] = [
   writing("write 100 B, acks=all, 1 partition", small),

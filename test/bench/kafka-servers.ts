@@ -44,7 +44,7 @@ export async function rivuletServer(
   const cluster = new ClusterProcesses();
   const address = `127.0.0.1:${await sparePort()}`;
   const startedAt = performance.now();
-  const own = ["--kafka", address, ...args];
+  const own = ["--kafka", address, "--config", "max.connections=10100", ...args];
   const nodes = [
     count === 1
       ? await startNodeProcess({ data: cluster.folder("data"), args: own })
@@ -68,6 +68,13 @@ export async function rivuletServer(
 /** Of all its nodes together; NaN where the system does not tell. */
 export function used({ pids }: Server, what: keyof ProcessUsage): number {
   return pids.reduce((sum, pid) => sum + (usageOf(pid)?.[what] ?? Number.NaN), 0);
+}
+
+/** Its large files leave the system's memory. */
+export async function dropPageCache({ folder }: Server): Promise<void> {
+  const drop = ["dd", "of={}", "oflag=nocache", "conv=notrunc,nocreat,fdatasync", "count=0"];
+  const files = ["find", folder, "-type", "f", "-size", "+1M"];
+  await Bun.spawn([...files, "-exec", ...drop, ";"], { stderr: "ignore" }).exited;
 }
 
 /** With a replica on each node. Returns the address of the node that serves partition 0. */

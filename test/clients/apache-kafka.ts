@@ -158,7 +158,8 @@ async function startNode(
   };
 }
 
-async function answers(port: number): Promise<boolean> {
+/** Somebody listens there. */
+export async function answers(port: number): Promise<boolean> {
   try {
     const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } });
     socket.end();
