@@ -44,7 +44,7 @@ import type {
 export class RawNode<P> {
   /** For invariants, tests and the simulator; a host has no business here. */
   readonly core: Core<P>;
-  readonly #told: LastReady;
+  readonly #lastReady: LastReady;
   /** Synchronous mode: what advance() steps. */
   #stepsOnAdvance: Message<P>[] = [];
 
@@ -57,7 +57,7 @@ export class RawNode<P> {
     loadConfiguration(core, confState);
     core.recover(hardState);
     becomeFollower(core, core.term, 0);
-    this.#told = { soft: softStateOf(core), hard: core.hardState() };
+    this.#lastReady = { soft: softStateOf(core), hard: core.hardState() };
   }
 
   /** Time passes by one tick: elections, heartbeats and checks of the quorum come from here alone. */
@@ -118,16 +118,16 @@ export class RawNode<P> {
   }
 
   hasReady(): boolean {
-    return hasReady(this.core, this.#told);
+    return hasReady(this.core, this.#lastReady);
   }
 
   /** Takes the outstanding work; each piece is handed out once. Synchronous mode: advance() before the next one. */
   ready(): Ready<P> {
-    const ready = collectReady(this.core, this.#told);
+    const ready = collectReady(this.core, this.#lastReady);
     const async = this.core.settings.asyncStorageWrites;
     if (async) this.#addStorageMessages(ready);
     else this.#planAdvance(ready);
-    acceptReady(this.core, ready, this.#told);
+    acceptReady(this.core, ready, this.#lastReady);
     return ready;
   }
 

@@ -82,7 +82,7 @@ export const limits = {
   partitionsPerNodeMax: 20_000,
   /** Partitions that one tail may follow. */
   tailPartitionsMax: 200,
-  /** Bytes buffered for one slow tailer. */
+  /** Bytes buffered for one slow tail. */
   tailBufferBytesMax: 256 * KiB,
   urlBytesMax: 16 * KiB,
   headerBytesMax: 64 * KiB,

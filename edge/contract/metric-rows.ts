@@ -19,7 +19,7 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   ),
   rivulet_http_records_written_total: counter("Records acknowledged over HTTP"),
   rivulet_http_records_read_total: counter("Records in answers of reads"),
-  rivulet_http_records_tailed_total: counter("Records sent as events, counted for each tailer"),
+  rivulet_http_records_tailed_total: counter("Records sent as events, counted for each tail"),
   rivulet_http_records_encoded_total: counter(
     "Records encoded for tails; less than sent when tailers share",
   ),
@@ -94,13 +94,13 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
     "Raft messages that a replica could not take in then",
   ),
   rivulet_consensus_packets_refused_total: counter("Packets of peers that cannot be read"),
-  rivulet_consensus_strangers_total: counter("Raft messages for replicas that are not here"),
+  rivulet_consensus_unknown_replica_messages_total: counter(
+    "Raft messages for replicas that are not here",
+  ),
   rivulet_consensus_received_bytes: gauge("Bytes of leaders' batches that are being written"),
   rivulet_consensus_catch_up_reads: gauge("Reads under way for followers that are behind"),
   rivulet_consensus_catch_up_waiting: gauge("Followers that wait for such a read"),
-  rivulet_consensus_state_sent_total: counter(
-    "States of folds sent to followers whose entries are gone",
-  ),
+  rivulet_consensus_state_sent_total: counter("Snapshots sent to followers whose entries are gone"),
   rivulet_consensus_state_installed_total: counter("States taken over from leaders"),
   rivulet_consensus_heartbeats_sent_total: counter("Heartbeats sent to other nodes"),
   rivulet_consensus_heartbeats_heard_total: counter("Heartbeats of other nodes"),

@@ -317,7 +317,7 @@ function count(bits: number): number {
 function valueCount(seen: number): string {
   const found = fieldNames.filter((_, at) => (seen & valueFields & (1 << at)) !== 0);
   const what = found.length === 0 ? "none" : found.join(" and ");
-  return `exactly one of value, valueJson, valueBase64 is wanted, got ${what}`;
+  return `exactly one of value, valueJson, valueBase64 must be given, got ${what}`;
 }
 
 /** Reads a field's value into the record; a sentence's end when it is not what is wanted. */

@@ -1,7 +1,7 @@
 // Where the cluster's metadata wants the replicas of a log, as this node's state of it says.
 //
 // Promise: a few map look-ups; a log that is not there has no nodes. Left to others: changing it, and how replicas are
-// born and die (cluster/), what the log's own configuration says by now (consensus).
+// created and removed (cluster/), what the log's own configuration says by now (consensus).
 
 import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
@@ -52,7 +52,7 @@ export class Assignments {
     return place === null || topic === null ? logId : `${topic.name}-${place.partition}`;
   }
 
-  /** How the replica on this node is born; null: none belongs here. */
+  /** How the replica on this node is created; null: none belongs here. */
   initialMembersHere(logId: string): InitialMembers | null {
     const initial = initialMembersOf(this.#cluster(), logId, this.nodeId);
     return initial && this.#quarantine?.isOutgrown(logId) === true

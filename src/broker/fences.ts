@@ -35,7 +35,7 @@ export class Fences {
     { token, expected }: FenceChange,
   ): Promise<{ readonly ok: true } | Refusal> {
     if (token === "")
-      return refuse("invalid_request", "Cannot set fence: a token is wanted, got none");
+      return refuse("invalid_request", "Cannot set fence: the token must be text, got none");
     const log = this.#log(topic, partition);
     const change = { token, expected: expected ?? null, isExpected: expected !== undefined };
     return "ok" in log ? log : await log.atLeader(verbs.setFence, change);

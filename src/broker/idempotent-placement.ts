@@ -86,8 +86,8 @@ export class IdempotentPlacement {
     const { world, topics, controller } = this.#parts;
     const topic = topics.byName(request.topic);
     if (topic === null) return unknownTopic(request.topic);
-    const bornAfter = world.now() - limits.idempotencyKeyAgeMsMax;
-    const counts = topic.state.earlierCounts.filter(({ until }) => until > bornAfter);
+    const since = world.now() - limits.idempotencyKeyAgeMsMax;
+    const counts = topic.state.earlierCounts.filter(({ until }) => until > since);
     if (counts.length === 0) return topic.partitions;
     const grownAt = this.#grownAt.get(topic.state.topicId) ?? this.#startedAt;
     const waitMs = Math.ceil(grownAt + graceMs - world.monotonic());

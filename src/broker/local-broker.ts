@@ -58,7 +58,7 @@ export interface BrokerParts {
   readonly offsets: Offsets;
   readonly sessions: Sessions;
   readonly fences: Fences;
-  readonly keyCounts: IdempotentPlacement;
+  readonly idempotentPlacement: IdempotentPlacement;
   readonly retention: Retention;
   readonly compaction: Compaction;
   readonly cluster: ClusterView;
@@ -170,7 +170,7 @@ export class LocalBroker implements Broker {
       ...logs.metrics(),
       ...server.metrics(),
       ...this.#parts.peerMetrics(),
-      ...Object.assign({}, ...rebalancers.map((mover) => mover.metrics?.())),
+      ...Object.assign({}, ...rebalancers.map((rebalancer) => rebalancer.metrics?.())),
     };
   }
 
@@ -192,7 +192,7 @@ export class LocalBroker implements Broker {
     shutdown.close();
     room.close();
     this.#parts.stats.close();
-    for (const mover of rebalancers) mover.close();
+    for (const rebalancer of rebalancers) rebalancer.close();
     this.#parts.compaction.stop();
     await retention.stop();
     await logs.close();

@@ -94,7 +94,7 @@ export class Offsets {
     if (!Number.isSafeInteger(before) || before < -1)
       return refuse(
         "offset_out_of_range",
-        `Cannot delete records: an offset or -1 is wanted, got ${before}`,
+        `Cannot delete records: the position must be an offset or -1, got ${before}`,
       );
     const log = topic.log(partition);
     if (log === null) return unknownPartition(name, partition);

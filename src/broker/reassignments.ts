@@ -139,9 +139,9 @@ function moving(
   report: PartitionReport | undefined,
 ): MovingPartition {
   const wanted = topic.state.assignments[partition].map(({ nodeId }) => nodeId);
-  const leaving = topic.state.moves.get(partition)?.leaving.map(({ nodeId }) => nodeId) ?? [];
+  const removing = topic.state.moves.get(partition)?.removing.map(({ nodeId }) => nodeId) ?? [];
   const voters = report?.members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
-  const taking = voters ?? [...wanted, ...leaving];
+  const taking = voters ?? [...wanted, ...removing];
   return {
     topic: topic.name,
     partition,

@@ -77,7 +77,7 @@ export interface StatsParts {
 const askMs = 2_000;
 
 /** One node's counts of some series. */
-interface Told {
+interface NodeCounts {
   /** Steps that it has counted. */
   readonly reach: number;
   /** By name; those to which nothing was written are left out. */
@@ -86,7 +86,7 @@ interface Told {
 
 const writtenCall: CallShape<
   { readonly names: readonly string[]; readonly step: Step },
-  Told & { readonly ok: true }
+  NodeCounts & { readonly ok: true }
 > = {
   name: "written",
   question: shape({
@@ -207,7 +207,7 @@ export class Stats implements StatsVerbs {
     return partition.isConfirmedLeader ? logId.slice(0, logId.lastIndexOf("/")) : null;
   }
 
-  #told(names: readonly string[], step: Step): Told {
+  #told(names: readonly string[], step: Step): NodeCounts {
     const series = new Map<string, Written>();
     for (const name of names) {
       const written = this.#history.written(name, step);
@@ -225,9 +225,12 @@ export class Stats implements StatsVerbs {
   }
 
   /** By series: what other nodes tell of it. */
-  async #askOthers(names: readonly string[], step: Step): Promise<Map<string, readonly Told[]>> {
+  async #askOthers(
+    names: readonly string[],
+    step: Step,
+  ): Promise<Map<string, readonly NodeCounts[]>> {
     const { peers } = this.#parts.logs;
-    const found = new Map<string, readonly Told[]>();
+    const found = new Map<string, readonly NodeCounts[]>();
     const ask = async ([to, of]: readonly [number, readonly string[]]): Promise<void> => {
       const told = await peers.ask(writtenCall, { names: of, step }, { to, timeoutMs: askMs });
       if (told.ok) for (const name of of) found.set(name, [...(found.get(name) ?? []), told]);

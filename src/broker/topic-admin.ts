@@ -110,7 +110,7 @@ export class TopicAdmin {
     const refusal = partitionsFault(name, total) ?? this.#checkStorage();
     if (refusal !== null) return refusal;
     if (total <= first) {
-      const detail = `Cannot add partitions to ${name}: more than its ${first} are wanted, got ${total}`;
+      const detail = `Cannot add partitions to ${name}: the count must be more than its ${first}, got ${total}`;
       return refuse("invalid_partitions", detail);
     }
     const misplaced = this.#checkPlaces(name, total - first, replicas);
@@ -283,7 +283,7 @@ export class TopicAdmin {
     const factor = asked(wish.replicationFactor) ?? this.#parts.settings.replicationFactor;
     if (factor === null) return null;
     if (Number.isInteger(factor) && factor >= 1 && factor <= nodes) return null;
-    const detail = `Cannot create topic ${wish.name}: a replication factor from 1 to ${nodes} is wanted (the cluster has ${nodes} node${nodes === 1 ? "" : "s"}), got ${factor}`;
+    const detail = `Cannot create topic ${wish.name}: the replication factor must be 1 to ${nodes} (the cluster has ${nodes} node${nodes === 1 ? "" : "s"}), got ${factor}`;
     return refuse("invalid_replication_factor", detail, { members: { nodes } });
   }
 
@@ -295,7 +295,7 @@ export class TopicAdmin {
     const isEven = replicas.every((nodes) => nodes.length === replicas[0].length);
     const fault = isWhole
       ? replicas.map((nodes) => nodesFault(state, nodes)).find((one) => one !== null)
-      : `nodes of ${partitions} partitions are wanted, got ${replicas.length}`;
+      : `the assignment must name nodes of ${partitions} partitions, got ${replicas.length}`;
     if (fault === undefined && isEven) return null;
     const why = fault ?? "each partition needs as many replicas";
     return refuse("invalid_replica_assignment", `Cannot place replicas of topic ${name}: ${why}`);
@@ -354,7 +354,7 @@ function asked(n: number | undefined): number | null {
 function partitionsFault(name: string, partitions: number): Refusal | null {
   const max = limits.partitionsPerTopicMax;
   if (Number.isInteger(partitions) && partitions >= 1 && partitions <= max) return null;
-  const detail = `Cannot give topic ${name} partitions: 1 to ${max} are wanted, got ${partitions}`;
+  const detail = `Cannot give topic ${name} partitions: the count must be 1 to ${max}, got ${partitions}`;
   return refuse("invalid_partitions", detail, { members: { partitionsPerTopicMax: max } });
 }
 

@@ -36,14 +36,16 @@ export function topicVerbs({ topics, admin, shutdown }: BrokerParts): TopicVerbs
 }
 
 export function recordVerbs(parts: BrokerParts): RecordVerbs {
-  const { world, shutdown, producing, keyCounts, fetching, offsets, sessions, fences } = parts;
+  const { world, shutdown, producing, idempotentPlacement, fetching, offsets, sessions, fences } =
+    parts;
   return {
     produce: (request) => producing.produce(request),
     initProducerId: () =>
       Promise.resolve(
         shutdown.isOver ? stopping() : { ok: true, producerId: newProducerId(world), epoch: 0 },
       ),
-    countForKey: (request) => (shutdown.isOver ? stopping() : keyCounts.countFor(request)),
+    countForKey: (request) =>
+      shutdown.isOver ? stopping() : idempotentPlacement.countFor(request),
     fetch: (request) => fetching.fetch(request),
     listOffsets: (wanted, options) => offsets.list(wanted, options),
     reach: (topic, seen, asked) =>

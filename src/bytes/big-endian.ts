@@ -43,7 +43,7 @@ export function putInt32(bytes: Uint8Array, at: number, value: number): void {
 export function putInt64(bytes: Uint8Array, at: number, value: number): void {
   assert(
     Number.isSafeInteger(value),
-    () => `Cannot write a 64-bit field: a safe integer is wanted, got ${value}`,
+    () => `Cannot write a 64-bit field: it must be a safe integer, got ${value}`,
   );
   putInt32(bytes, at, Math.floor(value / two32));
   putInt32(bytes, at + 4, value);

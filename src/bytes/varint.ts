@@ -127,7 +127,7 @@ export function writeVarlong(bytes: Uint8Array, at: number, value: number): numb
   if (isInt32(value)) return writeVarint(bytes, at, value);
   assert(
     Number.isSafeInteger(value),
-    () => `Cannot write a varlong: a safe integer is wanted, got ${value}`,
+    () => `Cannot write a varlong: it must be a safe integer, got ${value}`,
   );
   // The first byte carries the sign and the low six bits; the rest needs no zigzag any more and stays exact.
   const half = value < 0 ? -(value + 1) : value;

@@ -5,7 +5,7 @@
 //
 // Nodes, topics, deleted topics and moves are rows of the columns below; assignments are flat, as in commands.ts.
 //
-// Promise: written in the cluster's level; equal states have equal bytes, so that two folds are compared by their
+// Promise: written in the cluster's level; equal states have equal bytes, so that two states are compared by their
 // snapshots; a level that this program cannot do halts, and names the version that can. Left to others: what a level is
 // (levels.ts).
 
@@ -57,8 +57,8 @@ interface PackedTopic {
 }
 interface PackedMove {
   readonly partition: number;
-  readonly born: readonly number[];
-  readonly leaving: readonly number[];
+  readonly initial: readonly number[];
+  readonly removing: readonly number[];
   readonly revision: number;
   readonly settled: boolean;
   readonly grown: boolean;
@@ -101,7 +101,7 @@ const columns: {
     factor: 2,
     moves: 2,
   },
-  move: { partition: 2, born: 2, leaving: 2, revision: 2, settled: 2, grown: 2 },
+  move: { partition: 2, initial: 2, removing: 2, revision: 2, settled: 2, grown: 2 },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
 };
 
@@ -214,8 +214,8 @@ export function topicRow(topic: TopicState, at = everything): Packed {
 }
 
 function moveRow([partition, move]: readonly [number, Reassignment], at: At): Packed {
-  const [born, leaving] = [flatAssignment(move.born), flatAssignment(move.leaving)];
-  return pack("move", { ...move, partition, born, leaving }, at);
+  const [initial, removing] = [flatAssignment(move.initial), flatAssignment(move.removing)];
+  return pack("move", { ...move, partition, initial, removing }, at);
 }
 
 function unpackTopic(packed: Packed): TopicState {
@@ -236,8 +236,8 @@ function unpackTopic(packed: Packed): TopicState {
 }
 
 function unpackMove(packed: Packed): [number, Reassignment] {
-  const { partition, born, leaving, ...move } = unpack("move", packed);
-  return [partition, { ...move, born: assignmentOf(born), leaving: assignmentOf(leaving) }];
+  const { partition, initial, removing, ...move } = unpack("move", packed);
+  return [partition, { ...move, initial: assignmentOf(initial), removing: assignmentOf(removing) }];
 }
 
 function unpackCounts(flat: readonly number[]): TopicState["earlierCounts"] {

@@ -1,6 +1,6 @@
 // The controller's state: cluster id, nodes (node-registry.ts), topics, deleted topics, producer ids, incarnations.
 //
-// Promise: apply() is a pure function of (state, command, entry time), so that fold(log) equals the live state on
+// Promise: apply() is a pure function of (state, command, entry time), so that replay(log) equals the live state on
 // every node; describe is a map look-up, and names are kept in order, so that a list never sorts. A TopicState is
 // replaced, never changed: whoever holds one holds a consistent picture.
 // Left to others: how commands get here (controller.ts), what a changed topic means for replicas (broker/).
@@ -87,7 +87,7 @@ export class ClusterState {
   #partitions = 0;
   #nextProducerId = 0;
   /** Invariant: above every incarnation that was ever given; the first one, 1, is for replicas that a log or the
-   *  cluster is born with. */
+   *  cluster is created with. */
   #nextIncarnation = 2;
   /** Invariant: the number of moves, of all topics, that are not settled. */
   #unsettled = 0;
@@ -355,7 +355,7 @@ export class ClusterState {
 
   /** Members with replicas of the topic, by ascending id. */
   #holders(topic: TopicState): readonly number[] {
-    const replicas = [topic.assignments, [...topic.moves.values()].map((move) => move.leaving)];
+    const replicas = [topic.assignments, [...topic.moves.values()].map((move) => move.removing)];
     const nodes = new Set(replicas.flat(2).map(({ nodeId }) => nodeId));
     return [...nodes].filter((nodeId) => !this.removedNodes.has(nodeId)).sort((a, b) => a - b);
   }

@@ -215,7 +215,7 @@ export function decodeCommand(meta: Uint8Array, levels: Levels): Command {
   const { v, ...command } = packr.unpack(meta) as { v: unknown; kind: unknown };
   const [oldest, newest] = levels.range;
   if (typeof v !== "number" || v < oldest || v > newest)
-    throw unreadable(`a level of ${oldest} to ${newest} is wanted, got ${String(v)}`);
+    throw unreadable(`the level must be ${oldest} to ${newest}, got ${String(v)}`);
   const { kind } = command;
   if (typeof kind !== "string" || !isKind(kind) || !levels.knows(kind, commandRows[kind].since))
     throw unreadable(`kind ${JSON.stringify(kind)} is unknown`);

@@ -1,8 +1,8 @@
-// How a log's replica is born on a node, and when it may die there: read from the controller's state.
+// How a log's replica is created on a node, and when it may die there: read from the controller's state.
 //
 // A node may hear of a topic late, when its assignment has changed already. Its replica must then begin as it would
 // have begun in time: with the voters that the log was created with. Where one node made up other first voters, two
-// majorities could decide apart. So the state keeps what a moved log was born with (topic-state.ts).
+// majorities could decide apart. So the state keeps what a moved log was created with (topic-state.ts).
 //
 // Promise: every node that asks for a log's first incarnation gets the same voters, or none; a replica is called gone
 // only by a state machine that has seen it come and go, never by one that is merely behind.
@@ -31,7 +31,7 @@ export function placeOf(logId: string): LogPlace | null {
 }
 
 /** How the log's replica on this node begins; null when none belongs here as far as this state knows. A replica that
- *  is leaving is still born: the log may need its vote to let it go. */
+ *  is leaving is still created: the log may need its vote to let it go. */
 export function initialMembersOf(
   state: ClusterState,
   logId: string,
@@ -41,16 +41,16 @@ export function initialMembersOf(
   if (known === null) return null;
   const { topic, partition } = known;
   const move = topic.moves.get(partition);
-  const here = [...topic.assignments[partition], ...(move?.leaving ?? [])]
+  const here = [...topic.assignments[partition], ...(move?.removing ?? [])]
     .filter((replica) => replica.nodeId === nodeId)
     .sort((a, b) => b.incarnation - a.incarnation);
   if (here.length === 0) return null;
-  const born = move?.born ?? topic.assignments[partition];
+  const initial = move?.initial ?? topic.assignments[partition];
   // The newest of them: an older one was damaged, or is about to go.
   const { incarnation } = here[0];
-  // A sole voter has let the others in itself. Born again, in a folder from an older copy, it would lead beside them.
+  // A sole voter has let the others in itself. Created again, in a folder from an older copy, it would lead beside them.
   const hasGrown = move?.grown === true;
-  const voters = includes(born, here[0]) && !hasGrown ? born : [];
+  const voters = includes(initial, here[0]) && !hasGrown ? initial : [];
   return { incarnation, voters };
 }
 
@@ -66,8 +66,8 @@ export function isGone(state: ClusterState, logId: string, replica: ReplicaIdent
   // Incarnations beyond the first come from the state machine's counter: one that it has not given yet is from its
   // future.
   if (replica.incarnation >= state.nextIncarnation) return false;
-  const leaving = topic.moves.get(partition)?.leaving ?? [];
-  return !includes(topic.assignments[partition], replica) && !includes(leaving, replica);
+  const removing = topic.moves.get(partition)?.removing ?? [];
+  return !includes(topic.assignments[partition], replica) && !includes(removing, replica);
 }
 
 function placed(

@@ -26,7 +26,7 @@ export interface Joined {
   readonly ok: true;
   readonly clusterId: string;
   readonly nodeId: number;
-  /** Of the new node's replica of the controller's log; it is born with no voters and is told its configuration. */
+  /** Of the new node's replica of the controller's log; it is created with no voters and is told its configuration. */
   readonly incarnation: number;
   /** How often the cluster was recovered; left out: never. */
   readonly recovery?: number;

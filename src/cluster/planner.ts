@@ -162,7 +162,7 @@ function concernsPlans(change: Change): boolean {
 
 function isLeaving(state: ClusterState, nodeId: number): boolean {
   for (const name of state.names)
-    for (const { leaving } of state.topic(name)!.moves.values())
-      if (leaving.some((replica) => replica.nodeId === nodeId)) return true;
+    for (const { removing } of state.topic(name)!.moves.values())
+      if (removing.some((replica) => replica.nodeId === nodeId)) return true;
   return false;
 }

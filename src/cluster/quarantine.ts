@@ -273,7 +273,7 @@ export class Quarantine {
     const { topicId, partition } = placeOf(logId)!;
     const { assignments, moves } = state.topicById(topicId)!;
     const move = moves.get(partition);
-    const others = [...assignments[partition], ...(move?.leaving ?? [])].filter(
+    const others = [...assignments[partition], ...(move?.removing ?? [])].filter(
       (one) => one.nodeId !== nodeId && state.nodes.has(one.nodeId),
     );
     const stored = this.#storedOf(logId);

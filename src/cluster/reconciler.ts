@@ -40,7 +40,7 @@ const newcomerMsMax = 3_000;
 /** A log that moves and has no leader is woken by its first replica at once, by the next after this time each. */
 const wakeMs = 2_000;
 /** A node that is removed hears so before it is left out: a heartbeat tells it that the removal is committed. */
-const farewellMs = 1_000;
+const removalNoticeMs = 1_000;
 const damageMs = 15_000;
 
 /** The partition replicas of this node. */
@@ -92,7 +92,7 @@ export class Reconciler {
   /** Replicas to be replaced, here and on other nodes. */
   #damaged: (readonly [logId: string, replica: ReplicaIdentity])[] = [];
   /** When nodes were seen to be removed, monotonic ms. */
-  readonly #farewells = new Map<number, number>();
+  readonly #removalNotices = new Map<number, number>();
   readonly #ends: (() => void)[] = [];
   readonly #counters = { changes: 0, changesRefused: 0, replicasRemoved: 0 };
   #tick: Timer | null = null;
@@ -182,7 +182,7 @@ export class Reconciler {
 
   #noteFarewell({ node, before }: Change & { kind: "nodeChanged" }): void {
     if (node.removedAt !== null && before?.removedAt === null)
-      this.#farewells.set(node.nodeId, this.#parts.world.monotonic());
+      this.#removalNotices.set(node.nodeId, this.#parts.world.monotonic());
   }
 
   #lookAtMoves({ topicId, moves }: TopicState, before: TopicState): void {
@@ -310,7 +310,7 @@ export class Reconciler {
     const waits = [...replica.members.voters, ...replica.members.learners]
       .filter((member) => !staying.some(({ nodeId }) => nodeId === member.nodeId))
       .filter((member) => progressOf(replica.progress(), member)?.active === true)
-      .map(({ nodeId }) => (this.#farewells.get(nodeId) ?? -Infinity) + farewellMs - now);
+      .map(({ nodeId }) => (this.#removalNotices.get(nodeId) ?? -Infinity) + removalNoticeMs - now);
     const wait = Math.max(0, ...waits);
     if (wait > 0) await this.#pause(wait);
   }
@@ -325,7 +325,7 @@ export class Reconciler {
     return { target: { voters, learners: [] }, oneANode: true };
   }
 
-  /** null: the log was never moved, so that it is what it was born as. */
+  /** null: the log was never moved, so that it is what it was created as. */
   #moving(logId: string): Moving | null {
     const place = placeOf(logId);
     const topic = place === null ? null : this.#parts.controller.state.topicById(place.topicId);
@@ -366,15 +366,15 @@ export class Reconciler {
       return;
     }
     const { topic, partition, move } = moving;
-    const replicas = [...topic.assignments[partition], ...move.leaving];
+    const replicas = [...topic.assignments[partition], ...move.removing];
     const rank = replicas.findIndex((replica) => replica.nodeId === nodeId);
     const elder =
-      logs.incarnationOf(logId) !== null || move.born.some((born) => born.nodeId === nodeId);
+      logs.incarnationOf(logId) !== null || move.initial.some((one) => one.nodeId === nodeId);
     if (rank < 0 || !elder) return;
     const since = this.#leaderless.get(logId) ?? world.monotonic();
     this.#leaderless.set(logId, since);
     // Replicas that the log began with come first: those added later wait to be told who the voters are.
-    const elders = replicas.filter((r) => move.born.some((born) => born.nodeId === r.nodeId));
+    const elders = replicas.filter((r) => move.initial.some((one) => one.nodeId === r.nodeId));
     const turn = Math.max(
       0,
       elders.findIndex((replica) => replica.nodeId === nodeId),
@@ -408,8 +408,8 @@ export class Reconciler {
     const { state } = this.#parts.controller;
     for (const name of state.names) {
       const { topicId, moves } = state.topic(name)!;
-      for (const [partition, { settled, leaving }] of moves)
-        if (!settled || leaving.length > 0) this.#look(`${topicId}/${partition}`);
+      for (const [partition, { settled, removing }] of moves)
+        if (!settled || removing.length > 0) this.#look(`${topicId}/${partition}`);
     }
   }
 

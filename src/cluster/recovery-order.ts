@@ -31,16 +31,16 @@ export interface RecoveryOrder {
 /** The host is not open yet. */
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
-  ground: { readonly journal: Journal; readonly nodeId: number },
+  node: { readonly journal: Journal; readonly nodeId: number },
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
-  for (const { logId, replica } of ground.journal.replicas())
-    if (!chosen.has(logId) && othersStay !== true) await standAside(ground.journal, replica);
+  for (const { logId, replica } of node.journal.replicas())
+    if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);
   for (const [logId, incarnation] of alone) {
-    const replica = { nodeId: ground.nodeId, incarnation };
+    const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;
-    await makeSoleVoter(ground.journal, { logId, replica, records });
+    await makeSoleVoter(node.journal, { logId, replica, records });
   }
 }
 

@@ -1,9 +1,9 @@
 // One topic inside the controller's state: its partitions' replicas as they are wanted, and what is left of former
 // ones.
 //
-//   born      voters of the log on every node that hears of it, however late: the assignment at its creation
+//   initial   voters of the log on every node that hears of it, however late: the assignment at its creation
 //   assigned  where the replicas shall lie; the log's leader changes the configuration until it is so
-//   leaving   out of the assignment, but maybe still in the log's configuration: their data stays
+//   removing  out of the assignment, but maybe still in the log's configuration: their data stays
 //   (gone)    the leader has told that the configuration holds them no more: their data may die
 //
 // Promise: pure; a TopicState is replaced, never changed. An identity never comes back into an assignment: a node that
@@ -43,14 +43,14 @@ export interface EarlierCount {
 /** What became of a partition whose assignment was changed. */
 export interface Reassignment {
   /** The assignment that the log was created with. */
-  readonly born: Assignment;
+  readonly initial: Assignment;
   /** Not assigned any more, and perhaps still in the log's configuration. */
-  readonly leaving: readonly ReplicaIdentity[];
+  readonly removing: readonly ReplicaIdentity[];
   /** Counts the changes of the assignment, from 1. */
   readonly revision: number;
   /** The log's leader has told that its configuration is the assignment. */
   readonly settled: boolean;
-  /** The log was born with one voter, and had another when its leader last told. A later move leaves it as it is. */
+  /** The log was created with one voter, and had another when its leader last told. A later move leaves it as it is. */
   readonly grown: boolean;
 }
 
@@ -108,17 +108,17 @@ export function confirm(
   const move = topic.moves.get(partition);
   if (move === undefined) return null;
   if (move.revision !== revision) {
-    const detail = `Cannot confirm replicas of ${topic.name}-${partition}: revision ${move.revision} is wanted, got ${revision}`;
+    const detail = `Cannot confirm replicas of ${topic.name}-${partition}: revision must be ${move.revision}, got ${revision}`;
     return refuse("precondition_failed", detail);
   }
   const held = [...voters, ...learners];
-  const leaving = move.leaving.filter((replica) => includes(held, replica));
+  const removing = move.removing.filter((replica) => includes(held, replica));
   const settled = isSettled(topic.assignments[partition], voters, learners);
-  const grown = move.born.length === 1 && voters.some((voter) => !includes(move.born, voter));
-  if (leaving.length === move.leaving.length && settled === move.settled && grown === move.grown)
+  const grown = move.initial.length === 1 && voters.some((voter) => !includes(move.initial, voter));
+  if (removing.length === move.removing.length && settled === move.settled && grown === move.grown)
     return null;
   const moves = new Map(topic.moves);
-  moves.set(partition, { ...move, leaving, settled, grown });
+  moves.set(partition, { ...move, removing, settled, grown });
   return { ...topic, moves: inOrder(moves) };
 }
 
@@ -147,8 +147,8 @@ function moved(
 ): Reassignment {
   const dropped = before.filter((replica) => !includes(after, replica));
   return {
-    born: move?.born ?? before,
-    leaving: [...(move?.leaving ?? []), ...dropped],
+    initial: move?.initial ?? before,
+    removing: [...(move?.removing ?? []), ...dropped],
     revision: (move?.revision ?? 0) + 1,
     // Another order alone moves nothing.
     settled: dropped.length === 0 && after.length === before.length && (move?.settled ?? true),

@@ -22,11 +22,11 @@ export class Configurations {
   /** Differs from what the journal was told last. */
   #dirty: boolean;
 
-  /** `stored`: as the journal has it; null: nothing yet, `born` is what the replica begins with. */
-  constructor(stored: Uint8Array | null, born: ConfState) {
+  /** `stored`: as the journal has it; null: nothing yet, `initial` is what the replica begins with. */
+  constructor(stored: Uint8Array | null, initial: ConfState) {
     this.#dirty = stored === null;
     this.#known =
-      stored === null ? { state: born, index: 0, changes: [] } : decodeConfiguration(stored);
+      stored === null ? { state: initial, index: 0, changes: [] } : decodeConfiguration(stored);
     this.#members = membersOf(this.#known.state);
   }
 

@@ -51,7 +51,7 @@ export interface DurableLogParts {
   readonly raftId: number;
   readonly machine: StateMachine;
   /** The configuration of a replica that has written none yet. */
-  readonly born: ConfState;
+  readonly initial: ConfState;
   /** The core, while there is one. */
   readonly node: () => RawNode<Payload> | null;
   /** No write is under way any more; what the last ones came to is told right behind this. */
@@ -78,13 +78,13 @@ export class DurableLog {
 
   constructor(parts: DurableLogParts) {
     this.#parts = parts;
-    const { context, number: replica, machine, born } = parts;
+    const { context, number: replica, machine, initial } = parts;
     const { world, journal } = context;
     this.#stored = journal.state(replica);
     this.highWatermark = this.#stored.logStart.offset;
     const committedAt = committedIn(this.#stored);
     this.#commitTo(committedAt, journal.term(replica, committedAt) ?? 0);
-    this.configurations = new Configurations(this.#stored.configuration, born);
+    this.configurations = new Configurations(this.#stored.configuration, initial);
     const committed = () => this.commitIndex;
     this.starts = new LogStarts(journal, replica, { save: () => this.states.save(), committed });
     this.feed = new Applier({

@@ -31,7 +31,7 @@ export function hostMetrics(
     consensus_messages_unsent_total: sender.counters.dropped,
     consensus_messages_ignored_total: counters.messagesIgnored,
     consensus_packets_refused_total: packetsRefused,
-    consensus_strangers_total: unknownReplicas,
+    consensus_unknown_replica_messages_total: unknownReplicas,
     consensus_received_bytes: received.bytes,
     consensus_catch_up_reads: catchUp.reading,
     consensus_catch_up_waiting: catchUp.waiting,

@@ -60,7 +60,7 @@ export class HostedReplica implements Replica, LivenessListener {
   readonly #machine: StateMachine;
   readonly #log: DurableLog;
   readonly #driver: RaftDriver;
-  readonly #campaigns: ElectionTrigger;
+  readonly #elections: ElectionTrigger;
   readonly #membership: Membership;
   readonly #waiters: LeadWaiters;
   readonly #barriers: ReadBarriers;
@@ -87,18 +87,18 @@ export class HostedReplica implements Replica, LivenessListener {
     this.identity = { nodeId, incarnation: state.incarnation };
     this.raftId = raftIdOf(this.identity);
     const { machine, initialMembers } = of;
-    const born = initialMembers ? initialConfiguration(initialMembers) : soleVoter(this.raftId);
+    const initial = initialMembers ? initialConfiguration(initialMembers) : soleVoter(this.raftId);
     this.#log = new DurableLog({
       context,
       ...identity,
       raftId: this.raftId,
       machine,
-      born,
+      initial,
       node: () => this.#driver.node,
       onIdle: () => this.#driver.onIdle(),
     });
     this.#driver = this.#newDriver();
-    this.#campaigns = new ElectionTrigger({
+    this.#elections = new ElectionTrigger({
       context,
       ...identity,
       raftId: this.raftId,
@@ -209,7 +209,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const hindrance = this.#ended ?? this.#damage?.fault ?? otherLeader(this);
     if (hindrance !== null) return Promise.reject(hindrance);
     const ready = this.#waiters.untilReady();
-    this.#campaigns.use();
+    this.#elections.use();
     void this.load();
     return ready;
   }
@@ -218,7 +218,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#ended !== null) return Promise.reject(this.#ended);
     if (this.#ready || otherLeader(this) !== null) return Promise.resolve(this.#role.leaderId);
     const known = this.#waiters.untilLeader(timeoutMs);
-    if (this.#damage === null) this.#campaigns.use();
+    if (this.#damage === null) this.#elections.use();
     void this.load();
     return known;
   }
@@ -227,7 +227,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const hindrance = this.#ended ?? this.#damage?.fault;
     if (hindrance !== undefined) return Promise.resolve(refusalOf(hindrance));
     const passed = this.#barriers.wait(timeoutMs);
-    this.#campaigns.use();
+    this.#elections.use();
     void this.load();
     return passed;
   }
@@ -275,7 +275,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const accused = accusation(node, message);
     if (accused !== null && !this.#membership.forgives(node, message, accused)) return;
     this.#driver.step(message);
-    if (this.#damage !== null) this.#campaigns.standIn.heard(node, message);
+    if (this.#damage !== null) this.#elections.standIn.heard(node, message);
     this.#context.changed(this);
   }
 
@@ -291,7 +291,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const { node } = this.#driver;
     const { liveness } = this.#context;
     if (node === null || this.#alone || liveness === null) return false;
-    if (this.#standsIn && !this.#campaigns.standIn.gives(node)) {
+    if (this.#standsIn && !this.#elections.standIn.gives(node)) {
       this.#lose(this.#undecided(), this.#damage!.fault);
       return false;
     }
@@ -314,7 +314,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** The role follows at once: a late message of that leader would hide that it was gone. */
   leaderGone(): number | null {
-    const rank = this.#campaigns.leaderGone();
+    const rank = this.#elections.leaderGone();
     if (this.#driver.node !== null) this.#followRole(this.#driver.node);
     return rank;
   }
@@ -324,16 +324,16 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   campaignDue(): void {
-    this.#campaigns.due();
+    this.#elections.due();
   }
 
   handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" | "leads not" {
-    return this.#campaigns.handOver(canLead);
+    return this.#elections.handOver(canLead);
   }
 
   nodeChanged(): number | null {
     if (this.#driver.node !== null && !this.#alone) this.#context.ticking(this);
-    return this.#campaigns.nodeHeard();
+    return this.#elections.nodeHeard();
   }
 
   /** Stored data may have been found damaged since this was asked last. */
@@ -347,7 +347,7 @@ export class HostedReplica implements Replica, LivenessListener {
   async recoverTail(): Promise<void> {
     if (this.commitIndex >= this.lastIndex || this.#damage !== null || !this.#alone) return;
     const settled = this.#waiters.untilTail();
-    this.#campaigns.use();
+    this.#elections.use();
     await settled;
   }
 
@@ -413,8 +413,8 @@ export class HostedReplica implements Replica, LivenessListener {
       log: this.#log,
       changed: () => this.#context.changed(this),
       mayStart: () => this.#takesPart,
-      mayLead: () => this.#damage === null || this.#campaigns.standIn.isDue,
-      onStarted: (node) => this.#campaigns.onStarted(node),
+      mayLead: () => this.#damage === null || this.#elections.standIn.isDue,
+      onStarted: (node) => this.#elections.onStarted(node),
       onReady: (node, reads) => {
         this.#followRole(node);
         for (const { request, index } of reads) this.#barriers.answered(request, index);
@@ -551,7 +551,7 @@ export class HostedReplica implements Replica, LivenessListener {
         this.#stepAside(this.#findDamage() ?? { fault: error, votes: true });
       return error;
     }
-    this.#log.starts.cut();
+    this.#log.starts.applyLogStart();
     this.#passBarriers();
     this.#becomeReady();
     return null;
@@ -574,7 +574,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** The core's start was put off until the writes of the former one settled. */
   #restartIfWanted(): void {
-    if (this.#waiters.any || this.#barriers.any) this.#campaigns.use();
+    if (this.#waiters.any || this.#barriers.any) this.#elections.use();
     else if (this.#driver.startWanted) this.#driver.start();
   }
 

@@ -85,7 +85,7 @@ export class LogStarts {
   async settled(): Promise<Outcome> {
     if (this.#cutting || this.#behind()) {
       const told = this.waitFor(this.#appliedAt);
-      this.cut();
+      this.applyLogStart();
       return told;
     }
     try {
@@ -97,7 +97,7 @@ export class LogStarts {
   }
 
   /** Brings the journal up to the newest applied start. Called after each apply; cost when there is nothing: O(1). */
-  cut(): void {
+  applyLogStart(): void {
     if (this.#cutting || !this.#behind()) {
       if (!this.#cutting) this.#answer({ ok: true });
       return;

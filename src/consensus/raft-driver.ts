@@ -329,7 +329,7 @@ export class RaftDriver {
     const { log, onApplied } = this.#parts;
     log.apply(node, entries);
     for (const response of responses) node.step(response);
-    if (log.feed.loaded) log.starts.cut();
+    if (log.feed.loaded) log.starts.applyLogStart();
     onApplied();
   }
 

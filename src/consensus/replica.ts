@@ -81,7 +81,7 @@ export interface MembersTarget {
   readonly learners: readonly ReplicaIdentity[];
 }
 
-/** How a log is born on this node. */
+/** How a log is created on this node. */
 export interface InitialMembers {
   /** Of the replica on this node; a number that the log never saw before. */
   readonly incarnation: number;

@@ -4,7 +4,7 @@
 //                 \---> states as they will be: the next request is decided on them at once
 //
 // Promise: an answer leaves when everything that was decided before it is committed; what the leader decided is what every
-// replica folds. When the term ends, or a batch cannot be written, what is pending is dropped, everybody who waits is
+// replica applies. When the term ends, or a batch cannot be written, what is pending is dropped, everybody who waits is
 // refused, and the machine takes over anew from what is committed. The log is cut when it is four times as large as the
 // states, and 8 MiB. Left to others: rules (the machine), which requests come here and from where (broker).
 
@@ -54,7 +54,7 @@ export interface CoordinatorParts<T extends MachineTypes> {
   readonly perform?: (task: NonNullable<T["task"]>, term: number) => Promise<T["request"]>;
 }
 
-type Told<T extends MachineTypes> = Pick<Decision<T>, "answers" | "confirm" | "tasks">;
+type Effects<T extends MachineTypes> = Pick<Decision<T>, "answers" | "confirm" | "tasks">;
 
 interface Encoded<T extends MachineTypes> extends LogRecord {
   readonly record: T["record"];
@@ -65,7 +65,7 @@ interface Written<T extends MachineTypes> {
   readonly baseOffset: number;
   readonly changes: Changes<T["state"]>;
   /** What was decided on it and may leave behind it. */
-  readonly behind: Told<T>[];
+  readonly behind: Effects<T>[];
 }
 
 export class Coordinator<T extends MachineTypes> implements RecordMachine {
@@ -127,7 +127,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     for (let at = 0; at < bytes.length; at += batchBytesAt(bytes, at)) {
       const [written] = this.#written;
       if (written?.baseOffset !== baseOffsetAt(bytes, at)) {
-        this.#foldBatch(bytes, at);
+        this.#applyBatch(bytes, at);
         continue;
       }
       this.#written.shift();
@@ -143,7 +143,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
 
   restore(): StateSink {
     const states = new StateTable<T["state"]>();
-    const take = (records: readonly LogRecord[]): void => this.#fold(states, records, -1);
+    const take = (records: readonly LogRecord[]): void => this.#applyRecords(states, records, -1);
     return sinkOfStates(take, () => void (this.#states = states));
   }
 
@@ -277,7 +277,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     this.#memory = null;
   }
 
-  #tell({ answers = [], confirm = false, tasks = [] }: Told<T>): void {
+  #tell({ answers = [], confirm = false, tasks = [] }: Effects<T>): void {
     for (const task of tasks) void this.#perform(task);
     if (answers.length === 0) return;
     const { replica } = this.#partition!;
@@ -293,7 +293,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   }
 
   /** Where the term ends meanwhile, they have been refused already. */
-  async #confirm(replica: Replica, answers: NonNullable<Told<T>["answers"]>): Promise<void> {
+  async #confirm(replica: Replica, answers: NonNullable<Effects<T>["answers"]>): Promise<void> {
     const barrier = await replica.readBarrier(confirmMs);
     this.#answer(barrier.ok ? answers : answers.map(([to]) => [to, barrier] as const));
   }
@@ -324,9 +324,9 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     return batch;
   }
 
-  #foldBatch(bytes: Uint8Array, at: number): void {
+  #applyBatch(bytes: Uint8Array, at: number): void {
     if (!isControlAt(bytes, at))
-      return this.#fold(this.#states, recordsIn(bytes, at), baseOffsetAt(bytes, at));
+      return this.#applyRecords(this.#states, recordsIn(bytes, at), baseOffsetAt(bytes, at));
     const producerId = int64At(bytes, at + field.producerId);
     this.#states.commit(this.#changesOf({ producerId, ...markerAt(bytes, at) }));
   }
@@ -336,7 +336,11 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   }
 
   /** By the same way as the leader's own, so that every replica has its states in one order. */
-  #fold(into: StateTable<T["state"]>, encoded: readonly LogRecord[], baseOffset: number): void {
+  #applyRecords(
+    into: StateTable<T["state"]>,
+    encoded: readonly LogRecord[],
+    baseOffset: number,
+  ): void {
     const { machine } = this.#parts;
     const records = encoded.flatMap((record) => machine.decode(record) ?? []);
     into.commit(into.draft((states) => machine.apply(states, records, { baseOffset })));

@@ -97,9 +97,9 @@ export interface Machine<T extends MachineTypes> {
   encode(record: T["record"]): LogRecord;
   decode(record: LogRecord): T["record"] | null;
 
-  /** Folds the records of one batch into the states: on every replica, with no other input. */
+  /** Applies the records of one batch to the states: on every replica, with no other input. */
   apply(states: States<T["state"]>, records: readonly T["record"][], from: Source): void;
-  /** Folds the marker that ends a transaction. */
+  /** Applies the marker that ends a transaction. */
   applyMarker?(states: States<T["state"]>, marker: Outcome): void;
   /** Records from which apply() makes the state again, whatever the other keys hold: a snapshot is a log without its
    *  past. They are applied together. */

@@ -48,10 +48,10 @@ export class StateTable<State> implements States<State> {
     else this.#committed.set(key, state);
   }
 
-  /** What `fold` makes of the states, without changing them. */
-  draft(fold: (states: States<State>) => void): Changes<State> {
+  /** What `change` makes of the states, without changing them. */
+  draft(change: (states: States<State>) => void): Changes<State> {
     const changes = new Map<string, State | undefined>();
-    fold({
+    change({
       get: (key) => (changes.has(key) ? changes.get(key) : this.get(key)),
       keys: () => this.keys(),
       keysFrom: (first) => this.keysFrom(first),

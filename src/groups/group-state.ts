@@ -170,7 +170,7 @@ export const blankMember: MemberState = {
   },
 };
 
-/** Folds one batch's records; a state that they touch is copied once. */
+/** Applies one batch's records; a state that they touch is copied once. */
 export function applyRecords(states: States<GroupState>, records: readonly GroupRecord[]): void {
   const drafts = new Map<string, Draft>();
   const offsets = new Map<string, Map<string, OffsetChange[]>>();

@@ -1,6 +1,6 @@
 // Consumer groups and their offsets as a coordinator's machine: which part decides what.
 //
-// Promise: pure but for the memory that it is given; fold(log) == live state, of classic groups as of their last completed
+// Promise: pure but for the memory that it is given; replay(log) == live state, of classic groups as of their last completed
 // rebalance. Left to others: log, clock and deadlines (src/coordinator), who may ask (the doors).
 
 import type { Decision, Machine, Moment, Ticket } from "../coordinator/machine.ts";

@@ -54,7 +54,7 @@ export function pendingOffsetOf(
   return (topic, partition) => offsets.get(placeOf({ key: { group, topic, partition } })) ?? -1;
 }
 
-/** Folds one batch: offsets of a transaction are put aside, other records are applied. */
+/** Applies one batch: offsets of a transaction are put aside, other records are applied. */
 export function applyBatch(
   states: States<GroupState>,
   records: readonly GroupRecord[],

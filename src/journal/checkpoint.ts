@@ -39,8 +39,8 @@ export function checkpointRows(table: LogTable): LogRow[] {
 export function followCheckpoint(table: LogTable, { baseOffset, meta }: RowFacts): void {
   table.nextLog = Math.max(table.nextLog, baseOffset);
   if (meta === null || meta.length === 0) return;
-  unpackMultiple(meta, (image: unknown, start = 0, end = meta.length) => {
-    const log = unpackLog(image as PackedLog);
+  unpackMultiple(meta, (packedLog: unknown, start = 0, end = meta.length) => {
+    const log = unpackLog(packedLog as PackedLog);
     log.packed = meta.subarray(start, end);
     table.logs.set(log.replica, log);
     if (log.sealedAs !== log.replica) table.copied.set(log.sealedAs, log);
@@ -85,8 +85,8 @@ function packLog(log: ReplicaLog): Uint8Array {
 const packState = (state: StoredState | null): PackedState =>
   state === null ? null : [state.index, state.parts.length];
 
-function unpackLog(image: PackedLog): ReplicaLog {
-  const [[number, logId, incarnation], hard, start, last, sealed, configuration] = image;
+function unpackLog(packedLog: PackedLog): ReplicaLog {
+  const [[number, logId, incarnation], hard, start, last, sealed, configuration] = packedLog;
   const identity = { logId, incarnation, configuration: bytesOrNull(configuration) };
   const log = new ReplicaLog(localReplicaId(number), identity);
   log.declared = true;
@@ -99,15 +99,15 @@ function unpackLog(image: PackedLog): ReplicaLog {
   log.lastIndex = logIndex(last[0]);
   log.lastTerm = term(last[1]);
   log.lastTime = last[3];
-  log.epochs = epochsOf(image[6]);
-  log.state = unpackState(image[7]);
-  log.partial = unpackState(image[8]);
-  if (image[10] !== undefined) {
-    const [sealedAs, ...cleaned] = image[10];
+  log.epochs = epochsOf(packedLog[6]);
+  log.state = unpackState(packedLog[7]);
+  log.partial = unpackState(packedLog[8]);
+  if (packedLog[10] !== undefined) {
+    const [sealedAs, ...cleaned] = packedLog[10];
     log.sealedAs = sealedAs;
     log.cleaned = cleanedOf(cleaned);
   }
-  for (const range of image[9]) log.noteDamage(range);
+  for (const range of packedLog[9]) log.noteDamage(range);
   return log;
 }
 

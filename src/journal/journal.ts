@@ -36,7 +36,7 @@ export interface LogEntry {
   readonly baseOffset: Offset;
   /** Records in the entry; 0 for every kind but data and gap. */
   readonly offsetCount: number;
-  /** Leader's stamp, ms: max(own clock, previous entry's time). Folds know no other clock. */
+  /** Leader's stamp, ms: max(own clock, previous entry's time). State machines know no other clock. */
   readonly time: number;
   /** Largest record timestamp, ms; one that has none counts as of the time of its append. -1 in an entry without
    *  records. */

@@ -61,7 +61,7 @@ export class LogTable {
       case rowKinds.hardState:
         return this.#hardStates(row);
       case rowKinds.truncate:
-        return log?.cut(row.index, row.baseOffset);
+        return log?.truncateFrom(row.index, row.baseOffset);
       case rowKinds.reset:
         return log?.reset({ index: row.index, prevTerm: row.term, offset: row.baseOffset });
       case rowKinds.start:
@@ -146,7 +146,7 @@ export class LogTable {
     for (const [number, start] of unpackStarts(row)) {
       const log = this.#changing(number);
       if (log === undefined) continue;
-      if (startsLater(start, log.logStart)) log.trim(start);
+      if (startsLater(start, log.logStart)) log.advanceLogStart(start);
       if (startsLater(start, log.durableStart)) log.durableStart = start;
     }
   }
@@ -173,7 +173,7 @@ export class LogTable {
 
 /** Rows before this one were lost, perhaps a truncation among them. */
 function bridge(log: ReplicaLog, row: RowFacts): void {
-  if (row.index <= log.lastIndex) log.cut(row.index, row.baseOffset);
+  if (row.index <= log.lastIndex) log.truncateFrom(row.index, row.baseOffset);
   keepHole(log, { endIndex: row.index, nextOffset: row.baseOffset });
 }
 

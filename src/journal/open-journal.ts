@@ -274,7 +274,7 @@ class OpenJournal implements Journal {
     const log = this.#log(replica);
     if (startsLater(start, log.logStart)) {
       checkStart(log, start);
-      log.trim(start);
+      log.advanceLogStart(start);
       this.#writer.trimmed(log);
     }
     await this.#writer.syncStarts();

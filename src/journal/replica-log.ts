@@ -233,7 +233,7 @@ export class ReplicaLog implements ReplicaState {
   }
 
   /** index and above are gone; `baseOffset` is the offset that index had. */
-  cut(index: LogIndex, baseOffset: Offset): void {
+  truncateFrom(index: LogIndex, baseOffset: Offset): void {
     if (index > this.lastIndex) return;
     assert(
       index > this.sealedIndex,
@@ -282,7 +282,7 @@ export class ReplicaLog implements ReplicaState {
   }
 
   /** Moves the log start forward. */
-  trim(start: LogStart): void {
+  advanceLogStart(start: LogStart): void {
     this.logStart = start;
     this.tail.trimBelow(start.index);
     this.rows.trimBelow(start.index);

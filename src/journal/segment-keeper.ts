@@ -1,7 +1,7 @@
 // Makes, merges and deletes segments: what the compactor's thread does.
 //
 //   seal    flat files -> new segments -> catalogue              (the journal's row `sealed`, then the flat files go)
-//   merge   16 shared segments, or hollow ones -> new ones -> catalogue -> the old ones go
+//   merge   16 shared segments, or mostly dead ones -> new ones -> catalogue -> the old ones go
 //   clean   one log's segments -> new ones, lowest index first -> catalogue -> the old ones go
 //   open    folder and catalogue compared; what neither a whole head nor a living entry has goes
 //
@@ -31,8 +31,8 @@ import { blocksOf, isDamage } from "./stored-blocks.ts";
 
 /** Shared files of one age that are merged: a byte of a small log among a thousand is written 3 times then. */
 const filesPerMerge = 16;
-/** A hollow file of less is left to the next merge. */
-const hollowBytesMin = 256 * 1024;
+/** A mostly dead file of less is left to the next merge. */
+const mostlyDeadBytesMin = 256 * 1024;
 /** Where a database passes 1 GB, SQLite keeps a page for its locks: a segment's pages must lie side by side. */
 const mergeBytesMax = 900 * 1024 * 1024;
 
@@ -240,7 +240,7 @@ export class SegmentKeeper {
   }
 }
 
-/** The oldest shared files that were merged equally often, or else hollow ones: as many as fit. */
+/** The oldest shared files that were merged equally often, or else mostly dead ones: as many as fit. */
 function dueFiles(
   files: readonly FileState[],
   { count, bytesMax }: { readonly count: number; readonly bytesMax: number },
@@ -258,6 +258,8 @@ function dueFiles(
     if (group.length >= count && due.length > 1) return due;
   }
   return fitting(
-    files.filter(({ bytes, livingBytes }) => bytes >= hollowBytesMin && livingBytes < bytes / 2),
+    files.filter(
+      ({ bytes, livingBytes }) => bytes >= mostlyDeadBytesMin && livingBytes < bytes / 2,
+    ),
   );
 }

@@ -72,10 +72,7 @@ export function addressChangeFault({ moved }: AddressChange, state: ClusterState
   const { nodeId, clusterId } = moved;
   const what = `Cannot take the news of node ${nodeId}`;
   if (clusterId !== state.clusterId)
-    return refuse(
-      "wrong_cluster",
-      `${what}: cluster ${state.clusterId} is wanted, got ${clusterId}`,
-    );
+    return refuse("wrong_cluster", `${what}: cluster must be ${state.clusterId}, got ${clusterId}`);
   if (state.removedNodes.has(nodeId)) {
     const members = { nodeId, removed: true };
     return refuse("policy_violation", `${what}: it was removed from the cluster`, { members });

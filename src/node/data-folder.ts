@@ -121,13 +121,13 @@ export function readIdentity(dir: string): Identity | null {
 export function confirmCluster(dir: string, identity: Identity, clusterId: string): void {
   if (identity.clusterId === clusterId && identity.unborn !== true) return;
   if (identity.clusterId === null || identity.clusterId === clusterId)
-    return writeIdentity(dir, bornAs(identity, clusterId));
+    return writeIdentity(dir, withClusterId(identity, clusterId));
   const detail = `Cannot use ${dir}: it belongs to cluster ${identity.clusterId}, its journal to ${clusterId}`;
   throw new Fault("storage_damaged", detail);
 }
 
 /** The identity of a node that has come up once. */
-export function bornAs(identity: Identity, clusterId: string): Identity {
+export function withClusterId(identity: Identity, clusterId: string): Identity {
   const { unborn: _, ...settled } = identity;
   return { ...settled, clusterId };
 }

@@ -52,7 +52,7 @@ import { peek, type Opened, type Storage } from "./storage.ts";
 
 export interface Membership {
   readonly identity: Identity;
-  /** This start made it a member: its replica of the controller's log is to be born. */
+  /** This start made it a member: its replica of the controller's log is to be created. */
   readonly joined: boolean;
   /** The other members as far as they are known before the controller is. */
   readonly peers: readonly Peer[];

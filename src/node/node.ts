@@ -40,7 +40,7 @@ import { systemWorld, withWallClock, type World } from "../world.ts";
 import type { Founding } from "./founding.ts";
 import {
   becomeMember,
-  bornAs,
+  withClusterId,
   confirmCluster,
   isMember,
   lossFile,
@@ -182,7 +182,7 @@ async function startOnce(
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
     const ends = { ...parts, served, kafka, door, broker, host: core.host, peers: core.peers };
-    const identity = bornAs(membership.identity, clusterIdOf(broker));
+    const identity = withClusterId(membership.identity, clusterIdOf(broker));
     const ended = core.peers?.ended ?? new Promise<never>(() => undefined);
     return { ...reachedAt(served, kafka), broker, identity, startMs, ended, ...endsOf(ends) };
   } catch (fault) {
@@ -391,7 +391,7 @@ function placeOf(peer: PeerOptions, { http, kafka = null }: NodeOptions) {
   return { http: httpOf(peer, http), peer: { host, port }, region, kafka: kafkaAt };
 }
 
-/** The replica of the controller's group is born once: by joining, or, with no voter but itself, by the first node. */
+/** The replica of the controller's log is created once: by joining, or, with no voter but itself, by the first node. */
 function seatOf(
   peers: PeerSide,
   host: Host,

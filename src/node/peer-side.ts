@@ -155,7 +155,9 @@ export class PeerSide {
   /** Opens the peer port; from now on packets come in. */
   async open(host: ReplicaHost, peers: readonly Peer[]): Promise<void> {
     const heard = (nodeId: number): void => void this.#refusals.delete(nodeId);
-    await this.transport.open(new Fan(this.calls, host, heard, (from) => this.#onSender(from)));
+    await this.transport.open(
+      new PeerEventRouter(this.calls, host, heard, (from) => this.#onSender(from)),
+    );
     if (isFounder(this.#identity)) this.founding = this.#found();
     void this.founding?.refuted.then((why) => this.end({ why, next: "stop" }));
     this.transport.setPeers(peers);
@@ -331,7 +333,7 @@ const starting = refuse(
 );
 
 /** What the transport tells goes to both who live on it. */
-class Fan implements TransportEvents {
+class PeerEventRouter implements TransportEvents {
   readonly #ears: readonly TransportEvents[];
   readonly #calls: TransportEvents;
   readonly #host: TransportEvents;

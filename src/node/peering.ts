@@ -65,10 +65,10 @@ export async function processNetwork(
   const { host, port, loopback } = listen;
   const refused = peerBindRefusal({ host, loopback, secret, tls });
   if (refused !== null) throw new Fault(refused.code, refused.detail);
-  const ground = { world, log, listen: { host, port }, secret, tls };
+  const common = { world, log, listen: { host, port }, secret, tls };
   return {
     transport: ({ identity: { nodeId, clusterId }, ...self }) =>
-      createHttp2Transport({ ...ground, nodeId, clusterId, ...self }),
+      createHttp2Transport({ ...common, nodeId, clusterId, ...self }),
     // They try again each 2 s at the latest (defaultPace), and connect.
     callMsMax: 2_500,
     join: (address, request) => askToJoin({ world, address, secret, tls, request }),

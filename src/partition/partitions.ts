@@ -24,7 +24,7 @@ export interface PartitionsOptions {
   readonly large?: LargeBatches;
 }
 
-export interface Born {
+export interface OpenOptions {
   readonly initialMembers?: InitialMembers;
   /** What its records mean on this node. */
   readonly records?: RecordMachine;
@@ -46,7 +46,7 @@ export class Partitions {
   /** The partition; an empty one is created when the journal has none (without `initialMembers`, this node is its only
    *  voter).
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
-  async open(logId: string, { initialMembers, records }: Born = {}): Promise<Partition> {
+  async open(logId: string, { initialMembers, records }: OpenOptions = {}): Promise<Partition> {
     const options = { ...this.#options, logId, records };
     const known = this.#numbers.has(logId);
     const partition = known

@@ -147,14 +147,17 @@ function maxTimestamp(records: readonly NewRecord[]): number {
   let max = records[0].timestamp;
   for (const { timestamp } of records) {
     // A fraction would be cut from the delta in silence.
-    assert(Number.isSafeInteger(timestamp), "Cannot build batch: a safe integer is wanted as time");
+    assert(
+      Number.isSafeInteger(timestamp),
+      "Cannot build batch: a timestamp must be a safe integer",
+    );
     if (timestamp > max) max = timestamp;
   }
   return max;
 }
 
 function recordsBytes(records: readonly NewRecord[]): number {
-  assert(records.length > 0, "Cannot build batch: at least one record is wanted, got none");
+  assert(records.length > 0, "Cannot build batch: it must have at least one record, got none");
   const baseTimestamp = records[0].timestamp;
   let bytes = 0;
   for (let delta = 0; delta < records.length; delta++) {

@@ -200,9 +200,9 @@ function refuseFrame(bytes: Uint8Array, at: number): Refusal | null {
   }
   const version = bytes[at + field.magic];
   if (version < magic) {
-    return invalid(`magic ${magic} is wanted, got ${version}`);
+    return invalid(`magic must be ${magic}, got ${version}`);
   }
-  if (version > magic) return corrupt(`magic ${magic} is wanted, got ${version}`);
+  if (version > magic) return corrupt(`magic must be ${magic}, got ${version}`);
   const total = batchBytesAt(bytes, at);
   if (total >= batchHeaderBytes && total <= left) return null;
   return corrupt(`a length of ${batchHeaderBytes} to ${left} bytes is wanted, it says ${total}`);

@@ -73,7 +73,7 @@ export function validateBatch(bytes: Uint8Array, rules: BatchRules): ValidBatch 
 /** Why a batch of `found` bytes is not stored, or null. */
 export function refuseSize(found: number, maxMessageBytes: number): Refusal | null {
   if (found <= maxMessageBytes) return null;
-  const detail = `Cannot append batch: at most ${maxMessageBytes} bytes are wanted, got ${found}`;
+  const detail = `Cannot append batch: it must have at most ${maxMessageBytes} bytes, got ${found}`;
   return refuse("message_too_large", detail, { members: { maxMessageBytes } });
 }
 
@@ -83,8 +83,8 @@ function clientProblem(header: BatchHeader, length: number): string | null {
   if (header.totalBytes !== length) {
     return `one batch of ${length} bytes is wanted, the first one ends at ${header.totalBytes}`;
   }
-  if (header.baseOffset !== 0) return `base offset 0 is wanted, got ${header.baseOffset}`;
-  if (recordCount === 0) return "at least one record is wanted, got none";
+  if (header.baseOffset !== 0) return `base offset must be 0, got ${header.baseOffset}`;
+  if (recordCount === 0) return "it must have at least one record, got none";
   if (recordCount !== lastOffsetDelta + 1) {
     return `last offset delta must be ${recordCount - 1} for ${recordCount} records, got ${lastOffsetDelta}`;
   }
@@ -98,11 +98,11 @@ function clientProblem(header: BatchHeader, length: number): string | null {
 function producerProblem(id: number, sequence: number, header: BatchHeader): string | null {
   if (id < 0) {
     if (id === -1) return header.transactional ? "a transaction needs a producer id, got -1" : null;
-    return `producer id -1 or more is wanted, got ${id}`;
+    return `producer id must be -1 or more, got ${id}`;
   }
-  if (sequence < 0) return `base sequence 0 or more is wanted for producer ${id}, got ${sequence}`;
+  if (sequence < 0) return `base sequence must be 0 or more for producer ${id}, got ${sequence}`;
   if (header.producerEpoch < 0)
-    return `an epoch is wanted for producer ${id}, got ${header.producerEpoch}`;
+    return `epoch must be 0 or more for producer ${id}, got ${header.producerEpoch}`;
   return null;
 }
 
@@ -111,7 +111,7 @@ function walkRecords(cursor: RecordCursor, rules: BatchRules): ValidBatch | Refu
   let maxTimestamp = -1;
   for (let index = 0; cursor.advance(); index++) {
     if (cursor.offsetDelta !== index) {
-      const detail = `Cannot append batch: offset delta ${index} is wanted, got ${cursor.offsetDelta}`;
+      const detail = `Cannot append batch: offset delta must be ${index}, got ${cursor.offsetDelta}`;
       return refuse("invalid_record", detail);
     }
     judge.judge(index, cursor);
@@ -140,7 +140,7 @@ class RecordJudge {
     if (compacted && record.keyLength < 0) {
       this.#add("invalid_record", index, "A record of a compacted topic needs a key");
     } else if (record.headerCount > limits.headersPerRecordMax) {
-      const detail = `At most ${limits.headersPerRecordMax} headers are wanted, got ${record.headerCount}`;
+      const detail = `A record must have at most ${limits.headersPerRecordMax} headers, got ${record.headerCount}`;
       this.#add("invalid_record", index, detail);
     } else if (timestampType === "CreateTime") {
       const fault = timestampFault(record.timestamp, this.#rules);
@@ -173,8 +173,8 @@ export function timestampFault(timestamp: number, rules: TimestampRules): string
   if (timestamp === -1) return null;
   const { now, timestampBeforeMaxMs, timestampAfterMaxMs } = rules;
   if (timestamp > now + timestampAfterMaxMs) {
-    return `Timestamp ${now + timestampAfterMaxMs} at most is wanted (message.timestamp.after.max.ms is ${timestampAfterMaxMs}), got ${timestamp}`;
+    return `Timestamp must be at most ${now + timestampAfterMaxMs} (message.timestamp.after.max.ms is ${timestampAfterMaxMs}), got ${timestamp}`;
   }
   if (now - timestamp <= timestampBeforeMaxMs) return null;
-  return `Timestamp ${now - timestampBeforeMaxMs} at least is wanted (message.timestamp.before.max.ms is ${timestampBeforeMaxMs}), got ${timestamp}`;
+  return `Timestamp must be at least ${now - timestampBeforeMaxMs} (message.timestamp.before.max.ms is ${timestampBeforeMaxMs}), got ${timestamp}`;
 }

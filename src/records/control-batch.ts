@@ -42,7 +42,7 @@ export function buildControlBatch(target: Uint8Array, marker: NewMarker): void {
   assert(
     marker.producerId >= 0 && marker.producerEpoch >= 0,
     () =>
-      `Cannot build marker: a producer is wanted, got ${marker.producerId}:${marker.producerEpoch}`,
+      `Cannot build marker: it must name a producer, got ${marker.producerId}:${marker.producerEpoch}`,
   );
   writeBatch(target, [markerRecord(marker)], {
     attributes: attribute.control | attribute.transactional,

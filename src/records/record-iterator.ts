@@ -49,7 +49,7 @@ export function openInspected(
   options: ReadOptions,
 ): RecordCursor | Refusal {
   if (header.codec === null) {
-    const detail = `Cannot read records: codec 0 to 4 is wanted, got ${header.attributes & 7}`;
+    const detail = `Cannot read records: codec must be 0 to 4, got ${header.attributes & 7}`;
     return refuse("unsupported_compression_type", detail);
   }
   const stored = bytes.subarray(header.at + batchHeaderBytes, header.at + header.totalBytes);
@@ -211,7 +211,7 @@ export class RecordCursor {
   #placeProblem(): string | null {
     const { offsetDelta, batch } = this;
     if (offsetDelta < 0 || offsetDelta > batch.lastOffsetDelta) {
-      return `offset delta 0 to ${batch.lastOffsetDelta} is wanted, got ${offsetDelta}`;
+      return `offset delta must be 0 to ${batch.lastOffsetDelta}, got ${offsetDelta}`;
     }
     if (Number.isSafeInteger(this.timestamp)) return null;
     return `record ${this.#index()} has a timestamp beyond 2^53`;

@@ -34,20 +34,20 @@ export interface TestBrokerOptions {
 
 /** Starts a broker. Rejects with Fault for wrong settings and with Error when the folder is in use. */
 export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
-  const ground = groundOf(options);
+  const setup = setupOf(options);
   const port = options.port ?? 0;
-  return new TestBroker(ground, await startOn(ground, port));
+  return new TestBroker(setup, await startOn(setup, port));
 }
 
 /** What stays the same over a restart. */
-interface Ground {
+interface Setup {
   readonly storage: NodeOptions["storage"];
   readonly settings: Readonly<Record<string, string>>;
   /** A folder to remove at the end, or null. */
   readonly scratch: string | null;
 }
 
-function groundOf({ storage = "memory", settings = {} }: TestBrokerOptions): Ground {
+function setupOf({ storage = "memory", settings = {} }: TestBrokerOptions): Setup {
   if (storage === "memory")
     return { storage: { memory: createMemoryStore() }, settings, scratch: null };
   if (storage !== "disk") return { storage, settings, scratch: null };
@@ -56,7 +56,7 @@ function groundOf({ storage = "memory", settings = {} }: TestBrokerOptions): Gro
 }
 
 async function startOn(
-  { storage, settings }: Ground,
+  { storage, settings }: Setup,
   port: number,
   kafkaPort = 0,
 ): Promise<RunningNode> {
@@ -70,13 +70,13 @@ async function startOn(
 }
 
 export class TestBroker extends TestClient implements AsyncDisposable {
-  readonly #ground: Ground;
+  readonly #setup: Setup;
   #node: RunningNode;
 
   /** @internal */
-  constructor(ground: Ground, node: RunningNode) {
+  constructor(setup: Setup, node: RunningNode) {
     super();
-    this.#ground = ground;
+    this.#setup = setup;
     this.#node = node;
   }
 
@@ -99,12 +99,11 @@ export class TestBroker extends TestClient implements AsyncDisposable {
     const { port } = this.#node;
     const kafkaPort = Number(this.kafka.split(":").at(-1));
     await this.#node.stop({ graceMs: 0 });
-    this.#node = await startOn(this.#ground, port, kafkaPort);
+    this.#node = await startOn(this.#setup, port, kafkaPort);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#node.stop({ graceMs: 0 });
-    if (this.#ground.scratch !== null)
-      rmSync(this.#ground.scratch, { recursive: true, force: true });
+    if (this.#setup.scratch !== null) rmSync(this.#setup.scratch, { recursive: true, force: true });
   }
 }

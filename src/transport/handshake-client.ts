@@ -66,7 +66,7 @@ function strange({ purpose, clusterId, to }: HandshakeSide, answer: HelloAnswer)
   if (answer.clusterId !== clusterId)
     return refuse(
       "wrong_cluster",
-      `Cannot talk to node ${to}: cluster ${clusterId} is wanted, got ${answer.clusterId}`,
+      `Cannot talk to node ${to}: cluster must be ${clusterId}, got ${answer.clusterId}`,
     );
   if (answer.nodeId !== to)
     return refuse("wrong_node", `Cannot talk to node ${to}: node ${answer.nodeId} answers`);

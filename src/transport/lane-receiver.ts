@@ -209,12 +209,12 @@ export class LaneReceiver {
     if (fault !== null) return this.#refuse(fault);
     const wanted = (this.#sequence + 1) >>> 0;
     if (header.sequence !== wanted)
-      return this.#refuse(`frame ${wanted} is wanted, got ${header.sequence}`);
+      return this.#refuse(`frame must be ${wanted}, got ${header.sequence}`);
     this.#sequence = wanted;
     const { packetLength, headLength, payloadLength, flags } = header;
     const headMax = Math.min(packetLength, limits.packetHeadBytesMax);
     if (headLength > headMax)
-      return this.#refuse(`a head of at most ${headMax} bytes is wanted, got ${headLength}`);
+      return this.#refuse(`a head must have at most ${headMax} bytes, got ${headLength}`);
     if ((flags === whole || flags === flagPing) && payloadLength !== packetLength)
       return this.#refuse(`packet of ${packetLength} bytes came with ${payloadLength}`);
     return null;
@@ -239,7 +239,7 @@ export class LaneReceiver {
   #newPartial({ packet, packetLength, headLength }: FrameHeader): Refusal | null {
     const bytesMax = limits.packetHeadBytesMax + limits.packetBodyBytesMax;
     if (packetLength > bytesMax || packetLength - headLength > limits.packetBodyBytesMax)
-      return this.#refuse(`a packet of at most ${bytesMax} bytes is wanted, got ${packetLength}`);
+      return this.#refuse(`a packet must have at most ${bytesMax} bytes, got ${packetLength}`);
     if (this.#partials.has(packet)) return this.#refuse(`packet ${packet} began twice`);
     if (
       this.#partials.size >= limits.openPacketsMax ||

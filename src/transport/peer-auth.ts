@@ -73,7 +73,7 @@ export class PeerAuth {
     const { proof, certificate } = shown;
     const message = messageOf(shown.label, shown.transcript);
     if (this.#secret !== null && !equal(proof.mac, this.#mac(message)))
-      return unproven("the cluster's secret is wanted, got none or another");
+      return unproven("it must show the cluster's secret, got none or another");
     if (this.#key === null) return null;
     const chain = this.#trustedChain(certificate);
     if (typeof chain === "string") return unproven(chain);
@@ -93,9 +93,9 @@ export class PeerAuth {
     try {
       chain = certificatesIn(pem);
     } catch {
-      return "a certificate is wanted, got something else";
+      return "it must show a certificate, got something else";
     }
-    if (chain.length === 0) return "a certificate is wanted, got none";
+    if (chain.length === 0) return "it must show a certificate, got none";
     const [leaf] = chain;
     for (let at = 0; at < chain.length; at += 1) {
       const link = chain[at];

@@ -66,7 +66,7 @@ export function answeredFault(target: WireTarget, { status, body }: WireAnswer):
   if (told !== null) return told;
   return new Fault(
     "node_unreachable",
-    `Cannot talk to ${originOf(target)}: a peer port is wanted, got HTTP status ${status}`,
+    `Cannot talk to ${originOf(target)}: it must be a peer port, got HTTP status ${status}`,
   );
 }
 

@@ -32,7 +32,7 @@ export class PeerLink {
   readonly #connections: readonly PeerConnection[];
   readonly #events: LinkEvents;
   readonly #self: Self;
-  readonly #bornAt: number;
+  readonly #createdAt: number;
   /** The code of what was logged since it was last connected. */
   #logged: string | null = null;
 
@@ -40,7 +40,7 @@ export class PeerLink {
     this.peer = peer;
     this.#self = self;
     this.#events = events;
-    this.#bornAt = self.world.monotonic();
+    this.#createdAt = self.world.monotonic();
     const target = { host: peer.host, port: peer.port, tls };
     this.#connections = connections.map((lanes) => {
       const connection: PeerConnection = new PeerConnection(
@@ -118,7 +118,7 @@ export class PeerLink {
         this.#events.onBroken(connection().lanes);
       },
       onFailed: (why) => {
-        const isEarly = this.#self.world.monotonic() - this.#bornAt < patienceMs;
+        const isEarly = this.#self.world.monotonic() - this.#createdAt < patienceMs;
         if (!isEarly || isLasting(why)) this.#log(why);
       },
     };

@@ -58,7 +58,7 @@ export interface PeerRoutesOptions {
 interface Session {
   readonly hello: HelloRequest;
   readonly transcript: Uint8Array;
-  readonly bornAt: number;
+  readonly createdAt: number;
   readonly opened: Map<Lane, { readonly inbound: InboundLane; readonly batches: boolean }>;
 }
 
@@ -112,7 +112,7 @@ export class PeerRoutes {
         lane.end(refuse("request_timed_out", `Nothing was heard for ${silenceMsMax} ms`));
     const now = this.#options.world.monotonic();
     for (const [id, session] of this.#sessions)
-      if (now - session.bornAt > sessionMs && !isOpen(session)) this.#sessions.delete(id);
+      if (now - session.createdAt > sessionMs && !isOpen(session)) this.#sessions.delete(id);
   }
 
   close(): void {
@@ -165,7 +165,7 @@ export class PeerRoutes {
     this.#sessions.set(hex(answer.session), {
       hello,
       transcript,
-      bornAt: world.monotonic(),
+      createdAt: world.monotonic(),
       opened: new Map(),
     });
     return octets(encodeProven(said, auth.prove("callee", transcript)));
@@ -178,10 +178,7 @@ export class PeerRoutes {
     if (purpose === "join")
       return own.onJoin === null ? refuse("not_found", "This node takes no one in") : null;
     if (clusterId !== own.clusterId)
-      return refuse(
-        "wrong_cluster",
-        `${who}: cluster ${own.clusterId} is wanted, got ${clusterId}`,
-      );
+      return refuse("wrong_cluster", `${who}: cluster must be ${own.clusterId}, got ${clusterId}`);
     if (to !== own.nodeId)
       return refuse("wrong_node", `${who}: it asks for node ${to}, and this is node ${own.nodeId}`);
     if (from === own.nodeId || from === 0)

@@ -25,7 +25,7 @@ export function peerBindRefusal({ host, loopback, secret, tls }: PeerBind): Refu
   if (loopback || (secret ?? null) !== null || (tls ?? null) !== null) return null;
   return refuse(
     "invalid_config",
-    `${what}: beyond loopback a cluster secret or certificates are wanted, got neither`,
+    `${what}: beyond loopback there must be a cluster secret or certificates, got neither`,
   );
 }
 

@@ -48,7 +48,7 @@ describe("big-endian integers", () => {
 
   test("of 64 bits are not written inexactly", () => {
     for (const value of [2 ** 53, Number.NaN, 0.5, Infinity]) {
-      expect(() => be.putInt64(new Uint8Array(8), 0, value)).toThrow("a safe integer is wanted");
+      expect(() => be.putInt64(new Uint8Array(8), 0, value)).toThrow("it must be a safe integer");
     }
   });
 });

@@ -64,7 +64,7 @@ test("a leader that looked before the assignment changed again is not believed",
   do_(state, { kind: "assignReplicas", topicId: id(1), changes });
   expect(state.apply(confirm(1, [two[0]]), 0)).toMatchObject({ code: "precondition_failed" });
   expect(initialMembersOf(state, logId, 2)).toEqual({ incarnation: 5, voters: [] });
-  expect(state.topic("a")?.moves.get(0)?.leaving).toEqual([two[1], three]);
+  expect(state.topic("a")?.moves.get(0)?.removing).toEqual([two[1], three]);
 });
 
 test("a damaged replica comes back under a fresh incarnation, and only once", () => {

@@ -91,9 +91,9 @@ test("a replica that is added has an incarnation that was never given", () => {
   const added = state.topic("t1")!.assignments.map((a) => a.find((r) => r.nodeId === 2)!);
   expect(added.map(({ incarnation }) => incarnation)).toEqual([before, before + 1]);
   expect(state.topic("t1")?.moves.get(0)).toMatchObject({
-    born: [{ nodeId: 1, incarnation: 1 }],
+    initial: [{ nodeId: 1, incarnation: 1 }],
     grown: false,
-    leaving: [],
+    removing: [],
     settled: false,
   });
 });
@@ -107,7 +107,7 @@ test("what lies on a draining node moves to one that has none; the old replica i
   const after = state.topic("t1")!;
   expect(after.assignments[0]).toHaveLength(3);
   expect(after.assignments[0].some((replica) => replica.nodeId === nodeId)).toBe(false);
-  expect(after.moves.get(0)?.leaving).toEqual([{ nodeId, incarnation: 1 }]);
+  expect(after.moves.get(0)?.removing).toEqual([{ nodeId, incarnation: 1 }]);
 });
 
 test("with nowhere to go the factor falls, and rises again with the next node", () => {

@@ -49,7 +49,7 @@ describe("buildControlBatch()", () => {
   test("asserts a producer", () => {
     const target = new Uint8Array(controlBatchBytes);
     const nobody = { ...marker, producerId: -1, type: "commit" } as const;
-    expect(() => buildControlBatch(target, nobody)).toThrow("a producer is wanted");
+    expect(() => buildControlBatch(target, nobody)).toThrow("it must name a producer");
   });
 });
 

@@ -90,7 +90,7 @@ describe("batchBytes() and buildBatch()", () => {
     const far = [-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER];
     for (const timestamps of [far, [Number.NaN], [5, 4.5], [2 ** 53]]) {
       const records = timestamps.map((timestamp) => record({ timestamp }));
-      expect(() => batchOf(records)).toThrow("a safe integer is wanted");
+      expect(() => batchOf(records)).toThrow("must be a safe integer");
     }
   });
 
@@ -168,7 +168,7 @@ describe("RecordCursor", () => {
   test("throws at an offset delta beyond the batch's last, and at a time beyond 2^53", () => {
     const beyond = batchOf([record()]);
     beyond[field.records + 3] = 2;
-    expect(() => open(beyond).next()).toThrow("offset delta 0 to 0 is wanted, got 1");
+    expect(() => open(beyond).next()).toThrow("offset delta must be 0 to 0, got 1");
     const late = batchOf([record({ timestamp: 0 }), record({ timestamp: 5 })]);
     putInt64(late, field.baseTimestamp, Number.MAX_SAFE_INTEGER);
     const cursor = open(late);

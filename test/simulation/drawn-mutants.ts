@@ -41,7 +41,7 @@ export const drawnMutants: readonly Mutant[] = [
   {
     id: "a damaged replica never leads so that others get what they lack",
     file: "src/consensus/hosted-replica.ts",
-    find: "this.#damage === null || this.#campaigns.standIn.isDue",
+    find: "this.#damage === null || this.#elections.standIn.isDue",
     replace: "this.#damage === null",
     faults: ["bit-flip"],
   },

@@ -34,7 +34,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "recovery passes over truncations",
     file: "src/journal/log-table.ts",
-    find: "return log?.cut(row.index, row.baseOffset);",
+    find: "return log?.truncateFrom(row.index, row.baseOffset);",
     replace: "return void log;",
     test: "test/journal/journal-model.test.ts",
   },

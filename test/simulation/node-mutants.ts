@@ -14,7 +14,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a replica that a recovery left behind votes on",
     file: "src/cluster/recovery-order.ts",
-    find: "if (!chosen.has(logId) && othersStay !== true) await standAside(ground.journal, replica);",
+    find: "if (!chosen.has(logId) && othersStay !== true) await standAside(node.journal, replica);",
     replace: "if (!chosen.has(logId)) void [standAside, replica];",
     test: "test/broker/recovery.test.ts",
   },

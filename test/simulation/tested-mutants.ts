@@ -131,7 +131,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     find: "  return state === undefined ? append : outOfOrder(batch, expected);",
     replace:
       '  if (newest !== undefined && precedes(last, newest.firstSequence))\n    return { kind: "duplicate", batch: newest };\n  return state === undefined ? append : outOfOrder(batch, expected);',
-    test: "test/partition/folds.test.ts",
+    test: "test/partition/state-tables.test.ts",
   },
   {
     id: "a committed batch is waited for behind a later one",

@@ -290,8 +290,8 @@ describe("a lane's receiver ends the lane at", () => {
   });
 
   test("a replayed, a missing and a swapped frame", () => {
-    expect(refusal(frame, frame)).toContain("frame 2 is wanted, got 1");
-    expect(refusal(rest)).toContain("frame 1 is wanted, got 2");
+    expect(refusal(frame, frame)).toContain("frame must be 2, got 1");
+    expect(refusal(rest)).toContain("frame must be 1, got 2");
   });
 
   test("a frame of another stream", () => {
@@ -308,9 +308,11 @@ describe("a lane's receiver ends the lane at", () => {
 
   test("an oversized packet or head, and lengths that do not fit together", () => {
     const large = limits.packetHeadBytesMax + limits.packetBodyBytesMax + 1;
-    expect(refusal(header({ packetLength: large }, pattern(8)))).toContain("a packet of at most");
+    expect(refusal(header({ packetLength: large }, pattern(8)))).toContain(
+      "a packet must have at most",
+    );
     const head = { headLength: limits.packetHeadBytesMax + 1, packetLength: large - 10 };
-    expect(refusal(header(head, pattern(8)))).toContain("a head of at most");
+    expect(refusal(header(head, pattern(8)))).toContain("a head must have at most");
     expect(refusal(header({ headLength: 9, packetLength: 8 }, pattern(8)))).toContain("a head of");
     expect(refusal(header({ packetLength: 9 }, pattern(10)))).toContain("came with 10");
     expect(refusal(header({ flags: 3, packetLength: 9 }, pattern(8)))).toContain("came with 8");

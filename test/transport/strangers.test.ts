@@ -261,7 +261,7 @@ describe("a peer port", () => {
     const mixed = { ...tlsOf("cluster"), key: tlsOf("other").key };
     expect(peerBindRefusal({ ...bind, tls: mixed })?.detail).toContain("does not belong");
     expect(peerBindRefusal({ ...bind, tls: { ...mixed, cert: "x" } })?.detail).toContain("PEM");
-    expect(openToAll).toThrow("beyond loopback a cluster secret or certificates are wanted");
+    expect(openToAll).toThrow("beyond loopback there must be a cluster secret or certificates");
   });
 
   test("that is taken is told by its address", async () => {

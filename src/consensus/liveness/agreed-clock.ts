@@ -4,14 +4,14 @@
 //   nobody is heard       a clock that leaps ahead is believed when it has stayed there for ten minutes; sleep is no leap
 //   nobody is heard yet   a member goes on from its newest entry for ten seconds: a machine may boot with a wrong clock
 //
-// Why here: a leader's stamp is the only clock that folds know, and entry time never runs back. A leader two days ahead
+// Why here: a leader's stamp is the only clock that state machines know, and entry time never runs back. A leader two days ahead
 // for three seconds would make every replica forget its idempotency keys and producers, and hold all later stamps two days
 // ahead. To depose such a leader would be no help: between its first wrong stamp and its end it has written. So the stamp
 // itself is kept within a minute of what the others' clocks say, and nothing expires by the word of a clock that is off.
 //
 // Promise: O(1) for a clock that runs evenly; time that is told may stand still for a while, and never leaps ahead by more
 // than a minute unless the other clocks, or ten minutes, say so. Left to others: carrying the clocks' times (heartbeat.ts),
-// what expires (folds, retention).
+// what expires (state machines, retention).
 
 import { limits } from "../../limits.ts";
 import type { World } from "../../world.ts";

@@ -58,7 +58,7 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
   readonly #options: NodeLivenessOptions<R>;
   readonly #watch: NodeHeartbeats;
   readonly #pace: ElectionThrottle<R>;
-  #campaigns: Timer | null = null;
+  #elections: Timer | null = null;
   #offers: Timer | null = null;
   #stopped = false;
 
@@ -145,7 +145,7 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
   stop(): void {
     this.#stopped = true;
     this.#watch.stop();
-    this.#campaigns?.cancel();
+    this.#elections?.cancel();
     this.#offers?.cancel();
   }
 
@@ -178,9 +178,9 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
 
   #planCampaigns(): void {
     const waitMs = this.#pace.waitMs(this.#options.world.monotonic());
-    if (waitMs === null || this.#campaigns !== null || this.#stopped) return;
-    this.#campaigns = this.#options.world.setTimer(waitMs, () => {
-      this.#campaigns = null;
+    if (waitMs === null || this.#elections !== null || this.#stopped) return;
+    this.#elections = this.#options.world.setTimer(waitMs, () => {
+      this.#elections = null;
       for (const replica of this.#pace.due(this.#options.world.monotonic())) replica.campaignDue();
       this.#planCampaigns();
     });

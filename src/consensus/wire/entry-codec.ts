@@ -278,7 +278,7 @@ class ColumnReader {
     if (!kinds.has(kind)) return refusePacket("kind", `entry kind ${kind} is unknown`);
     if (term < this.#term || term > this.#termMax || term === 0) {
       const wanted = `a term of ${this.#term} to ${this.#termMax}`;
-      return refusePacket("order", `${wanted} is wanted, got ${term}`);
+      return refusePacket("order", `it must be ${wanted}, got ${term}`);
     }
     const end = this.#offset + offsetCount;
     if (offsetCount < 0 || !Number.isSafeInteger(end) || !Number.isSafeInteger(time) || time < 0) {

@@ -122,7 +122,7 @@ export function decodeMessage(
   { nodeId, slabs }: DecodeContext,
 ): DecodedMessage | PacketRefusal {
   if (head[0] !== packetKinds.message) {
-    return refusePacket("version", `layout ${packetKinds.message} is wanted, got ${head[0]}`);
+    return refusePacket("version", `layout must be ${packetKinds.message}, got ${head[0]}`);
   }
   const type = wireTypes[head[1]] ?? null;
   if (type === null) return refusePacket("type", `type ${head[1]} is unknown`);
@@ -131,10 +131,10 @@ export function decodeMessage(
   const message = readFields(reader, type, (head[2] << 8) | head[3]);
   if (message === null) return malformed("fields");
   if (nodeOf(message.from) !== from) {
-    return refusePacket("sender", `a replica of node ${from} is wanted, got ${message.from}`);
+    return refusePacket("sender", `it must be a replica of node ${from}, got ${message.from}`);
   }
   if (nodeOf(message.to) !== nodeId) {
-    return refusePacket("receiver", `a replica of node ${nodeId} is wanted, got ${message.to}`);
+    return refusePacket("receiver", `it must be a replica of node ${nodeId}, got ${message.to}`);
   }
   const logId = readLogId(reader);
   if (logId === null) return malformed("log id");
@@ -184,7 +184,7 @@ function readSnapMessage(parts: Parts): DecodedMessage | PacketRefusal {
   const snapshot = readSnapshot(body.subarray(0, bytes));
   if (!("index" in snapshot)) return snapshot;
   if (snapshot.term > message.term) {
-    return refusePacket("order", `a term up to ${message.term} is wanted, got ${snapshot.term}`);
+    return refusePacket("order", `it must be a term up to ${message.term}, got ${snapshot.term}`);
   }
   message.snapshot = { ...snapshot, data: body.slice(bytes) };
   return { ok: true, logId, message, nextOffset: null };

@@ -197,7 +197,7 @@ function judge(
   if (!call.may("write", { type: "topic", name }))
     return { error: errorCodes.topicAuthorizationFailed, detail: `Cannot write to ${name}` };
   if (records === null)
-    return { error: errorCodes.invalidRecord, detail: "One record batch is wanted, got none" };
+    return { error: errorCodes.invalidRecord, detail: "There must be one record batch, got none" };
   // Clients that ask in older versions could not read it.
   if (call.version < 7 && (records[attributesAt] & 7) === zstd)
     return { error: errorCodes.unsupportedCompressionType, detail: "zstd needs Produce 7" };
