@@ -91,7 +91,8 @@ class WebBody implements HttpBody {
   async read(): Promise<Uint8Array | null> {
     const { done, value } = await this.#reader.read();
     this.isOver = done;
-    return done ? null : value;
+    // A copy: whoever made the stream may still use its chunks, and the reader frees what it gets.
+    return done ? null : new Uint8Array(value);
   }
 
   /** These servers do not tell what they hold, so a sum would say little. */

@@ -4,6 +4,7 @@
 // its time, but one that sends nothing for limits.bodyMsMax is refused; a body that breaks off is refused, so that
 // nothing of it is applied.
 
+import { freeBytes } from "../../src/bytes/free.ts";
 import { appendPiece, joinBytes } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -123,7 +124,7 @@ async function readChunks(services: Services, body: HttpBody): Promise<Uint8Arra
       deadlines.add(deadline);
       const chunk = await body.read();
       if (isSilent) return tooSilent();
-      if (chunk === null) return chunks.length === 1 ? chunks[0] : joinBytes(chunks);
+      if (chunk === null) return chunks.length === 1 ? chunks.pop()! : joinBytes(chunks);
       bytes += chunk.length;
       if (bytes > limits.requestBodyBytesMax) {
         body.cancel();
@@ -138,6 +139,7 @@ async function readChunks(services: Services, body: HttpBody): Promise<Uint8Arra
       : refuse("invalid_request", "The body broke off; nothing was applied");
   } finally {
     deadlines.remove(deadline);
+    chunks.forEach(freeBytes);
     body.keep(0);
   }
 }

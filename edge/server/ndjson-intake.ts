@@ -8,6 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import process from "node:process";
+import { freeBytes } from "../../src/bytes/free.ts";
 import { appendPiece } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -72,9 +73,9 @@ export class LineIntake {
     for (;;) {
       const block = this.#take();
       if (block !== null) return block;
-      if (this.#restBytes > limits.requestBodyBytesMax) return lineTooLong();
+      if (this.#restBytes > limits.requestBodyBytesMax) return this.#dropRest(lineTooLong());
       if (this.#over === "end") return this.#last();
-      if (this.#over !== "no") return this.#over;
+      if (this.#over !== "no") return this.#dropRest(this.#over);
       await new Promise<void>((resolve) => {
         this.#arrived = resolve;
       });
@@ -167,6 +168,12 @@ export class LineIntake {
     this.#body?.keep(this.#aheadBytes + this.#restBytes + this.#heldBytes + decoder);
   }
 
+  /** The begun line will never be whole. */
+  #dropRest(reason: Refusal): Refusal {
+    this.#rest.splice(0).forEach(freeBytes);
+    return reason;
+  }
+
   /** The last line may lack its end. */
   #last(): Uint8Array | null {
     const rest = this.#rest;
@@ -175,8 +182,12 @@ export class LineIntake {
   }
 }
 
+/** The pieces are used up. */
 function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  return pieces.length === 1 ? pieces[0] : Buffer.concat(pieces);
+  if (pieces.length === 1) return pieces[0];
+  const whole = Buffer.concat(pieces);
+  pieces.forEach(freeBytes);
+  return whole;
 }
 
 function lineTooLong(): Refusal {

@@ -1,6 +1,6 @@
 // One raw record: the body is the value, byte for byte; key, timestamp and headers stand beside it.
 
-import { Buffer } from "node:buffer";
+import { Buffer, isUtf8 } from "node:buffer";
 import { decodeUtf8, encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RecordHeader } from "../../src/records/batch-builder.ts";
@@ -22,7 +22,7 @@ export interface RawCall extends Pick<RouteContext, "mediaType"> {
 export function rawRecord(call: RawCall, value: Uint8Array): RecordsInput {
   const meant = call.mediaType === "" ? meantOtherwise(value) : null;
   if (meant !== null) return refuse("unsupported_media_type", meant);
-  if (call.mediaType === mediaTypes.text && decodeUtf8(value) === null) {
+  if (call.mediaType === mediaTypes.text && !isUtf8(value)) {
     const detail = `The body is not valid UTF-8; name its charset in Content-Type (up to 2 MiB), or send bytes as ${mediaTypes.bytes}`;
     return refuse("invalid_request", detail);
   }

@@ -18,6 +18,7 @@ import type {
   SeenOffset,
   TopicView,
 } from "../../src/broker/broker.ts";
+import { freeBytes } from "../../src/bytes/free.ts";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
@@ -239,8 +240,9 @@ async function writeWhole(
     tries += 1;
     const answer = await writeBody(call, parse, bytes);
     // A topic that was deleted meanwhile is created anew by whoever writes to it.
-    if ("status" in answer) return answer;
-    if (tries === triesMax) return call.refuse(answer);
+    if (!("status" in answer) && tries < triesMax) continue;
+    freeBytes(bytes);
+    return "status" in answer ? answer : call.refuse(answer);
   }
 }
 

@@ -128,6 +128,10 @@ class Pool implements SlabPool {
     return found.buffer;
   }
 
+  has(slab: number): boolean {
+    return this.#slabs.has(slab);
+  }
+
   /** One slice of the slab ended. The last one frees the slab, or rewinds it while it is still being cut. */
   ended(slab: Slab): void {
     if (--slab.live > 0) return;

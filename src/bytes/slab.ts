@@ -26,6 +26,8 @@ export interface SlabPool {
   allocate(length: number): Slice;
   /** The shared memory of a slab, to be handed to a Worker once. */
   buffer(slab: number): SharedArrayBuffer;
+  /** The pool still keeps this slab. Once it does not, the number is never used again. */
+  has(slab: number): boolean;
   /** Bytes of slabs that hold at least one live slice. */
   readonly bytesInUse: number;
   /** Bytes of all slabs that the pool keeps, the free ones included. */

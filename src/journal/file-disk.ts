@@ -29,9 +29,6 @@ export interface FileDiskOptions {
  *  keeps some room, and goes when a write finds none. It is made once there is something worth freeing. */
 const ballast = { name: "ballast", stepBytes: 1024 * 1024, worthwhile: 4 } as const;
 
-/** Slabs that the Worker keeps mapped; an older one is told again when it is used again. */
-const slabsToldMax = 64;
-
 export class FileDisk implements Disk {
   readonly #options: FileDiskOptions;
   readonly #writer: WorkerPort<WriteVerbs>;
@@ -93,16 +90,15 @@ export class FileDisk implements Disk {
     return { file, position, sync, places, own, ...this.#newsOfSlabs(used) };
   }
 
-  /** Memory that the Worker does not know, and least recently used slabs beyond the bound. */
+  /** Memory that the Worker does not know, and slabs that the pool has let go: the Worker would keep them alive. */
   #newsOfSlabs(used: ReadonlySet<number>): Pick<AppendBody, "slabs" | "forgetSlabs"> {
     const told = this.#toldSlabs;
     const slabs: [number, SharedArrayBuffer][] = [];
     for (const slab of used) {
-      if (!told.delete(slab)) slabs.push([slab, this.#options.slabs.buffer(slab)]);
+      if (!told.has(slab)) slabs.push([slab, this.#options.slabs.buffer(slab)]);
       told.add(slab);
     }
-    const surplus = Math.max(0, told.size - Math.max(slabsToldMax, used.size));
-    const forgetSlabs = [...told].slice(0, surplus);
+    const forgetSlabs = [...told].filter((slab) => !this.#options.slabs.has(slab));
     for (const slab of forgetSlabs) told.delete(slab);
     return { slabs, forgetSlabs };
   }

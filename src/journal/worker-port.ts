@@ -52,6 +52,16 @@ interface Waiter {
   reject(reason: unknown): void;
 }
 
+/** The message that asks a Worker to collect its garbage. It has no reply. */
+const collect = "collect";
+const running = new Set<Worker>();
+
+/** Has every Worker collect its garbage after the calls that it has. Each has a collector of its own, which runs only when
+ *  that Worker allocates: until then it keeps dead blocks, slabs and database handles. Bun only. */
+export function collectInWorkers(): void {
+  for (const worker of running) worker.postMessage(collect, []);
+}
+
 /** The caller's end. */
 export class WorkerPort<V extends Verbs> {
   readonly #worker: Worker;
@@ -62,6 +72,7 @@ export class WorkerPort<V extends Verbs> {
 
   constructor(name: WorkerName) {
     this.#worker = new Worker(workerUrl(name), { type: "module" });
+    running.add(this.#worker);
     this.#worker.addEventListener("message", (event: MessageEvent<Reply>) => {
       this.#settle(event.data);
     });
@@ -114,6 +125,7 @@ export class WorkerPort<V extends Verbs> {
   }
 
   #die(detail: string): void {
+    running.delete(this.#worker);
     this.#dead ??= new Fault("storage_failed", detail, { sideEffects: "unknown" });
     for (const waiter of this.#waiting.values()) waiter.reject(this.#dead);
     this.#waiting.clear();
@@ -124,13 +136,14 @@ export class WorkerPort<V extends Verbs> {
 /** What a Worker's global scope has, as far as it is used here. */
 interface WorkerScope {
   postMessage(message: unknown, transfer: ArrayBuffer[]): void;
-  addEventListener(type: "message", listener: (event: MessageEvent<Call>) => void): void;
+  addEventListener(type: "message", listener: (event: MessageEvent<Call | typeof collect>) => void): void;
 }
 
 /** The Worker's end: answers each call from its table, one after the other. */
 export function serveVerbs(verbs: Verbs): void {
   const scope = globalThis as unknown as WorkerScope;
   scope.addEventListener("message", ({ data }) => {
+    if (data === collect) return Bun.gc(true);
     try {
       const answer = verbs[data.verb](data.body as never);
       const moved = answer instanceof Transferred ? answer : new Transferred(answer, []);

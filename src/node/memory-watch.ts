@@ -11,6 +11,7 @@
 // is done.
 
 import process from "node:process";
+import { collectInWorkers } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 
 const busyBytes = 300e6;
@@ -29,7 +30,10 @@ export interface Memory {
 
 const ownMemory: Memory = {
   bytes: () => process.memoryUsage.rss(),
-  collect: (when) => Bun.gc(when === "now"),
+  collect(when) {
+    collectInWorkers();
+    Bun.gc(when === "now");
+  },
 };
 
 /** Watches until it is disposed of. */
