@@ -3,55 +3,56 @@
 // Why: JavaScriptCore lets its heap grow with the machine's memory, and counts what lies outside it too late: on a machine of
 // 24 GB, callers who sent bodies and left took a gigabyte, of which 100 MB were in use.
 //
-//   above `busyBytes`  the collector is asked to begin beside the work: usually enough, and nobody waits
-//   above `fullBytes`  all is collected at once, and what is free goes back: 30 to 50 ms in which nothing else is done
-//
-// Why two stages: with the second alone it happened four times a second under a crowd, and a tenth of all writes met one.
-// Promise: each happens only after the process has grown by `growthBytes` since the last one. Elsewhere than on Bun nothing
+// Why stages: with full collections alone there were four a second under a crowd, and they were the p99 of every other caller.
+// Promise: a stage runs only after the process has grown by its `growthBytes` since it last ran. Elsewhere than on Bun nothing
 // is done.
 
 import process from "node:process";
 import { collectInWorkers } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 
-const busyBytes = 300e6;
-const fullBytes = 370e6;
-const growthBytes = 48e6;
+const busyBytes = 250e6;
+
+const stages = [
+  // What was allocated since the last collection: about a millisecond, and usually enough.
+  { part: "young", aboveBytes: busyBytes, growthBytes: 4e6 },
+  // Their heaps are small, and this thread does not wait.
+  { part: "workers", aboveBytes: busyBytes, growthBytes: 32e6 },
+  // 30 to 100 ms in which this thread does nothing else.
+  { part: "all", aboveBytes: 390e6, growthBytes: 40e6 },
+] as const;
+
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */
 const lookMs = (bytes: number): number =>
-  bytes > busyBytes ? 50 : bytes > busyBytes / 2 ? 100 : 500;
+  bytes > busyBytes ? 10 : bytes > busyBytes / 2 ? 100 : 500;
 
 export interface Memory {
   /** Resident bytes of the process. */
   bytes(): number;
-  /** "beside": other threads do it, some time soon; "now": it is done behind the call. */
-  collect(when: "beside" | "now"): void;
+  collect(part: (typeof stages)[number]["part"]): void;
 }
 
 const ownMemory: Memory = {
   bytes: () => process.memoryUsage.rss(),
-  collect(when) {
-    collectInWorkers();
-    Bun.gc(when === "now");
+  collect(part) {
+    if (part === "workers") collectInWorkers();
+    else if (part === "all") Bun.gc(true);
+    else (process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc")).edenGC();
   },
 };
 
 /** Watches until it is disposed of. */
 export function watchMemory(world: World, memory: Memory = ownMemory): Disposable {
   let timer: Timer | null = null;
-  /** What it was behind the last collection of each kind, or has fallen to since. */
-  let [floor, fullFloor] = [0, 0];
+  /** For each stage: the bytes after it last ran, or what they have fallen to since. */
+  const floors = stages.map(() => 0);
   const look = (): void => {
     let bytes = memory.bytes();
-    floor = Math.min(floor, bytes);
-    fullFloor = Math.min(fullFloor, bytes);
-    if (bytes > fullBytes && bytes > fullFloor + growthBytes) {
-      memory.collect("now");
-      bytes = memory.bytes();
-      floor = fullFloor = bytes;
-    } else if (bytes > busyBytes && bytes > floor + growthBytes) {
-      memory.collect("beside");
-      floor = bytes;
+    for (const [i, { part, aboveBytes, growthBytes }] of stages.entries()) {
+      floors[i] = Math.min(floors[i], bytes);
+      if (bytes <= Math.max(aboveBytes, floors[i] + growthBytes)) continue;
+      memory.collect(part);
+      floors[i] = bytes = memory.bytes();
     }
     timer = world.setTimer(lookMs(bytes), look);
   };
