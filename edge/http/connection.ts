@@ -10,6 +10,7 @@
 // What is unsent is counted (src/sockets/crowd.ts). Left to others: when a silent connection ends (server.ts).
 
 import { Buffer } from "node:buffer";
+import { freeBytes } from "../../src/bytes/free.ts";
 import { limits } from "../../src/limits.ts";
 import { headOf, idleSeconds, type DateText, type Framing } from "./answer-head.ts";
 import type { Crowd, Member } from "../../src/sockets/crowd.ts";
@@ -155,6 +156,7 @@ export class Connection implements Member {
     this.#state = "closed";
     this.#parts.held.leave(this);
     this.#body?.close();
+    this.#unsent = [];
     this.#exchange?.leave();
     this.#source?.cancel().catch(() => undefined);
     this.#live?.left();
@@ -306,6 +308,7 @@ export class Connection implements Member {
   #send(exchange: Exchange, answer: HttpAnswer): void {
     const { body } = answer;
     if (this.#state !== "open") {
+      this.#body?.cancel();
       if (body instanceof ReadableStream) void body.cancel().catch(() => undefined);
       return;
     }
@@ -376,6 +379,7 @@ export class Connection implements Member {
           await new Promise<void>((resolve) => {
             this.#drained = resolve;
           });
+        freeBytes(value);
       }
       await reader.cancel();
     } catch {

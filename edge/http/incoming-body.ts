@@ -7,6 +7,7 @@
 // and how long it may be (the handler knows).
 
 import { Buffer } from "node:buffer";
+import { freeBytes } from "../../src/bytes/free.ts";
 import { appendPiece, joinBytes } from "../../src/bytes/join.ts";
 import { ChunkedDecoder } from "./chunked.ts";
 import type { HttpBody } from "./message.ts";
@@ -134,7 +135,7 @@ export class IncomingBody implements HttpBody {
 
   cancel(): void {
     this.#isUnwanted = true;
-    this.#waiting = [];
+    this.#waiting.splice(0).forEach(freeBytes);
     this.#waitingBytes = 0;
     this.#keptBytes = 0;
     this.#sender.counted();

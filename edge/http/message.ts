@@ -36,7 +36,8 @@ export interface HttpBody {
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: HeaderTable;
-  /** A stream is read no faster than the caller takes it, and cancelled when the caller leaves. */
+  /** A stream is read no faster than the caller takes it, and cancelled when the caller leaves. Its chunks are given
+   *  away: the server frees them. */
   readonly body: string | Uint8Array | ReadableStream<Uint8Array> | LiveBody | null;
 }
 

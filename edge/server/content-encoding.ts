@@ -8,6 +8,7 @@ import { Buffer } from "node:buffer";
 import process from "node:process";
 import { promisify } from "node:util";
 import type { Gzip, ZstdCompress } from "node:zlib";
+import { freeBytes } from "../../src/bytes/free.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { zstdFrames } from "../../src/records/zstd-frames.ts";
 import { clipped } from "./validate.ts";
@@ -75,7 +76,7 @@ async function decodeZstd(
     left -= part.length;
     start = end;
   }
-  return plain(parts.length === 1 ? Buffer.from(parts[0]) : Buffer.concat(parts));
+  return plain(parts.length === 1 ? parts[0] : Buffer.concat(parts));
 }
 
 function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
@@ -156,7 +157,7 @@ export class Encoders {
  *  each. */
 const pieceBytes = 32_768;
 
-/** Each chunk is encoded and flushed, so that what was said can be read at once. */
+/** Each chunk is encoded and flushed, so that what was said can be read at once. The chunks are used up. */
 export class ChunkEncoder {
   readonly encoding: Encoding;
   readonly #closed: () => void;
@@ -208,8 +209,11 @@ export class ChunkEncoder {
       if (this.#isClosed) return done();
       this.#stream.once("error", reject);
       this.#stream.once("close", done);
-      for (let at = 0; at < chunk.length; at += pieceBytes)
-        this.#stream.write(chunk.slice(at, at + pieceBytes));
+      for (let at = 0; at < chunk.length; at += pieceBytes) {
+        const piece = chunk.slice(at, at + pieceBytes);
+        this.#stream.write(piece, () => freeBytes(piece));
+      }
+      freeBytes(chunk);
       finish(done);
     });
   }

@@ -25,6 +25,8 @@ const decoderBytes = 131_072;
 const windowLogMax = 23;
 /** Chunks taken ahead while a batch is on its way: the next batch. */
 const aheadBytesMax = 1_048_576;
+/** Of what a decoder gives: large enough for freeBytes(). */
+const chunkSize = 32_768;
 const ratioMax = 100;
 const newline = 0x0a;
 
@@ -103,6 +105,7 @@ export class LineIntake {
         deadlines.remove(this.#silence);
         appendPiece(this.#ahead, chunk);
         this.#aheadBytes += chunk.length;
+        inStep += encoding === null ? 0 : chunk.length;
         this.#tellKept();
         this.#arrived();
         while (this.#aheadBytes >= aheadBytesMax && this.#over === "no") {
@@ -111,7 +114,6 @@ export class LineIntake {
           });
         }
         // Few bytes become many at once: 300 callers had a gigabyte a second decoded.
-        inStep += encoding === null ? 0 : chunk.length;
         if (inStep >= stepBytesMin) {
           inStep = 0;
           await steps.next(this.#address);
@@ -244,7 +246,7 @@ async function* decoded(
   read: Progress,
 ): AsyncGenerator<Uint8Array> {
   const { pipeline, Readable } = process.getBuiltinModule("node:stream");
-  const decoder = encoding === "zstd" ? zstdDecoder() : zlib().createUnzip();
+  const decoder = encoding === "zstd" ? zstdDecoder() : zlib().createUnzip({ chunkSize });
   // What goes wrong on either side ends the iteration below.
   const source = counting(body, read);
   const pieces = encoding === "zstd" ? framesOf(source, read) : source;
@@ -260,7 +262,7 @@ async function* decoded(
 
 function zstdDecoder() {
   const { ZSTD_d_windowLogMax } = zlib().constants;
-  return zlib().createZstdDecompress({ params: { [ZSTD_d_windowLogMax]: windowLogMax } });
+  return zlib().createZstdDecompress({ chunkSize, params: { [ZSTD_d_windowLogMax]: windowLogMax } });
 }
 
 /** The body ends within a frame, or holds what is none. */

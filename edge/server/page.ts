@@ -153,8 +153,9 @@ export async function fetchInTurn(
   // Hundreds of callers who ask for large records had 400 MB waiting.
   fetched.release();
   context.turn = await pageTurns.take(address, { bytes, heldBytes: 0 });
+  const again = await fetch(true);
   await steps.next(address);
-  return await fetch(true);
+  return again;
 }
 
 const left = refuse("overloaded", "The caller left before its turn came");

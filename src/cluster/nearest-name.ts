@@ -7,6 +7,7 @@ export function nearestName(name: string, candidates: Iterable<string>): string 
   let best: string | null = null;
   let bestEdits = Math.floor(Math.max(name.length, 3) / 3) + 1;
   for (const candidate of candidates) {
+    if (Math.abs(name.length - candidate.length) >= bestEdits) continue;
     const edits = editDistance(name.toLowerCase(), candidate.toLowerCase());
     if (edits < bestEdits) [best, bestEdits] = [candidate, edits];
   }

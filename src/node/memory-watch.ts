@@ -16,8 +16,8 @@ const busyBytes = 250e6;
 const stages = [
   // What was allocated since the last collection: about a millisecond, and usually enough.
   { part: "young", aboveBytes: busyBytes, growthBytes: 4e6 },
-  // Their heaps are small, and this thread does not wait.
-  { part: "workers", aboveBytes: busyBytes, growthBytes: 32e6 },
+  // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
+  { part: "beside", aboveBytes: busyBytes, growthBytes: 32e6 },
   // 30 to 100 ms in which this thread does nothing else.
   { part: "all", aboveBytes: 390e6, growthBytes: 40e6 },
 ] as const;
@@ -35,9 +35,9 @@ export interface Memory {
 const ownMemory: Memory = {
   bytes: () => process.memoryUsage.rss(),
   collect(part) {
-    if (part === "workers") collectInWorkers();
-    else if (part === "all") Bun.gc(true);
-    else (process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc")).edenGC();
+    if (part === "young") return void process.getBuiltinModule("bun:jsc").edenGC();
+    collectInWorkers();
+    Bun.gc(part === "all");
   },
 };
 
