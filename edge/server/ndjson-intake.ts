@@ -16,7 +16,6 @@ import type { HttpBody, HttpRequest } from "../http/message.ts";
 import type { Deadline } from "./deadlines.ts";
 import { zlib, type BodyEncoding } from "./content-encoding.ts";
 import type { Services } from "./services.ts";
-import { stepBytesMin } from "./steps.ts";
 import { ZstdPieces } from "./zstd-pieces.ts";
 
 /** What zlib and the stream around it take beside the window. */
@@ -25,7 +24,7 @@ const decoderBytes = 131_072;
 const windowLogMax = 23;
 /** Chunks taken ahead while a batch is on its way: the next batch. */
 const aheadBytesMax = 1_048_576;
-/** Of what a decoder gives: large enough for freeBytes(). */
+/** What a decoder gives in one step: large enough for freeBytes(). */
 const chunkSize = 32_768;
 const ratioMax = 100;
 const newline = 0x0a;
@@ -100,6 +99,9 @@ export class LineIntake {
     const { deadlines, steps } = this.#services;
     let inStep = 0;
     try {
+      // A hundred callers who come at once would all have their first lines decoded and parsed in one turn.
+      if (encoding !== null) await steps.next(this.#address);
+      if (this.#over !== "no") return;
       this.#listen();
       for await (const chunk of this.#chunks) {
         deadlines.remove(this.#silence);
@@ -114,7 +116,7 @@ export class LineIntake {
           });
         }
         // Few bytes become many at once: 300 callers had a gigabyte a second decoded.
-        if (inStep >= stepBytesMin) {
+        if (inStep >= chunkSize) {
           inStep = 0;
           await steps.next(this.#address);
         }

@@ -4,7 +4,8 @@
 //   turns of the loop   |step a|  others  |  others  |  nothing  |step b|
 //
 // Why a step waits until nobody else had anything to do: a short write takes five turns (its body, its way to the disk and
-// back, its answer), and with a step in each of them it took 25 ms where it takes 5.
+// back, its answer), and with a step in each of them it took 25 ms where it takes 5. After a long step there is a pause
+// too: the loop is idle while a write is at the disk, and its answer would wait for the next long step.
 //
 // Promise: at most one step a turn of the event loop, and behind `patienceTurns` busy ones it is done all the same; addresses
 // take turns, and at one of them steps are done in the order in which they were asked for. Cost: some 10 us a step; whoever
@@ -16,6 +17,9 @@ import { Rounds } from "./rounds.ts";
 /** A turn in which nothing was done takes a few microseconds. */
 const idleMs = 0.02;
 const patienceTurns = 8;
+/** A turn with a step that took this long is followed by a pause of about one write. */
+const longStepMs = 12;
+const pauseMs = 5;
 
 export class Steps {
   readonly #world: World;
@@ -23,6 +27,7 @@ export class Steps {
   /** world.monotonic() of the last turn. */
   #lookedAt = 0;
   #patience = patienceTurns;
+  #isRunning = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -31,7 +36,8 @@ export class Steps {
   /** Resolves when the next step for this address may be done: at once, and without an await behind it. */
   next(address: string): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#waiting.isEmpty) this.#world.defer(this.#go);
+      if (!this.#isRunning) this.#world.defer(this.#go);
+      this.#isRunning = true;
       this.#waiting.add(address, resolve);
     });
   }
@@ -45,15 +51,16 @@ export class Steps {
       this.#world.defer(this.#go);
     } else {
       this.#patience = patienceTurns;
-      this.#step();
+      this.#world.defer(this.#afterStep);
+      this.#waiting.take()?.();
     }
   };
 
-  #step(): void {
-    const begin = this.#waiting.take();
-    if (!this.#waiting.isEmpty) this.#world.defer(this.#go);
-    begin?.();
-  }
+  readonly #afterStep = (): void => {
+    if (this.#waiting.isEmpty) this.#isRunning = false;
+    else if (this.#world.monotonic() - this.#lookedAt < longStepMs) this.#go();
+    else this.#world.setTimer(pauseMs, this.#go);
+  };
 }
 
 /** Work on fewer bytes is no long work. */

@@ -131,6 +131,8 @@ async function run(folder: string): Promise<readonly string[]> {
   const peerPort = await sparePort();
   await using node = await startNodeProcess({
     data: join(folder, "data"),
+    // As `rivulet start` sets it (src/launcher/rivulet.js).
+    env: { BUN_JSC_forceRAMSize: String(256 * 1024 * 1024) },
     args: ["--peer", `127.0.0.1:${peerPort}`],
   });
   const target = await prepare(node.url, peerPort);

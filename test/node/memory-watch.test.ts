@@ -2,30 +2,36 @@ import { expect, test } from "bun:test";
 import { watchMemory } from "../../src/node/memory-watch.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
-test("garbage is collected beside the work when the process has grown, and at once when it has grown too far", () => {
+test("young garbage is collected often, and all of it only when the process has grown too far", () => {
   const world = new StillWorld();
   let bytes = 100e6;
   const collected: string[] = [];
   const watch = watchMemory(world, {
     bytes: () => bytes,
-    collect(when) {
-      collected.push(`${when} at ${bytes / 1e6}`);
-      if (when === "now") bytes = 330e6;
+    collect(part) {
+      collected.push(`${part} at ${bytes / 1e6}`);
+      if (part === "all") bytes = 330e6;
     },
   });
-  for (const next of [250, 310, 320, 360, 410, 378, 379, 200, 290, 301, 301]) {
+  for (const next of [250, 260, 262, 270, 300, 410, 361, 200, 251, 251]) {
     bytes = next * 1e6;
     world.advance(500);
   }
   expect(collected).toEqual([
-    "beside at 310",
-    "beside at 360",
-    "now at 410",
-    "now at 379",
-    "beside at 301",
+    "young at 260",
+    "beside at 260",
+    "young at 270",
+    "young at 300",
+    "beside at 300",
+    "young at 410",
+    "beside at 410",
+    "all at 410",
+    "young at 361",
+    "young at 251",
+    "beside at 251",
   ]);
   watch[Symbol.dispose]();
   bytes = 900e6;
   world.advance(5_000);
-  expect(collected).toHaveLength(5);
+  expect(collected).toHaveLength(11);
 });
