@@ -99,10 +99,10 @@ export class LineIntake {
     const { deadlines, steps } = this.#services;
     let inStep = 0;
     try {
+      this.#listen();
       // A hundred callers who come at once would all have their first lines decoded and parsed in one turn.
       if (encoding !== null) await steps.next(this.#address);
       if (this.#over !== "no") return;
-      this.#listen();
       for await (const chunk of this.#chunks) {
         deadlines.remove(this.#silence);
         appendPiece(this.#ahead, chunk);

@@ -169,6 +169,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
       return refuse("body_too_large", detail);
     }
     const parsed = parseJsonBody(asUtf8(bytes, this.context.headers[headerNames.contentType]));
+    if (this.context.turn !== null) await this.step();
     // A poll may wait for half a minute. It must not keep large writes waiting, and what it holds meanwhile is counted.
     endTurn(this.context);
     this.context.request.body?.keep(bytes.length);

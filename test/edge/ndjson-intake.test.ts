@@ -8,8 +8,10 @@ import { StillWorld } from "../world/virtual-world.ts";
 test("few bytes that become many are decoded a step at a time", async () => {
   const world = new StillWorld();
   const asked = Promise.withResolvers<string>();
+  let count = 0;
   const steps = {
     next(address: string) {
+      if (++count === 1) return Promise.resolve();
       asked.resolve(address);
       return new Promise<void>(() => undefined);
     },
@@ -28,5 +30,6 @@ test("few bytes that become many are decoded a step at a time", async () => {
   expect(await asked.promise).toBe("a");
   // Whatever else is decoded now is done by the end of the next turns.
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
+  expect(kept).toBeGreaterThan(0);
   expect(kept).toBeLessThan(400_000);
 });

@@ -10,6 +10,7 @@ async function doneIn(othersMs: number, addresses: readonly string[]): Promise<s
     ...systemWorld,
     monotonic: () => now,
     defer: (fn) => void setImmediate(() => (done.push("|"), (now += othersMs), fn())),
+    setTimer: (_, fn) => (done.push(" pause "), systemWorld.setTimer(0, fn)),
   });
   const work = addresses.map(async (address, i) => {
     await steps.next(address);
@@ -25,4 +26,8 @@ test("long work is done a step a turn, and addresses take turns", async () => {
 
 test("a step waits while others are busy, but not for ever", async () => {
   expect(await doneIn(1, ["a", "a"])).toBe(`${"|".repeat(9)}a0${"|".repeat(9)}a1`);
+});
+
+test("a long step is followed by a pause", async () => {
+  expect((await doneIn(20, ["a", "a"])).replaceAll("|", "")).toBe("a0 pause a1");
 });
