@@ -67,8 +67,6 @@ export function parseRecords(
 ): RecordsInput | Promise<RecordsInput> {
   const parser = new RecordsParser(text, messageBytesMax, form);
   const turn = (): RecordsInput | null => orRefusal(() => parser.body(), notTheBody);
-  // Decoding so much was a step's work already.
-  if (text.length > limits.messageBytesMax) return restInSteps(turn, step);
   return turn() ?? restInSteps(turn, step);
 }
 
