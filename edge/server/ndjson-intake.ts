@@ -264,7 +264,10 @@ async function* decoded(
 
 function zstdDecoder() {
   const { ZSTD_d_windowLogMax } = zlib().constants;
-  return zlib().createZstdDecompress({ chunkSize, params: { [ZSTD_d_windowLogMax]: windowLogMax } });
+  return zlib().createZstdDecompress({
+    chunkSize,
+    params: { [ZSTD_d_windowLogMax]: windowLogMax },
+  });
 }
 
 /** The body ends within a frame, or holds what is none. */

@@ -136,7 +136,10 @@ export class WorkerPort<V extends Verbs> {
 /** What a Worker's global scope has, as far as it is used here. */
 interface WorkerScope {
   postMessage(message: unknown, transfer: ArrayBuffer[]): void;
-  addEventListener(type: "message", listener: (event: MessageEvent<Call | typeof collect>) => void): void;
+  addEventListener(
+    type: "message",
+    listener: (event: MessageEvent<Call | typeof collect>) => void,
+  ): void;
 }
 
 /** The Worker's end: answers each call from its table, one after the other. */
