@@ -32,10 +32,12 @@ export interface Memory {
   collect(part: (typeof stages)[number]["part"]): void;
 }
 
+const jsc = () => process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc");
+
 const ownMemory: Memory = {
   bytes: () => process.memoryUsage.rss(),
   collect(part) {
-    if (part === "young") return void process.getBuiltinModule("bun:jsc").edenGC();
+    if (part === "young") return void jsc().edenGC();
     collectInWorkers();
     Bun.gc(part === "all");
   },
