@@ -37,9 +37,11 @@ const jsc = () => process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc"
 const ownMemory: Memory = {
   bytes: () => process.memoryUsage.rss(),
   collect(part) {
-    if (part === "young") return void jsc().edenGC();
-    collectInWorkers();
-    Bun.gc(part === "all");
+    if (part === "young") jsc().edenGC();
+    else {
+      collectInWorkers();
+      Bun.gc(part === "all");
+    }
   },
 };
 
