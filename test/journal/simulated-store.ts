@@ -169,8 +169,12 @@ export class SimulatedStore implements Store {
         const block = reader.block(id);
         if (block === null) continue;
         for (const { index, kind, baseOffset, batch } of entriesOf(block)) {
+          const column = batch === null ? "entries" : "batches";
           const bytes = batch?.bytes ?? block.entries;
-          const flip = () => void (bytes[bytes.length >> 1] ^= 4);
+          const at = bytes.byteOffset - block[column].byteOffset + (bytes.length >> 1);
+          // In a copy: what was read before, and may be on its way to a peer, is memory and stays whole.
+          const flip = () =>
+            void Object.assign(block, { [column]: block[column].with(at, block[column][at] ^ 4) });
           const batchBytes = batch?.bytes.length ?? 0;
           copies.push({ log: logs.get(block.span)!, index, kind, baseOffset, batchBytes, flip });
         }
