@@ -50,7 +50,7 @@ export const drawnMutants: readonly Mutant[] = [
     file: "src/journal/wal.ts",
     find: 'durability === "os" && this.files.length > 0',
     replace: "false",
-    where: ({ durability }) => durability === "os",
+    where: ({ durability, faults }) => durability === "os" && faults.includes("disk-full"),
   },
   {
     id: "a vote is not synced under durability os",

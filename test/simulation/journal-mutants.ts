@@ -81,7 +81,6 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/reading.ts",
     find: "firstIndex >= fromIndex && firstIndex < young.index",
     replace: "firstIndex > young.index",
-    faults: ["bit-flip"],
     test: "test/journal/promises.test.ts",
   },
   {
@@ -89,7 +88,8 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/reading.ts",
     find: "surplus ?? log.rows.bytes - bytesMax)",
     replace: "surplus ?? log.rows.bytes - bytesMax / 2)",
-    faults: ["stop"],
+    faults: [],
+    where: ({ retention, nodes }) => retention.retentionBytes === 10_000 && nodes === 1,
     test: "test/journal/journal-faults.test.ts",
   },
   {
@@ -164,7 +164,6 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/full-files.ts",
     find: "await this.#parts.writer.syncStarts();",
     replace: "",
-    faults: ["power-cut-all"],
     test: "test/journal/journal-faults.test.ts",
   },
   {

@@ -37,7 +37,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     file: "raft/replication.ts",
     find: "  if (message.index <= log.committed) checkCommitted(core, message);",
     replace: "",
-    faults: ["older-folder"],
     test: "test/consensus/damage.test.ts",
   },
   {
