@@ -1,7 +1,7 @@
 // Two checkouts beside each other, as real processes:
 // `bun test/bench/compare.ts OTHER_CHECKOUT [--rounds 3] [--only starts,idle,oneNode,follower]`.
 //
-// Promise: both run at once and are used in turns of a fraction of a second, so that what else the machine does meets both
+// Promise: under load both run at once and are used in turns of a fraction of a second, so that what else the machine does meets both
 // alike; each figure is the median of its samples. CPU time is the kernel's count for all nodes of a side together (Linux).
 // Both checkouts must be installed. A round takes about a minute and a half.
 
@@ -80,19 +80,21 @@ async function withSides(
   );
 }
 
+/** One side after the other: what a node does once it is ready would slow the other's start. */
 async function starts(sides: readonly Side[]): Promise<void> {
-  const nodes = await Promise.all(sides.map((side) => side.start("1")));
-  for (const partitions of [0, 1_000]) {
-    if (partitions > 0) for (const node of nodes) await usedPartitions(node, "many", partitions);
-    for (const end of ["killHard", "stop"] as const) {
-      for (const node of nodes) await node[end]();
-      for (const [at, side] of sides.entries()) {
-        const { node, ms } = await timedStart(() => side.start("1"));
-        nodes[at] = node;
-        side.note(`start, ${partitions} partitions, ${end}: ms`, ms);
+  for (const side of sides) {
+    let node = await side.start("1");
+    for (const partitions of [0, 1_000]) {
+      if (partitions > 0) await usedPartitions(node, "many", partitions);
+      for (const end of ["killHard", "stop"] as const) {
+        await node[end]();
+        const started = await timedStart(() => side.start("1"));
+        node = started.node;
+        side.note(`start, ${partitions} partitions, ${end}: ms`, started.ms);
         side.note(`start, ${partitions} partitions, ${end}: CPU ms`, cpuOf([node]) * 1_000);
       }
     }
+    await node.killHard();
   }
 }
 
