@@ -380,8 +380,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a first node from before the others joined goes on alone",
     file: "src/node/peer-side.ts",
-    find: "nodes.size !== 1",
-    replace: "nodes.size > 0",
+    find: "nodes.size === 1 &&",
+    replace: "nodes.size === 0 &&",
     test: "test/node/founding.test.ts",
   },
   {
