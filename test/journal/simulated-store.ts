@@ -85,7 +85,9 @@ export class SimulatedStore implements Store {
   /** Flips a bit of the entry; false when it is not there. */
   flip({ log, index }: Pick<StoredEntry, "log" | "index">): boolean {
     const copies = this.#copies().filter((copy) => copy.log === log && copy.index === index);
-    for (const copy of copies) copy.flip();
+    // An entry without a batch may have stood at the index before: with it a whole flush would go.
+    const { batchBytes = 0 } = copies.at(-1) ?? {};
+    for (const copy of copies) if (copy.batchBytes > 0 || batchBytes === 0) copy.flip();
     return copies.length > 0;
   }
 
