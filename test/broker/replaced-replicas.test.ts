@@ -11,6 +11,10 @@ import { must } from "./harness.ts";
 const incarnations = ({ journal }: BrokerNode): number[] =>
   [...journal.replicas()].map(({ incarnation }) => incarnation);
 
+const assignedTo = ({ broker, nodeId }: BrokerNode): number =>
+  broker.controller.state.topic("t")!.assignments[0].find((one) => one.nodeId === nodeId)!
+    .incarnation;
+
 test.each(["remember its disk", "were restarted"])(
   "a folder that is put back a second time takes no incarnation again, when its peers %s",
   async (peers) => {
@@ -32,6 +36,8 @@ test.each(["remember its disk", "were restarted"])(
       }
       node.store = copy.copy();
       await cluster.until(node.start(), 10_000);
+      if (value === "c" && peers === "remember its disk")
+        expect(assignedTo(node)).toBeGreaterThan(used);
       await cluster.world.run(10_000);
       expect(incarnations(node).map((one) => one > used)).toEqual([true, true]);
     }
@@ -109,6 +115,8 @@ test.each([
     await cluster.world.run(5_000);
     node.store = copy;
     await cluster.until(node.start());
+    // Before it serves, not only when a leader notices.
+    expect(assignedTo(node) !== voted).toBe(after.length === 3);
     must(await cluster.until(cluster.append(3, "t", ["c"])));
     await cluster.world.run(10_000);
     for (const nodeId of after)

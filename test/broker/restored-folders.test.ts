@@ -239,7 +239,8 @@ test("a restored sole voter that reaches nobody acknowledges nothing, and heeds 
   const [broker, node] = [cluster.broker(1), cluster.node(3)];
   const moveAndWrite = async (nodes: readonly number[], value: string): Promise<void> => {
     await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
-    await cluster.world.run(3_000);
+    const { state } = cluster.node(1).broker.controller;
+    await cluster.eventually("the move", () => state.unsettled === 0);
     must(await cluster.until(cluster.append(1, "t", [value])));
     await cluster.world.run(1_000);
   };
@@ -252,6 +253,7 @@ test("a restored sole voter that reaches nobody acknowledges nothing, and heeds 
   cluster.network.isolate(3);
   await cluster.until(node.start());
   expect((await cluster.until(cluster.append(3, "t", ["x"], { timeoutMs: 2_000 }))).ok).toBe(false);
+  expect(node.host.replica(`${node.broker.topics.named("t")!.topicId}/0`)).toBeNull();
   cluster.network.heal();
   must(await cluster.until(cluster.append(3, "t", ["c"])));
   expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
@@ -312,3 +314,22 @@ test.each([10, 12, 14, 16])(
     await runRestore({ from: [3], to: [3, 1], copyAt: 0, restoreAt, crashAt: 0 });
   },
 );
+
+test("a sole voter that could not report the voter it let in is not born again alone", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [{ broker }, , node] = cluster.nodes;
+  const copy = node.store.copy();
+  const topicId = "00000000-0000-4000-8000-000000000001";
+  const assignments = [[{ nodeId: 3, incarnation: 1 }]];
+  const topic = { name: "t", topicId, assignments, configs: {}, explicitFactor: true };
+  must(await cluster.until(broker.controller.submit({ kind: "createTopic", ...topic })));
+  node.broker.controller.submit = () => Promise.resolve({ ok: true, change: { kind: "none" } });
+  await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes: [3, 1] }]));
+  await cluster.world.run(2_000);
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  node.crash();
+  node.store = copy;
+  await cluster.until(node.start());
+  must(await cluster.until(cluster.append(3, "t", ["b"])));
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
+});
