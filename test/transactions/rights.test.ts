@@ -2,6 +2,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { Addresses } from "../../src/kafka/addresses.ts";
+import { Budget } from "../../src/kafka/budget.ts";
 import { Dispatcher, readHead, type Caller } from "../../src/kafka/dispatcher.ts";
 import { Services } from "../../src/kafka/services.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
@@ -31,11 +32,9 @@ async function ask(asked: Asked, denied: string): Promise<string> {
     logDir: "",
   });
   const frame = privateSlice(new Uint8Array(requestBytes(asked).subarray(4)));
-  const { parts } = await new Dispatcher(services).answer(
-    readHead(frame.bytes),
-    frame,
-    {} as Caller,
-  );
+  const { parts } = await new Dispatcher(services).answer(readHead(frame.bytes), frame, {
+    budget: new Budget(systemWorld),
+  } as Caller);
   return JSON.stringify(answerOf(asked, Buffer.concat(parts).subarray(4)));
 }
 
