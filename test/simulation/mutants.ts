@@ -62,7 +62,8 @@ async function judgeByTest(id: string, test: string): Promise<Verdict> {
 function spawn(id: string, args: readonly string[]) {
   const limited = `ulimit -t ${victimSeconds}; exec "$0" "$@"`;
   return Bun.spawn(["sh", "-c", limited, process.execPath, ...args], {
-    env: { ...process.env, MUTANT: id },
+    // Nodes that a test starts as processes get the mutant too.
+    env: { ...process.env, MUTANT: id, BUN_OPTIONS: `--preload=${here}mutant-loader.ts` },
     stdout: "pipe",
     stderr: "pipe",
   });
