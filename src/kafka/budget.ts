@@ -24,6 +24,11 @@ export class Budget {
     this.#world = world;
   }
 
+  /** Work waits for the next turn. */
+  get isUsedUp(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** Settles when so much may be done; undefined: at once. More than `stepsPerTurn` gets a turn of its own. */
   spend(wanted: number): Promise<void> | undefined {
     const steps = Math.min(wanted, stepsPerTurn);

@@ -27,6 +27,7 @@ import { apis } from "./api-table.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
 import type { Budget } from "./budget.ts";
+import { LongRequests } from "./long-requests.ts";
 import type { Services } from "./services.ts";
 
 /** What was asked, before its body is read. */
@@ -86,10 +87,12 @@ export function readHead(bytes: Uint8Array): RequestHead {
 export class Dispatcher {
   readonly #services: Services;
   readonly #authorize: Authorize;
+  readonly #long: LongRequests;
 
   constructor(services: Services) {
     this.#services = services;
     this.#authorize = services.authorize;
+    this.#long = new LongRequests(services.world);
   }
 
   /** `frame` holds the request's bytes; the caller releases it when the promise settles. Throws what the handler throws,
@@ -127,13 +130,17 @@ export class Dispatcher {
     try {
       await ahead;
       await budget.spend(1);
-      const request = await budget.run(decoderOf(api, version)(head.reader));
+      const decoding = decoderOf(api, version)(head.reader);
+      const first = decoding.next();
+      if (first.done !== true) await this.#long.enter(call);
+      const request = first.done === true ? first.value : await budget.run(decoding);
       const answer = await api.handle(request, call);
       return { parts: answer === null ? [] : await budget.run(written(head, answer)), release };
     } catch (thrown) {
       release();
       throw thrown;
     } finally {
+      this.#long.leave(call);
       handedOver();
     }
   }

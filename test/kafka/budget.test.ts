@@ -1,12 +1,15 @@
 // No request holds the thread: for every list of every API, the work of one turn of the event loop is counted while a long one
 // is answered. Counted are reads of the request's lists, look-ups of topics and partitions, and values read and written.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { Topic, Topics } from "../../src/broker/topics.ts";
 import { WaitRoom } from "../../src/broker/wait-room.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { apis } from "../../src/kafka/api-table.ts";
+import { Budget } from "../../src/kafka/budget.ts";
+import { LongRequests } from "../../src/kafka/long-requests.ts";
+import { Records } from "../../src/kafka/records.ts";
 import { startNode } from "../../src/node/node.ts";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { WireReader } from "../../src/schema/wire-reader.ts";
@@ -159,6 +162,49 @@ test.each([-1, 0])(
     expect(found).toEqual(values.map((value) => `${value}:${value}`));
   },
 );
+
+test("the long requests of many connections are in memory a few at a time", async () => {
+  const api = apis.find(({ name }) => name === "AddPartitionsToTxn")!;
+  const long = longRequests.find(({ what }) => /^AddPartitionsToTxn.*topics.partitions$/.test(what))!;
+  const handle = api.handle.bind(api);
+  let [underWay, underWayMost] = [0, 0];
+  using _ = spyOn(api, "handle").mockImplementation(async (request, call) => {
+    underWayMost = Math.max(underWayMost, ++underWay);
+    const answer = await handle(request, call);
+    underWay -= 1;
+    return answer;
+  });
+  const bytes = requestBytes(long.asked(listLength));
+  await Promise.all(numbers(12).map(() => excess(bytes)));
+  expect(underWayMost).toBeWithin(1, 5);
+});
+
+test("a parked long request keeps nobody out, and none is queued for a client that left", async () => {
+  const long = new LongRequests(systemWorld);
+  const { signal } = new AbortController();
+  const budget = new Budget({ defer: () => undefined });
+  const begun = numbers(10).map(() => ({ budget, signal }));
+  await Promise.all(begun.map((one) => long.enter(one)));
+  while (!budget.isUsedUp) void budget.spend(1);
+  const staying = long.enter({ budget, signal });
+  const left = await long.enter({ budget, signal: AbortSignal.abort() }).catch(String);
+  expect(left).toContain("given up");
+  for (const one of begun) long.leave(one);
+  await staying;
+});
+
+test("the portions of a wide write share its timeout", async () => {
+  const produce = Reflect.get(Records.prototype, "produce");
+  const timeouts: number[] = [];
+  using _ = spyOn(Records.prototype, "produce").mockImplementation(async function (this: Records, request) {
+    timeouts.push(request.timeoutMs);
+    const began = performance.now();
+    await until("time has passed", () => Promise.resolve(performance.now() > began + 2));
+    return await produce.call(this, request);
+  });
+  await excess(write(wideTopic.name, numbers(1_200)));
+  expect(timeouts.at(-1)).toBeLessThan(timeouts[0]);
+});
 
 test("a wide fetch is woken by its last partition, and only its first batch exceeds the limit", async () => {
   await broker.topics.create({ name: "many", partitions: 1_100 });

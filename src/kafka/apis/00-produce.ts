@@ -132,14 +132,21 @@ async function write(
   call: Call,
 ): Promise<readonly Outcome[]> {
   const version = call.version >= 12 ? 2 : 1;
+  const { world } = call.services;
+  const dueAt = world.monotonic() + timeoutMs;
+  let leftMs = timeoutMs;
   const written = [];
   for (const { appends, steps } of portionsOf(judged)) {
-    if (written.length >= portionsUnderWayMax) await written.at(-portionsUnderWayMax);
+    if (written.length >= portionsUnderWayMax) {
+      await written.at(-portionsUnderWayMax);
+      // The timeout is the request's: with one each, portions would still be written long after the client's retry.
+      leftMs = Math.max(1, Math.ceil(dueAt - world.monotonic()));
+    }
     await call.budget.spend(steps);
     written.push(
       call.services.records.produce({
         acks: acksOf.get(acks)!,
-        timeoutMs,
+        timeoutMs: leftMs,
         appends,
         sender: call.connection,
         transaction: transactionalId === null ? undefined : { transactionalId, version },
