@@ -5,7 +5,7 @@
 // is answered (server/door.ts), how long a body may take (server/body.ts).
 
 import { limits } from "../src/limits.ts";
-import { connectionsMax } from "../src/sockets/connections-max.ts";
+import { doorConnectionsMax } from "../src/sockets/connections-max.ts";
 import { bind } from "../src/sockets/listen.ts";
 import { systemWorld, type World } from "../src/world.ts";
 import { HttpServer } from "./http/server.ts";
@@ -19,6 +19,8 @@ export interface ServeOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
+  /** Half of the process's descriptors unless given. */
+  readonly connectionsMax?: number;
 }
 
 export interface Served {
@@ -35,11 +37,12 @@ export async function serve({
   host,
   port,
   world = systemWorld,
+  connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
   const server = new HttpServer({
     listen: await bind({ hostname: host, port, allowHalfOpen: true }),
     world,
-    connectionsMax: connectionsMax(0.5),
+    connectionsMax,
     heldBytesMax: limits.heldBytesMax,
     answer: (request) => door.answer(request),
   });

@@ -7,7 +7,7 @@ import { Fault } from "../errors.ts";
 import { Addresses, type HostPort } from "../kafka/addresses.ts";
 import { Listener } from "../kafka/listener.ts";
 import { Services } from "../kafka/services.ts";
-import { connectionsMax } from "../sockets/connections-max.ts";
+import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import type { World } from "../world.ts";
 import { kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
 import { mayMove } from "./known-kafka-port.ts";
@@ -43,7 +43,6 @@ export async function openKafkaPort(
     settings,
     logDir,
   });
-  const wanted = Number(settings["max.connections"] ?? -1);
   const { host } = listen;
   for (let { port } = listen; ; port += 1) {
     try {
@@ -52,7 +51,7 @@ export async function openKafkaPort(
         port,
         services,
         slabs,
-        connectionsMax: wanted > 0 ? Math.min(wanted, connectionsMax(0.75)) : connectionsMax(0.25),
+        connectionsMax: doorConnectionsMax(settings).kafka,
         httpUrl: () => httpUrl,
         say: (level, message, facts) => log.write(level, message, { ...facts }),
       });

@@ -36,6 +36,7 @@ import { Fault } from "../errors.ts";
 import { closeStore } from "../journal/store.ts";
 import type { Journal } from "../journal/journal.ts";
 import { Levels, type Program } from "../levels.ts";
+import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
 import type { Founding } from "./founding.ts";
 import {
@@ -475,7 +476,8 @@ async function openDoor(
       logsAll: log.level === "debug",
     },
   });
-  const served = await serveHere({ door, host: http.host, port: http.port });
+  const connectionsMax = doorConnectionsMax(options.settings).http;
+  const served = await serveHere({ door, host: http.host, port: http.port, connectionsMax });
   return { door, served };
 }
 

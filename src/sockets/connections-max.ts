@@ -2,15 +2,33 @@
 
 import { readFileSync } from "node:fs";
 
-/** A share of the descriptors that the process may have: HTTP gets half of them, Kafka a quarter, strangers
- *  at the peer port a sixteenth, and the rest is for peers and files. */
+/** The two doors share three quarters of the descriptors; the rest is for peers and the journal's files. Kafka gets one
+ *  quarter, or what `max.connections` in the broker's settings says, and HTTP what that leaves, half at most. */
+export function doorConnectionsMax(
+  settings: Readonly<Record<string, string>> = {},
+  descriptors = descriptorsMax(),
+): { readonly kafka: number; readonly http: number } {
+  const wanted = Number(settings["max.connections"] ?? -1);
+  const shared = descriptors * 0.75;
+  const kafka = wanted > 0 ? Math.min(wanted, bounded(shared)) : bounded(descriptors / 4);
+  return { kafka, http: bounded(Math.min(descriptors / 2, shared - kafka)) };
+}
+
+/** A share (0 to 1) of the descriptors that the process may have. */
 export function connectionsMax(share: number): number {
+  return bounded(descriptorsMax() * share);
+}
+
+function descriptorsMax(): number {
   try {
     const limits = readFileSync("/proc/self/limits", "latin1");
-    const [, soft] = /^Max open files +(\d+)/m.exec(limits) ?? [];
-    return Math.min(20_000, Math.max(64, Math.floor(Number(soft ?? 2_560) * share)));
+    return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 2_560);
   } catch {
     // Not Linux: macOS gives 256 to a shell, which Bun raises to 2,560.
-    return 2_560 * share;
+    return 2_560;
   }
+}
+
+function bounded(connections: number): number {
+  return Math.min(20_000, Math.max(64, Math.floor(connections)));
 }
