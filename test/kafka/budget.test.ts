@@ -165,7 +165,9 @@ test.each([-1, 0])(
 
 test("the long requests of many connections are in memory a few at a time", async () => {
   const api = apis.find(({ name }) => name === "AddPartitionsToTxn")!;
-  const long = longRequests.find(({ what }) => /^AddPartitionsToTxn.*topics.partitions$/.test(what))!;
+  const long = longRequests.find(({ what }) =>
+    /^AddPartitionsToTxn.*topics.partitions$/.test(what),
+  )!;
   const handle = api.handle.bind(api);
   let [underWay, underWayMost] = [0, 0];
   using _ = spyOn(api, "handle").mockImplementation(async (request, call) => {
@@ -196,7 +198,10 @@ test("a parked long request keeps nobody out, and none is queued for a client th
 test("the portions of a wide write share its timeout", async () => {
   const produce = Reflect.get(Records.prototype, "produce");
   const timeouts: number[] = [];
-  using _ = spyOn(Records.prototype, "produce").mockImplementation(async function (this: Records, request) {
+  using _ = spyOn(Records.prototype, "produce").mockImplementation(async function (
+    this: Records,
+    request,
+  ) {
     timeouts.push(request.timeoutMs);
     const began = performance.now();
     await until("time has passed", () => Promise.resolve(performance.now() > began + 2));

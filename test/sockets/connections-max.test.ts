@@ -9,6 +9,9 @@ test.each([
   ["2500", 4_000, 2_500, 500],
   ["9000", 4_000, 3_000, 64],
   ["20000", 1_000_000, 20_000, 20_000],
-])("max.connections=%s of %d descriptors: Kafka gets %d, HTTP %d", (wanted, descriptors, kafka, http) => {
-  expect(doorConnectionsMax({ "max.connections": wanted }, descriptors)).toEqual({ kafka, http });
-});
+])(
+  "max.connections=%s of %d descriptors: Kafka gets %d, HTTP %d",
+  (wanted, descriptors, kafka, http) => {
+    expect(doorConnectionsMax({ "max.connections": wanted }, descriptors)).toEqual({ kafka, http });
+  },
+);

@@ -76,7 +76,10 @@ async function find(key: string, keyType: number, call: Call) {
   const nodeId = isGateway ? own : found.nodeId;
   const address = services.addresses.all(reachedAt).find((one) => one.nodeId === nodeId);
   if (address === undefined)
-    return refused(errorCodes.coordinatorNotAvailable, `Node ${nodeId} is down or has no Kafka port`);
+    return refused(
+      errorCodes.coordinatorNotAvailable,
+      `Node ${nodeId} is down or has no Kafka port`,
+    );
   const { host, port } = address;
   return { key, nodeId, host, port, errorCode: 0, errorMessage: null };
 }
