@@ -46,6 +46,8 @@ export interface SalvageParts {
   /** Told of each entry that is left, and then once before the journal becomes usable. */
   readonly onEntry?: (entry: LogEntry) => void;
   readonly onRead?: () => void;
+  /** Told of each log that lacks entries between its newest whole state and its end. */
+  readonly onHole?: (logId: string) => void;
 }
 
 /** The journal is not open. Answers the offset behind the last record that is left, by log id. Rejects with
@@ -141,7 +143,7 @@ const headsOf = (files: SegmentFiles): SegmentHead[] =>
   files.list().flatMap((name) => wholeHead(files, name) ?? []);
 
 /** All logs that segments hold. What is missing between their entries is named as damage when the journal opens. */
-function tableOf({ files, onEntry }: SalvageParts, dropped: ReadonlySet<number>): LogTable {
+function tableOf({ files, onEntry, onHole }: SalvageParts, dropped: ReadonlySet<number>): LogTable {
   const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
   catalogue.enter(headsOf(files));
   const all = catalogue.files().flatMap(({ name }) => catalogue.contents(name).states);
@@ -152,13 +154,17 @@ function tableOf({ files, onEntry }: SalvageParts, dropped: ReadonlySet<number>)
   const table = new LogTable();
   for (const number of catalogue.logs()) {
     const log = addLog(table, number, catalogue.logId(number));
+    let lastMissingIndex = 0;
     for (const entry of wholeEntries(log, { files, catalogue })) {
+      const before = (entry.firstIndex ?? entry.index) - 1;
+      if (before > log.lastIndex) lastMissingIndex = before;
       extend(log, entry);
       onEntry?.(entry);
     }
     log.seal(log.lastIndex, 0);
     for (const { index } of states.get(number) ?? [])
       log.state ??= wholeState(log, index, { files, catalogue });
+    if (lastMissingIndex > log.snapshotIndex) onHole?.(log.logId);
     if (dropped.has(number)) table.logs.delete(number);
   }
   catalogue.close();

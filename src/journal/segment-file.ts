@@ -113,8 +113,8 @@ export interface SegmentFiles {
   forget(names: readonly string[]): void;
   /** Deletes files; nobody reads them any more. */
   remove(names: readonly string[]): void;
-  /** Makes what was created and deleted durable. */
-  sync(): void;
+  /** Makes what was created and deleted durable, and the bytes of these files. */
+  sync(names?: readonly string[]): void;
 }
 
 /** No descriptor, no memory or no right to open a segment: that says nothing about what it holds. */
@@ -199,7 +199,15 @@ export class LibsqlFiles implements SegmentFiles {
     for (const name of names) discard(this.#path(name));
   }
 
-  sync(): void {
+  sync(names: readonly string[] = []): void {
+    for (const name of names) {
+      const fd = openSync(this.#path(name), "r");
+      try {
+        syncFile(fd);
+      } finally {
+        closeSync(fd);
+      }
+    }
     syncFolder(this.#dir);
   }
 

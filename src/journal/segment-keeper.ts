@@ -73,7 +73,10 @@ export class SegmentKeeper {
     const [inFolder, inCatalogue] = [new Set(found), new Set(known)];
     this.#catalogue.forget(known.filter((name) => !inFolder.has(name)));
     for (const log of logs) this.#deaths.died(log);
-    let broken = this.#enter(found.filter((name) => !inCatalogue.has(name)));
+    const unknown = found.filter((name) => !inCatalogue.has(name));
+    // Their writer may have been killed before its last sync, and older files are about to be deleted for them.
+    if (unknown.length > 0) this.#files.sync(unknown);
+    let broken = this.#enter(unknown);
     let holes = this.#living(logs);
     if (holes.length > 0) {
       // Perhaps the catalogue is what is damaged: it is made again from the heads.
@@ -134,7 +137,7 @@ export class SegmentKeeper {
     try {
       const { logs, damage } = sources;
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
-      this.#enterHeads(heads);
+      this.#enterOrRemove(heads);
       return { logs: this.#catalogue.bytes(job.logs.map(({ log }) => log)), damage };
     } finally {
       sources.close();
@@ -153,7 +156,7 @@ export class SegmentKeeper {
       const logs = mergeSources(this.#files, this.#catalogue, this.#merging);
       const merges = 1 + Math.max(...due.map((file) => file.merges));
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges, logs });
-      this.#enterHeads(heads, this.#merging);
+      this.#enterOrRemove(heads, this.#merging);
       this.#catalogue.drop(this.#dropped);
     } catch (error) {
       const file = error instanceof Fault ? error.members["file"] : null;
@@ -203,11 +206,11 @@ export class SegmentKeeper {
     return true;
   }
 
-  #enterOrRemove(heads: readonly SegmentHead[]): void {
+  #enterOrRemove(heads: readonly SegmentHead[], merged: readonly string[] = []): void {
     try {
-      this.#enterHeads(heads);
+      this.#enterHeads(heads, merged);
     } catch (error) {
-      // The next start would enter it below later jobs that knew nothing of it.
+      // Every try would leave a file, and the next start would enter it below later jobs that knew nothing of it.
       this.#files.remove(heads.map(({ name }) => name));
       this.#files.sync();
       throw error;

@@ -97,7 +97,9 @@ function fileNamed(name: string): OpenFile {
   closeFile();
   const path = join(folder, name);
   const synced = fs.openSync(path, O_RDWR | O_DSYNC);
-  open = { name, synced, plain: fs.openSync(path, O_RDWR), dirty: false };
+  // Whoever wrote what it holds may not have synced it.
+  const dirty = fs.fstatSync(synced).size > 0;
+  open = { name, synced, plain: fs.openSync(path, O_RDWR), dirty };
   return open;
 }
 

@@ -23,6 +23,9 @@ import type { Log } from "./logs.ts";
 import type { Opened } from "./storage.ts";
 import { storedTopics } from "./topic-names.ts";
 
+const olderMetadataLost =
+  "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
+
 /** Before the journal is opened. Rejects with invalid_config for a member of a cluster, and as salvage() does. */
 export async function acceptLoss(
   { dir, identity, store: { disk } }: Opened,
@@ -54,6 +57,9 @@ export async function acceptLoss(
     logIds: names.keys(),
     onEntry: (entry) => noteCommits(commitTimes, entry),
     onRead: () => writeWhole(dir, lossFile(dir), JSON.stringify(commitTimes)),
+    onHole: (logId) => {
+      if (logId === controllerLogId) log.write("error", olderMetadataLost);
+    },
   });
   for (const [logId, fromOffset] of ends) {
     const facts = {

@@ -13,6 +13,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { offsetsSkipped } from "../../src/journal/salvage.ts";
+import { segmentName } from "../../src/journal/segment-job.ts";
+import { walName } from "../../src/journal/wal.ts";
 import { storedTopics } from "../../src/node/topic-names.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { until } from "../journal/folder-journal.ts";
@@ -83,6 +85,7 @@ test.each([
     expect(await write(node, 0, "after")).toBe(left.length + offsetsSkipped);
     expect(await write(node, 1, "after")).toBe(left.length - 1 + offsetsSkipped);
     expect(node.output()).toContain(`"partition":"t-0","fromOffset":${left.length}`);
+    expect(node.output()).not.toContain("Older changes");
     await node.killHard();
     // Said once too often it changes nothing.
     await using again = await startNodeProcess({ data, args: ["--accept-loss"] });
@@ -115,4 +118,28 @@ test("a compacted topic goes on, and is compacted on, though its saved state is 
   }
   await using second = await startNodeProcess({ data, args: [...cleaning, "--accept-loss"] });
   await overwrite(second, "b", ["a"]);
+});
+
+test("where the list of topics has lost its middle, it says so", async () => {
+  const data = join(root, "middle");
+  const flat = (life: number): string => join(data, "journal", walName(life));
+  const segment = (life: number): string =>
+    join(data, "journal", "segments", `${segmentName(life, 0)}.db`);
+  const lives: ((client: ReturnType<typeof connect>) => Promise<unknown>)[] = [
+    (client) => client.send("early", { value: "keeps the first segment" }),
+    ({ admin }) => admin.createTopic("t"),
+    ({ admin }) => admin.createTopic("late"),
+    () => Promise.resolve(),
+  ];
+  for (const [before, live] of lives.entries()) {
+    await using node = await startNodeProcess({ data });
+    await until(() => !existsSync(flat(before)));
+    await live(connect(node.url));
+    await node.killHard();
+  }
+  // As after a cut of the metadata log, whose saved state lay in the lost file.
+  rmSync(segment(2));
+  rmSync(flat(lives.length));
+  await using node = await startNodeProcess({ data, args: ["--accept-loss"] });
+  await until(() => node.output().includes("Older changes of topics are lost"));
 });
