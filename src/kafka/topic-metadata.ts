@@ -29,6 +29,9 @@ export async function describeTopic(
     topic = made;
   }
   await call.budget.spend(topic.partitions);
+  // Deleted meanwhile, it would be shown without an error and without partitions.
+  if (services.broker.topics.withId(topic.topicId) === null)
+    return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
   const partitions = services.leaders(name);
   return {
     errorCode: 0,
