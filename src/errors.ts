@@ -108,6 +108,7 @@ export const codes = {
   origin_not_allowed: row(-1, 403, false, "Origin not allowed"),
   receipts_not_read: row(-1, 408, false, "Receipts were not read"),
   too_many_idempotency_keys: row(-1, 503, true, "No room for another Idempotency-Key"),
+  stale_partition_count: row(-1, 503, true, "Partitions were added meanwhile"),
   overloaded: row(-1, 503, true, "Overloaded"),
   node_unreachable: row(-1, 503, true, "Another node cannot be reached"),
   wrong_cluster: row(-1, 409, false, "A node of another cluster"),

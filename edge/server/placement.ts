@@ -27,13 +27,19 @@ export interface Placed {
   readonly appends: readonly PartitionRecords[];
 }
 
+/** `partitions` is the count by which records are placed. */
+export interface PlacementView extends TopicView {
+  /** The topic's newest count that is known here. Left out: the same. */
+  readonly knownCount?: number;
+}
+
 /** The topic as the first try of a request with an Idempotency-Key met it: partitions may have been added since, and a
  *  retry must find its records again. */
 export function placementOfFirstAttempt(
   call: RouteContext,
   view: TopicView,
   records: readonly RecordInput[],
-): TopicView | Refusal | Promise<TopicView | Refusal> {
+): PlacementView | Refusal | Promise<PlacementView | Refusal> {
   const key = call.context.headers[headerNames.idempotencyKey];
   if (key === undefined || call.partition >= 0) return view;
   const count = call.services.broker.records.countForKey({
@@ -44,7 +50,9 @@ export function placementOfFirstAttempt(
   });
   if (count === view.partitions) return view;
   return Promise.resolve(count).then((found) =>
-    typeof found === "number" ? { ...view, partitions: found } : found,
+    typeof found === "number"
+      ? { ...view, partitions: found, knownCount: Math.max(found, view.partitions) }
+      : found,
   );
 }
 

@@ -27,7 +27,12 @@ import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.
 import { wrongMediaType, type RouteContext } from "./route-context.ts";
 import { asUtf8 } from "./charset.ts";
 import { writeLines, type LinePlan } from "./ndjson-write.ts";
-import { placeRecords, placementOfFirstAttempt, type Placed } from "./placement.ts";
+import {
+  placeRecords,
+  placementOfFirstAttempt,
+  type Placed,
+  type PlacementView,
+} from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { rawRecord } from "./raw-record.ts";
 import { countExpired, receiptText, timestampOf } from "./receipts.ts";
@@ -246,7 +251,7 @@ async function writeWhole(
   }
 }
 
-/** A refusal: the topic was deleted since its view was taken, and with it whatever was written. */
+/** A refusal: the topic was deleted or has grown since its view was taken, and holds nothing of this try. */
 async function writeBody(
   call: WriteCall,
   parse: Parse,
@@ -270,6 +275,8 @@ async function writeBody(
   try {
     const outcomes = await call.services.broker.records.produce(request);
     if (outcomes.every(isWithoutTopic)) return worstOf(outcomes);
+    if (outcomes.every(isStale) && (await call.services.broker.cluster.catchUp()).ok)
+      return worstOf(outcomes);
     if (isLong) await call.step();
     return answerOutcomes(call, tried, { placed, outcomes });
   } finally {
@@ -277,11 +284,14 @@ async function writeBody(
   }
 }
 
-/** How often a write is tried while others delete its topic. */
+/** How often a write is tried while others delete or grow its topic. */
 const triesMax = 3;
 
 const isWithoutTopic = (outcome: Outcome): outcome is Refusal & { readonly partition: number } =>
   !outcome.ok && outcome.code === "unknown_topic_or_partition";
+
+const isStale = (outcome: Outcome): outcome is Refusal & { readonly partition: number } =>
+  !outcome.ok && outcome.code === "stale_partition_count";
 
 /** One for all: if anything may have been written, it says so. */
 function worstOf(refusals: readonly Refusal[]): Refusal {
@@ -413,7 +423,7 @@ type Outcome = Appended | (Refusal & { readonly partition: number });
 /** The caller releases the batches. */
 function requestOf(
   call: WriteCall,
-  view: TopicView,
+  view: PlacementView,
   { placed, bytes }: { placed: Placed; bytes: Uint8Array },
 ): ProduceRequest | Refusal {
   const appends = buildAppends(call, view, placed);
@@ -455,7 +465,7 @@ function buildAppends(
 /** The hash tells a replay from another request under the same key: everything that decides what is appended. */
 function idempotencyOf(
   call: WriteCall,
-  view: TopicView,
+  view: PlacementView,
   body: Uint8Array,
 ): ProduceRequest["idempotency"] {
   const key = call.header[headerNames.idempotencyKey];
@@ -471,7 +481,8 @@ function idempotencyOf(
   const digest = createHash("sha256").update(JSON.stringify(request)).update("\n").update(body);
   const bodyHash = new Uint8Array(digest.digest().subarray(0, 16));
   const principal = call.principal.name;
-  return { principal, key, bodyHash, partitionCount: view.partitions };
+  const knownCount = call.partition >= 0 ? undefined : (view.knownCount ?? view.partitions);
+  return { principal, key, bodyHash, partitionCount: view.partitions, knownCount };
 }
 
 function answerOutcomes(

@@ -334,7 +334,7 @@ function servicesOf(
     offsets: new Offsets(topics, logs),
     sessions,
     fences: new Fences(topics),
-    idempotentPlacement: new IdempotentPlacement({ world, topics, controller, sessions }),
+    idempotentPlacement: new IdempotentPlacement(world, topics),
   };
 }
 

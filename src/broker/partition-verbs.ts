@@ -12,6 +12,7 @@ import type {
   LogFetch,
   PartitionBounds,
   ReadConsistency,
+  KeyQuestion,
 } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { KnownProducer } from "../partition/producers.ts";
@@ -143,12 +144,9 @@ export const verbs = {
     repeatable: always,
     run: (partition, { before }) => partition.deleteRecords(before),
   }),
-  countOfKey: row<
-    { readonly principal: string; readonly key: string },
-    Ok<{ readonly count: number }>
-  >({
+  countOfKey: row<KeyQuestion, Ok<{ readonly count: number }>>({
     name: "count-of-key",
-    question: shape({ principal: text, key: text }),
+    question: shape({ principal: text, key: text, knownCount: offset }),
     answer: shape({ ok: yes, count: number }),
     repeatable: always,
     run: async (partition, of) => {
@@ -251,7 +249,13 @@ export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
     acks: oneOf("all", "leader", "none"),
     conditions: optional(shape({ expectedOffset: optional(offset), fence: optional(text) })),
     idempotency: optional(
-      shape({ principal: text, key: text, bodyHash: hash, partitionCount: number }),
+      shape({
+        principal: text,
+        key: text,
+        bodyHash: hash,
+        partitionCount: number,
+        knownCount: optional(offset),
+      }),
     ),
     verification: optional(shape({ serial: number, version: number })),
     stampTime: flag,

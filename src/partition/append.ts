@@ -36,7 +36,13 @@ export interface Idempotency {
   readonly bodyHash: Uint8Array;
   /** Partition count by which keyless records were placed; 0 when each named its partition. */
   readonly partitionCount: number;
+  /** The topic's newest count that was known when the records were placed (broker/idempotent-placement.ts). Left out:
+   *  their place does not depend on it. */
+  readonly knownCount?: number;
 }
+
+/** Asks a partition for the first try of a key. */
+export type KeyQuestion = Required<Pick<Idempotency, "principal" | "key" | "knownCount">>;
 
 export interface AppendRequest {
   /** One validated RecordBatch v2, borrowed until the promise settles; stamped in place. */
@@ -174,7 +180,7 @@ function decideByKey(
     return same ? { kind: "follow", original } : reused();
   }
   const remembered = state.keys.get(key.keyHash);
-  if (remembered === null) return null;
+  if (remembered === null) return refuseCount(pending.knownCount, key.knownCount);
   return sameHash(remembered.bodyHash, key.bodyHash) ? { kind: "repeatKey", remembered } : reused();
 }
 
@@ -196,6 +202,12 @@ function decideBySequence(
   return batch.pending === null
     ? { kind: "repeatSequence", written: batch }
     : { kind: "follow", original: batch.pending };
+}
+
+function refuseCount(current: number, known: number | undefined): Decision | null {
+  if (known === undefined || known >= current) return null;
+  const detail = `Cannot append: the topic has grown from ${known} to ${current} partitions; send the request again with the same Idempotency-Key`;
+  return { kind: "refused", refusal: refuse("stale_partition_count", detail) };
 }
 
 function refuseFence(current: string | null, wanted: string | undefined): Decision | null {

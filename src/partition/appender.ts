@@ -25,7 +25,7 @@ import {
   type AppendRequest,
   type Decision,
 } from "./append.ts";
-import { dataDraft, entryLength, fenceDraft } from "./entry-draft.ts";
+import { commandDraft, dataDraft, entryLength } from "./entry-draft.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { Linger } from "./linger.ts";
 import { keyHashOf } from "./idempotency.ts";
@@ -33,6 +33,7 @@ import {
   PendingState,
   type Pending,
   type PendingAppend,
+  type PendingCommand,
   type PendingKey,
 } from "./pending-state.ts";
 import type { ProducerState } from "./producers.ts";
@@ -42,7 +43,7 @@ import { confirmed, stands } from "./standing-refusal.ts";
 /** Proposed in one turn at most, so that one partition's copies do not hold up the others. */
 const turnBytesMax = 2 * limits.entryBytesMax;
 
-/** An entry that was proposed, with the appends or the fence in it. */
+/** An entry that was proposed, with the appends or the command in it. */
 type EntryUnderWay = Proposal<readonly Pending[]>;
 
 export interface AppenderParts {
@@ -146,6 +147,16 @@ export class Appender {
       return this.#answerStanding(refuse("fence_mismatch", detail, { members }), answer);
     }
     this.#push({ kind: "fence", token, answer });
+  }
+
+  /** From now on refuses keyed appends that were placed without knowing that count. Answers once that is committed. */
+  raiseKnownCount(count: number, answer: PendingCommand["answer"]): void {
+    if (this.#parts.state.knownCount >= count) return answer({ ok: true });
+    this.#push({
+      kind: "knownCount",
+      count: Math.max(count, this.#pendingState.knownCount),
+      answer,
+    });
   }
 
   /** The partition count by which the append of this key was placed, committed or under way; -1: there is none. */
@@ -263,7 +274,7 @@ export class Appender {
     const { term } = replica.role;
     const draft = isAppends(items)
       ? dataDraft(items, { leaderEpoch: term, now: replica.clock() }, slabs)
-      : fenceDraft(items[0] as Pending & { kind: "fence" }, replica.nextOffset);
+      : commandDraft(items[0] as PendingCommand, replica.nextOffset);
     const refusal = this.#proposer.propose(replica, draft, { term, meant: items });
     draft.batch?.release();
     if (refusal !== null) return refusal;
@@ -274,7 +285,7 @@ export class Appender {
 
   #commit(item: Pending, entry: EntryUnderWay): void {
     this.#pendingState.remove(item);
-    if (item.kind === "fence") return item.answer({ ok: true });
+    if (item.kind !== "append") return item.answer({ ok: true });
     this.#parts.replica.leave(item.admitted);
     this.#answerAppend(item, entry);
     for (const follow of item.followers ?? []) {
@@ -408,9 +419,9 @@ export class Appender {
   #keyOf(request: AppendRequest): PendingKey | null {
     const { idempotency } = request;
     if (idempotency === undefined) return null;
-    const { principal, key, bodyHash, partitionCount } = idempotency;
+    const { principal, key, bodyHash, partitionCount, knownCount } = idempotency;
     const keyHash = keyHashOf({ principal, topic: this.#parts.topicId, key });
-    return { keyHash, bodyHash, partitionCount };
+    return { keyHash, bodyHash, partitionCount, knownCount };
   }
 
   #refuseTerm(expected: number | undefined): Refusal | null {

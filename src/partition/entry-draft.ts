@@ -13,29 +13,29 @@ import { offset } from "../quantities.ts";
 import { stampBatch } from "../records/batch-layout.ts";
 import { encodeCommand, encodeDataMeta, type DataMeta } from "./entry-meta.ts";
 import type { KeyReceipt } from "./idempotency.ts";
-import type { Pending, PendingAppend, PendingFence } from "./pending-state.ts";
+import type { Pending, PendingAppend, PendingCommand } from "./pending-state.ts";
 
-/** How many of queue[from...] go into the next entry: appends up to the limit, at least one; a fence goes alone. */
+/** How many of queue[from...] go into the next entry: appends up to the limit, at least one; a command goes alone. */
 export function entryLength(queue: readonly Pending[], from: number): number {
-  if (queue[from].kind === "fence") return 1;
+  if (queue[from].kind !== "append") return 1;
   let bytes = 0;
   let end = from;
   for (; end < queue.length; end += 1) {
     const next = queue[end];
-    if (next.kind === "fence") break;
+    if (next.kind !== "append") break;
     bytes += next.batch.bytes.length;
     if (end > from && bytes > limits.entryBytesMax) break;
   }
   return end - from;
 }
 
-export function fenceDraft(fence: PendingFence, baseOffset: number): EntryDraft {
+export function commandDraft(command: PendingCommand, baseOffset: number): EntryDraft {
   return {
     kind: entryKinds.command,
     baseOffset: offset(baseOffset),
     offsetCount: 0,
     maxTimestamp: -1,
-    meta: encodeCommand({ kind: "fence", token: fence.token }),
+    meta: encodeCommand(command),
     batch: null,
   };
 }

@@ -2,7 +2,7 @@
 //
 //   data      [keyHash, bodyHash, delta, recordCount, maxTimestamp, partitionCount] * n, flat; null without keyed appends
 //             with markers: { receipts: the same, serials: [of the transaction that each marker ends] }
-//   command   ["fence", token | null]
+//   command   ["fence", token | null] or ["knownCount", count]
 //
 // Offsets of receipts are relative to the entry's base offset, so that a meta can be packed before the entry has one.
 // Promise: decode(encode(x)) equals x; a command that this program does not know halts the replica instead of being
@@ -17,7 +17,9 @@ import { hashBytes, type KeyReceipt } from "./idempotency.ts";
 
 const valuesPerReceipt = 6;
 
-export type PartitionCommand = { readonly kind: "fence"; readonly token: string | null };
+export type PartitionCommand =
+  | { readonly kind: "fence"; readonly token: string | null }
+  | { readonly kind: "knownCount"; readonly count: number };
 
 export interface DataMeta {
   readonly receipts: readonly KeyReceipt[];
@@ -61,15 +63,16 @@ export function decodeDataMeta(entry: LogEntry): DataMeta {
 }
 
 export function encodeCommand(command: PartitionCommand): Uint8Array {
-  return pack([command.kind, command.token]);
+  return pack([command.kind, command.kind === "fence" ? command.token : command.count]);
 }
 
 export function decodeCommand(entry: LogEntry): PartitionCommand {
   const values: unknown = entry.meta === null ? null : unpack(entry.meta);
-  if (!Array.isArray(values) || values[0] !== "fence") throw malformed(entry);
-  const token: unknown = values[1];
-  if (token !== null && typeof token !== "string") throw malformed(entry);
-  return { kind: "fence", token };
+  const [kind, value]: readonly unknown[] = Array.isArray(values) ? values : [];
+  if (kind === "fence" && (value === null || typeof value === "string"))
+    return { kind, token: value };
+  if (kind === "knownCount" && typeof value === "number") return { kind, count: value };
+  throw malformed(entry);
 }
 
 function receiptOf(entry: LogEntry, values: readonly unknown[]): KeyReceipt {

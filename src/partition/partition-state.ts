@@ -29,6 +29,8 @@ interface PartitionSnapshot {
   readonly v: number;
   readonly time: number;
   readonly fence: string | null;
+  /** Left out: 0. */
+  readonly knownCount?: number;
   readonly keyHashes: Uint8Array;
   readonly keyNumbers: Uint8Array;
   readonly producers: Uint8Array;
@@ -45,6 +47,7 @@ export class PartitionState {
   readonly producers = new ProducerTable();
   readonly keys = new KeyTable();
   #fence: string | null = null;
+  #knownCount = 0;
   #time = 0;
   #aborted = new AbortedTransactions();
   #appliedEnd = 0;
@@ -63,6 +66,11 @@ export class PartitionState {
     return this.#fence;
   }
 
+  /** The topic's count of partitions that keyed appends must have known when they were placed; 0: any. */
+  get knownCount(): number {
+    return this.#knownCount;
+  }
+
   /** Time of the newest applied entry, ms. */
   get time(): number {
     return this.#time;
@@ -74,7 +82,7 @@ export class PartitionState {
     this.#time = entry.time;
     this.keys.expire(entry.time);
     this.producers.expire(entry.time);
-    if (entry.kind === entryKinds.command) this.#fence = decodeCommand(entry).token;
+    if (entry.kind === entryKinds.command) this.#applyCommand(entry);
     if (entry.kind === entryKinds.data) this.#applyData(entry);
     if (entry.kind === entryKinds.logStart) this.#aborted.forgetBefore(logStartOf(entry).offset);
     this.#appliedEnd = entry.baseOffset + entry.offsetCount;
@@ -88,6 +96,7 @@ export class PartitionState {
       v: snapshotVersions.plain,
       time: this.#time,
       fence: this.#fence,
+      ...(this.#knownCount === 0 ? {} : { knownCount: this.#knownCount }),
       keyHashes: keys.hashes,
       keyNumbers: bytesOf(keys.numbers),
       producers: bytesOf(producers.producers),
@@ -108,6 +117,7 @@ export class PartitionState {
     }
     this.#time = state.time;
     this.#fence = state.fence;
+    this.#knownCount = state.knownCount ?? 0;
     this.keys.restore({ hashes: state.keyHashes, numbers: numbersOf(state.keyNumbers) });
     this.producers.restore({
       producers: numbersOf(state.producers),
@@ -136,6 +146,12 @@ export class PartitionState {
       const [producerId, firstOffset, markerOffset] = numbers.subarray(at, at + 3);
       this.#aborted.add({ producerId, firstOffset, markerOffset });
     }
+  }
+
+  #applyCommand(entry: LogEntry): void {
+    const command = decodeCommand(entry);
+    if (command.kind === "fence") this.#fence = command.token;
+    else this.#knownCount = command.count;
   }
 
   #applyData(entry: LogEntry): void {

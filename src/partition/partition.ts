@@ -30,6 +30,7 @@ import type {
   LogFetch,
   PartitionBounds,
   ReadConsistency,
+  KeyQuestion,
 } from "./append.ts";
 import { Appender } from "./appender.ts";
 import { CommittedReader, isLoaded, lastStableOffset } from "./committed-reader.ts";
@@ -352,19 +353,17 @@ export class Partition {
     });
   }
 
-  /** The partition count by which the append of a key, committed or under way, was placed; -1 when there is none. Leads
-   *  first, for the state answers. */
-  async countOfKey(of: {
-    readonly principal: string;
-    readonly key: string;
-  }): Promise<number | Refusal> {
-    try {
-      await this.#replica.lead();
-      const topic = this.logId.slice(0, this.logId.lastIndexOf("/"));
-      return this.#appender.countOfKey(keyHashOf({ ...of, topic }));
-    } catch (thrown) {
-      return refusalOf(thrown);
-    }
+  /** The partition count by which the append of a key, committed or under way, was placed. -1: there is none, and none
+   *  will be taken that was placed without knowing `knownCount`. Cost: one entry when that count is new here. */
+  async countOfKey({ principal, key, knownCount }: KeyQuestion): Promise<number | Refusal> {
+    const raised = await new Promise<Done>((answer) => {
+      const submit = (): void => this.#appender.raiseKnownCount(knownCount, answer);
+      if (this.#replica.ready) submit();
+      else void this.#whenReady(submit, answer);
+    });
+    if (!raised.ok) return raised;
+    const topic = this.logId.slice(0, this.logId.lastIndexOf("/"));
+    return this.#appender.countOfKey(keyHashOf({ principal, key, topic }));
   }
 
   /** Hands the leadership to the voter on that node; settles once it leads. */

@@ -10,6 +10,7 @@
 import type { Slice } from "../bytes/slab.ts";
 import { ProposedState } from "../consensus/proposer.ts";
 import type { Refusal } from "../errors.ts";
+import type { PartitionCommand } from "./entry-meta.ts";
 import { hashText } from "./idempotency.ts";
 import type { Acks, AppendOutcome } from "./append.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -21,6 +22,7 @@ export interface PendingKey {
   readonly keyHash: Uint8Array;
   readonly bodyHash: Uint8Array;
   readonly partitionCount: number;
+  readonly knownCount?: number;
 }
 
 /** One batch on its way into the log. */
@@ -45,14 +47,12 @@ export interface PendingAppend {
   answered: boolean;
 }
 
-/** A change of the fence on its way into the log. */
-export interface PendingFence {
-  readonly kind: "fence";
-  readonly token: string | null;
+/** A command on its way into the log. */
+export type PendingCommand = PartitionCommand & {
   readonly answer: (outcome: Refusal | { readonly ok: true }) => void;
-}
+};
 
-export type Pending = PendingAppend | PendingFence;
+export type Pending = PendingAppend | PendingCommand;
 
 /** A key that is committed has a receipt (idempotency.ts), and no append to wait for. */
 const noAppends = new Map<string, PendingAppend>();
@@ -61,10 +61,16 @@ export class PendingState {
   readonly #producers: ProposedState<number, ProducerState<PendingAppend>>;
   readonly #keys = new ProposedState(noAppends);
   readonly #fence: ProposedState<"fence", string | null>;
+  readonly #knownCount: ProposedState<"count", number>;
 
   constructor(state: PartitionState) {
     this.#producers = new ProposedState<number, ProducerState<PendingAppend>>(state.producers);
     this.#fence = new ProposedState({ get: () => state.fence });
+    this.#knownCount = new ProposedState({ get: () => state.knownCount });
+  }
+
+  get knownCount(): number {
+    return this.#knownCount.get("count") ?? 0;
   }
 
   get fence(): string | null {
@@ -81,6 +87,7 @@ export class PendingState {
 
   add(pending: Pending, time: number): void {
     if (pending.kind === "fence") return this.#fence.set("fence", pending.token, pending);
+    if (pending.kind === "knownCount") return this.#knownCount.set("count", pending.count, pending);
     const { key, producer, baseOffset, maxTimestamp, marker } = pending;
     if (key !== null) this.#keys.set(hashText(key.keyHash), pending, pending);
     if (producer === null) return;
@@ -96,6 +103,7 @@ export class PendingState {
   /** Committed: the state holds it now. */
   remove(pending: Pending): void {
     if (pending.kind === "fence") return this.#fence.applied("fence", pending);
+    if (pending.kind === "knownCount") return this.#knownCount.applied("count", pending);
     const { key, producer } = pending;
     if (key !== null) this.#keys.applied(hashText(key.keyHash), pending);
     if (producer === null) return;
@@ -119,5 +127,6 @@ export class PendingState {
     this.#producers.clear();
     this.#keys.clear();
     this.#fence.clear();
+    this.#knownCount.clear();
   }
 }

@@ -3,7 +3,6 @@
 import { expect, test } from "bun:test";
 
 import { initialMembersOf } from "../../src/cluster/initial-members.ts";
-import { batchOf } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 import { runRestore } from "./restore-sweep.ts";
@@ -173,65 +172,6 @@ test("forgotten replicas are replaced after a crash while the metadata began ane
   node.crash();
   await cluster.until(node.start());
   expect(assignedTo(node)).toBeGreaterThan(1);
-});
-
-test("a keyed retry at a node that has not heard of new partitions is written once", async () => {
-  const cluster = await BrokerCluster.of(3);
-  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
-  must(await cluster.until(cluster.append(1, "t", ["a"])));
-  await cluster.world.run(1_000);
-  cluster.network.isolate(3);
-  must(await cluster.until(cluster.broker(1).topics.addPartitions("t", 2)));
-  const send = async (id: number) => {
-    const { records } = cluster.broker(id);
-    const count = (await records.countForKey({
-      topic: "t",
-      principal: "",
-      key: "k",
-      partitionsOf: (n) => [n - 1],
-    })) as number;
-    return (
-      await records.produce({
-        acks: "all",
-        timeoutMs: 30_000,
-        trusted: false,
-        appends: [{ topic: "t", partition: count - 1, batch: batchOf("k") }],
-        idempotency: {
-          principal: "",
-          key: "k",
-          bodyHash: new Uint8Array(16),
-          partitionCount: count,
-        },
-      })
-    )[0];
-  };
-  must(await cluster.until(send(1)));
-  cluster.network.heal();
-  must(await cluster.until(send(3)));
-  expect([
-    await cluster.until(cluster.read(1, "t")),
-    await cluster.until(cluster.read(1, "t", { partition: 1 })),
-  ]).toEqual([["a"], ["k"]]);
-});
-
-test("a first try by a new count waits until no node may use the former one", async () => {
-  const cluster = await BrokerCluster.of(3);
-  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
-  await cluster.world.run(3_000);
-  const request = { topic: "t", principal: "", key: "k", partitionsOf: () => [] };
-  const countAt = (nodeId: number) =>
-    cluster.until(cluster.broker(nodeId).records.countForKey(request));
-  expect(await countAt(3)).toBe(1);
-  cluster.network.isolate(3);
-  const { controller } = cluster.node(1).broker;
-  const { topicId, assignments } = controller.state.topic("t")!;
-  must(
-    await cluster.until(
-      controller.submit({ kind: "addPartitions", topicId, first: 1, assignments }),
-    ),
-  );
-  expect(await countAt(1)).toBe(2);
-  expect(await countAt(3)).toMatchObject({ code: "not_leader_or_follower", sideEffects: "none" });
 });
 
 test("a restored sole voter that reaches nobody acknowledges nothing, and heeds a late warning", async () => {

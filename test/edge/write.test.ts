@@ -252,6 +252,30 @@ describe("Idempotency-Key", () => {
     expect(await values("GET /v1/topics/t/records")).toHaveLength(3);
   });
 
+  test("a first try that added partitions and its retry overtake gets the retry's answer", async () => {
+    const [placed, overtaken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const delays = [overtaken.promise];
+    const door = await openDoor({}, (broker) => {
+      const produce: Broker["records"]["produce"] = async (request) => {
+        placed.resolve();
+        await delays.shift();
+        return await broker.records.produce(request);
+      };
+      return overriding(broker, { records: { produce } });
+    });
+    await door.ask("POST /v1/topics", { name: "t", partitions: 1 });
+    const send = () => door.ask(line, { records }, { "idempotency-key": "order-1" });
+    const first = send();
+    await placed.promise;
+    await door.ask("PATCH /v1/topics/t", { partitions: 7 });
+    const retry = await send();
+    overtaken.resolve();
+    expect(retry.json.receipts.map(({ partition }) => partition)).not.toContain(0);
+    expect((await first).text).toBe(retry.text);
+    expect((await door.ask("GET /v1/topics/t/records")).json.records).toHaveLength(3);
+    await door.close();
+  });
+
   test("finds its records again after partitions were added, more than once", async () => {
     const keys = Array.from({ length: 20 }, (_, i) => ({ key: `k${i}`, value: "v" }));
     const tries = [

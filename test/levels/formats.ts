@@ -23,7 +23,10 @@ import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { encodeInitialConfiguration } from "../../src/consensus/wire/initial-configuration.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { firstRange, Levels, thisProgram } from "../../src/levels.ts";
-import { encodeCommand as encodeFence, encodeDataMeta } from "../../src/partition/entry-meta.ts";
+import {
+  encodeCommand as encodePartitionCommand,
+  encodeDataMeta,
+} from "../../src/partition/entry-meta.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
 import { buildControlBatch, controlBatchBytes } from "../../src/records/control-batch.ts";
@@ -180,7 +183,8 @@ function records(): Readonly<Record<string, Uint8Array>> {
     "receipts of keyed records": receipts,
     "state of a partition": partitionState(receipts),
     ...transactionFormats(),
-    "fence token": encodeFence({ kind: "fence", token: "t" }),
+    "fence token": encodePartitionCommand({ kind: "fence", token: "t" }),
+    "known count of partitions": encodePartitionCommand({ kind: "knownCount", count: 3 }),
     "state of a replica": bytes,
     "snapshot for a follower": encodeSnapshotData({ ...facts, transfer: 6, number: 4, bytes }),
     hello: encodeHello({ purpose: "lanes", from: 1, to: 2, ...who }),
@@ -193,7 +197,10 @@ function partitionState(receipts: Uint8Array): Uint8Array {
   const fold = new PartitionState();
   const batch = batchOf({ values: ["x"], producer: { id: 7, epoch: 1, baseSequence: 3 } });
   const entry = { ...noopPayload(offset(0), 1_000), term: term(1), type: "normal" };
-  const fence = { kind: entryKinds.command, meta: encodeFence({ kind: "fence", token: "t" }) };
+  const fence = {
+    kind: entryKinds.command,
+    meta: encodePartitionCommand({ kind: "fence", token: "t" }),
+  };
   fold.apply({ ...entry, ...fence, index: logIndex(1) });
   const data = { kind: entryKinds.data, meta: receipts, batch, offsetCount: 1 };
   fold.apply({ ...entry, ...data, index: logIndex(2) });

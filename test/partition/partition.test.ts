@@ -18,6 +18,9 @@ const sequence = (baseSequence: number, epoch = 0): Pick<BatchOf, "producer"> =>
 const keyed = (key: string, body = 1): Partial<AppendRequest> => ({
   idempotency: { principal: "anonymous", key, bodyHash: hash(body), partitionCount: 3 },
 });
+const knowing = (key: string, knownCount: number) => ({
+  idempotency: { ...keyed(key).idempotency!, knownCount },
+});
 const full = (): Fault => new Fault("storage_full", "no room", { sideEffects: "unknown" });
 const hash = (n: number): Uint8Array => new Uint8Array(16).fill(n);
 
@@ -310,9 +313,28 @@ describe("idempotency keys", () => {
     });
     expect(await bench.append({ values: ["b"] }, keyed("k2"))).toMatchObject({ baseOffset: 1 });
     const remembered = await bench.world.until(
-      bench.partition.countOfKey({ principal: "anonymous", key: "k1" }),
+      bench.partition.countOfKey({ principal: "anonymous", key: "k1", knownCount: 3 }),
     );
     expect(remembered).toBe(3);
+  });
+
+  test("after a question for a key, appends that knew fewer partitions are refused", async () => {
+    const bench = new Bench();
+    await bench.append({ values: ["a"] }, knowing("k1", 3));
+    for (const knownCount of [5, 4])
+      void bench.partition.countOfKey({ principal: "", key: "k2", knownCount });
+    for (let starts = 0; starts < 2; starts += 1) {
+      expect(code(await bench.append({ values: ["b"] }, knowing("k2", 4)))).toBe(
+        "stale_partition_count",
+      );
+      expect(await bench.append({ values: ["a"] }, knowing("k1", 3))).toMatchObject({
+        duplicate: true,
+      });
+      expect(await bench.append({ values: ["c"] }, knowing("k3", 5))).toMatchObject({
+        baseOffset: 1,
+      });
+      await bench.restart();
+    }
   });
 
   test("another body is refused, in flight and afterwards", async () => {

@@ -34,7 +34,7 @@ export interface AtomicCommit {
   readonly conditions?: readonly Condition[] | undefined;
   readonly fence?: Fence | undefined;
   /** Not together with a fence. */
-  readonly idempotency?: Omit<Idempotency, "partitionCount"> | undefined;
+  readonly idempotency?: Omit<Idempotency, "partitionCount" | "knownCount"> | undefined;
   /** No step is tried again after so long. */
   readonly timeoutMs: number;
 }
