@@ -9,8 +9,8 @@
 //                    --> endQuarantine                                        committed last
 //
 // Why that is enough: the metadata names a replica before it enters a configuration and until it has left it, so whatever
-// was committed with this node's help is on a node that is asked. A stored voter among three or more is not kept here: the
-// warning itself has marked it damaged.
+// was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
+// the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
 //
 // A warning may never come. So after every start a sole voter, which needs nobody to acknowledge, also waits for current
 // metadata, and one or two voters are compared if that names further replicas. Left to others: the comparison
@@ -58,6 +58,9 @@ interface Candidate {
 
 /** By node id; null: no answer. */
 type Answers = ReadonlyMap<number, ReadonlyMap<string, PeerCopy> | null>;
+
+const hasLostVote = (stored: ReplicaState | null): boolean =>
+  stored?.damage.some(({ index }) => index === null) === true;
 
 export class Quarantine {
   readonly #parts: QuarantineParts;
@@ -164,6 +167,7 @@ export class Quarantine {
     const voters = votersOf(own.configuration.state);
     const votes = voters.includes(own.raftId);
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
+    if (votes && hasLostVote(stored) && others.length === 1) return this.#hasLost;
     if (!this.#hasLost || (votes && stored !== null && own.lastIndex > 0)) return false;
     // Both come from one counter: a later one was assigned after the loss.
     const { controller } = this.#parts;
@@ -231,7 +235,11 @@ export class Quarantine {
     candidate: Candidate,
     { configuration, ahead = [] }: Verdict & { kind: "admit" },
   ): Promise<void> {
-    if (configuration !== undefined) await this.#adopt(candidate, configuration);
+    if (configuration !== undefined) {
+      // It votes only to let its successor in: the mark would stop it in the middle of a later change of voters.
+      if (hasLostVote(candidate.stored)) await this.#giveUp(candidate);
+      await this.#adopt(candidate, configuration);
+    }
     for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
     this.#held.delete(candidate.logId);
   }

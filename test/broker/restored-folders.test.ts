@@ -199,6 +199,35 @@ test("a restored sole voter that reaches nobody acknowledges nothing, and heeds 
   expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
 });
 
+test("one of three voters that became one of two since the copy lets its successor in", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [broker, node] = [cluster.broker(1), cluster.node(3)];
+  const moveAndWrite = async (nodes: readonly number[], value: string): Promise<void> => {
+    await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+    await cluster.eventually(
+      "the move",
+      () => cluster.node(1).broker.controller.state.unsettled === 0,
+    );
+    must(await cluster.until(cluster.append(1, "t", [value])));
+    await cluster.world.run(1_000);
+  };
+  must(await cluster.until(broker.topics.create({ name: "t", replicationFactor: 1 })));
+  await moveAndWrite([1, 2, 3], "a");
+  const copy = node.store.copy();
+  await moveAndWrite([1, 3], "b");
+  node.crash();
+  node.store = copy;
+  await cluster.until(node.start());
+  await moveAndWrite([1, 3], "c");
+  await moveAndWrite([1, 2, 3], "d");
+  expect(await cluster.until(cluster.read(3, "t", { consistency: "local" }))).toEqual([
+    "a",
+    "b",
+    "c",
+    "d",
+  ]);
+});
+
 test("a restored learner that is warned late is replaced", async () => {
   const { cluster, node, copy } = await promotedSinceCopy([1, 2], [1, 2, 4]);
   const voted = assignedTo(node);

@@ -336,6 +336,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/restored-folders.test.ts",
   },
   {
+    id: "a restored voter does not learn that it is one of two by now",
+    file: "src/cluster/quarantine.ts",
+    find: "others.length === 1",
+    replace: "false",
+    test: "test/broker/restored-folders.test.ts",
+  },
+  {
     id: "a sole voter serves before its metadata is current",
     file: "src/cluster/quarantine.ts",
     find: "return isSole || ",
