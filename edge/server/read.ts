@@ -81,7 +81,7 @@ type ReadCall = RouteContext<typeof pageFields>;
 
 const answers: Readonly<Record<number, Answer>> = {
   200: {
-    description: `Records, and where to go on. To Accept: ${mediaTypes.lines}: one record a line up to where the log ends now (as many as there are unless maxRecords or maxBytes is given), the last line says where to go on. To Accept: ${mediaTypes.batches}: one partition's record batches as they lie in the log, one behind the other; the first may begin before the offset; the headers say where to go on`,
+    description: `Records, and where to go on. To Accept: ${mediaTypes.lines}: one record a line up to where the log ends now (as many as there are unless maxRecords or maxBytes is given), the last line says where to go on. To Accept: ${mediaTypes.batches}: one partition's record batches as they lie in the log but without producer id and sequence, one behind the other; the first may begin before the offset; the headers say where to go on`,
     shape: "ReadAnswer",
     also: { [mediaTypes.lines]: "ReadLine", [mediaTypes.batches]: null, [mediaTypes.bytes]: null },
     headers: [headerNames.nextOffset, headerNames.highWatermark, headerNames.logStartOffset],

@@ -4,8 +4,9 @@
 //   POST .../partitions/{p}/records   batch | batch | ...   ->  {"ranges":[{...},{...}]}, one for each
 //   GET  .../partitions/{p}/records   Accept names them     ->  batch | batch | ..., headers say where to go on
 //
-// Promise: a batch is judged by the rules that Kafka's clients meet, and appended whole or not at all; what is read may be
-// written again as it is. Left to others: what a batch may hold (src/records), sequences and conditions (the partition).
+// Promise: a batch is judged by the rules that Kafka's clients meet, and appended whole or not at all; what is read names
+// no producer, so that a copy is never taken for a retry.
+// Left to others: what a batch may hold (src/records), sequences and conditions (the partition).
 
 import type { HttpAnswer } from "../http/message.ts";
 import type {
@@ -20,6 +21,8 @@ import { joinBytes } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import {
+  batchBytesAt,
+  clearProducer,
   eachBatch,
   nextOffsetAt,
   stampBatch,
@@ -76,6 +79,8 @@ function batchesOf(body: Uint8Array): readonly BatchHeader[] | Refusal {
   const batches: BatchHeader[] = [];
   for (const batch of eachBatch(body)) {
     if (!batch.ok) return batch;
+    if (batch.recordCount <= batch.lastOffsetDelta || batch.timestampType === "LogAppendTime")
+      return notCopied(batch);
     batches.push(batch);
     if (batches.length > limits.batchesPerRequestMax) {
       const detail = `A request may bring ${limits.batchesPerRequestMax} batches, got more`;
@@ -83,6 +88,12 @@ function batchesOf(body: Uint8Array): readonly BatchHeader[] | Refusal {
     }
   }
   return batches.length > 0 ? batches : refuse("invalid_request", "The body holds no record batch");
+}
+
+/** For the whole body: the batches around this one would make a copy with records missing. */
+function notCopied({ baseOffset }: BatchHeader): Refusal {
+  const detail = `Cannot append the batch of offset ${baseOffset}: it has holes from compaction, or LogAppendTime. Copy its records instead: rivulet consume --format json | rivulet produce --format json`;
+  return refuse("invalid_record", detail);
 }
 
 function severalUnderOneKey(count: number): Refusal {
@@ -221,5 +232,7 @@ function tellRead(
   call.setHeader(headerNames.logStartOffset, String(logStartOffset));
   const head = { status: 200, type: mediaTypes.batches };
   // A copy: the log's own memory is shared, and released before the caller has read.
-  return respond(call.context, head, joinBytes(visibleBatches({ batches, aborted })));
+  const body = joinBytes(visibleBatches({ batches, aborted }));
+  for (let at = 0; at < body.length; at += batchBytesAt(body, at)) clearProducer(body, at);
+  return respond(call.context, head, body);
 }

@@ -164,6 +164,18 @@ export function stampCrc(bytes: Uint8Array, at: number): void {
   putInt32(bytes, at + field.crc, batchCrc(bytes, at));
 }
 
+/** Takes producer id, epoch, sequence and transaction out of the batch at bytes[at...], in place: they hold only in the
+ *  partition that it was written to. Cost: one CRC if it has a producer. */
+export function clearProducer(bytes: Uint8Array, at: number): void {
+  if (int64At(bytes, at + field.producerId) === -1) return;
+  const attributes = int16At(bytes, at + field.attributes);
+  putInt16(bytes, at + field.attributes, attributes & ~attribute.transactional);
+  putInt64(bytes, at + field.producerId, -1);
+  putInt16(bytes, at + field.producerEpoch, -1);
+  putInt32(bytes, at + field.baseSequence, -1);
+  stampCrc(bytes, at);
+}
+
 // Single fields, for those who have validated the batch before and want one number without an object.
 
 /** Whole length of the batch, header included. */

@@ -1,6 +1,12 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
-import { baseOffsetAt, recordCountAt, stampCrc } from "../../src/records/batch-layout.ts";
+import {
+  attribute,
+  baseOffsetAt,
+  field,
+  recordCountAt,
+  stampCrc,
+} from "../../src/records/batch-layout.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 
@@ -64,6 +70,30 @@ test("batches come as they lie, and may be written again as they are", async () 
   const { status } = await node.ask(`POST ${path}`, bytes, asBatches);
   expect(status).toBe(200);
   expect(await values()).toEqual(["a", "b", "c", "a", "b", "c"]);
+});
+
+test("a copy of a producer's batch is no retry of it", async () => {
+  await node.ask(`POST ${path}`, batchOf(["a"], { id: 7, baseSequence: 0 }), asBatches);
+  await node.ask(`POST ${path}`, (await read()).bytes, asBatches);
+  expect(await values()).toEqual(["a", "a"]);
+});
+
+test("what a transaction wrote can be copied", async () => {
+  const records = ["t", "other"].map((topic) => ({ topic, value: "a" }));
+  await node.ask("POST /v1/transactions", { records });
+  await node.ask(`POST ${path}`, (await read()).bytes, asBatches);
+  expect(await values()).toEqual(["a", "a"]);
+});
+
+test.each([
+  ["holes", field.lastOffsetDelta + 3, 1],
+  ["the time of its append", field.attributes + 1, attribute.logAppendTime],
+])("nothing is copied beside a batch with %s", async (_, at, byte) => {
+  const stored = batchOf(["a"]);
+  stored[at] = byte;
+  stampCrc(stored, 0);
+  const { status } = await node.ask(`POST ${path}`, joinBytes([stored, batchOf(["b"])]), asBatches);
+  expect([status, await values()]).toEqual([400, []]);
 });
 
 test("at the end there is nothing, and the same offset to go on at", async () => {
