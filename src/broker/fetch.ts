@@ -132,7 +132,7 @@ class PendingFetch {
 
   /** Nothing more is to be waited for. */
   get enough(): boolean {
-    if (this.bytes >= this.#request.minBytes) return true;
+    if (this.bytes >= Math.min(this.#request.minBytes, this.#request.maxBytes)) return true;
     if (this.#positions.length === 0) return true;
     return this.#positions.some((position) => position.refusal !== null || position.full);
   }

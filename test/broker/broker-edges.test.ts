@@ -129,6 +129,14 @@ describe("fetch()", () => {
     expect(valuesOf(await broker.records.fetch(fetchAll("t", { minBytes })))).toEqual([["a"]]);
   });
 
+  test("a full answer does not wait for minBytes", async () => {
+    const { broker } = await start();
+    must(await broker.topics.create({ name: "t" }));
+    await broker.records.produce(produce("t", "a"));
+    const full = fetchAll("t", { maxBytes: 10, minBytes: 1_000 });
+    expect(valuesOf(await broker.records.fetch(full))).toEqual([["a"]]);
+  });
+
   test("answers what there is when the time is up", async () => {
     const { world, broker } = await start();
     await broker.topics.create({ name: "t" });
