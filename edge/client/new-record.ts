@@ -24,10 +24,10 @@ export interface NewRecord {
   /** ms since the Unix epoch, or a Date; absent: the node's clock. */
   readonly timestamp?: number | Date;
   /** Absent: the key decides. */
-  readonly partition?: number;
+  readonly partition?: number | undefined;
 }
 
-/** What a record may hold; `offset` is of one that was read, which may be written as it is. */
+/** What a record may hold; `offset` is of one that was read, which may be written as it is, with its `topic`. */
 const members = new Set(["key", "value", "headers", "timestamp", "partition", "offset"]);
 
 /** The record's JSON text. Throws RivuletError `invalid_record` for what has no place in it. */
@@ -35,7 +35,9 @@ export function recordText(record: NewRecord): string {
   if (typeof record !== "object") refuse("it must be { value: ... }");
   const { key, headers, timestamp, partition } = record;
   // A mistyped `key` would cost the order, and nobody would notice.
-  const unknown = Object.keys(record).find((name) => !members.has(name));
+  const unknown = Object.keys(record).find((name) =>
+    name === "topic" ? !("offset" in record) : !members.has(name),
+  );
   if (unknown !== undefined) {
     refuse(`it has no member "${unknown}", only ${[...members].slice(0, 5).join(", ")}`);
   }

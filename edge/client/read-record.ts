@@ -22,38 +22,29 @@ export class ReadRecord {
   readonly offset: number;
   /** ms since the Unix epoch; -1: the record has none. */
   readonly timestamp: number;
+  /** Text, or bytes that are no UTF-8, or null. */
+  readonly key: string | Uint8Array | null;
+  /** Owned by the caller; null is a tombstone. */
+  declare readonly value: Uint8Array | null;
+  /** In the order written; a name may come twice. */
+  readonly headers: readonly (readonly [string, HeaderValue])[];
   readonly #json: RecordJson;
 
   constructor(json: RecordJson) {
     this.partition = json.partition;
     this.offset = json.offset;
     this.timestamp = json.timestamp;
+    this.key = json.key ?? bytesOf(json.keyBase64);
+    this.headers = json.headers.map(([name, value]) => {
+      return [name, value === null || typeof value === "string" ? value : fromBase64(value.base64)];
+    });
     this.#json = json;
+    Object.defineProperty(this, "value", lazyValue);
   }
 
   /** As the node tells it: `value` or `valueBase64`, and so on. What `JSON.stringify()` takes. */
   toJSON(): RecordJson {
     return this.#json;
-  }
-
-  /** Text, or bytes that are no UTF-8, or null. */
-  get key(): string | Uint8Array | null {
-    const { key, keyBase64 } = this.#json;
-    return textOrBytes(key, keyBase64);
-  }
-
-  /** Owned by the caller; null is a tombstone. */
-  get value(): Uint8Array | null {
-    const { value, valueBase64 } = this.#json;
-    if (typeof value === "string") return new TextEncoder().encode(value);
-    return typeof valueBase64 === "string" ? fromBase64(valueBase64) : null;
-  }
-
-  /** Headers in the order written; a name may come twice. */
-  get headers(): readonly (readonly [string, HeaderValue])[] {
-    return this.#json.headers.map(([name, value]) => {
-      return [name, value === null || typeof value === "string" ? value : fromBase64(value.base64)];
-    });
   }
 
   /** null is a tombstone. Throws TypeError when the bytes are no UTF-8. */
@@ -73,10 +64,15 @@ export class ReadRecord {
   }
 }
 
-function textOrBytes(
-  text: string | null | undefined,
-  base64: string | null | undefined,
-): string | Uint8Array | null {
-  if (typeof text === "string") return text;
+/** On each record, not on the prototype, where `{ ...record }` would leave it out. */
+const lazyValue = {
+  enumerable: true,
+  get(this: ReadRecord): Uint8Array | null {
+    const { value, valueBase64 } = this.toJSON();
+    return typeof value === "string" ? new TextEncoder().encode(value) : bytesOf(valueBase64);
+  },
+};
+
+function bytesOf(base64: string | null | undefined): Uint8Array | null {
   return typeof base64 === "string" ? fromBase64(base64) : null;
 }

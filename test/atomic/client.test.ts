@@ -88,6 +88,25 @@ test.each(["request", "answer"] as const)(
   },
 );
 
+test("a record that was read is written again with its key and headers, also when it is spread", async () => {
+  await using broker = await startBroker();
+  const rivulet = connect(broker.url);
+  await rivulet.send("in", { key: "k", value: "old", headers: { trace: "1" } });
+  const forward = async (record: GroupRecord, output: Output): Promise<void> => {
+    // oxlint-disable-next-line typescript/no-misused-spread -- what programs do
+    const both = [record, { ...record, value: "new" }];
+    output.send("a", both);
+    await rivulet.send("b", both);
+  };
+  await rivulet.group("g").consume("in", forward, once);
+  for (const topic of ["a", "b"]) {
+    const { records } = await rivulet.read(topic, { from: "earliest" });
+    expect(records.map((record) => record.toJSON())).toMatchObject(
+      ["old", "new"].map((value) => ({ key: "k", value, headers: [["trace", "1"]] })),
+    );
+  }
+});
+
 test("a heartbeat commits no progress whose output is not committed", async () => {
   await using broker = await startBroker();
   await broker.send("in", recordsOf(2));
