@@ -9,10 +9,13 @@ const tlsHandshake = 0x16;
 export function foreignProtocol(start: Uint8Array, httpUrl: string): string | null {
   if (start[0] === tlsHandshake && start[1] === 0x03) return "";
   if (!httpStarts.includes(String.fromCharCode(...start.subarray(0, 4)))) return null;
-  const body = `This port speaks Kafka's protocol. HTTP is spoken at ${httpUrl}\n`;
+  const detail = `This port speaks Kafka's protocol. HTTP is spoken at ${httpUrl}`;
+  // As a problem (RFC 9457), so that the commands and the client show it.
+  const problem = { detail, status: 400, code: "invalid_request", sideEffects: "none" };
+  const body = `${JSON.stringify(problem)}\n`;
   const headers = [
     `rivulet-version: ${version}`,
-    "content-type: text/plain",
+    "content-type: application/problem+json",
     `content-length: ${body.length}`,
     "connection: close",
   ];
