@@ -117,12 +117,15 @@ export class Catalogue {
   /** Ranges from first to last (inclusive) that no run has. Behind the last run the offsets are those of its end. */
   holes(name: LogName, firstIndex: number, lastIndex: number): SegmentDamage[] {
     const firstOffset = this.spanBefore(name.log, firstIndex)?.nextOffset ?? 0;
-    return holesAmong(this.spans(name.log, firstIndex), {
-      ...name,
-      firstIndex,
-      lastIndex,
-      firstOffset,
-    });
+    const runs: Run[] = [];
+    for (let index = firstIndex; index <= lastIndex;) {
+      const run = this.spanAt(name.log, index);
+      // A damaged table may answer with an earlier run.
+      if (run === null || run.lastIndex + 1 <= index) break;
+      runs.push(run);
+      index = run.lastIndex + 1;
+    }
+    return holesAmong(runs, { ...name, firstIndex, lastIndex, firstOffset });
   }
 
   /** Numbers of all logs that have something here. */
@@ -162,7 +165,7 @@ export class Catalogue {
   }
 
   logId(log: number): string {
-    const [row] = this.#all("SELECT log_id FROM log WHERE number = ?", [log]);
+    const row = this.#get("SELECT log_id FROM log WHERE number = ?", [log]);
     return String(row?.[0] ?? "");
   }
 
@@ -175,7 +178,7 @@ export class Catalogue {
         bytes: Number(bytes),
       }));
     return logs.map((log) => {
-      const [row] = this.#all(`${sum} WHERE log = ?`, [log]);
+      const row = this.#get(`${sum} WHERE log = ?`, [log])!;
       return { log, bytes: Number(row[1]) };
     });
   }
@@ -271,7 +274,7 @@ export class Catalogue {
     const { log, firstIndex, lastIndex } = span;
     const within = `${select} WHERE log = ? AND last_idx BETWEEN ? AND ?`;
     const next = this.spanAt(log, lastIndex + 1);
-    const overlapped = this.#all(within, [log, firstIndex, lastIndex]).map(spanOf);
+    const overlapped = this.#rarelyAny(within, [log, firstIndex, lastIndex]).map(spanOf);
     if (next !== null && next.firstIndex <= lastIndex) overlapped.push(next);
     for (const old of overlapped) {
       this.#run("DELETE FROM segment WHERE log = ? AND last_idx = ?", [log, old.lastIndex]);
@@ -289,7 +292,7 @@ export class Catalogue {
   }
 
   #delete(table: string, where: string, values: readonly SqlValue[], touched: Set<string>): void {
-    const files = this.#all(`SELECT DISTINCT file FROM ${table} WHERE ${where}`, values);
+    const files = this.#rarelyAny(`SELECT DISTINCT file FROM ${table} WHERE ${where}`, values);
     if (files.length === 0) return;
     for (const [file] of files) touched.add(String(file));
     this.#run(`DELETE FROM ${table} WHERE ${where}`, values);
@@ -315,8 +318,17 @@ export class Catalogue {
   }
 
   #span(where: string, values: readonly SqlValue[]): PlacedSpan | null {
-    const row = this.#db.prepare(`${select} WHERE ${where}`).get(values);
+    const row = this.#get(`${select} WHERE ${where}`, values);
     return row === undefined ? null : spanOf(row);
+  }
+
+  #get(sql: string, values: readonly SqlValue[]): SqlRow | undefined {
+    return this.#db.prepare(sql).get(values);
+  }
+
+  /** For what is asked of every log and seldom found: Statement.all() says what it costs. */
+  #rarelyAny(sql: string, values: readonly SqlValue[]): SqlRow[] {
+    return this.#get(`${sql} LIMIT 1`, values) === undefined ? [] : this.#all(sql, values);
   }
 
   #all(sql: string, values: readonly SqlValue[]): SqlRow[] {

@@ -77,6 +77,7 @@ export class Connection {
 export class Statement {
   readonly #native: Database.Statement;
   readonly #path: string;
+  #gaveAll = false;
 
   constructor(native: Database.Statement, path: string) {
     this.#native = native;
@@ -88,8 +89,9 @@ export class Statement {
     guarded(`write to ${this.#path}`, () => this.#native.run(values));
   }
 
-  /** The first row, or undefined. */
+  /** The first row, or undefined. Never with values after all(): libsql 0.5.29 would answer for the values of that call. */
   get(values: readonly SqlValue[]): SqlRow | undefined {
+    assert(!this.#gaveAll || values.length === 0, "A statement must not serve get() after all()");
     assertValues(values);
     return guarded(
       `read ${this.#path}`,
@@ -97,8 +99,10 @@ export class Statement {
     );
   }
 
-  /** All rows. Fetches a hundred at a time: select blobs only with a bound on how many. */
+  /** All rows. Fetches a hundred at a time: select blobs only with a bound on how many. Unlike get(), each call holds
+   *  0.8 KB of native memory until it is collected, and the process keeps the peak: 49 MB after 60,000 calls in a row. */
   all(values: readonly SqlValue[]): SqlRow[] {
+    this.#gaveAll = true;
     assertValues(values);
     return guarded(`read ${this.#path}`, () => this.#native.raw().all(values) as SqlRow[]);
   }

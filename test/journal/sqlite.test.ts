@@ -119,3 +119,9 @@ test("without a guard the last close checkpoints: the reason for it", () => {
   Bun.gc(true);
   expect(existsSync(`${path}-wal`)).toBe(false);
 });
+
+test("get() after all() is refused: the native code would keep the earlier values", () => {
+  const statement = openSqlite(":memory:", "rw").prepare("SELECT ?");
+  expect(statement.all([1])).toEqual([[1]]);
+  expect(() => statement.get([2])).toThrow("after all()");
+});
