@@ -7,25 +7,16 @@
 //
 // Left to others: loads and commits (journal-bench.ts), the start of a node (node-bench.ts).
 
-import {
-  closeSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  readSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openCatalogue } from "../../src/journal/catalogue.ts";
 import { LibsqlSegments } from "../../src/journal/libsql-segments.ts";
 import type { LivingLog } from "../../src/journal/segments.ts";
-import { logIndex } from "../../src/quantities.ts";
 import { FolderJournal, until } from "../journal/folder-journal.ts";
+import { coldReads } from "./cold-reads.ts";
 import { usageOf } from "./process-usage.ts";
-import { openReport, quantile } from "./report.ts";
+import { openReport } from "./report.ts";
 
 const report = openReport("journal-sealed");
 const sizeOf = (name: string, full: number, smoke: number): number =>
@@ -35,11 +26,6 @@ const megabytes = sizeOf("mb", 512, 4);
 const rounds = report.smoke ? 1 : 3;
 const entryBytes = 64_000;
 
-interface Reading {
-  readonly mbPerSecond: number;
-  readonly cpuSecondsAGb: number;
-}
-
 async function readTable(): Promise<void> {
   await using bench = new FolderJournal({ fileBytesMax: Math.min(megabytes / 8, 64) * 1e6 });
   await bench.open();
@@ -47,72 +33,16 @@ async function readTable(): Promise<void> {
   const count = Math.ceil((megabytes * 1e6) / entryBytes / 32);
   for (let i = 0; i < count; i++) await bench.append(replica, { count: 32, bytes: entryBytes });
   const folder = join(bench.dir, "segments");
-  const files = (): string[] => readdirSync(folder).map((name) => join(folder, name));
-  await until(() => bench.journal.metrics()["files"] <= 1);
-  // What a node reads that has run for a while: the first pass compiles the code.
-  await readLog(bench, replica);
-  const found = { journal: [] as Reading[], disk: [] as Reading[] };
-  for (let round = 0; round < rounds; round++) {
-    forget(files());
-    found.journal.push(await measured(() => readLog(bench, replica)));
-    forget(files());
-    found.disk.push(await measured(() => Promise.resolve(readFiles(files()))));
-  }
-  const rows = Object.entries(found).map(([what, readings]) => ({
+  const { journal } = bench;
+  await until(() => journal.metrics()["files"] <= 1);
+  const files = readdirSync(folder).map((name) => join(folder, name));
+  const found = await coldReads({ journal, replica, entries: count * 32, files }, rounds);
+  const rows = Object.entries(found).map(([what, reading]) => ({
     read: what === "journal" ? "through the journal" : "the disk alone",
-    "MB/s": quantile(
-      readings.map(({ mbPerSecond }) => mbPerSecond),
-      0.5,
-    ),
-    "CPU s a GB": quantile(
-      readings.map(({ cpuSecondsAGb }) => cpuSecondsAGb),
-      0.5,
-    ),
+    "MB/s": reading.mbPerSecond,
+    "CPU s a GB": reading.cpuSecondsAGb,
   }));
   report.table(`Cold reads of ${megabytes} MB that are sealed, entries of 64 KB`, rows);
-}
-
-/** Lets the system's copy of these files go. */
-function forget(files: readonly string[]): void {
-  for (const file of files)
-    Bun.spawnSync(["dd", `if=${file}`, "iflag=nocache", "count=0"], { stderr: "ignore" });
-}
-
-async function measured(read: () => Promise<number>): Promise<Reading> {
-  const before = usageOf(process.pid)!.cpuSeconds;
-  const start = performance.now();
-  const bytes = await read();
-  const seconds = (performance.now() - start) / 1_000;
-  const cpuSeconds = usageOf(process.pid)!.cpuSeconds - before;
-  return { mbPerSecond: bytes / seconds / 1e6, cpuSecondsAGb: (cpuSeconds / bytes) * 1e9 };
-}
-
-/** All that is sealed, 1 MB at a time. */
-async function readLog(
-  { journal }: FolderJournal,
-  replica: ReturnType<FolderJournal["create"]>,
-): Promise<number> {
-  const endIndex = logIndex(journal.state(replica).lastIndex + 1);
-  const bounds = { replica, endIndex, maxBytes: 1 << 20, dataOnly: true };
-  let bytes = 0;
-  for (let next = 1; next < endIndex;) {
-    const page = await journal.read({ ...bounds, from: { index: logIndex(next) } });
-    for (const { batch } of page.entries) bytes += batch?.bytes.length ?? 0;
-    next = page.entries.at(-1)!.index + 1;
-    page.release();
-  }
-  return bytes;
-}
-
-function readFiles(files: readonly string[]): number {
-  const into = new Uint8Array(1 << 20);
-  let bytes = 0;
-  for (const file of files) {
-    const fd = openSync(file, "r");
-    for (let read = 1; read > 0; bytes += read) read = readSync(fd, into, 0, into.length, null);
-    closeSync(fd);
-  }
-  return bytes;
 }
 
 const nameOf = (log: number) => ({ log, logId: `0123456789abcdef/${log}` });
