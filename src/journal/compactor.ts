@@ -15,6 +15,7 @@ import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Dead, LivingLog, LogBytes, LogName, Segments } from "./segments.ts";
 import { batchBytesOf, type Block } from "./block.ts";
+import { WritePace } from "./write-pace.ts";
 
 /** Full files that may wait before the writer does. */
 const fullFilesMax = 2;
@@ -46,6 +47,7 @@ export const roomFor = (bytes: number): number => 4 * bytes;
 
 export class Compactor {
   readonly #parts: CompactorParts;
+  readonly #pace: WritePace;
   readonly #waiting: ((hasRoom: boolean) => void)[] = [];
   /** The writer wanted to begin a file, and must go on with the one that it has. */
   #turnedAway = false;
@@ -68,6 +70,7 @@ export class Compactor {
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
+    this.#pace = new WritePace(parts.world);
   }
 
   /** A flat file is full. */
@@ -116,6 +119,11 @@ export class Compactor {
       this.#endRest();
       this.wake();
     });
+  }
+
+  /** What the writer awaits after a flush of so many bytes; null: nothing. */
+  pace(bytes: number): Promise<void> | null {
+    return this.#hasRoom() || this.#trouble !== null ? null : this.#pace.wrote(bytes);
   }
 
   /** Runs a long job between merges. It awaits `turn` between its steps, which gives way to sealing and to flushes. */
@@ -178,6 +186,7 @@ export class Compactor {
 
   #letWriterGo(): void {
     if (!this.#hasRoom()) return;
+    this.#pace.reset();
     this.#turnedAway = false;
     for (const resolve of this.#waiting.splice(0)) resolve(true);
   }
@@ -272,7 +281,11 @@ export class Compactor {
     if (file === undefined || !this.#isDue()) return false;
     const job = files.living(file);
     const nothing = { logs: [], damage: [] };
-    const sealed = job.logs.length === 0 ? nothing : await segments.write(job, () => this.#turn());
+    const turn = (): Promise<void> => {
+      this.#pace.sealedStep();
+      return this.#turn();
+    };
+    const sealed = job.logs.length === 0 ? nothing : await segments.write(job, turn);
     if (!this.#closed) await files.leave(file, job, sealed);
     return true;
   }
@@ -298,7 +311,7 @@ export class Compactor {
   /** Settles when sealing may go on: the queue is short, or the writer waits for it. */
   async #turn(): Promise<void> {
     const { world, busy } = this.#parts;
-    while (!this.#closed && this.#waiting.length === 0 && busy())
+    while (!this.#closed && this.#waiting.length === 0 && !this.#pace.isWaiting && busy())
       await new Promise<void>((resolve) => {
         this.#resting.push(resolve);
         world.setTimer(restMs, resolve);

@@ -118,6 +118,7 @@ class OpenJournal implements Journal {
       cache,
       settings,
       roomForFullFile: () => this.#compactor.room(),
+      pace: (bytes) => this.#compactor.pace(bytes),
       onRolled: () => {
         this.#compactor.rolled();
         void this.#space.look();

@@ -32,7 +32,7 @@ export interface SegmentJob {
 /** A file costs 3 to 4 ms of CPU and 75 KB: 64 files of 1 MB took three times the CPU of one. */
 const ownFileBytes = 8 * 1024 * 1024;
 /** Batch bytes between two pauses. */
-const stepBytes = 4 * 1024 * 1024;
+export const stepBytes = 4 * 1024 * 1024;
 
 /** Writes the job's segments; stops after every few MB. Throws storage_full or storage_failed. */
 export function* writeSegments(

@@ -40,6 +40,8 @@ export interface WriterParts {
   readonly settings: JournalSettings;
   /** Resolves with true when fewer than two full files wait to be sealed, with false when they cannot be. */
   readonly roomForFullFile: () => Promise<boolean>;
+  /** What to await after a flush of so many bytes, so that sealing keeps up; null: nothing. */
+  readonly pace: (bytes: number) => Promise<void> | null;
   /** A file became full, or bytes were written: the compactor and the space watch look around. */
   readonly onRolled: () => void;
   readonly onWritten: () => void;
@@ -179,7 +181,10 @@ export class Writer {
       while (this.#fault === null && this.#hasWork()) {
         if (this.#mustRoll() && (await this.#roll())) continue;
         if (!this.#hasWrites()) return;
+        const before = this.#news.bytes;
         await this.#flush(this.queue.take(this.#parts.settings.flushBytesMax));
+        const pause = this.#parts.pace(this.#news.bytes - before);
+        if (pause !== null) await this.#holdEntries(pause);
       }
     } catch (error) {
       this.#fail(asFault(error));
@@ -208,9 +213,9 @@ export class Writer {
    *  refused. But on a full disk nothing could be deleted if it had to wait. */
   async #roll(): Promise<boolean> {
     const { wal } = this.#parts;
-    const hasRoom = await this.#waitForRoom();
+    const hasRoom = await this.#holdEntries(this.#parts.roomForFullFile());
     if (this.#fault !== null || this.#closed) return true;
-    if (!hasRoom && !wal.ended) return false;
+    if (hasRoom === false && !wal.ended) return false;
     try {
       await this.begin([]);
     } catch (error) {
@@ -219,15 +224,15 @@ export class Writer {
     return true;
   }
 
-  /** Entries wait until a full file was sealed, or cannot be; notes go on, for the compactor relies on them. */
-  async #waitForRoom(): Promise<boolean> {
-    const room: { is: boolean | null } = { is: null };
-    const told = this.#parts.roomForFullFile().then((is) => (room.is = is));
-    while (room.is === null && this.#fault === null && !this.#closed) {
+  /** Entries wait for the compactor's answer; notes go on, for it relies on them. Null: the writer stopped first. */
+  async #holdEntries<T>(until: Promise<T>): Promise<T | null> {
+    const answer: { is: T | null } = { is: null };
+    const told = until.then((is) => (answer.is = is));
+    while (answer.is === null && this.#fault === null && !this.#closed) {
       if (this.#notes.length > 0) await this.#flush([]);
       else await Promise.race([told, new Promise<void>((wake) => (this.#onNote = wake))]);
     }
-    return room.is !== false;
+    return answer.is;
   }
 
   /** The next file takes its first frame: the checkpoint, and `rows` behind it. */
