@@ -101,6 +101,8 @@ function makeRoom(view: ReconfigurationView): ReconfigurationStep | null {
   const learners = members.learners.filter((replica) => !former(replica));
   const none = voters.length + learners.length === members.voters.length + members.learners.length;
   if (none) return null;
+  // The only copy is where it is wanted: told so, the metadata takes it back (topic-state.ts).
+  if (former(self) && members.voters.length === 1 && wanted.length === 1) return { kind: "done" };
   // Nobody would be left who has the records.
   if (voters.length === 0) return { kind: "wait", behind: target.voters, active: false };
   if (!former(self)) {

@@ -7,8 +7,8 @@
 //   (gone)    the leader has told that the configuration holds them no more: their data may die
 //
 // Promise: pure; a TopicState is replaced, never changed. An identity never comes back into an assignment: a node that
-// leaves and returns gets a fresh incarnation. Left to others: which nodes to choose (placement.ts), changing
-// configurations (reconciler.ts).
+// leaves and returns gets a fresh incarnation. The exception is a sole voter whose move was cancelled before it left.
+// Left to others: which nodes to choose (placement.ts), changing configurations (reconciler.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -111,6 +111,15 @@ export function confirm(
     const detail = `Cannot confirm replicas of ${topic.name}-${partition}: revision must be ${move.revision}, got ${revision}`;
     return refuse("precondition_failed", detail);
   }
+  if (hasStayed(voters, topic.assignments[partition], move)) {
+    const removing = move.removing.filter((replica) => !includes(voters, replica));
+    const moves = new Map(topic.moves).set(partition, {
+      ...move,
+      removing,
+      revision: revision + 1,
+    });
+    return { ...topic, assignments: topic.assignments.with(partition, voters), moves };
+  }
   const held = [...voters, ...learners];
   const removing = move.removing.filter((replica) => includes(held, replica));
   const settled = isSettled(topic.assignments[partition], voters, learners);
@@ -120,6 +129,12 @@ export function confirm(
   const moves = new Map(topic.moves);
   moves.set(partition, { ...move, removing, settled, grown });
   return { ...topic, moves: inOrder(moves) };
+}
+
+/** The only voter is to make room for the only assigned replica, which would have nobody to copy from. */
+function hasStayed(voters: Assignment, assigned: Assignment, move: Reassignment): boolean {
+  if (voters.length !== 1 || assigned.length !== 1) return false;
+  return voters[0].nodeId === assigned[0].nodeId && includes(move.removing, voters[0]);
 }
 
 /** The configuration is the assignment: the same voters, nobody else. */

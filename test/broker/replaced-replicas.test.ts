@@ -146,3 +146,24 @@ test("a folder from before the topic does not begin a log again whose voters gre
   for (const nodeId of nodes)
     expect(await cluster.until(cluster.read(nodeId, "t"))).toEqual(["a", "b"]);
 });
+
+test.each([0, 15, 30, 45, 60])(
+  "a sole replica's move that is taken back after %d ms ends",
+  async (ms) => {
+    const cluster = await BrokerCluster.of(3);
+    const { broker } = cluster.node(1);
+    must(await cluster.until(broker.topics.create({ name: "t", replicationFactor: 1 })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    const { nodeId } = cluster.leaderOf("t")!;
+    for (const nodes of [[(nodeId % 3) + 1], [nodeId]]) {
+      must(
+        (await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes }])))[0],
+      );
+      await cluster.world.run(ms);
+    }
+    await cluster.eventually("the end of the move", () => broker.controller.state.unsettled === 0);
+    must(await cluster.until(cluster.append(2, "t", ["b"])));
+    expect(cluster.leaderOf("t")?.nodeId).toBe(nodeId);
+    expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
+  },
+);

@@ -141,11 +141,7 @@ const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
     { voters: "1 2 3", target: "1 2' 3'", mute: "3" },
     change("1 2"),
   ],
-  [
-    "the only replica never makes room",
-    { voters: "1", target: "1'", self: "1" },
-    { kind: "wait", behind: all("1'"), active: false },
-  ],
+  ["the only replica never makes room", { voters: "1", target: "1'", self: "1" }, { kind: "done" }],
   [
     "until another one has its records",
     { voters: "1", target: "1' 2", self: "1" },

@@ -343,6 +343,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/restored-folders.test.ts",
   },
   {
+    id: "the cancelled move of a sole voter never ends",
+    file: "src/cluster/topic-state.ts",
+    find: "voters[0].nodeId === assigned[0].nodeId",
+    replace: "false",
+    test: "test/broker/replaced-replicas.test.ts",
+  },
+  {
     id: "a sole voter serves before its metadata is current",
     file: "src/cluster/quarantine.ts",
     find: "return isSole || ",
