@@ -26,6 +26,7 @@ import type {
   LiveSource,
 } from "./message.ts";
 import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
+import { costs, type TurnBudget } from "./turn-budget.ts";
 
 /** What the connections of a server share. */
 export interface ConnectionParts {
@@ -37,6 +38,7 @@ export interface ConnectionParts {
   readonly now: () => number;
   /** Calls back in the next turn of the event loop. */
   readonly defer: (work: () => void) => void;
+  readonly budget: TurnBudget;
   readonly date: DateText;
   readonly isStopping: () => boolean;
 }
@@ -130,11 +132,17 @@ export class Connection implements Member {
 
   /** The caller sends no more; it may still read. */
   end(): void {
+    const { budget } = this.#parts;
+    if (this.#state === "closed") return;
+    if (budget.isSpent) return budget.later(this.address, () => this.end());
     this.#isHalfClosed = true;
-    if (this.#exchange !== null && this.#isEndless) return this.#wire.terminate();
-    // Most callers that do this have left, and no later event says so: a long poll should end now.
-    this.#exchange?.leave();
-    this.#advance();
+    if (this.#exchange !== null && this.#isEndless) this.#wire.terminate();
+    else {
+      // Most callers that do this have left, and no later event says so: a long poll should end now.
+      this.#exchange?.leave();
+      this.#advance();
+    }
+    budget.spend(costs.end);
   }
 
   /** The socket takes bytes again. */
@@ -157,6 +165,8 @@ export class Connection implements Member {
     this.#parts.held.leave(this);
     this.#body?.close();
     this.#unsent = [];
+    if (this.#input !== null) freeBytes(this.#input);
+    this.#input = null;
     this.#exchange?.leave();
     this.#source?.cancel().catch(() => undefined);
     this.#live?.left();
@@ -202,6 +212,9 @@ export class Connection implements Member {
 
   /** Parses as much of the input as one turn of the event loop allows: a part of a body, and at most one request. */
   #advance(): void {
+    // A part of a body whose length is known is only handed on.
+    const parses = this.#exchange === null || this.#body?.left === Infinity;
+    if (this.#parts.budget.isSpent && this.#input !== null && parses) this.#advanceLater();
     if (this.#state === "open" && !this.#isDeferred) {
       if (this.#body?.isWhole === false) this.#fill(this.#body);
       if (this.#exchange === null && this.#unsentBytes === 0 && !this.#isDeferred) this.#next();
@@ -213,10 +226,13 @@ export class Connection implements Member {
   #advanceLater(): void {
     if (this.#isDeferred) return;
     this.#isDeferred = true;
-    this.#parts.defer(() => {
+    const advance = (): void => {
       this.#isDeferred = false;
       this.#advance();
-    });
+    };
+    const { budget, defer } = this.#parts;
+    if (budget.isSpent) budget.later(this.address, advance);
+    else defer(advance);
   }
 
   /** Moves input into the body. false: its chunks are malformed, so nothing that follows can be understood. */
@@ -226,8 +242,10 @@ export class Connection implements Member {
     this.#input = input === null || taken < 0 ? null : rest(input, taken);
     if (taken < 0) this.#isHalfClosed = true;
     if (body.isWhole) return true;
-    if (this.#input !== null) this.#advanceLater();
-    else if (this.#isHalfClosed) body.breakOff();
+    if (this.#input !== null) {
+      this.#parts.budget.spend(costs.chunks);
+      this.#advanceLater();
+    } else if (this.#isHalfClosed) body.breakOff();
     return taken >= 0;
   }
 
@@ -254,6 +272,9 @@ export class Connection implements Member {
     if (end < 0 || end > headBytesMax) return this.#waitForHead(input);
     const text = input.toString("latin1", 0, end);
     this.#input = rest(input, end + headEnd.length);
+    if (this.#input === null) freeBytes(input);
+    const cost = this.#knownHead === null ? costs.firstRequest : costs.request;
+    this.#parts.budget.spend(cost + end * costs.byte);
     if (text === this.#knownText && this.#knownHead !== null) return this.#knownHead;
     const head = parseHead(text);
     if ("status" in head) return head;
@@ -317,6 +338,7 @@ export class Connection implements Member {
     if (typeof body === "function") return this.#follow(exchange, answer, body);
     const isText = typeof body === "string";
     const length = body === null ? 0 : isText ? Buffer.byteLength(body) : body.length;
+    this.#parts.budget.spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#writeText(head);
     else if (isText) this.#write(head + body, head.length + length);

@@ -15,6 +15,7 @@ import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
+import { TurnBudget } from "./turn-budget.ts";
 
 export interface HttpServerOptions {
   /** Where, and on which runtime. */
@@ -43,6 +44,7 @@ export class HttpServer {
       held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),
       defer: (work) => world.defer(work),
+      budget: new TurnBudget((work) => world.defer(work)),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,
     };

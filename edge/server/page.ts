@@ -43,6 +43,8 @@ export interface PageRequest extends PageRoom {
   readonly positions: readonly Position[];
   /** Stored bytes that are fetched at most. */
   readonly fetchBytes: number;
+  /** Stored bytes of the page before, if this one does not wait for records. */
+  readonly likelyBytes?: number;
   readonly minBytes: number;
   readonly waitMs: number;
   /** undefined: as the leaders have it. */
@@ -79,10 +81,15 @@ export interface Page {
 }
 
 export async function readPage(services: Services, request: PageRequest): Promise<Page | Refusal> {
-  const fetched = await fetchInTurn(services, request.context, (again) => {
+  const { context, likelyBytes = 0 } = request;
+  const fetch: Fetch = (again) => {
     if (again && request.isLeft()) return Promise.resolve(left);
     return fetchRecords(services, again ? { ...request, waitMs: 0 } : request);
-  });
+  };
+  // What is fetched while others wait for a turn would only be thrown away.
+  const fetched = await (likelyBytes > stepBytesMin && services.pageTurns.isAwaited(likelyBytes)
+    ? fetchAfterWait(services, context, { fetch, bytes: likelyBytes })
+    : fetchInTurn(services, context, fetch));
   if ("ok" in fetched) return fetched;
   const rotated = rotate(request.positions, offsetOf);
   try {
@@ -92,7 +99,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
         return refusedPart(services, request.view, { refusal: part, position: rotated[i] });
       readers.push(new RecordReader(part, rotated[i].offset));
     }
-    const { address } = request.context.request;
+    const { address } = context.request;
     const filter =
       request.filter &&
       (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));
@@ -133,12 +140,16 @@ export async function withFetched<T>(
   }
 }
 
+/** `again`: it holds a turn, and must not wait for records. */
+type Fetch = (again: boolean) => Promise<FetchResponse | Refusal>;
+
 /** What `fetch` brings, once it may be read: what is large has its turn first, which the request keeps. */
 export async function fetchInTurn(
-  { steps, pageTurns }: Services,
+  services: Services,
   context: PageRequest["context"],
-  fetch: (again: boolean) => Promise<FetchResponse | Refusal>,
+  fetch: Fetch,
 ): Promise<FetchResponse | Refusal> {
+  const { steps, pageTurns } = services;
   const { address } = context.request;
   const fetched = await fetch(false);
   const bytes = "ok" in fetched ? 0 : storedBytes(fetched);
@@ -152,10 +163,26 @@ export async function fetchInTurn(
   }
   // Hundreds of callers who ask for large records had 400 MB waiting.
   fetched.release();
-  context.turn = await pageTurns.take(address, { bytes, heldBytes: 0 });
-  const again = await fetch(true);
-  await steps.next(address);
-  return again;
+  // No await: this function would keep `fetched` alive, and what came from the disk is freed by the collector alone.
+  return fetchAfterWait(services, context, { fetch, bytes });
+}
+
+async function fetchAfterWait(
+  { steps, pageTurns }: Services,
+  context: PageRequest["context"],
+  { fetch, bytes }: { readonly fetch: Fetch; readonly bytes: number },
+): Promise<FetchResponse | Refusal> {
+  const { request } = context;
+  endTurn(context);
+  context.turn = await pageTurns.take(request.address, { bytes, heldBytes: 0 });
+  if (request.signal.aborted) {
+    // It may have closed only its sending side, so it is answered. But most have left: they share one place in the round.
+    endTurn(context);
+    context.turn = await pageTurns.take("half-closed", { bytes, heldBytes: 0 });
+  }
+  const fetched = await fetch(true);
+  await steps.next(request.address);
+  return fetched;
 }
 
 const left = refuse("overloaded", "The caller left before its turn came");

@@ -72,6 +72,7 @@ export class ReadAnswer {
   #count = 0;
   #bytes = 0;
   #scannedBytes = 0;
+  #lastScannedBytes = 0;
   #begun = false;
   /** The page under way has all the room that is left to the request. */
   #isLastRoom = false;
@@ -162,6 +163,7 @@ export class ReadAnswer {
       this.#count += page.records.length;
       this.#bytes += page.bytes;
       this.#scannedBytes += page.scannedBytes;
+      this.#lastScannedBytes = page.scannedBytes;
       metrics.recordsRead += page.records.length;
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
@@ -190,6 +192,7 @@ export class ReadAnswer {
       maxBytes: Math.min(pageBytes, room),
       fetchBytes:
         filter === null ? Math.min(pageBytes, maxBytes) : Math.ceil(scanBytes / filter.passes),
+      likelyBytes: this.#count > 0 ? this.#lastScannedBytes : 0,
       minBytes,
       waitMs: this.#count > 0 ? 0 : waitMs,
       as,

@@ -12,14 +12,15 @@
 // asks for one has work for a multiple of that.
 
 import type { World } from "../../src/world.ts";
-import { Rounds } from "./rounds.ts";
+import { Rounds } from "../../src/sockets/rounds.ts";
 
 /** A turn in which nothing was done takes a few microseconds. */
 const idleMs = 0.02;
 const patienceTurns = 8;
-/** A turn with a step that took this long is followed by a pause of about one write. */
+/** A turn with a step that took this long is followed by a pause of about one write, or a quarter of its time. */
 const longStepMs = 12;
-const pauseMs = 5;
+const pauseMsMin = 5;
+const pauseMsMax = 25;
 
 export class Steps {
   readonly #world: World;
@@ -57,9 +58,10 @@ export class Steps {
   };
 
   readonly #afterStep = (): void => {
+    const tookMs = this.#world.monotonic() - this.#lookedAt;
     if (this.#waiting.isEmpty) this.#isRunning = false;
-    else if (this.#world.monotonic() - this.#lookedAt < longStepMs) this.#go();
-    else this.#world.setTimer(pauseMs, this.#go);
+    else if (tookMs < longStepMs) this.#go();
+    else this.#world.setTimer(Math.min(Math.max(tookMs / 4, pauseMsMin), pauseMsMax), this.#go);
   };
 }
 

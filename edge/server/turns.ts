@@ -8,7 +8,7 @@
 // twice as much may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
 import { Crowd, type Member } from "../../src/sockets/crowd.ts";
-import { Rounds } from "./rounds.ts";
+import { Rounds } from "../../src/sockets/rounds.ts";
 
 interface Waiter extends Member {
   readonly bytes: number;
@@ -37,6 +37,11 @@ export class Turns {
     return this.#laneOf(bytes).now(bytes);
   }
 
+  /** Others wait for a turn of this size. */
+  isAwaited(bytes: number): boolean {
+    return this.#laneOf(bytes).isAwaited;
+  }
+
   /** A turn; null: too much waits. */
   async take(address: string, size: Size): Promise<Turn | null> {
     return this.now(size.bytes) ?? this.#laneOf(size.bytes).wait(address, size);
@@ -63,6 +68,10 @@ class Lane {
     this.#bytesMax = bytesMax;
     this.#free = bytesMax;
     this.#crowd = new Crowd(2 * bytesMax);
+  }
+
+  get isAwaited(): boolean {
+    return !this.#queue.isEmpty;
   }
 
   now(wanted: number): Turn | null {

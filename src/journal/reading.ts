@@ -15,10 +15,14 @@ import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, type FileReading } from "./frame-reader.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Place, SegmentRead, Segments, Wanted } from "./segments.ts";
+import { Semaphore } from "./semaphore.ts";
 import { heldResult, type TailCache } from "./tail-cache.ts";
 import type { Wal } from "./wal.ts";
 
 const nothing: ReadResult = heldResult([]);
+/** Under way at once, of flat files and of segments each. A read brings a whole entry however little was asked for: without a
+ *  bound, 200 readers had 200 MB arrive in one turn of the event loop. */
+const coldReadsMax = 8;
 
 type From = SegmentRead["from"];
 type Bounds = Pick<SegmentRead, "endIndex" | "maxBytes" | "dataOnly">;
@@ -39,6 +43,8 @@ interface ReadingParts {
 
 export class Reading {
   readonly #parts: ReadingParts;
+  readonly #flatReads = new Semaphore(coldReadsMax);
+  readonly #sealedReads = new Semaphore(coldReadsMax);
   readonly counters = { flatPages: 0, sealedPages: 0 };
 
   constructor(parts: ReadingParts) {
@@ -49,7 +55,13 @@ export class Reading {
     const refusal = refuse(log, request.from);
     if (refusal !== null) return Promise.reject(refusal);
     if (isBeyond(log, request)) return nothing;
-    return this.#parts.cache.read(log, request) ?? this.#cold(log, request);
+    return this.#parts.cache.read(log, request) ?? this.#coldInTurn(log, request);
+  }
+
+  /** Readers of old data do not hold up followers, who mostly read flat files. */
+  #coldInTurn(log: ReplicaLog, request: ReadRequest): Promise<ReadResult> {
+    const reads = flatIndex(log, request.from) === null ? this.#sealedReads : this.#flatReads;
+    return reads.run(() => (log.dropped ? Promise.reject(gone(log)) : this.#cold(log, request)));
   }
 
   async #cold(log: ReplicaLog, request: ReadRequest): Promise<ReadResult> {

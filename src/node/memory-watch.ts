@@ -4,8 +4,8 @@
 // 24 GB, callers who sent bodies and left took a gigabyte, of which 100 MB were in use.
 //
 // Why stages: with full collections alone there were four a second under a crowd, and they were the p99 of every other caller.
-// Promise: a stage runs only after the process has grown by its `growthBytes` since it last ran. Elsewhere than on Bun nothing
-// is done.
+// Promise: nothing runs unless the process has grown by a stage's `growthBytes` since that last ran, and at most one stage in a
+// turn of the event loop: each first waits for a collection that is under way. Elsewhere than on Bun nothing is done.
 
 import process from "node:process";
 import { collectInWorkers } from "../journal/worker-port.ts";
@@ -50,13 +50,20 @@ export function watchMemory(world: World, memory: Memory = ownMemory): Disposabl
   let timer: Timer | null = null;
   /** For each stage: the bytes after it last ran, or what they have fallen to since. */
   const floors = stages.map(() => 0);
+  /** The stage of the last look; -1: none. */
+  let last = -1;
   const look = (): void => {
     let bytes = memory.bytes();
-    for (const [i, { part, aboveBytes, growthBytes }] of stages.entries()) {
-      floors[i] = Math.min(floors[i], bytes);
-      if (bytes <= Math.max(aboveBytes, floors[i] + growthBytes)) continue;
-      memory.collect(part);
-      floors[i] = bytes = memory.bytes();
+    for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
+    const due = stages.findLastIndex(
+      ({ aboveBytes, growthBytes }, i) => bytes > Math.max(aboveBytes, floors[i] + growthBytes),
+    );
+    // The cheapest first; if that was not enough, the most thorough one that is due, which includes those before it.
+    last = last === 0 ? due : Math.min(due, 0);
+    if (last >= 0) {
+      memory.collect(stages[last].part);
+      bytes = memory.bytes();
+      floors.fill(bytes, 0, last + 1);
     }
     timer = world.setTimer(lookMs(bytes), look);
   };

@@ -1,0 +1,57 @@
+// How much the connections of a server may do in one turn of the event loop.
+//
+// Why: one turn brings the events of a thousand sockets, and a short write takes five turns.
+//
+// Promise: work beyond the budget is done in later turns; addresses take turns, and each keeps its order. Cost while the budget
+// lasts: an addition. Left to others: long work of one request (../server/steps.ts).
+
+import { Rounds } from "../../src/sockets/rounds.ts";
+
+/** In small requests, of about 10 us each. */
+const costMax = 256;
+
+export const costs = {
+  request: 1,
+  /** Its head is parsed, and it may begin a tail or a long poll. */
+  firstRequest: 8,
+  end: 4,
+  /** Of a head or of an answer. */
+  byte: 1 / 4_096,
+  /** As many small chunks as are read in one call (chunked.ts). */
+  chunks: 128,
+} as const;
+
+export class TurnBudget {
+  readonly #defer: (work: () => void) => void;
+  readonly #waiting = new Rounds<() => void>();
+  #spent = 0;
+  #isRenewing = false;
+
+  /** `defer` calls back in the next turn of the event loop. */
+  constructor(defer: (work: () => void) => void) {
+    this.#defer = defer;
+  }
+
+  get isSpent(): boolean {
+    return this.#spent >= costMax;
+  }
+
+  spend(cost: number): void {
+    this.#spent += cost;
+    // Quiet turns share one budget, so that they need no callback each.
+    if (this.#isRenewing || this.#spent < costMax / 4) return;
+    this.#isRenewing = true;
+    this.#defer(this.#renew);
+  }
+
+  /** Only while `isSpent`. The work is called when it no longer is. */
+  later(address: string, work: () => void): void {
+    this.#waiting.add(address, work);
+  }
+
+  readonly #renew = (): void => {
+    this.#isRenewing = false;
+    this.#spent = 0;
+    while (!this.isSpent && !this.#waiting.isEmpty) this.#waiting.take()?.();
+  };
+}

@@ -1,0 +1,25 @@
+// A bound on how many tasks are under way at once. The others begin in the order in which they came.
+
+export class Semaphore {
+  readonly #waiting: (() => void)[] = [];
+  #free: number;
+
+  constructor(tasksMax: number) {
+    this.#free = tasksMax;
+  }
+
+  /** The task's outcome. With a free place it begins before this returns. It may reject, but must not throw. */
+  run<T>(task: () => Promise<T>): Promise<T> {
+    if (this.#free === 0)
+      return new Promise((resolve) => void this.#waiting.push(() => resolve(this.run(task))));
+    this.#free -= 1;
+    const outcome = task();
+    outcome.then(this.#ended, this.#ended);
+    return outcome;
+  }
+
+  readonly #ended = (): void => {
+    this.#free += 1;
+    this.#waiting.shift()?.();
+  };
+}
