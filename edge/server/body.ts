@@ -13,7 +13,7 @@ import type { HttpBody } from "../http/message.ts";
 import { acceptedEncodings, bodyEncoding, decode } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
 import type { Services } from "./services.ts";
-import { stepBytesMin } from "./steps.ts";
+import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
 
 const empty = new Uint8Array(0);
@@ -74,6 +74,8 @@ async function readDecoded(
     const refused = await takeTurn(services, context, { bytes: room, heldBytes: bytes.length });
     if (refused !== null) return refused;
     const decoded = await decode(bytes, { encoding, bytesMax: room });
+    if (decoded instanceof Uint8Array && decoded.length > ownStepBytesMin)
+      await services.steps.next(context.request.address);
     if (decoded !== "more") return decoded;
   }
   return tooLarge("more after decoding");

@@ -153,10 +153,6 @@ export class Encoders {
   }
 }
 
-/** An encoder keeps hold of the last piece that it was given, for as long as its caller reads: 200 of them had a megabyte
- *  each. */
-const pieceBytes = 32_768;
-
 /** Each chunk is encoded and flushed, so that what was said can be read at once. The chunks are used up. */
 export class ChunkEncoder {
   readonly encoding: Encoding;
@@ -209,11 +205,8 @@ export class ChunkEncoder {
       if (this.#isClosed) return done();
       this.#stream.once("error", reject);
       this.#stream.once("close", done);
-      for (let at = 0; at < chunk.length; at += pieceBytes) {
-        const piece = chunk.slice(at, at + pieceBytes);
-        this.#stream.write(piece, () => freeBytes(piece));
-      }
-      freeBytes(chunk);
+      // An encoder keeps hold of the last chunk for as long as its caller reads: 200 of them had a megabyte each.
+      if (chunk.length > 0) this.#stream.write(chunk, () => freeBytes(chunk));
       finish(done);
     });
   }

@@ -8,6 +8,7 @@ import type { Refusal } from "../../src/errors.ts";
 import type { Held } from "./group-member.ts";
 import { fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
+import { recordText } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
 import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -65,6 +66,7 @@ function pageOf(fetched: FetchResponse, held: readonly Held[], room: GroupPageRe
     const taken = takeFairly(
       readers.map(({ reader }) => reader),
       room,
+      recordText,
     );
     let lag = 0;
     for (const { reader } of readers)

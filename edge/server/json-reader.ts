@@ -120,11 +120,9 @@ export class JsonReader {
   /** The digits as they stand. */
   number(): string {
     this.#peek();
-    number.lastIndex = this.at;
-    const found = number.exec(this.text)?.[0];
-    if (found === undefined) return this.fail("a value");
-    this.at += found.length;
-    return found;
+    const start = this.at;
+    this.#skipNumber();
+    return this.text.slice(start, this.at);
   }
 
   literal(word: "null" | "true" | "false"): void {
@@ -152,14 +150,12 @@ export class JsonReader {
   }
 
   fail(wanted: string): never {
+    const { text, at } = this;
+    const start = at === 0 ? 0 : text.lastIndexOf("\n", at - 1) + 1;
     let line = 1;
-    let start = 0;
-    for (let end = this.text.indexOf("\n"); end >= 0 && end < this.at; line++) {
-      start = end + 1;
-      end = this.text.indexOf("\n", start);
-    }
-    const column = this.at - start + 1;
-    const found = this.text[this.at];
+    for (let i = 0; i < start; i++) if (text.charCodeAt(i) === 0x0a) line++;
+    const column = at - start + 1;
+    const found = text[at];
     const what = found === undefined ? "the end of the body" : JSON.stringify(found);
     throw new JsonFault({ line, column }, `wanted ${wanted}, found ${what}`);
   }
@@ -255,13 +251,19 @@ export class JsonReader {
   #skipNumber(): void {
     const { text, at } = this;
     const first = text.charCodeAt(at);
-    if (!(first >= 0x31 && first <= 0x39)) return void this.number();
+    if (!(first >= 0x30 && first <= 0x39)) return this.#skipAnyNumber();
     let end = at + 1;
     let unit = text.charCodeAt(end);
-    while (unit >= 0x30 && unit <= 0x39) unit = text.charCodeAt(++end);
+    if (first !== 0x30) while (unit >= 0x30 && unit <= 0x39) unit = text.charCodeAt(++end);
     // "." or the "e" of an exponent
-    if (unit === 0x2e || (unit | 0x20) === 0x65) this.number();
+    if (unit === 0x2e || (unit | 0x20) === 0x65) this.#skipAnyNumber();
     else this.at = end;
+  }
+
+  #skipAnyNumber(): void {
+    number.lastIndex = this.at;
+    if (!number.test(this.text)) this.fail("a value");
+    this.at = number.lastIndex;
   }
 
   #skipString(): void {
@@ -295,6 +297,8 @@ export function parseStrictJson(text: string): unknown {
 
 /** True when the text is one JSON value and nothing else. No value is built. */
 export function isJson(text: string): boolean {
+  // A fault costs microseconds, and a page has thousands of records.
+  if (!/^\s*[-\d"[{tfn]/.test(text)) return false;
   try {
     const reader = new JsonReader(text);
     reader.raw();

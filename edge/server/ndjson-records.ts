@@ -11,7 +11,7 @@ import type { RouteContext } from "./route-context.ts";
 import type { LineIntake } from "./ndjson-intake.ts";
 import type { RecordInput } from "./record-json.ts";
 import type { Services } from "./services.ts";
-import { stepBytesMin } from "./steps.ts";
+import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
 import type { Turn } from "./turns.ts";
 
 export interface LineBatch {
@@ -141,6 +141,7 @@ export class LineRecords {
       if (!(block instanceof Uint8Array)) return block;
       if (block.length > stepBytesMin) await this.#services.steps.next(this.#address);
       this.#block = new Block(block);
+      if (block.length > ownStepBytesMin) await this.#services.steps.next(this.#address);
     }
   }
 }

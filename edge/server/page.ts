@@ -12,14 +12,15 @@ import {
   type ReadConsistency,
   type TopicView,
 } from "../../src/broker/broker.ts";
-import { utf8Length } from "../../src/bytes/unicode.ts";
+import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import type { Position } from "./cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import { RecordReader } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
-import { recordText, type ShownAs } from "./record-text.ts";
+import { recordTextOrBytes, type ShownAs } from "./record-text.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
 import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -69,7 +70,7 @@ export interface PagePart {
 export interface Page {
   readonly ok: true;
   /** JSON texts. */
-  readonly records: readonly string[];
+  readonly records: readonly Utf8Text[];
   /** Of the texts, a byte between them each. */
   readonly bytes: number;
   /** A wanted record was left, as there was no room for it. */
@@ -106,6 +107,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
     const { records, bytes, full } = takeFairly(
       readers,
       filter === null ? request : { ...request, filter },
+      recordTextOrBytes,
     );
     readers.sort((a, b) => a.partition - b.partition);
     const parts = readers.map((reader) => partOf(reader, request.isolation));
@@ -174,12 +176,7 @@ async function fetchAfterWait(
 ): Promise<FetchResponse | Refusal> {
   const { request } = context;
   endTurn(context);
-  context.turn = await pageTurns.take(request.address, { bytes, heldBytes: 0 });
-  if (request.signal.aborted) {
-    // It may have closed only its sending side, so it is answered. But most have left: they share one place in the round.
-    endTurn(context);
-    context.turn = await pageTurns.take("half-closed", { bytes, heldBytes: 0 });
-  }
+  context.turn = await pageTurns.take(request.address, { bytes, heldBytes: 0 }, request.signal);
   const fetched = await fetch(true);
   await steps.next(request.address);
   return fetched;
@@ -233,12 +230,13 @@ function refusedPart(
 }
 
 /** Each partition gives its share in turn, then what is left of the room goes round again. */
-export function takeFairly(
+export function takeFairly<Text extends Utf8Text>(
   readers: readonly RecordReader[],
   room: PageRoom,
-): Pick<Page, "records" | "bytes" | "full"> {
+  textOf: (cursor: RecordCursor, reader: RecordReader, as: ShownAs) => Text,
+): Pick<Page, "bytes" | "full"> & { readonly records: readonly Text[] } {
   const { maxRecords, maxBytes, as, filter } = room;
-  const records: string[] = [];
+  const records: Text[] = [];
   const share = Math.max(1, Math.floor(maxRecords / Math.max(1, readers.length)));
   let bytes = 0;
   for (let before = -1; before < records.length;) {
@@ -248,7 +246,7 @@ export function takeFairly(
         const cursor = reader.peekWanted(filter);
         if (cursor === null) break;
         if (records.length >= maxRecords) return { records, bytes, full: true };
-        const text = recordText(cursor, reader, as);
+        const text = textOf(cursor, reader, as);
         const more = utf8Length(text) + 1;
         if (records.length > 0 && bytes + more > maxBytes) return { records, bytes, full: true };
         bytes += more;

@@ -10,7 +10,7 @@
 // Lines without the last one say that the rest is unknown.
 
 import type { ReadConsistency, TopicView } from "../../src/broker/broker.ts";
-import { encodeUtf8All } from "../../src/bytes/unicode.ts";
+import { encodeUtf8All, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, refusalOf, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { ChunkEncoder } from "./content-encoding.ts";
@@ -48,7 +48,7 @@ export interface ReadRequest {
 export interface Piece {
   readonly ok: true;
   /** One behind another. */
-  readonly texts: readonly string[];
+  readonly texts: readonly Utf8Text[];
   /** It is the last one. */
   readonly over: boolean;
 }
@@ -220,8 +220,8 @@ export class ReadAnswer {
   }
 
   /** The page's records in the answer's form. */
-  #textsOf({ records }: Page): string[] {
-    const texts: string[] = [];
+  #textsOf({ records }: Page): Utf8Text[] {
+    const texts: Utf8Text[] = [];
     if (this.#request.form === "lines") {
       for (const record of records) texts.push(oneLine(record), "\n");
       return texts;
@@ -253,6 +253,7 @@ const stopping = refuse("shutting_down", "The node is stopping; go on at the cur
 
 /** as=json puts a stored text in as it is, and JSON may hold line ends between its tokens: there any white space means
  *  the same, and inside a string there can be none. */
-function oneLine(record: string): string {
+function oneLine(record: Utf8Text): Utf8Text {
+  if (typeof record !== "string") return record;
   return /[\r\n]/.test(record) ? record.replaceAll(/[\r\n]+/g, " ") : record;
 }

@@ -239,11 +239,13 @@ async function respondWith(
   const { context, services } = call;
   const isWhole = form === "object" && first.over;
   // A large one has its turn until it is encoded.
-  if (isWhole && context.turn === null) return call.text(200, first.texts.join(""));
+  const { texts } = first;
+  if (isWhole && context.turn === null && texts.every((text) => typeof text === "string"))
+    return call.text(200, texts.join(""));
   const type = form === "lines" ? mediaTypes.lines : mediaTypes.json;
   const encoder = services.encoders.open(context.headers["accept-encoding"]);
   if (encoder !== null) call.setHeader("content-encoding", encoder.encoding);
-  else if (isWhole) return respond(context, { status: 200, type }, encodeUtf8All(first.texts));
+  else if (isWhole) return respond(context, { status: 200, type }, encodeUtf8All(texts));
   const encoded = await answer.encoded(first, encoder);
   return streamed(call, type, answer.stream(encoded, encoder));
 }

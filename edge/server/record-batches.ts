@@ -31,6 +31,7 @@ import {
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { Position } from "./cursor.ts";
 import { LongPoll } from "./long-poll.ts";
+import { fetchInTurn } from "./page.ts";
 import { outOfRange } from "./positions.ts";
 import { problemOf } from "./problem.ts";
 import { respond } from "./response-headers.ts";
@@ -196,15 +197,17 @@ async function fetchBatches(
 ): Promise<HttpAnswer> {
   const { view, positions, maxBytes, minBytes, waitMs } = wanted;
   const { services, consistency, isolation } = call;
-  const fetched = await services.broker.records.fetch({
-    ...(consistency === undefined ? {} : { consistency }),
-    positions: positions.map((position) => ({ topic: view.name, ...position, maxBytes })),
-    maxBytes,
-    minBytes,
-    isolation,
-    maxWaitMs: waitMs,
-    ...(waitMs === 0 ? {} : { signal }),
-  });
+  const fetched = await fetchInTurn(services, call.context, (again) =>
+    services.broker.records.fetch({
+      ...(consistency === undefined ? {} : { consistency }),
+      positions: positions.map((position) => ({ topic: view.name, ...position, maxBytes })),
+      maxBytes,
+      minBytes,
+      isolation,
+      maxWaitMs: again ? 0 : waitMs,
+      ...(waitMs === 0 ? {} : { signal }),
+    }),
+  );
   if ("ok" in fetched) return call.refuse(fetched);
   try {
     const [part] = fetched.partitions;

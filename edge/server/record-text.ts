@@ -3,10 +3,11 @@
 // Promise: what was written comes back: text that is valid UTF-8 as text (a byte order mark stays), everything else in
 // base64; as=json gives the stored text itself, digit for digit. Cost: about five strings a record.
 
-import { Buffer } from "node:buffer";
-import { cutUtf8, decodeUtf8 } from "../../src/bytes/unicode.ts";
+import { Buffer, isUtf8 } from "node:buffer";
+import { cutUtf8, decodeUtf8, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { limits } from "../../src/limits.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
+import { escapedLength, escapeInto } from "./json-escape.ts";
 import { isJson } from "./json-reader.ts";
 
 export type ShownAs = "auto" | "base64" | "json" | "preview";
@@ -14,20 +15,43 @@ export type ShownAs = "auto" | "base64" | "json" | "preview";
 /** Of a value with as=preview: more would stall a page that shows it. */
 const previewBytesMax = 200_000;
 
+const largeValueBytesMin = 65_536;
+
+interface Source {
+  readonly topic: string | null;
+  readonly partition: number;
+}
+
 /** The record that the cursor stands on; with its topic's name, unless that is null. */
-export function recordText(
-  cursor: RecordCursor,
-  { topic, partition }: { readonly topic: string | null; readonly partition: number },
-  as: ShownAs,
-): string {
+export function recordText(cursor: RecordCursor, source: Source, as: ShownAs): string {
+  return beforeValue(cursor, source, as) + valueMember(cursor.value, as) + afterValue(cursor);
+}
+
+/** The same, but a record with a large text comes as owned bytes. As a string it is copied three times, and only a full
+ *  collection gives that memory back. */
+export function recordTextOrBytes(cursor: RecordCursor, source: Source, as: ShownAs): Utf8Text {
+  const { value } = cursor;
+  const [before, after] = [beforeValue(cursor, source, as), afterValue(cursor)];
+  if (as !== "auto" || value === null || value.length < largeValueBytesMin || !isUtf8(value))
+    return before + valueMember(value, as) + after;
+  const [head, tail] = [encodeUtf8(`${before}"value":"`), encodeUtf8(`"${after}`)];
+  const bytes = new Uint8Array(head.length + escapedLength(value) + tail.length);
+  bytes.set(head);
+  escapeInto(value, bytes.subarray(head.length, -tail.length));
+  bytes.set(tail, bytes.length - tail.length);
+  return bytes;
+}
+
+function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: ShownAs): string {
   const type =
     cursor.batch.timestampType === "LogAppendTime" ? ',"timestampType":"LogAppendTime"' : "";
   const start = topic === null ? "{" : `{"topic":${JSON.stringify(topic)},`;
   const place = `${start}"partition":${partition},"offset":${cursor.offset},"timestamp":${cursor.timestamp}`;
-  const key = bytesMember("key", cursor.key, as);
-  const value = valueMember(cursor.value, as);
-  const headers = cursor.headerCount === 0 ? "[]" : headersText(cursor);
-  return `${place}${type},${key},${value},"headers":${headers}}`;
+  return `${place}${type},${bytesMember("key", cursor.key, as)},`;
+}
+
+function afterValue(cursor: RecordCursor): string {
+  return cursor.headerCount === 0 ? ',"headers":[]}' : `,"headers":${headersText(cursor)}}`;
 }
 
 function valueMember(bytes: Uint8Array | null, as: ShownAs): string {

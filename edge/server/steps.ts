@@ -67,3 +67,5 @@ export class Steps {
 
 /** Work on fewer bytes is no long work. */
 export const stepBytesMin = 65_536;
+/** Merely to copy or decode more bytes is a step of its own. */
+export const ownStepBytesMin = 2 * 1_048_576;

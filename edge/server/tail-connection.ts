@@ -41,6 +41,7 @@ export class TailConnection implements LiveSource, Subscriber, Member {
   #id = "";
   /** All that was written has gone out. */
   #hasRoom = false;
+  #hasBegun = false;
   #isReading = false;
   /** There may be more to read than there was. */
   #isWoken = false;
@@ -143,6 +144,11 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     if (ended !== null) return this.finish(ended);
     const apart = reader.apartFrom(this.#feed.reader);
     if (apart.length === 0) return this.#join(reader);
+    if (!this.#hasBegun) {
+      // The first read is a step too: hundreds of tails may begin at large records in one turn.
+      this.#hasBegun = this.#isWoken = true;
+      return await this.#services.steps.next(this.address);
+    }
     const taken = reader.take(await reader.look(apart, this.address), this.#feed.reader);
     if (this.#isOver) return;
     if (taken === "nothing" && this.#feed.reader === null) {

@@ -16,6 +16,7 @@ interface Waiter extends Member {
 }
 
 const largeBytesMin = 2 * 1_048_576;
+const placeOfLeft = "left";
 
 export interface Size {
   readonly bytes: number;
@@ -42,9 +43,10 @@ export class Turns {
     return this.#laneOf(bytes).isAwaited;
   }
 
-  /** A turn; null: too much waits. */
-  async take(address: string, size: Size): Promise<Turn | null> {
-    return this.now(size.bytes) ?? this.#laneOf(size.bytes).wait(address, size);
+  /** A turn; null: too much waits. `left`: the caller has left, or has only closed its sending side and still wants its
+   *  answer. All of those share one place in the round, so that they do not hold up their address. */
+  async take(address: string, size: Size, left?: AbortSignal): Promise<Turn | null> {
+    return this.now(size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, left);
   }
 
   #laneOf(bytes: number): Lane {
@@ -79,19 +81,34 @@ class Lane {
     return this.#queue.isEmpty && bytes <= this.#free ? this.#begin(bytes) : null;
   }
 
-  wait(address: string, { bytes: wanted, heldBytes = wanted }: Size): Promise<Turn | null> {
+  wait(
+    address: string,
+    { bytes: wanted, heldBytes = wanted }: Size,
+    left?: AbortSignal,
+  ): Promise<Turn | null> {
     const bytes = Math.min(wanted, this.#bytesMax);
     return new Promise((resolve) => {
+      let place = left?.aborted === true ? placeOfLeft : address;
+      const move = (): void => {
+        this.#queue.remove(place, waiter);
+        place = placeOfLeft;
+        this.#queue.add(place, waiter);
+      };
+      const settle = (turn: Turn | null): void => {
+        left?.removeEventListener("abort", move);
+        resolve(turn);
+      };
       const waiter: Waiter = {
         address,
         bytes,
-        go: () => resolve(this.#begin(bytes)),
+        go: () => settle(this.#begin(bytes)),
         drop: () => {
-          this.#queue.remove(address, waiter);
-          resolve(null);
+          this.#queue.remove(place, waiter);
+          settle(null);
         },
       };
-      this.#queue.add(address, waiter);
+      left?.addEventListener("abort", move);
+      this.#queue.add(place, waiter);
       if (heldBytes > 0) this.#crowd.take(waiter, heldBytes);
     });
   }

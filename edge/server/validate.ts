@@ -114,13 +114,13 @@ function objectFaults(
   for (const name of required) {
     if (!Object.hasOwn(value, name)) faults.push(`${inside}${name} is missing`);
   }
-  for (const [name, member] of Object.entries(value)) {
+  for (const name of Object.keys(value)) {
     if (faults.length >= faultsMax) return faults;
     const known = Object.hasOwn(properties, name) ? properties[name] : additionalProperties;
     if (known === false)
       faults.push(unknownName(`field in ${place}`, name, Object.keys(properties)));
     else if (typeof known === "object")
-      faults.push(...faultsOf(known, member, `${inside}${clipped(name)}`));
+      faults.push(...faultsOf(known, value[name], `${inside}${clipped(name)}`));
   }
   return faults;
 }

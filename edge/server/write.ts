@@ -41,7 +41,7 @@ import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
 import { challengeOf, webhookLine, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
-import { stepBytesMin } from "./steps.ts";
+import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
 import { reachedAt } from "./request-context.ts";
 
 const writeQuery = {
@@ -413,7 +413,8 @@ function parseBody(call: WriteCall, sent: Uint8Array): RecordsInput | Promise<Re
   const text = decodeUtf8(bytes);
   if (text === null) return refuse("invalid_request", notUtf8);
   const messageBytesMax = call.services.broker.topics.messageBytesMax(call.topic);
-  return parseRecords(text, { messageBytesMax, step: () => call.step() });
+  const parse = () => parseRecords(text, { messageBytesMax, step: () => call.step() });
+  return bytes.length > ownStepBytesMin ? call.step().then(parse) : parse();
 }
 
 const acksOf: Readonly<Record<string, Acks>> = { all: "all", "1": "leader", "0": "none" };

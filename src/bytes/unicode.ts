@@ -6,6 +6,10 @@
 
 import { Buffer, isUtf8 } from "node:buffer";
 import { assert } from "../assert.ts";
+import { freeBytes } from "./free.ts";
+
+/** A string, or its UTF-8. */
+export type Utf8Text = string | Uint8Array;
 
 // `ignoreBOM: true` keeps the mark in the text (the name says the opposite of what one expects).
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -42,7 +46,7 @@ export function cutUtf8(bytes: Uint8Array, bytesMax: number): Uint8Array {
 }
 
 /** Bytes that the text takes in UTF-8. A lone surrogate counts three, as its replacement does. */
-export function utf8Length(text: string): number {
+export function utf8Length(text: Utf8Text): number {
   return Buffer.byteLength(text, "utf8");
 }
 
@@ -51,10 +55,19 @@ export function encodeUtf8(text: string): Uint8Array<ArrayBuffer> {
   return encoder.encode(text);
 }
 
-/** The texts one behind another, as a fresh array: what is large is not put together as a text first. */
-export function encodeUtf8All(texts: readonly string[]): Uint8Array<ArrayBuffer> {
+/** The texts one behind another, as a fresh array: what is large is not put together as a text first. Those that
+ *  are bytes are used up. */
+export function encodeUtf8All(texts: readonly Utf8Text[]): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(texts.reduce((sum, text) => sum + utf8Length(text), 0));
-  texts.reduce((at, text) => encodeUtf8Into(text, bytes, at), 0);
+  let at = 0;
+  for (const text of texts) {
+    if (typeof text === "string") at = encodeUtf8Into(text, bytes, at);
+    else {
+      bytes.set(text, at);
+      at += text.length;
+      freeBytes(text);
+    }
+  }
   return bytes;
 }
 

@@ -18,7 +18,7 @@ const encoders = {
   gzip: gzipSync,
   zstd: zstdCompressSync,
 };
-const value = randomBytes(300_000).toString("hex");
+const value = `${randomBytes(300_000).toString("hex")}${String.fromCharCode(...Array(256).keys())}\u2028\u{1f30a}`;
 const bodies = {
   "text/plain": value,
   "application/json": JSON.stringify({ records: [{ value }] }),

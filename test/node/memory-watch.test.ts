@@ -6,10 +6,12 @@ test("young garbage is collected often, and all of it only when the process has 
   const world = new StillWorld();
   let bytes = 100e6;
   const collected: string[] = [];
+  const times = new Set<number>();
   const watch = watchMemory(world, {
     bytes: () => bytes,
     collect(part) {
       collected.push(`${part} at ${bytes / 1e6}`);
+      times.add(world.monotonic());
       if (part === "all") bytes = 330e6;
     },
   });
@@ -24,14 +26,14 @@ test("young garbage is collected often, and all of it only when the process has 
     "young at 300",
     "beside at 300",
     "young at 410",
-    "beside at 410",
     "all at 410",
     "young at 361",
     "young at 251",
     "beside at 251",
   ]);
+  expect(times.size).toBe(collected.length);
   watch[Symbol.dispose]();
   bytes = 900e6;
   world.advance(5_000);
-  expect(collected).toHaveLength(11);
+  expect(collected).toHaveLength(10);
 });

@@ -105,6 +105,25 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(inTurnMax).toBe(1);
     });
 
+    test("of a crowd that asks at once waits for a later turn, and is answered though half closed", async () => {
+      let [inTurn, inTurnMax] = [0, 0];
+      listen(
+        (request) => {
+          if (inTurn === 0) setImmediate(() => (inTurn = 0));
+          inTurnMax = Math.max(inTurnMax, ++inTurn);
+          return echo(request);
+        },
+        { connectionsMax: 200 },
+      );
+      const crowd = Array.from({ length: 120 }, line);
+      await Promise.all(crowd.map(({ socket }) => once(socket, "connect")));
+      for (const [i, { socket }] of crowd.entries()) socket.end(post("/a", `${i}`));
+      await until(() => crowd.every(({ closed }) => closed), "all answers");
+      expect(crowd.flatMap(said)).toEqual(crowd.map((_one, i) => `POST /a ${i};`));
+      // The budget is renewed within a turn as it is counted here.
+      expect(inTurnMax).toBeLessThanOrEqual(2 * 32);
+    });
+
     test("hands on a body of one-byte chunks in few pieces, and serves others meanwhile", async () => {
       const sizes: number[] = [];
       listen(async (request) => {

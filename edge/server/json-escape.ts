@@ -1,0 +1,27 @@
+// UTF-8 as the inside of a JSON string, from bytes to bytes. Promise: the same as JSON.stringify() gives.
+
+import { encodeUtf8 } from "../../src/bytes/unicode.ts";
+
+/** What stands for each byte up to the backslash; those above it stand for themselves. */
+const escapes = Array.from({ length: 0x5d }, (_, byte) =>
+  encodeUtf8(JSON.stringify(String.fromCharCode(byte)).slice(1, -1)),
+);
+const lengths = Uint8Array.from({ length: 256 }, (_, byte) => escapes[byte]?.length ?? 1);
+
+/** Bytes that the text takes when it is escaped. */
+export function escapedLength(text: Uint8Array): number {
+  let length = 0;
+  for (let i = 0; i < text.length; i++) length += lengths[text[i]];
+  return length;
+}
+
+/** Fills `target`, which has exactly escapedLength(text) bytes. */
+export function escapeInto(text: Uint8Array, target: Uint8Array): void {
+  if (target.length === text.length) return target.set(text);
+  for (let i = 0, at = 0; i < text.length; i++) {
+    const byte = text[i];
+    const length = lengths[byte];
+    if (length === 1) target[at++] = byte;
+    else for (let k = 0; k < length; k++) target[at++] = escapes[byte][k];
+  }
+}
