@@ -7,11 +7,12 @@
 
 import { Rounds } from "../../src/sockets/rounds.ts";
 
-/** In small requests, of about 10 us each. */
+/** A few milliseconds of work. */
 const costMax = 256;
 
 export const costs = {
-  request: 1,
+  /** Low, so that the writes of hundreds of steady callers still share one flush. */
+  request: 1 / 4,
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
