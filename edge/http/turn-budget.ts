@@ -19,7 +19,7 @@ export const costs = {
   /** Of a head or of an answer. */
   byte: 1 / 4_096,
   /** As many small chunks as are read in one call (chunked.ts). */
-  chunks: 128,
+  chunks: costMax,
 } as const;
 
 export class TurnBudget {

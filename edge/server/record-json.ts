@@ -181,7 +181,8 @@ class RecordsParser {
     const reader = this.#reader;
     if (this.#place === "start") this.#enter("body");
     while (this.#place !== "end") {
-      if (reader.at >= turnEnd) return false;
+      // The brackets that end a body are not worth the wait for a step.
+      if (reader.at >= turnEnd && reader.text.length - reader.at > 16) return false;
       reader.bound = reader.at + this.#textMax;
       const more = reader.more(this.#place === "records" ? "list" : "object", this.#first);
       this.#first = false;

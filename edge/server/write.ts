@@ -277,12 +277,15 @@ async function writeBody(
     if (outcomes.every(isWithoutTopic)) return worstOf(outcomes);
     if (outcomes.every(isStale) && (await call.services.broker.cluster.catchUp()).ok)
       return worstOf(outcomes);
-    if (isLong) await call.step();
+    if (isLong && input.records.length > shortAnswerRecordsMax) await call.step();
     return answerOutcomes(call, tried, { placed, outcomes });
   } finally {
     for (const { batch } of request.appends) batch.release();
   }
 }
+
+/** An answer for so few records is no long work, however large they are. */
+const shortAnswerRecordsMax = 256;
 
 /** How often a write is tried while others delete or grow its topic. */
 const triesMax = 3;
