@@ -1,4 +1,4 @@
-// How much the connections of a server may do in one turn of the event loop.
+// How much short work a crowd of callers gets done in one turn of the event loop.
 //
 // Why: one turn brings the events of a thousand sockets, and a short write takes five turns.
 //
@@ -16,6 +16,8 @@ export const costs = {
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
+  /** Of the records that a long poll has got, as they are stored. */
+  polledByte: 1 / 2_048,
   /** Of a head or of an answer. */
   byte: 1 / 4_096,
   /** As many small chunks as are read in one call (chunked.ts). */
@@ -48,6 +50,20 @@ export class TurnBudget {
   /** Only while `isSpent`. The work is called when it no longer is. */
   later(address: string, work: () => void): void {
     this.#waiting.add(address, work);
+  }
+
+  /** Spends `cost` now (null), or in the later turn in which the promise resolves. */
+  take(address: string, cost: number): Promise<void> | null {
+    if (!this.isSpent) {
+      this.spend(cost);
+      return null;
+    }
+    return new Promise((resolve) => {
+      this.later(address, () => {
+        this.spend(cost);
+        resolve();
+      });
+    });
   }
 
   readonly #renew = (): void => {

@@ -18,6 +18,7 @@ import { limits } from "../../src/limits.ts";
 import type { World } from "../../src/world.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
+import { TurnBudget } from "../http/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -107,6 +108,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax),
     pageTurns: new Turns(limits.pagedBytesMax),
+    pollBudget: new TurnBudget((work) => world.defer(work)),
     encoders: new Encoders(),
     steps: new Steps(world),
     waiters: new Crowd(limits.waitersMax),

@@ -15,6 +15,7 @@ import {
 import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
+import { costs } from "../http/turn-budget.ts";
 import type { Position } from "./cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import { RecordReader } from "./record-reader.ts";
@@ -101,6 +102,8 @@ export async function readPage(services: Services, request: PageRequest): Promis
       readers.push(new RecordReader(part, rotated[i].offset));
     }
     const { address } = context.request;
+    if (request.waitMs > 0 && context.turn === null)
+      await services.pollBudget.take(address, 1 + storedBytes(fetched) * costs.polledByte);
     const filter =
       request.filter &&
       (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));

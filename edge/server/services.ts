@@ -4,6 +4,7 @@ import type { Authorize } from "../../src/authorize.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import type { World } from "../../src/world.ts";
+import type { TurnBudget } from "../http/turn-budget.ts";
 import type { Encoders } from "./content-encoding.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { Deadlines } from "./deadlines.ts";
@@ -55,6 +56,8 @@ export interface Services {
   readonly turns: Turns;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
+  /** For the small pages of long polls: one write may wake thousands. */
+  readonly pollBudget: TurnBudget;
   readonly encoders: Encoders;
   readonly steps: Steps;
   /** Long polls and tails. One that makes room answers with what there is; a tail's reader comes back. */
