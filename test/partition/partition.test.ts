@@ -323,7 +323,7 @@ describe("idempotency keys", () => {
     await bench.append({ values: ["a"] }, knowing("k1", 3));
     for (const knownCount of [5, 4])
       void bench.partition.countOfKey({ principal: "", key: "k2", knownCount });
-    for (let starts = 0; starts < 2; starts += 1) {
+    for (let starts = 0; starts < 3; starts += 1) {
       expect(code(await bench.append({ values: ["b"] }, knowing("k2", 4)))).toBe(
         "stale_partition_count",
       );
@@ -333,6 +333,8 @@ describe("idempotency keys", () => {
       expect(await bench.append({ values: ["c"] }, knowing("k3", 5))).toMatchObject({
         baseOffset: 1,
       });
+      // First a crash, then a stop that saves the state.
+      if (starts === 1) await bench.world.until(bench.host.close());
       await bench.restart();
     }
   });
