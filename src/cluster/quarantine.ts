@@ -26,6 +26,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { ReplicaState } from "../journal/journal.ts";
 import type { Timer } from "../world.ts";
+import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
@@ -239,6 +240,7 @@ export class Quarantine {
       // It votes only to let its successor in: the mark would stop it in the middle of a later change of voters.
       if (hasLostVote(candidate.stored)) await this.#giveUp(candidate);
       await this.#adopt(candidate, configuration);
+      if (candidate.stored === null) await this.#reportGrowth(candidate.logId, configuration);
     }
     for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
     this.#held.delete(candidate.logId);
@@ -251,6 +253,24 @@ export class Quarantine {
       const configuration = encodeConfiguration({ ...newer, changes: [] });
       await journal.enqueue({ replica: stored.replica, configuration });
     }
+  }
+
+  /** Commits what the sole first voter failed to report: that it has let others in. #outgrown does not survive a crash. */
+  async #reportGrowth(logId: string, { state }: KnownConfiguration): Promise<void> {
+    const place = placeOf(logId)!;
+    const topic = this.#parts.controller.state.topicById(place.topicId);
+    const move = topic?.moves.get(place.partition);
+    if (topic === null || move?.initial.length !== 1 || move.grown) return;
+    const voters = votersOf(state).map(replicaOf);
+    // Naming all as learners keeps the move open and their data in place: only a leader knows who has left.
+    const learners = [...topic.assignments[place.partition], ...move.removing];
+    await this.#submit({
+      kind: "confirmReplicas",
+      ...place,
+      revision: move.revision,
+      voters,
+      learners,
+    });
   }
 
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
@@ -269,7 +289,11 @@ export class Quarantine {
     const place = placeOf(logId)!;
     const assigned = controller.state.topicById(place.topicId)?.assignments[place.partition];
     if (!includes(assigned ?? [], replica)) return;
-    const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
+    await this.#submit({ kind: "replaceReplica", ...place, replica });
+  }
+
+  async #submit(command: Command): Promise<void> {
+    const outcome = await this.#parts.controller.submit(command);
     if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
   }
 

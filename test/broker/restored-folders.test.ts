@@ -284,8 +284,9 @@ test.each([10, 12, 14, 16])(
   },
 );
 
-test("a sole voter that could not report the voter it let in is not born again alone", async () => {
-  const cluster = await BrokerCluster.of(3);
+/** Node 3 has let node 1 in as a voter, which the metadata does not know. It is down, with a folder from before the topic. */
+async function grownUnreported(nodes: number) {
+  const cluster = await BrokerCluster.of(nodes);
   const [{ broker }, , node] = cluster.nodes;
   const copy = node.store.copy();
   const topicId = "00000000-0000-4000-8000-000000000001";
@@ -298,7 +299,29 @@ test("a sole voter that could not report the voter it let in is not born again a
   must(await cluster.until(cluster.append(1, "t", ["a"])));
   node.crash();
   node.store = copy;
+  return { cluster, node };
+}
+
+test("a sole voter that could not report the voter it let in is not born again alone", async () => {
+  const { cluster, node } = await grownUnreported(3);
   await cluster.until(node.start());
+  must(await cluster.until(cluster.append(3, "t", ["b"])));
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
+});
+
+test("a restored sole voter remembers over a crash that it is not alone any more", async () => {
+  const { cluster, node } = await grownUnreported(5);
+  await cluster.world.run(5_000);
+  void node.start().catch(() => undefined);
+  const { state } = cluster.node(2).broker.controller;
+  for (const quarantined of [true, false])
+    for (let ms = 0; ms < 10_000 && state.nodes.get(3)!.quarantined !== quarantined; ms += 1)
+      await cluster.world.run(1);
+  node.crash();
+  cluster.node(1).crash();
+  await cluster.until(node.start());
+  expect((await cluster.until(cluster.append(3, "t", ["x"], { timeoutMs: 8_000 }))).ok).toBe(false);
+  await cluster.until(cluster.node(1).start());
   must(await cluster.until(cluster.append(3, "t", ["b"])));
   expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
 });

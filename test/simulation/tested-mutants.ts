@@ -310,8 +310,8 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a sole voter is born again beside those that it let in",
     file: "src/cluster/quarantine.ts",
-    find: "this.#outgrown.add(logId)",
-    replace: "void logId",
+    find: "await this.#reportGrowth(candidate.logId, configuration)",
+    replace: "void candidate",
     test: "test/broker/restored-folders.test.ts",
   },
   {
