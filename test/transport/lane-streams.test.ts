@@ -313,7 +313,9 @@ describe("a lane's receiver ends the lane at", () => {
     );
     const head = { headLength: limits.packetHeadBytesMax + 1, packetLength: large - 10 };
     expect(refusal(header(head, pattern(8)))).toContain("a head must have at most");
-    expect(refusal(header({ headLength: 9, packetLength: 8 }, pattern(8)))).toContain("a head of");
+    expect(refusal(header({ headLength: 9, packetLength: 8 }, pattern(8)))).toContain(
+      "at most 8 bytes, got 9",
+    );
     expect(refusal(header({ packetLength: 9 }, pattern(10)))).toContain("came with 10");
     expect(refusal(header({ flags: 3, packetLength: 9 }, pattern(8)))).toContain("came with 8");
     expect(refusal(header({ flags: 0, packetLength: 9 }, pattern(8)))).toContain("never began");
