@@ -110,6 +110,8 @@ export interface KeyedPlacement {
 
 export interface PartitionAppend {
   readonly topic: string;
+  /** If given, a topic of that name with another id counts as unknown. */
+  readonly topicId?: string | undefined;
   readonly partition: number;
   /** One RecordBatch v2, validated by the door's builder or to be validated (`trusted` false). The broker stamps it in
    *  place and retains what it needs; the caller releases its own hold when the promise settles. */

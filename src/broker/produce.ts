@@ -135,12 +135,13 @@ export class Producing {
   #submit(pending: PendingProduce, at: number, batch: Slice | Refusal): void {
     const { request, verified } = pending;
     const { acks, idempotency, timeoutMs, where, transaction } = request;
-    const { topic: name, partition, conditions } = request.appends[at];
+    const { topic: name, topicId, partition, conditions } = request.appends[at];
     const answer = (outcome: AppendOutcome): void => pending.settle(at, outcome);
     if ("ok" in batch) return answer(batch);
     if (this.#shutdown.isOver) return answer(stopping());
     const topic = this.#topics.byName(name);
-    if (topic === null) return answer(unknownTopic(name));
+    if (topic === null || (topicId !== undefined && topicId !== topic.state.topicId))
+      return answer(unknownTopic(name));
     const log = topic.log(partition);
     if (log === null) return answer(unknownPartition(name, partition));
     if (transaction === undefined && isTransactionData(batch.bytes)) return answer(noTransaction);

@@ -211,6 +211,36 @@ test("the portions of a wide write share its timeout", async () => {
   expect(timeouts.at(-1)).toBeLessThan(timeouts[0]);
 });
 
+test("a write by topic id does not reach a topic that took the name while it waited", async () => {
+  const topic = { name: "recreated", partitions: 1 };
+  await broker.topics.create(topic);
+  await using client = await connect();
+  const { topics } = await client.ask({
+    name: "Metadata",
+    version: 12,
+    body: { topics: [{ name: topic.name }] },
+  });
+  const [{ topicId }] = topics as { topicId: string }[];
+  const records = [batchOf({ values: ["old"], timestamp: Date.now() }).bytes];
+  const topicData = [{ topicId, partitionData: [{ index: 0, records }] }];
+  const body = { acks: -1, timeoutMs: 60_000, topicData };
+  const expectAnswer = async (errorCode: number) =>
+    expect(await client.ask({ name: "Produce", version: 13, body })).toMatchObject({
+      responses: [{ partitionResponses: [{ errorCode }] }],
+    });
+  await expectAnswer(0);
+  const produce = Reflect.get(Records.prototype, "produce");
+  using _ = spyOn(Records.prototype, "produce").mockImplementation(async function (
+    this: Records,
+    request,
+  ) {
+    await broker.topics.delete(topic.name);
+    expect(await broker.topics.create(topic)).toMatchObject({ name: topic.name });
+    return await produce.call(this, request);
+  });
+  await expectAnswer(3);
+});
+
 test("a wide fetch is woken by its last partition, and only its first batch exceeds the limit", async () => {
   await broker.topics.create({ name: "many", partitions: 1_100 });
   await using reader = await connect();

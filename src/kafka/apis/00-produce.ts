@@ -117,9 +117,10 @@ async function judgeAll({ transactionalId, acks, topicData }: Request, call: Cal
       throw new ConnectionEnd(
         `A request may have ${limits.partitionsPerNodeMax} batches, got more`,
       );
-    const name = topic.name === "" ? call.services.topicName(topic.topicId) : topic.name;
+    const topicId = topic.name === "" ? topic.topicId : undefined;
+    const name = topicId === undefined ? topic.name : call.services.topicName(topicId);
     await call.budget.map(topic.partitionData, ({ index, records }) =>
-      judged.push(denied ?? judge({ name, index, records }, acknowledged, call)),
+      judged.push(denied ?? judge({ name, topicId, index, records }, acknowledged, call)),
     );
   }
   return judged;
@@ -191,13 +192,14 @@ function denial(transactionalId: string, acks: Acks | undefined, call: Call) {
 function judge(
   one: {
     readonly name: string | null;
+    readonly topicId: string | undefined;
     readonly index: number;
     readonly records: Uint8Array | null;
   },
   acks: Acks | undefined,
   call: Call,
 ): Append | Denied {
-  const { name, index: partition, records } = one;
+  const { name, topicId, index: partition, records } = one;
   if (acks === undefined)
     return { error: errorCodes.invalidRequiredAcks, detail: "acks must be -1, 0 or 1" };
   if (name === null) return { error: errorCodes.unknownTopicId, detail: "No topic has this id" };
@@ -208,7 +210,7 @@ function judge(
   // Clients that ask in older versions could not read it.
   if (call.version < 7 && (records[attributesAt] & 7) === zstd)
     return { error: errorCodes.unsupportedCompressionType, detail: "zstd needs Produce 7" };
-  return { topic: name, partition, batch: call.sliceOf(records) };
+  return { topic: name, topicId, partition, batch: call.sliceOf(records) };
 }
 
 function told(index: number, outcome: Outcome, call: Call) {
