@@ -79,15 +79,15 @@ export class SegmentKeeper {
     let broken = this.#enter(unknown);
     let holes = this.#living(logs);
     if (holes.length > 0) {
-      // Perhaps the catalogue is what is damaged: it is made again from the heads.
-      this.#catalogue.forget(known);
+      // Perhaps the catalogue is what is damaged: it is made again from the heads. It keeps what it knows of a file
+      // with a damaged head, whose blocks have sums of their own.
       broken = this.#enter(found);
       holes = this.#living(logs);
     }
     const file = broken.join(", ");
     const damage = holes.map((hole) => ({ ...hole, file }));
     // A file without a whole head was never finished, or it is damaged, and may be what is missed.
-    if (damage.length === 0) this.#files.remove(broken);
+    if (damage.length === 0) this.#files.remove(broken.filter((name) => !inCatalogue.has(name)));
     return { bytes: this.#catalogue.bytes(null), damage };
   }
 
@@ -98,7 +98,7 @@ export class SegmentKeeper {
     return logs.flatMap((log) => this.#catalogue.holes(log, log.firstIndex, log.sealedIndex));
   }
 
-  /** Enters whole files; returns the others. */
+  /** Enters whole files anew; returns the others. */
   #enter(names: readonly string[]): string[] {
     const heads: SegmentHead[] = [];
     const broken: string[] = [];
@@ -108,6 +108,7 @@ export class SegmentKeeper {
       else heads.push(head);
     }
     this.#files.forget(names);
+    this.#catalogue.forget(heads.map(({ name }) => name));
     this.#enterHeads(heads);
     return broken;
   }

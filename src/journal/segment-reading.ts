@@ -114,11 +114,16 @@ export class SegmentReading {
     }
   }
 
-  /** Sealed entries that no file has, from the place up to `lastIndex`. */
+  /** Sealed entries that no file has, from the place up to `lastIndex`. Throws storage_failed if none is missing: the
+   *  catalogue has changed meanwhile, or its offsets are wrong. */
   #hole(name: LogName, place: BlockPlace, lastIndex: number): SegmentDamage {
     const before = this.#catalogue.spanBefore(name.log, lastIndex + 1);
     const first = "index" in place ? place.index : (before?.lastIndex ?? 0) + 1;
-    return this.#catalogue.holes(name, first, lastIndex)[0];
+    const hole = this.#catalogue.holes(name, first, lastIndex).at(0);
+    if (hole !== undefined) return hole;
+    const wanted = "index" in place ? `index ${place.index}` : `offset ${place.offset}`;
+    const detail = `Cannot read ${name.logId}: the catalogue finds no segment for ${wanted}, though no entry is missing`;
+    throw new Fault("storage_failed", detail, { members: { log: name.logId } });
   }
 
   #runAt(log: number, place: BlockPlace): PlacedSpan | null {

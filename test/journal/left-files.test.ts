@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { catalogueOf } from "../../src/journal/catalogue.ts";
 import { LibsqlFiles, type SegmentFiles } from "../../src/journal/segment-file.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
+import { SegmentReading } from "../../src/journal/segment-reading.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
@@ -24,7 +25,16 @@ function keeperOf(files: SegmentFiles) {
     const logs = [{ log: 3, logId: "orders/0", firstIndex, lastIndex, states: [] }];
     Array.from(keeper.write({ files: [{ name: "wal", endNumber: 2 }], logs }));
   };
-  return { db, keeper, seal };
+  const read = (from: { index: number } | { offset: number }) =>
+    new SegmentReading(files, catalogue).read({
+      log: 3,
+      logId: "orders/0",
+      from,
+      endIndex: 10,
+      maxBytes: 1e6,
+      dataOnly: false,
+    });
+  return { db, keeper, seal, read };
 }
 
 test("a seal or a merge that the catalogue cannot take leaves no file", () => {
@@ -38,6 +48,36 @@ test("a seal or a merge that the catalogue cannot take leaves no file", () => {
   expect(() => Array.from(keeper.merge(Infinity))).toThrow("readonly");
   expect(files.list()).toEqual(before);
 });
+
+test.each(["file", "catalogue row"])(
+  "a lost %s does not cost another segment whose head is damaged",
+  (lost) => {
+    const files = new MemoryFiles();
+    const { db, keeper, seal, read } = keeperOf(files);
+    seal(1, 3);
+    seal(4, 9);
+    const [first, second] = files.list();
+    files.tear(second);
+    if (lost === "file") files.remove([first]);
+    else db.exec("DELETE FROM segment WHERE last_idx = 3");
+    const { damage } = keeper.open([
+      { log: 3, logId: "orders/0", firstIndex: 1, stateIndex: 0, sealedIndex: 9 },
+    ]);
+    expect(damage.map(({ lastIndex }) => lastIndex)).toEqual(lost === "file" ? [3] : []);
+    expect(read({ index: 4 })).toMatchObject({ damage: null, nextIndex: 10 });
+  },
+);
+
+test.each([2, 8])(
+  "offset %d, which a damaged catalogue has lost, fails with a storage fault",
+  (offset) => {
+    const { db, seal, read } = keeperOf(new MemoryFiles());
+    seal(1, 3);
+    seal(4, 9);
+    db.exec("UPDATE segment SET next_offset = next_offset - 1");
+    expect(() => read({ offset })).toThrow(`no segment for offset ${offset}`);
+  },
+);
 
 test.skipIf(!canTrace)(
   "a start syncs what may lie in the page cache alone",
