@@ -10,6 +10,7 @@
 
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
+import type { SectorProbe } from "./bad-sectors.ts";
 import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
@@ -31,6 +32,7 @@ export interface CompactorParts {
   readonly world: World;
   readonly segments: Segments;
   readonly files: FullFiles;
+  readonly sectors: SectorProbe;
   readonly table: LogTable;
   /** The flush queue is long. */
   readonly busy: () => boolean;
@@ -285,8 +287,14 @@ export class Compactor {
       this.#pace.sealedStep();
       return this.#turn();
     };
-    const sealed = job.logs.length === 0 ? nothing : await segments.write(job, turn);
-    if (!this.#closed) await files.leave(file, job, sealed);
+    try {
+      const sealed = job.logs.length === 0 ? nothing : await segments.write(job, turn);
+      if (!this.#closed) await files.leave(file, job, sealed);
+    } catch (error) {
+      const mayBeUnreadable = error instanceof Fault && error.code === "storage_failed";
+      if (mayBeUnreadable && !this.#closed) await this.#parts.sectors.probe(file);
+      throw error;
+    }
     return true;
   }
 

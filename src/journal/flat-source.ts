@@ -6,6 +6,7 @@
 // Promise: every batch is compared with its sum on the way; one that fails, or is not there, is left out and named. Left
 // to others: which entries live and are committed (the journal says so in the job).
 
+import { firstExtent, isIoError } from "./bad-sectors.ts";
 import { BlockBuilder, type Block } from "./block.ts";
 import { entryKindOf, isMoved, rowKinds } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
@@ -18,7 +19,7 @@ import { scanWal } from "./wal-scan.ts";
 /** A flat file that this thread reads at once. */
 export interface FlatFile {
   readonly bytes: number;
-  /** Fills `into` from the position on; returns how much there was. */
+  /** Fills `into` from the position on; returns how much it got, which is less at the end and before a failing sector. */
   read(into: Uint8Array, position: number): number;
   close(): void;
 }
@@ -45,17 +46,38 @@ export interface FlatSources {
 export function flatSources(job: SealJob, open: (name: string) => FlatFile): FlatSources {
   const ranges = job.logs.map((range): Range => ({ ...range, entries: [], parts: [] }));
   const byRows = Map.groupBy(ranges, ({ log, rowsOf = log }) => rowsOf);
-  const files = job.files.map(({ name, endNumber }) => {
-    const file = open(name);
-    eachHead(file, endNumber, (head) => {
-      for (const range of byRows.get(head.log) ?? []) takeRow(range, { file, head });
-    });
-    return file;
-  });
+  const files: FlatFile[] = [];
+  const close = (): void => files.forEach((file) => file.close());
+  try {
+    for (const { name, endNumber, badSectors } of job.files) {
+      const file = badSectors === undefined ? open(name) : withBadSectors(open(name), badSectors);
+      files.push(file);
+      eachHead(file, endNumber, (head) => {
+        for (const range of byRows.get(head.log) ?? []) takeRow(range, { file, head });
+      });
+    }
+  } catch (error) {
+    close();
+    throw error;
+  }
   const damage: SegmentDamage[] = [];
   const found = { files: job.files.map(({ name }) => name).join(", "), damage };
   const logs = ranges.map((range) => new FlatSource(range, found));
-  return { logs, damage, close: () => files.forEach((file) => file.close()) };
+  return { logs, damage, close };
+}
+
+function withBadSectors(file: FlatFile, badSectors: readonly number[]): FlatFile {
+  const read = (into: Uint8Array, position: number): number => {
+    const { length, isBad } = firstExtent({ position, length: into.length }, badSectors);
+    try {
+      return file.read(into.subarray(0, length), position);
+    } catch (error) {
+      if (!isBad || !isIoError(error)) throw error;
+      into.fill(0, 0, length);
+      return length;
+    }
+  };
+  return { bytes: file.bytes, read, close: () => file.close() };
 }
 
 /** The heads of all frames below `endNumber` that can be read, in order. */
@@ -84,6 +106,7 @@ function takeRow(range: Range, row: FlatRow): void {
   if (kind === rowKinds.part && range.states.includes(index)) takePart(range, row);
   const entryKind = entryKindOf(kind);
   if (entryKind === null || index < range.firstIndex || index > range.lastIndex) return;
+  if (row.head.term !== (range.terms?.[index - range.firstIndex] ?? row.head.term)) return;
   // One that was moved is what it was, unless a newer term had replaced it before its copy got here.
   const known = range.entries[index - range.firstIndex] as FlatRow | undefined;
   if (isMoved(kind) && known !== undefined && known.head.term > row.head.term) return;
@@ -168,5 +191,8 @@ class FlatSource implements LogSource {
 
 /** What is wrong with the bytes, or null. */
 function readBatch({ file, head }: FlatRow, into: Uint8Array): string | null {
-  return batchFault(into.subarray(0, file.read(into, head.batchPosition)), head);
+  let filled = file.read(into, head.batchPosition);
+  for (let got = filled; got > 0 && filled < into.length; filled += got)
+    got = file.read(into.subarray(filled), head.batchPosition + filled);
+  return batchFault(into.subarray(0, filled), head);
 }

@@ -76,6 +76,16 @@ export class FrameReader {
       const wanted = Math.min(Math.max(length, ahead), Math.max(0, this.#bytes - position));
       this.#window = yield { position, length: wanted };
       this.#position = position;
+      // A read also comes back short before a sector that fails: only the next one tells that from the file's end.
+      for (let got = this.#window.length; got > 0 && position + this.#window.length < end;) {
+        const { length: have } = this.#window;
+        const more = yield { position: position + have, length: wanted - have };
+        got = more.length;
+        const joined = new Uint8Array(have + got);
+        joined.set(this.#window);
+        joined.set(more, have);
+        this.#window = joined;
+      }
     }
     this.#lastAt = position;
     return this.#window.subarray(

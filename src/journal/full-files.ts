@@ -43,10 +43,14 @@ export class FullFiles {
 
   /** What lives in the file, is committed and continues what is sealed; and the states that have parts in it. Cost:
    *  every log once. */
-  living({ name, number, endNumber }: WalFile): SealJob {
+  living({ name, number, endNumber, badSectors }: WalFile): SealJob {
     const logs = [...this.#parts.table.logs.values()];
-    const ranges = logs.flatMap((log) => rangesIn(log, number));
-    return { files: [{ name, endNumber }], logs: ranges };
+    const ranges = logs.flatMap((log) =>
+      rangesIn(log, number).map((range) =>
+        badSectors === undefined ? range : withTerms(range, log),
+      ),
+    );
+    return { files: [{ name, endNumber, badSectors }], logs: ranges };
   }
 
   /** The ranges are sealed: everything else moves, and the file is deleted. */
@@ -126,6 +130,11 @@ function rangesIn(log: ReplicaLog, file: number): SealRange[] {
     { ...range, lastIndex: rows.first - 1 },
     { ...range, log: log.sealedAs, rowsOf: replica, states: [] },
   ];
+}
+
+function withTerms(range: SealRange, log: ReplicaLog): SealRange {
+  const length = range.lastIndex - range.firstIndex + 1;
+  return { ...range, terms: Array.from({ length }, (_, i) => log.termAt(range.firstIndex + i)) };
 }
 
 /** A page of indexes whose entries lie in the file. */

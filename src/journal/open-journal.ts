@@ -30,6 +30,7 @@ import {
   type Term,
 } from "../quantities.ts";
 import type { World } from "../world.ts";
+import { SectorProbe } from "./bad-sectors.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
 import { damageRow, FullFiles } from "./full-files.ts";
@@ -131,7 +132,16 @@ class OpenJournal implements Journal {
     this.#files = files;
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
-    const compactor = new Compactor({ world, segments, files, table, busy, freeBytes, onDamage });
+    const compactor = new Compactor({
+      sectors: new SectorProbe(world, disk),
+      world,
+      segments,
+      files,
+      table,
+      busy,
+      freeBytes,
+      onDamage,
+    });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
     const parts = { world, settings, table, writer, reading, segments, compactor, space, seal };

@@ -10,6 +10,7 @@
 import { Fault } from "../errors.ts";
 import type { FoundTimestamp, LogStart, ReadRequest, ReadResult, StatePart } from "./journal.ts";
 import { logIndex, offset, type LogIndex } from "../quantities.ts";
+import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, type FileReading } from "./frame-reader.ts";
@@ -122,9 +123,15 @@ export class Reading {
   #readFile<T>(number: number, reading: (bytes: number) => FileReading<T>): Promise<T> {
     const { disk, wal } = this.#parts;
     const file = wal.files.find((one) => one.number === number);
-    return readLater(reading(file?.bytes ?? 0), ({ position, length }) =>
-      disk.read(file!.name, position, length),
-    );
+    return readLater(reading(file?.bytes ?? 0), (range) => {
+      const { length, isBad } = firstExtent(range, file!.badSectors);
+      const read = disk.read(file!.name, range.position, length);
+      if (!isBad) return read;
+      return read.catch((error: unknown) => {
+        if (!isIoError(error)) throw error;
+        return new Uint8Array(length);
+      });
+    });
   }
 
   #damaged(log: ReplicaLog, range: DamagedRange): Fault {

@@ -120,10 +120,14 @@ export interface FullFile {
   readonly name: string;
   /** The frame with which the next file begins: what this one holds from there on is void. */
   readonly endNumber: number;
+  /** Byte positions, ascending (bad-sectors.ts). */
+  readonly badSectors?: readonly number[] | undefined;
 }
 
 /** What lives in the files of one log, and is committed. */
 export interface SealRange extends LogName {
+  /** Of each entry, where frames may be unreadable: an overwritten row must not take the place of a lost one. */
+  readonly terms?: readonly (number | null)[];
   /** The number that its rows have in the files, where that is not `log`. */
   readonly rowsOf?: number;
   readonly firstIndex: number;

@@ -21,6 +21,8 @@ export interface WalFile {
   readonly since: number;
   /** The frame with which the next file begins: what this one holds from there on is void. Infinity while it is active. */
   endNumber: number;
+  /** Byte positions, ascending (bad-sectors.ts). */
+  badSectors?: readonly number[];
 }
 
 export interface WalParts {
