@@ -35,4 +35,4 @@ test("segments answer the same on Deno as on Bun", () => {
   });
   if (existsSync(deno)) expect(JSON.parse(output([...onDeno, script]))).toEqual(onBun);
   else console.log("skipped: Deno is not installed");
-}, 30_000);
+});

@@ -47,7 +47,7 @@ test("a block from the pages equals the row of SQL", () => {
   expect(pages.block(sizes.length + 1)).toBeNull();
   pages.close();
   db.close();
-}, 30_000);
+});
 
 test("a segment is whole under its second name when the first is removed", () => {
   const files = new LibsqlFiles(dir);

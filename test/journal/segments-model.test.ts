@@ -194,4 +194,4 @@ test(`${seeds} random lives of simulated segments`, async () => {
 
 test("two random lives of segments on libSQL", async () => {
   for (const seed of [101, 102]) await runSeed(libsqlBench, seed);
-}, 30_000);
+});

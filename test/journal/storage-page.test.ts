@@ -48,4 +48,4 @@ test("the SQL of docs/storage.md answers on a real data folder", async () => {
   segment.close();
   state.close();
   rmSync(data, { recursive: true, force: true });
-}, 30_000);
+});
