@@ -1,6 +1,6 @@
 // Asks other nodes where their replicas of some logs end, and which voters those know.
 //
-// Promise: nothing is opened or changed; a damaged replica is left out. Left to others: what follows (replica-verdict.ts).
+// Promise: nothing is opened or changed. Left to others: what follows (replica-verdict.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
 import { raftIdOf } from "../consensus/identity.ts";
@@ -19,6 +19,8 @@ export interface PeerCopy extends LogCopy {
   readonly logId: string;
   /** A quorum has confirmed since the question that it leads: no other copy has more that is committed. */
   readonly leads: boolean;
+  /** It has lost a record or its vote. Its log has still come as far as it says. */
+  readonly isDamaged: boolean;
 }
 
 /** Cost of a call: O(replicas). */
@@ -26,15 +28,19 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
   const describe = async (state: ReplicaState): Promise<PeerCopy> => {
     const replica = host.replica(state.logId);
     const leads = replica?.ready === true && (await replica.readBarrier(barrierMsMax)).ok;
-    return { ...copyOf(state, nodeId), logId: state.logId, leads };
+    return {
+      ...copyOf(state, nodeId),
+      logId: state.logId,
+      leads,
+      isDamaged: state.damage.length > 0,
+    };
   };
   calls.serve(verb, async ({ head }) => {
     const wanted = new Set(head as readonly string[]);
-    const whole = [...journal.replicas()].filter(
-      ({ logId, configuration, damage }) =>
-        wanted.has(logId) && configuration !== null && damage.length === 0,
+    const stored = [...journal.replicas()].filter(
+      ({ logId, configuration }) => wanted.has(logId) && configuration !== null,
     );
-    return { head: await Promise.all(whole.map(describe)) };
+    return { head: await Promise.all(stored.map(describe)) };
   });
 }
 

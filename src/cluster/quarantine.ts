@@ -60,7 +60,7 @@ interface Candidate {
 /** By node id; null: no answer. */
 type Answers = ReadonlyMap<number, ReadonlyMap<string, PeerCopy> | null>;
 
-const hasLostVote = (stored: ReplicaState | null): boolean =>
+export const hasLostVote = (stored: ReplicaState | null): boolean =>
   stored?.damage.some(({ index }) => index === null) === true;
 
 export class Quarantine {
@@ -198,13 +198,16 @@ export class Quarantine {
   }
 
   #verdict({ logId, own, others, settled }: Candidate, answers: Answers): Verdict {
-    const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
+    // A recovery that has left this node alone with the metadata has accepted the loss.
+    const isWarned = this.#hasLost && !this.#parts.controller.alone;
+    const copies = others
+      .flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? [])
+      .filter(({ isDamaged }) => isWarned || !isDamaged);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
     const isComplete = !isSilent || copies.some(({ leads }) => leads);
     const found = verdictOn(own, copies);
     const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
-    // A recovery that has left this node alone with the metadata has accepted the loss.
-    if (this.#hasLost && !this.#parts.controller.alone) {
+    if (isWarned) {
       if (settled !== null && settled.length >= 3) return { kind: "replace" };
       return isComplete ? verdict : { kind: "wait" };
     }

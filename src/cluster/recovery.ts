@@ -20,6 +20,7 @@ import type { Calls } from "../transport/calls.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
+import { hasLostVote } from "./quarantine.ts";
 import type { RecoveryOrder } from "./recovery-order.ts";
 
 const askMs = 5_000;
@@ -165,6 +166,14 @@ export class Recovery {
     }
   }
 
+  /** The quarantine has replaced it and keeps it closed, however few voters its outdated configuration names. */
+  #isGivenUp(log: ReplicaState): boolean {
+    const { controller, nodeId } = this.#parts;
+    if (!hasLostVote(log) || controller.state.nodes.get(nodeId)?.quarantined !== true) return false;
+    const newest = initialMembersOf(controller.state, log.logId, nodeId);
+    return newest !== null && newest.incarnation > log.incarnation;
+  }
+
   /** A partition that belongs here and was never used is an empty copy: perhaps nobody has ever written to it. */
   #copiesHere(): ReadonlyMap<string, Copy> {
     const { journal, nodeId, controller } = this.#parts;
@@ -174,7 +183,8 @@ export class Recovery {
       const { logId, incarnation, lastTerm, lastIndex, nextOffset, lastTime } = log;
       const replica = { nodeId, incarnation };
       const standing = standingOf({ journal, nodeId }, log);
-      copies.set(logId, { replica, lastTerm, lastIndex, nextOffset, lastTime, ...standing });
+      const part = this.#isGivenUp(log) ? "none" : standing.part;
+      copies.set(logId, { replica, lastTerm, lastIndex, nextOffset, lastTime, ...standing, part });
     }
     for (const name of state.names) {
       const { topicId, assignments } = state.topic(name)!;

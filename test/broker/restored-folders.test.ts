@@ -325,3 +325,45 @@ test("a restored sole voter remembers over a crash that it is not alone any more
   must(await cluster.until(cluster.append(3, "t", ["b"])));
   expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
 });
+
+/** Node 3 runs with a folder from when it was the sole voter and had "a"; "b" came later. Node 1 has lost its vote. */
+async function restoredBesideDamage(nodes: readonly number[]): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(3);
+  const [first, , node] = cluster.nodes;
+  const topicId = "00000000-0000-4000-8000-000000000001";
+  const assignments = [[{ nodeId: 3, incarnation: 1 }]];
+  const topic = { name: "t", topicId, assignments, configs: {}, explicitFactor: true };
+  must(await cluster.until(first.broker.controller.submit({ kind: "createTopic", ...topic })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  const copy = node.store.copy();
+  await cluster.until(first.broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+  await cluster.eventually("the move", () => first.broker.controller.state.unsettled === 0);
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  await cluster.world.run(1_000);
+  node.crash();
+  node.store = copy;
+  await cluster.until(first.loseVote(`${topicId}/0`));
+  first.host.replica(`${topicId}/0`)!.lookForDamage();
+  await cluster.world.run(3_000);
+  await cluster.until(node.start());
+  await cluster.world.run(3_000);
+  return cluster;
+}
+
+test("a restored sole voter heeds a longer copy that is damaged", async () => {
+  const cluster = await restoredBesideDamage([3, 1]);
+  must(await cluster.until(cluster.append(3, "t", ["c"])));
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
+});
+
+test("a recovery does not count on a voter that the quarantine has given up", async () => {
+  const cluster = await restoredBesideDamage([3, 1, 2]);
+  const { broker } = cluster.node(1);
+  must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
+  for (const node of cluster.nodes.filter(({ order }) => order !== null)) {
+    node.crash();
+    await cluster.until(node.start());
+  }
+  must(await cluster.until(cluster.append(3, "t", ["c"])));
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
+});

@@ -308,6 +308,20 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/replaced-replicas.test.ts",
   },
   {
+    id: "a restored voter overlooks a longer copy that is damaged",
+    file: "src/cluster/quarantine.ts",
+    find: "isWarned || !isDamaged",
+    replace: "!isDamaged",
+    test: "test/broker/restored-folders.test.ts",
+  },
+  {
+    id: "a recovery counts on a voter that stays in quarantine",
+    file: "src/cluster/recovery.ts",
+    find: "this.#isGivenUp(log)",
+    replace: "false",
+    test: "test/broker/restored-folders.test.ts",
+  },
+  {
     id: "a sole voter is born again beside those that it let in",
     file: "src/cluster/quarantine.ts",
     find: "await this.#reportGrowth(candidate.logId, configuration)",
