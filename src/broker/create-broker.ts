@@ -16,7 +16,7 @@ import { placeOf } from "../cluster/initial-members.ts";
 import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
-import { Controller } from "../cluster/controller.ts";
+import { Controller, type BeforeCut } from "../cluster/controller.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
@@ -82,6 +82,7 @@ export interface BrokerOptions {
   readonly waitersMax?: number;
   /** File of the read model (state.db); left out: there is none. */
   readonly readModelPath?: string;
+  readonly beforeMetadataCut?: BeforeCut;
 }
 
 /** What makes this node one of several. */
@@ -134,14 +135,14 @@ export async function startBroker(
     readonly large?: LargeBatches;
   },
 ): Promise<LocalBroker> {
-  const { world, slabs, host, options, partitions, access = null } = needs;
+  const { world, slabs, options, partitions, access = null } = needs;
   const { large = new LargeBatches(world) } = needs;
   const settings = settingsOrFault(options.settings ?? {});
   const { nodeId } = options;
   const { calls } = access ?? { calls: alone };
   const server = new PartitionServer(calls);
   const starting = { world, journal: needs.journal, nodeId, calls };
-  const metadata = await openMetadata(starting, host, access);
+  const metadata = await openMetadata(starting, needs, access);
   const { listen, controller, assignments } = metadata;
   const known = new KnownTopics(() => controller.state);
   listen((change) => known.changed(change));
@@ -176,7 +177,7 @@ export async function startBroker(
 /** Opens the controller, with the checks for a folder that came back from an older copy. */
 async function openMetadata(
   starting: StartingNode,
-  host: Needs["host"],
+  { host, options }: Needs,
   access: PeerAccess | null,
 ) {
   const { world, journal, nodeId, calls } = starting;
@@ -185,7 +186,7 @@ async function openMetadata(
     serveMetadataEnd(calls, journal);
     serveCopies(starting, host);
   }
-  const { listen, controller } = await openController({ world, nodeId, host, access });
+  const { listen, controller } = await openController({ world, nodeId, host, access, options });
   const quarantine = access && (await Quarantine.open({ ...starting, host, controller }));
   const assignments = new Assignments(() => controller.state, nodeId, quarantine);
   return { listen, controller, assignments, quarantine };
@@ -205,6 +206,7 @@ async function openController(of: {
   readonly nodeId: number;
   readonly host: ReplicaHost;
   readonly access: PeerAccess | null;
+  readonly options: BrokerOptions;
 }): Promise<{ readonly controller: Controller; readonly listen: Listen }> {
   const { world, nodeId, host, access } = of;
   const listeners: ((change: Change) => void)[] = [];
@@ -213,7 +215,8 @@ async function openController(of: {
     for (const listener of listeners) listener(change);
   };
   const place = access === null ? null : { world, nodeId, ...access };
-  return { controller: await Controller.open(host, tell, place), listen };
+  const controller = await Controller.open(host, tell, place, of.options.beforeMetadataCut);
+  return { controller, listen };
 }
 
 interface BuildNeeds extends Needs {

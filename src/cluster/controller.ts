@@ -53,6 +53,9 @@ const joinMsMax = 60_000;
 /** Hears of every committed change, in order. Called while entries are applied: it must not await or throw. */
 export type ChangeListener = (change: Change) => void;
 
+/** Gets the encoded state that leads up to `start`, before the log is cut there. If it throws, the log stays. */
+export type BeforeCut = (start: LogStart, state: Uint8Array) => void;
+
 /** This node as one of several. */
 export interface ControllerAccess extends ClusterAccess {
   /** How the replica of a node that has just joined begins; left out: it is there, or this is the first node. */
@@ -83,6 +86,7 @@ export class Controller implements StateMachine {
   #appliedIndex = 0;
   #appliedSinceSnapshot = 0;
   #cutting = false;
+  #beforeCut: BeforeCut | undefined;
   #recovering = false;
   /** Why this program cannot follow the cluster's metadata any more; null: it can. */
   #misfit: Fault | null = null;
@@ -109,8 +113,10 @@ export class Controller implements StateMachine {
     host: ReplicaHost,
     listener: ChangeListener,
     access: ControllerAccess | null = null,
+    beforeCut?: BeforeCut,
   ): Promise<Controller> {
     const controller = new Controller(host, listener);
+    controller.#beforeCut = beforeCut;
     const known = host.logIds().includes(controllerLogId);
     const replica = known
       ? await host.open(controllerLogId, controller)
@@ -559,10 +565,13 @@ export class Controller implements StateMachine {
 
   /** A refused or failed cut costs nothing but a longer log: the next thousand commands try again. */
   async #cut(start: LogStart): Promise<void> {
-    // apply() must return before the replica is asked for more.
-    await Promise.resolve();
     try {
-      if (this.#replica?.ready === true) await this.#replica.advanceLogStart(start);
+      const state = this.#beforeCut && encodeState(this.#state, this.#levels.program);
+      // apply() must return before the replica is asked for more.
+      await Promise.resolve();
+      if (this.#replica?.ready !== true) return;
+      if (state !== undefined) this.#beforeCut?.(start, state);
+      await this.#replica.advanceLogStart(start);
     } catch {
       // The journal's health and the next commands tell of the fault.
     } finally {

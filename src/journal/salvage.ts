@@ -17,12 +17,18 @@ import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.t
 import type { Disk } from "./disk.ts";
 import { eachHead, flatSources, readFlat, type FlatFile } from "./flat-source.ts";
 import type { LogRow, RowHead } from "./frame.ts";
-import { firstWholeIndex, isCleaned, type LogEntry } from "./journal.ts";
+import {
+  firstWholeIndex,
+  isCleaned,
+  type LogEntry,
+  type LogStart,
+  type StatePart,
+} from "./journal.ts";
 import { LogTable } from "./log-table.ts";
 import { emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
 import { partSum, wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
-import { jobOf, writeSegments } from "./segment-job.ts";
+import { jobOf, writeSegments, type LogSource } from "./segment-job.ts";
 import type { FullFile, SealRange } from "./segments.ts";
 import { openSqlite } from "./sqlite.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
@@ -34,6 +40,11 @@ export const offsetsSkipped = 100_000_000;
 /** Kafka's clients refuse a leader epoch below one that they have seen. */
 const termsSkipped = 1_000;
 
+interface StateCopy {
+  readonly start: LogStart;
+  readonly parts: readonly Omit<StatePart, "index">[];
+}
+
 export interface SalvageParts {
   readonly world: World;
   readonly disk: Disk;
@@ -43,15 +54,16 @@ export interface SalvageParts {
   readonly metadataLogId: string;
   /** Logs that are known from elsewhere: their offsets jump too, also where nothing is left of them. */
   readonly logIds: Iterable<string>;
-  /** Told of each entry that is left, and then once before the journal becomes usable. */
-  readonly onEntry?: (entry: LogEntry) => void;
-  readonly onRead?: () => void;
+  /** A state of the metadata that leads up to `start`, kept elsewhere. It is used unless the journal has one as new. */
+  readonly metadataCopy?: StateCopy | null;
+  /** Called before the journal becomes usable. `logs` reads each log's id and entries, anew at every call. */
+  readonly onRead?: (logs: () => Iterable<readonly [string, Iterable<LogEntry>]>) => void;
   /** Told of each log that lacks entries between its newest whole state and its end. */
   readonly onHole?: (logId: string) => void;
 }
 
 /** The journal is not open. Answers the offset behind the last record that is left, by log id. Rejects with
- *  storage_damaged where the metadata is lost, and as the disk does. Cost: reads every record once. */
+ *  storage_damaged where the metadata is lost, and as the disk does. Cost: reads every record once, and as onRead does. */
 export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, number>> {
   const { world, disk, files, metadataLogId } = parts;
   const flat = (await disk.list())
@@ -62,7 +74,7 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   const table = tableOf(parts, left.dropped);
   const byId = new Map([...table.logs.values()].map((log) => [log.logId, log]));
   const metadata = byId.get(metadataLogId);
-  if (metadata === undefined || (metadata.state === null && metadata.logStart.index > 1)) {
+  if (!hasMetadata(table, metadataLogId)) {
     const detail =
       "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or start with an empty one";
     throw new Fault("storage_damaged", detail);
@@ -72,7 +84,6 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
   for (const log of logs)
     log.hardState = { term: term(log.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
   const partitions = logs.filter((log) => log !== metadata);
-  parts.onRead?.();
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
   // A gap in the numbers keeps the journal closed while the new file is empty.
@@ -115,9 +126,7 @@ class FlatRemains {
       return logId === undefined ? [] : { log, logId, ...range };
     });
     const sources = flatSources({ files: full, logs }, openFlat);
-    const number = 1 + jobOf(files.list().at(-1) ?? "0");
-    const steps = writeSegments(files, { number, merges: 0, logs: sources.logs });
-    while (steps.next().done !== true);
+    writeNow(files, sources.logs);
     sources.close();
   }
 
@@ -139,11 +148,30 @@ class FlatRemains {
   }
 }
 
+function writeNow(files: SegmentFiles, logs: readonly LogSource[]): void {
+  const number = 1 + jobOf(files.list().at(-1) ?? "0");
+  const steps = writeSegments(files, { number, merges: 0, logs });
+  while (steps.next().done !== true);
+}
+
+/** Writes the state into a segment. The log then starts behind it. */
+function restoreState(log: ReplicaLog, { start, parts }: StateCopy, files: SegmentFiles): void {
+  const index = start.index - 1;
+  if (index <= log.snapshotIndex || start.index < log.logStart.index) return;
+  const stored = parts.map(({ number, last, bytes }) => ({ index, part: number, last, bytes }));
+  writeNow(files, [{ ...log.sealedName, bytes: 0, blocks: () => [], parts: () => stored }]);
+  if (index >= log.lastIndex) log.reset(start);
+  else log.advanceLogStart(start);
+  log.durableStart = start;
+  log.state = { index, parts: parts.map(() => null) };
+}
+
 const headsOf = (files: SegmentFiles): SegmentHead[] =>
   files.list().flatMap((name) => wholeHead(files, name) ?? []);
 
 /** All logs that segments hold. What is missing between their entries is named as damage when the journal opens. */
-function tableOf({ files, onEntry, onHole }: SalvageParts, dropped: ReadonlySet<number>): LogTable {
+function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): LogTable {
+  const { files, metadataLogId, metadataCopy = null, onRead, onHole } = parts;
   const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
   catalogue.enter(headsOf(files));
   const all = catalogue.files().flatMap(({ name }) => catalogue.contents(name).states);
@@ -159,17 +187,28 @@ function tableOf({ files, onEntry, onHole }: SalvageParts, dropped: ReadonlySet<
       const before = (entry.firstIndex ?? entry.index) - 1;
       if (before > log.lastIndex) lastMissingIndex = before;
       extend(log, entry);
-      onEntry?.(entry);
     }
     log.seal(log.lastIndex, 0);
     for (const { index } of states.get(number) ?? [])
       log.state ??= wholeState(log, index, { files, catalogue });
+    if (log.logId === metadataLogId && metadataCopy !== null)
+      restoreState(log, metadataCopy, files);
     if (lastMissingIndex > log.snapshotIndex) onHole?.(log.logId);
     if (dropped.has(number)) table.logs.delete(number);
   }
+  const logs = [...table.logs.values()];
+  if (metadataCopy !== null && logs.every(({ logId }) => logId !== metadataLogId))
+    restoreState(addLog(table, table.nextLog, metadataLogId), metadataCopy, files);
+  if (hasMetadata(table, metadataLogId))
+    onRead?.(() => logs.map((log) => [log.logId, wholeEntries(log, { files, catalogue })]));
   catalogue.close();
   files.forget(files.list());
   return table;
+}
+
+function hasMetadata({ logs }: LogTable, metadataLogId: string): boolean {
+  const log = logs.values().find(({ logId }) => logId === metadataLogId);
+  return log !== undefined && (log.state !== null || log.logStart.index === 1);
 }
 
 interface SealedRemains {

@@ -5,13 +5,12 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Broker } from "../broker/broker.ts";
-import {
-  endTransactions,
-  noteCommits,
-  type CommitTimes,
-} from "../broker/transactions-after-loss.ts";
+import { outcomesOf, type Outcome } from "../broker/outcomes-after-loss.ts";
+import { endTransactions } from "../broker/transactions-after-loss.ts";
+import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
+import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault } from "../errors.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { recover } from "../journal/recovery.ts";
@@ -20,11 +19,15 @@ import { LibsqlFiles } from "../journal/segment-file.ts";
 import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
+import { readMetadataCopy } from "./metadata-copy.ts";
 import type { Opened } from "./storage.ts";
 import { storedTopics } from "./topic-names.ts";
 
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
+const outcomeUnknown = "How a transaction ended cannot be known: check its records";
+const stepRefused =
+  "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
 
 /** Before the journal is opened. Rejects with invalid_config for a member of a cluster, and as salvage() does. */
 export async function acceptLoss(
@@ -42,12 +45,15 @@ export async function acceptLoss(
     log.write("warn", "No flat file is lost, so --accept-loss changes nothing: leave it out");
     return;
   }
+  const metadataCopy = copyOf(dir, identity?.clusterId ?? null);
   const names = new Map<string, string>();
-  for (const { topicId, name, partitions } of storedTopics(dir))
+  for (const { topicId, name, partitions } of [
+    ...storedTopics(dir),
+    ...(metadataCopy?.topics ?? []),
+  ])
     for (let partition = 0; partition < partitions; partition++)
       names.set(logIdOf({ topicId, partition }), `${name}-${partition}`);
   const folder = journalFolder(dir);
-  const commitTimes: CommitTimes = {};
   const ends = await salvage({
     world,
     disk,
@@ -55,8 +61,8 @@ export async function acceptLoss(
     openFlat: (name) => openFlatFile(join(folder, name)),
     metadataLogId: controllerLogId,
     logIds: names.keys(),
-    onEntry: (entry) => noteCommits(commitTimes, entry),
-    onRead: () => writeWhole(dir, lossFile(dir), JSON.stringify(commitTimes)),
+    metadataCopy,
+    onRead: (logs) => writeWhole(dir, lossFile(dir), JSON.stringify(outcomesOf(logs))),
     onHole: (logId) => {
       if (logId === controllerLogId) log.write("error", olderMetadataLost);
     },
@@ -71,10 +77,28 @@ export async function acceptLoss(
   }
 }
 
-/** When the broker runs, and before clients come. */
+/** The copy of the metadata as the journal stores a state, and its topics. Null: this cluster has none. */
+function copyOf(dir: string, clusterId: string | null) {
+  const copy = readMetadataCopy(dir);
+  if (copy === null) return null;
+  const { start, state } = copy;
+  const data = decodeState(state).data();
+  if (clusterId !== null && data.clusterId !== clusterId) return null;
+  const topics = data.topics.map((topic) => ({ ...topic, partitions: topic.assignments.length }));
+  return { start, parts: [...partsToStore(start, partsOf(state))], topics };
+}
+
+/** When the broker runs, and before clients come. After a refused step the next start does it all again. */
 export async function finishLoss(dir: string, broker: Broker, log: Log): Promise<void> {
-  const commitTimes = JSON.parse(readFileSync(lossFile(dir), "utf8")) as CommitTimes;
-  for await (const answer of endTransactions(broker, commitTimes))
-    if (!answer.ok) log.write("error", "A transaction may stay open", { detail: answer.detail });
-  rmSync(lossFile(dir));
+  const file = lossFile(dir);
+  const outcomes = JSON.parse(readFileSync(file, "utf8")) as Outcome[];
+  const steps = endTransactions(broker, outcomes, (guess) =>
+    log.write("warn", outcomeUnknown, { ...guess }),
+  );
+  let isDone = true;
+  for await (const answer of steps) {
+    isDone &&= answer.ok;
+    if (!answer.ok) log.write("error", stepRefused, { detail: answer.detail, file });
+  }
+  if (isDone) rmSync(file);
 }

@@ -8,6 +8,7 @@
 //   DIR/peers.json           where the other nodes were last (known-peers.ts); may be deleted
 //   DIR/kafka-port.json      where Kafka's clients first found the node (known-kafka-port.ts); may be deleted
 //   DIR/journal/             the log of everything
+//   DIR/metadata-copy        for --accept-loss (metadata-copy.ts)
 //   DIR/set-aside/           what the node had before it began anew (former-data.ts), and records that it alone has while its
 //                            cluster went on without them (set-aside.ts): for a person
 //   DIR/state.db             the read model; may be deleted while the node is stopped

@@ -49,6 +49,7 @@ import {
   readOrNull,
   type Identity,
 } from "./data-folder.ts";
+import { writeMetadataCopy } from "./metadata-copy.ts";
 import { handOver } from "./handover.ts";
 import { advertisedKafka, type KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
@@ -335,10 +336,14 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
     await peers?.open(host, membership.peers);
     const { createBroker } = await import("../broker/create-broker.ts");
     const { version, settings = {} } = options;
-    const { dir } = opened;
-    const readModel = dir === null ? {} : { readModelPath: readModelFile(dir) };
     const { nodeId } = identity;
-    const brokerOptions = { nodeId, version, settings, ...readModel, ...toldOf(parts) };
+    const brokerOptions = {
+      nodeId,
+      version,
+      settings,
+      ...brokerFiles(opened, identity),
+      ...toldOf(parts),
+    };
     const access = peers === null ? {} : { access: seatOf(peers, host, parts) };
     const needs = { world, journal, host, slabs, options: brokerOptions, ...access };
     const broker = await createBroker(needs);
@@ -363,6 +368,12 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
     await journal.close();
     throw fault;
   }
+}
+
+function brokerFiles({ dir }: Opened, identity: Identity) {
+  if (dir === null) return {};
+  const copy = isMember(identity) ? {} : { beforeMetadataCut: writeMetadataCopy.bind(null, dir) };
+  return { readModelPath: readModelFile(dir), ...copy };
 }
 
 async function openPeers(

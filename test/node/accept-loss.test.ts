@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { offsetsSkipped } from "../../src/journal/salvage.ts";
 import { segmentName } from "../../src/journal/segment-job.ts";
 import { walName } from "../../src/journal/wal.ts";
+import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { storedTopics } from "../../src/node/topic-names.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
 import { until } from "../journal/folder-journal.ts";
@@ -34,7 +35,7 @@ async function write({ url }: NodeProcess, partition: number, body: string): Pro
   return ((await answer.json()) as { receipts: { offset: number }[] }).receipts[0].offset;
 }
 
-async function read({ url }: NodeProcess): Promise<string[]> {
+async function read({ url }: { readonly url: string }): Promise<string[]> {
   const answer = await fetch(`${url}/v1/topics/t/partitions/0/records`);
   return ((await answer.json()) as { records: { value: string }[] }).records.map(
     ({ value }) => value,
@@ -65,6 +66,14 @@ function spoilCheckpoint(journal: string): void {
 
 function keepSegments(journal: string): void {
   for (const name of readdirSync(journal)) if (name !== "segments") rmSync(join(journal, name));
+}
+
+function deleteStates(journal: string): void {
+  const segments = join(journal, "segments");
+  for (const name of readdirSync(segments)) {
+    using segment = new Database(join(segments, name));
+    segment.run("DELETE FROM state");
+  }
 }
 
 test.each([
@@ -111,11 +120,7 @@ test("a compacted topic goes on, and is compacted on, though its saved state is 
   await overwrite(first, "a", []);
   await first.stop();
   keepSegments(join(data, "journal"));
-  const segments = join(data, "journal", "segments");
-  for (const name of readdirSync(segments)) {
-    using segment = new Database(join(segments, name));
-    segment.run("DELETE FROM state");
-  }
+  deleteStates(join(data, "journal"));
   await using second = await startNodeProcess({ data, args: [...cleaning, "--accept-loss"] });
   await overwrite(second, "b", ["a"]);
 });
@@ -142,4 +147,50 @@ test("where the list of topics has lost its middle, it says so", async () => {
   rmSync(flat(lives.length));
   await using node = await startNodeProcess({ data, args: ["--accept-loss"] });
   await until(() => node.output().includes("Older changes of topics are lost"));
+});
+
+async function expectTopics(node: RunningNode): Promise<void> {
+  expect(await read(node)).toEqual(["sealed"]);
+  expect(node.broker.topics.describe("late")).toMatchObject({ name: "late" });
+}
+
+test("old topics outlive the file in which the metadata log was cut", async () => {
+  const dir = join(root, "cut");
+  const journal = join(dir, "journal");
+  const flatFiles = (): string[] => readdirSync(journal).filter((name) => name.startsWith("wal-"));
+  const options = {
+    storage: { dir },
+    http: { host: "127.0.0.1", port: 0, loopback: true },
+    version: "0",
+  };
+  async function live(life: (node: RunningNode) => Promise<unknown>, more = {}): Promise<void> {
+    const node = (await startNode({ ...options, ...more })) as RunningNode;
+    try {
+      await life(node);
+      // Only the active file and the empty next one are left.
+      while (flatFiles().length > 2) await Bun.sleep(20);
+    } finally {
+      await node.stop({ graceMs: 0 });
+    }
+  }
+  await live(({ broker }) => broker.topics.create({ name: "t", partitions: 1 }));
+  await live(({ url }) => connect(url).send("t", { value: "sealed" }));
+  await live(async ({ url }) => {
+    const { admin } = connect(url);
+    await admin.createTopic("late");
+    const churn = async (name: string): Promise<void> => {
+      for (let i = 0; i < 26; i++) {
+        await admin.createTopic(name);
+        await admin.deleteTopic(name);
+      }
+    };
+    await Promise.all(Array.from({ length: 20 }, (_, i) => churn(`x${i}`)));
+    while (existsSync(join(journal, walName(2)))) await Bun.sleep(20);
+  });
+  // The second loss finds entries behind the copy.
+  for (const acceptLoss of [true, false, true]) {
+    if (acceptLoss) for (const lose of [keepSegments, deleteStates]) lose(journal);
+    await live(expectTopics, { acceptLoss });
+    expect(verifyFolder(dir)).toMatchObject({ damage: [] });
+  }
 });

@@ -1,10 +1,14 @@
 // Transactions of a node that has lost its newest flat file, and whose producers live on.
 
-import { afterEach, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { afterEach, beforeEach, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { transactionsTopic } from "../../src/broker/coordinators.ts";
+import { refuse } from "../../src/errors.ts";
+import { finishLoss } from "../../src/node/accept-loss.ts";
+import { lossFile } from "../../src/node/data-folder.ts";
+import { silentLog, type Log } from "../../src/node/logs.ts";
 import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { FolderJournal } from "../journal/folder-journal.ts";
 import { topic, Writer } from "../transactions/writer.ts";
@@ -16,7 +20,7 @@ const ok = { ok: true };
 let dir: string;
 let node: RunningNode;
 
-async function start(more: { readonly acceptLoss?: true } = {}): Promise<void> {
+async function start(more: { readonly acceptLoss?: true; readonly log?: Log } = {}): Promise<void> {
   const http = { host: "127.0.0.1", port: 0, loopback: true };
   node = (await startNode({ storage: { dir }, http, version: "0", ...more })) as RunningNode;
 }
@@ -37,6 +41,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await stop();
   rmSync(dir, { recursive: true });
+  expect(existsSync(lossFile(dir))).toBe(false);
 });
 
 async function writerOf(transactionalId: string, version: 1 | 2): Promise<Writer> {
@@ -94,7 +99,13 @@ test("what the coordinator has forgotten ends, as it did in other partitions", a
   await open.send("earlier", [0]);
   await open.end("commit");
   await open.send("open", [0, 1]);
-  const marker = { ...decided.producer, type: "commit", coordinatorEpoch: 1 } as const;
+  const producerEpoch = decided.producer.producerEpoch + 1;
+  const marker = {
+    ...decided.producer,
+    producerEpoch,
+    type: "commit",
+    coordinatorEpoch: 1,
+  } as const;
   expect(await node.broker.transactions.writeMarker({ topic, partition: 0 }, marker)).toMatchObject(
     ok,
   );
@@ -106,6 +117,23 @@ test("what the coordinator has forgotten ends, as it did in other partitions", a
   await Promise.all(coordinators.map(({ replica }) => journal.drop(replica)));
   await journal.close();
   rmSync(join(dir, "journal", flatFiles().at(-1)!));
-  await start({ acceptLoss: true });
+  const lines: string[] = [];
+  await start({
+    acceptLoss: true,
+    log: { ...silentLog, write: (_, line) => void lines.push(line) },
+  });
   expect((await committedValues()).sort()).toEqual(["decided", "decided", "earlier"]);
+  expect(lines.filter((line) => line.includes("cannot be known"))).toHaveLength(2);
+});
+
+test("a refused step is done at the next start", async () => {
+  const writer = await writerOf("open", 2);
+  await writer.send("half", [0]);
+  writeFileSync(lossFile(dir), "[]");
+  spyOn(node.broker.transactions, "init").mockResolvedValueOnce(refuse("storage_full", "No room"));
+  await finishLoss(dir, node.broker, silentLog);
+  await stop();
+  await start();
+  expect(await writer.end("commit")).toMatchObject({ ok: false });
+  expect(existsSync(lossFile(dir))).toBe(false);
 });
