@@ -458,6 +458,8 @@ export class Cluster {
         const { logStartOffset, highWatermark } = partition.bounds();
         const records = this.#wait(readAll(partition, { logStartOffset, highWatermark }));
         if (records === "damaged") return this.#damaged(history.logId, identity);
+        // The next round judges whether the new log start is allowed.
+        if (records === "trimmed") return false;
         const who = `${history.logId} on node ${nodeId}`;
         history.checkLog({ who, logStartOffset, highWatermark, records });
       }

@@ -7,14 +7,16 @@ import { Violation } from "./violation.ts";
 /** Damaged, or replaced for that while it was read. */
 const lostCodes: ReadonlySet<string> = new Set(["storage_damaged", "unknown_topic_or_partition"]);
 
+/** "trimmed": the log start passed the reader. */
 export async function readAll(
   partition: Partition,
   bounds: { readonly logStartOffset: number; readonly highWatermark: number },
-): Promise<string[] | "damaged"> {
+): Promise<string[] | "damaged" | "trimmed"> {
   const records: string[] = [];
   for (let offset = bounds.logStartOffset; offset < bounds.highWatermark;) {
     const found = await partition.fetch({ offset, maxBytes: 100_000 });
     if (!found.ok && lostCodes.has(found.code)) return "damaged";
+    if (!found.ok && partition.bounds().logStartOffset > offset) return "trimmed";
     if (!found.ok) throw new Violation("unreadable", `offset ${offset}: ${found.detail}`);
     const page = recordsIn(found.batches);
     found.release();
