@@ -2,7 +2,7 @@
 // copy, the other node knows of topics that it would forget: so it asks first.
 //
 //   sole voter    log ends at 20 --"what is committed?"--> learner    31: the start is refused, and says how to go on
-//                                                                     20, or nobody answers for a second: it leads
+//                                                                     20, or nobody answers for 5 s: it leads
 //
 // Promise: nothing is changed here; one packet a learner. Left to others: going on with what the learner has (recovery.ts).
 
@@ -17,6 +17,8 @@ import { controllerLogId } from "./controller.ts";
 const verb = "metadata-end";
 /** As long as other replicas wait for the memory of peers (consensus/liveness/disk-memory.ts). */
 const askMsMax = 1_000;
+/** Nothing catches a late answer here, so this outlasts the 2 s that a peer may wait before it connects again. */
+const learnerMsMax = 5_000;
 const pauseMs = 50;
 
 export interface StartingNode {
@@ -44,7 +46,7 @@ export async function refuseOlderMetadata(of: StartingNode): Promise<void> {
   if (own === undefined || own.configuration === null) return;
   const { voters, learners } = decodeConfiguration(own.configuration).state;
   if (voters.length !== 1 || nodeOf(voters[0]) !== of.nodeId) return;
-  const until = of.world.monotonic() + askMsMax;
+  const until = of.world.monotonic() + learnerMsMax;
   for (const to of learners.map(nodeOf)) {
     const told = await askAtStart<{ readonly commit: number }>(of, { to, verb, head: null }, until);
     const commit = told?.commit ?? 0;

@@ -367,3 +367,21 @@ test("a recovery does not count on a voter that the quarantine has given up", as
   must(await cluster.until(cluster.append(3, "t", ["c"])));
   expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
 });
+
+test.each([0, 2_000])(
+  "the first of two nodes refuses its older metadata, when the other is reached after %d ms",
+  async (afterMs) => {
+    const cluster = await BrokerCluster.of(2);
+    await cluster.world.run(1_000);
+    const node = cluster.node(1);
+    const copy = node.store.copy();
+    must(await cluster.until(node.broker.topics.create({ name: "t" })));
+    await cluster.eventually("the topic", () => cluster.broker(2).topics.named("t"));
+    node.crash();
+    node.store = copy;
+    cluster.network.isolate(1);
+    cluster.world.setTimer(afterMs, () => cluster.network.heal());
+    const outcome = await cluster.until(node.start().then(() => "started", String));
+    expect(outcome).toContain("the metadata here ends at entry");
+  },
+);
