@@ -53,7 +53,8 @@ export async function refuseOlderMetadata(of: StartingNode): Promise<void> {
     if (commit <= own.lastIndex) continue;
     const detail =
       `Cannot start: the metadata here ends at entry ${own.lastIndex}, and node ${to} has ${commit}. Did this folder come back from an ` +
-      `older copy? To go on with what node ${to} has, ask it: rivulet cluster recover --accept-loss --url URL; then start this node again`;
+      `older copy? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
+      `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again`;
     throw new Fault("policy_violation", detail, { members: { nodeId: to } });
   }
 }

@@ -92,17 +92,20 @@ export function reassignments(
   return plan;
 }
 
-/** Partitions that have no replica but on this node, not counting nodes that were removed. */
+/** Partitions that have no replica but on this node, not counting nodes that were removed, nor those that a log's
+ *  first and only voter has not let in yet. */
 export function soleHoldings(
   state: ClusterState,
   nodeId: number,
 ): readonly { readonly topic: string; readonly partition: number }[] {
-  if (state.load(nodeId).replicas === 0) return [];
   const found: { topic: string; partition: number }[] = [];
   for (const name of state.names)
     state.topic(name)!.assignments.forEach((assignment, partition) => {
-      const here = assignment.some((replica) => replica.nodeId === nodeId);
-      const elsewhere = assignment.some(
+      const move = state.topic(name)!.moves.get(partition);
+      const holders =
+        move?.initial.length === 1 && !move.grown && !move.settled ? move.initial : assignment;
+      const here = holders.some((replica) => replica.nodeId === nodeId);
+      const elsewhere = holders.some(
         (replica) => replica.nodeId !== nodeId && state.nodes.has(replica.nodeId),
       );
       if (here && !elsewhere) found.push({ topic: name, partition });

@@ -7,9 +7,10 @@
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
-import { makeSoleVoter, standAside } from "./sole-survivor.ts";
+import { fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
+import type { World } from "../world.ts";
 import { logIdOf } from "./initial-members.ts";
 import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
@@ -31,7 +32,7 @@ export interface RecoveryOrder {
 /** The host is not open yet. */
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
-  node: { readonly journal: Journal; readonly nodeId: number },
+  node: { readonly world: World; readonly journal: Journal; readonly nodeId: number },
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
@@ -40,6 +41,7 @@ export async function obeyOrder(
   for (const [logId, incarnation] of alone) {
     const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;
+    await fillUpToState(node.journal, logId, node.world.now());
     await makeSoleVoter(node.journal, { logId, replica, records });
   }
 }

@@ -16,6 +16,7 @@ import { emptyEntry } from "../journal/lost-entries.ts";
 
 /** Far more than a cluster that lost its majority can have answered unseen. */
 export const offsetsPassedOver = 1_000_000;
+const noopsPerWriteMax = 1_000;
 
 /** The replica takes no part any more: together with others that were left behind it could elect a second leader. What
  *  it has stays until a committed record says that it is gone. */
@@ -46,4 +47,22 @@ export async function makeSoleVoter(
   const jump = { index, term: at, baseOffset: nextOffset, offsetCount: offsetsPassedOver };
   const entries = records ? [emptyEntry({ ...jump, time: lastTime })] : [];
   await journal.enqueue({ replica, entries, hardState, configuration });
+}
+
+/** A leader's state arrives ahead of the entries that it covers. If those are lost, no-ops take their indexes: the state
+ *  machine would skip new entries there. `now`, ms, stands for the state's time, which later entries must not precede. */
+export async function fillUpToState(journal: Journal, logId: string, now: number): Promise<void> {
+  const replica = [...journal.replicas()].findLast((state) => state.logId === logId)?.replica;
+  if (replica === undefined) return;
+  for (;;) {
+    const { snapshotIndex, lastIndex, lastTime, nextOffset, hardState } = journal.state(replica);
+    const length = Math.min(snapshotIndex - lastIndex, noopsPerWriteMax);
+    if (length <= 0) return;
+    const time = Math.max(lastTime, now);
+    const noop = { term: hardState.term, baseOffset: nextOffset, offsetCount: 0, time };
+    const entries = Array.from({ length }, (_, i) =>
+      emptyEntry({ ...noop, index: logIndex(lastIndex + 1 + i) }),
+    );
+    await journal.enqueue({ replica, entries });
+  }
 }

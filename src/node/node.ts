@@ -305,7 +305,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   tellDamage(journal, log);
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
-    await obeyOrder(order, { journal, nodeId });
+    await obeyOrder(order, { world, journal, nodeId });
     orderObeyed(dir, order);
   }
   if (peers !== null) await refuseEmpty(journal, identity);

@@ -54,7 +54,9 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     return { onWanted: (logId, incarnation) => this.app?.wanted(logId, incarnation) };
   }
 
-  protected override async beforeHost(parts: Pick<Process, "journal" | "slabs">): Promise<void> {
+  protected override async beforeHost(
+    parts: Pick<Process, "world" | "journal" | "slabs">,
+  ): Promise<void> {
     if (this.order !== null) await obeyOrder(this.order, { ...parts, nodeId: this.nodeId });
   }
 

@@ -5,6 +5,7 @@ import { expect, test } from "bun:test";
 
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
 
 test("two of five nodes go on with the best copies that they have", async () => {
   const cluster = await BrokerCluster.of(5);
@@ -105,4 +106,67 @@ test("a topic that the asked survivor has not heard of goes on too", async () =>
   for (const node of cluster.living) node.crash();
   await cluster.until(Promise.all([cluster.node(1).start(), cluster.node(2).start()]), 60_000);
   expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual(["a"]);
+});
+
+test("a survivor that has a leader's state, and not yet the entries up to it, takes writes", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const node = cluster.node(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
+  const logId = `${cluster.broker(1).topics.named("t")!.topicId}/0`;
+  await cluster.world.run(1_000);
+  node.crash();
+  must(await cluster.until(cluster.append(1, "t", ["cut"])));
+  await cluster.until(cluster.leaderOf("t")!.cutLogs("t"));
+  await cluster.world.run(2_000);
+  for (let n = 0; n < 10; n += 1) must(await cluster.until(cluster.append(1, "t", ["lost"])));
+  node.diskMs.append = 20;
+  await cluster.until(node.start());
+  const isStateAhead = (): boolean =>
+    [...node.journal.replicas()].some(
+      (log) => log.logId === logId && log.snapshotIndex > log.lastIndex,
+    );
+  for (let ms = 0; ms < 10_000 && !isStateAhead(); ms += 1) await cluster.world.run(1);
+  for (const one of cluster.nodes) one.crash();
+  await cluster.until(node.start(), 60_000);
+  expect(isStateAhead()).toBe(true);
+
+  must(await cluster.until(node.broker.cluster.recover(node.broker.controller.state.clusterId!)));
+  node.crash();
+  await cluster.until(node.start(), 60_000);
+  const written = await cluster.until(cluster.append(3, "t", ["a"], { timeoutMs: 5_000 }));
+  expect(written).toMatchObject({ ok: true, baseOffset: 1 + offsetsPassedOver });
+  node.crash();
+  await cluster.until(node.start(), 60_000);
+  const next = await cluster.until(cluster.append(3, "t", ["b"]));
+  expect(next).toMatchObject({ ok: true, baseOffset: 2 + offsetsPassedOver });
+});
+
+test("a damaged folder is not given up while it has the only copy of a partition that is to move", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { broker } = cluster.node(1);
+  const topic = { name: "t", topicId: "00000000-0000-4000-8000-000000000001", configs: {} };
+  const placed = { assignments: [[{ nodeId: 3, incarnation: 1 }]], explicitFactor: true };
+  must(await cluster.until(broker.controller.submit({ kind: "createTopic", ...topic, ...placed })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  cluster.node(3).crash();
+  await cluster.world.run(5_000);
+  const asker = { requestId: "request-again", version: "0.1.0", clusterId: null };
+  const peer = { host: "memory", port: 3 };
+  for (const nodes of [[3, 1], [1]]) {
+    await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+    const answer = await cluster.until(broker.join({ ...asker, peer, renews: 3, holds: true }));
+    expect(answer).toMatchObject({ detail: expect.stringContaining("t-0 is nowhere else") });
+  }
+});
+
+test("the first of three nodes, restored from when it decided alone, is told to join again", async () => {
+  const cluster = await BrokerCluster.of(2);
+  const first = cluster.node(1);
+  await cluster.world.run(1_000);
+  const copy = first.store.copy();
+  await cluster.join();
+  await cluster.world.run(5_000);
+  first.crash();
+  first.store = copy;
+  expect(await cluster.until(first.start().catch(String))).toContain("--join URL");
 });

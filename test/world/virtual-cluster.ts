@@ -69,7 +69,7 @@ export abstract class VirtualNode<App> implements TransportEvents {
   }
 
   /** The last moment at which nobody uses the journal. */
-  protected async beforeHost(_parts: Pick<Process, "journal" | "slabs">): Promise<void> {}
+  protected async beforeHost(_parts: Pick<Process, "world" | "journal" | "slabs">): Promise<void> {}
 
   protected peers(): readonly Peer[] {
     return this.#surroundings.peers();
@@ -104,7 +104,7 @@ export abstract class VirtualNode<App> implements TransportEvents {
     const world = withWallClock(truth, () => truth.now() + this.clockAheadMs);
     const slabs = createSlabPool();
     const journal = await openJournal({ world, store, slabs, freeBytesMin: 0, ...settings });
-    await this.beforeHost({ journal, slabs });
+    await this.beforeHost({ world, journal, slabs });
     const transport = network.transport(nodeId);
     const calls = createCalls({ world, transport, nodeId });
     const onReach = (other: number, reached: boolean): void => calls.onReach(other, reached);
