@@ -42,13 +42,11 @@ export class FullFiles {
   }
 
   /** What lives in the file, is committed and continues what is sealed; and the states that have parts in it. Cost:
-   *  every log once. */
+   *  every log and each of these entries once. */
   living({ name, number, endNumber, badSectors }: WalFile): SealJob {
     const logs = [...this.#parts.table.logs.values()];
     const ranges = logs.flatMap((log) =>
-      rangesIn(log, number).map((range) =>
-        badSectors === undefined ? range : withTerms(range, log),
-      ),
+      rangesIn(log, number).map((range) => withTerms(range, log)),
     );
     return { files: [{ name, endNumber, badSectors }], logs: ranges };
   }

@@ -272,7 +272,8 @@ function otherFormat(name: string): Fault {
 function newestLost(name: string): Fault {
   const detail =
     `Cannot open the journal: ${name}, its newest file, is missing or has no whole checkpoint, so nobody can tell where the ` +
-    "logs ended. Restore the folder from a copy, or go on with what is left: rivulet start --accept-loss. A member of a " +
+    "logs ended. It may have held acknowledged records of earlier runs too. " +
+    "Restore the folder from a copy, or go on with what is left: rivulet start --accept-loss. A member of a " +
     "cluster rather starts without its journal/ folder, and takes everything from the others";
   return new Fault("storage_damaged", detail, { members: { file: name } });
 }

@@ -20,6 +20,7 @@ import {
   truncateSync,
 } from "node:fs";
 import { join } from "node:path";
+import { Bug } from "../assert.ts";
 import { Fault } from "../errors.ts";
 import { syncFile, syncFolder } from "./file-sync.ts";
 import { createSchema, checkVersion } from "./schema.ts";
@@ -120,10 +121,23 @@ export interface SegmentFiles {
 /** No descriptor, no memory or no right to open a segment: that says nothing about what it holds. */
 export class CannotOpen extends Fault {}
 
+const readTries = 3;
+
+/** Reads again at once, for an EIO may pass, and libSQL does not tell it from corruption. Throws what the last try threw. */
+export function withRetries<T>(read: () => T): T {
+  for (let tries = 1; ; tries++) {
+    try {
+      return read();
+    } catch (error) {
+      if (tries === readTries || error instanceof Bug) throw error;
+    }
+  }
+}
+
 /** Null: the file is gone, unfinished or damaged. Throws CannotOpen. */
 export function wholeHead(files: SegmentFiles, name: string): SegmentHead | null {
   try {
-    return files.open(name)?.head() ?? null;
+    return withRetries(() => files.open(name)?.head()) ?? null;
   } catch (error) {
     if (!(error instanceof Fault) || error instanceof CannotOpen) throw error;
     return null;

@@ -126,7 +126,7 @@ export interface FullFile {
 
 /** What lives in the files of one log, and is committed. */
 export interface SealRange extends LogName {
-  /** Of each entry, where frames may be unreadable: an overwritten row must not take the place of a lost one. */
+  /** Of each entry, where the log is known: an overwritten row must not take the place of a lost one. */
   readonly terms?: readonly (number | null)[];
   /** The number that its rows have in the files, where that is not `log`. */
   readonly rowsOf?: number;

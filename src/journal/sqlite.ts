@@ -55,10 +55,26 @@ export class Connection {
   prepare(sql: string): Statement {
     const known = this.#statements.get(sql);
     if (known !== undefined) return known;
-    const native = guarded(`prepare ${sql} on ${this.path}`, () => this.#db.prepare(sql));
-    const statement = new Statement(native, this.path);
+    const native = this.#reading(`prepare ${sql} on ${this.path}`, () => this.#db.prepare(sql));
+    const statement = new Statement(native, this.path, (read) =>
+      this.#reading(`read ${this.path}`, read),
+    );
     this.#statements.set(sql, statement);
     return statement;
+  }
+
+  /** libsql 0.5.29 reports an EIO as corruption and keeps the bad page in its cache, and the statement that failed answers
+   *  its next get() for the old values. So both are let go. */
+  #reading<T>(action: string, read: () => T): T {
+    try {
+      return guarded(action, read);
+    } catch (error) {
+      if (error instanceof Fault && error.code === "storage_damaged") {
+        this.#statements.clear();
+        this.exec("PRAGMA shrink_memory");
+      }
+      throw error;
+    }
   }
 
   /** First column of the first row of a PRAGMA or a query without values. */
@@ -77,9 +93,11 @@ export class Connection {
 export class Statement {
   readonly #native: Database.Statement;
   readonly #path: string;
+  readonly #reading: <T>(read: () => T) => T;
   #gaveAll = false;
 
-  constructor(native: Database.Statement, path: string) {
+  constructor(native: Database.Statement, path: string, reading: <T>(read: () => T) => T) {
+    this.#reading = reading;
     this.#native = native;
     this.#path = path;
   }
@@ -93,10 +111,7 @@ export class Statement {
   get(values: readonly SqlValue[]): SqlRow | undefined {
     assert(!this.#gaveAll || values.length === 0, "A statement must not serve get() after all()");
     assertValues(values);
-    return guarded(
-      `read ${this.#path}`,
-      () => this.#native.raw().get(values) as SqlRow | undefined,
-    );
+    return this.#reading(() => this.#native.raw().get(values) as SqlRow | undefined);
   }
 
   /** All rows. Fetches a hundred at a time: select blobs only with a bound on how many. Unlike get(), each call holds
@@ -104,7 +119,7 @@ export class Statement {
   all(values: readonly SqlValue[]): SqlRow[] {
     this.#gaveAll = true;
     assertValues(values);
-    return guarded(`read ${this.#path}`, () => this.#native.raw().all(values) as SqlRow[]);
+    return this.#reading(() => this.#native.raw().all(values) as SqlRow[]);
   }
 }
 

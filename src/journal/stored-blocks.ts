@@ -25,6 +25,7 @@ import { batchFault } from "./frame.ts";
 import type { LogEntry } from "./journal.ts";
 import {
   CannotOpen,
+  withRetries,
   type BlockPlace,
   type SegmentFiles,
   type SegmentReader,
@@ -205,7 +206,7 @@ function holds(block: Block, place: BlockPlace): boolean {
 /** Undefined where the file cannot be read: whatever SQLite or the device says of it, these entries are not there. */
 function attempt<T>(read: () => T): T | undefined {
   try {
-    return read();
+    return withRetries(read);
   } catch (error) {
     if (error instanceof Bug || error instanceof CannotOpen) throw error;
     return undefined;

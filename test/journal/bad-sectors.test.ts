@@ -1,12 +1,13 @@
-// A full flat file with sectors that answer EIO, for a while or for good.
+// Files with sectors that answer EIO, for a while or for good, or that have lost their bytes.
 
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { Fault } from "../../src/errors.ts";
 import { flatSources, type FlatFile } from "../../src/journal/flat-source.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
 import { flatFile as memoryFlat } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
+import { wholeHead } from "../../src/journal/segment-file.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { logIndex, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -88,4 +89,78 @@ test("an overwritten entry does not take the place of a lost one", () => {
   );
   expect([...logs[0].blocks()]).toEqual([]);
   expect(damage).toMatchObject([{ firstIndex: 1, lastIndex: 1 }]);
+});
+
+/** A log whose first file is full after 150 KB. */
+async function smallLog() {
+  const world = new VirtualWorld(1);
+  const { store } = failingStore(false);
+  const settings = { freeBytesMin: 0, cacheBytesMax: 0, fileBytesMax: 150_000 };
+  const journal = await world.until(
+    openJournal({ world, store, slabs: createSlabPool(), ...settings }),
+  );
+  const replica = journal.createReplica({ logId: "topic/0", incarnation: 1 });
+  const seal = async (): Promise<void> => {
+    for (const index of [2, 3]) {
+      const hardState = { term: term(2), vote: 1, commit: logIndex(index) };
+      const entries = [oneEntry({ index, term: 2, bytes: 150_000 })];
+      await world.until(journal.enqueue({ replica, entries, hardState }));
+    }
+    await world.run(10_000);
+    expect(store.disk.files.has(walName(1))).toBe(false);
+  };
+  const writeFirst = (inTerm: number) => {
+    const hardState = { term: term(inTerm), vote: 1, commit: logIndex(0) };
+    const entries = [oneEntry({ index: 1, term: inTerm })];
+    return world.until(journal.enqueue({ replica, entries, hardState }));
+  };
+  /** The term of entry 1, or the code of the fault. */
+  const readFirst = () => {
+    const range = { from: { index: logIndex(1) }, endIndex: logIndex(2) };
+    const read = Promise.resolve(journal.read({ replica, ...range, maxBytes: 1, dataOnly: false }));
+    return world.until<number | string>(
+      read.then(
+        ({ entries }) => entries[0].term,
+        (fault: Fault) => fault.code,
+      ),
+    );
+  };
+  return { ...store, writeFirst, seal, readFirst };
+}
+
+test("nor is an overwritten entry sealed where its successor's frame is lost without an EIO", async () => {
+  const log = await smallLog();
+  await log.writeFirst(1);
+  const file = log.disk.files.get(walName(1))!;
+  const position = file.length;
+  await log.writeFirst(2);
+  file.write(position, [new Uint8Array(file.length - position)]);
+  await log.seal();
+  expect(await log.readFirst()).toBe("storage_damaged");
+});
+
+test.each([
+  ["twice is no damage", 2, 2],
+  ["for good is damage", Infinity, "storage_damaged"],
+])("a read of a segment that fails %s", async (_, times, answer) => {
+  const log = await smallLog();
+  await log.writeFirst(2);
+  await log.seal();
+  const { files } = log.segments;
+  const [name] = files.list();
+  const [whole, reader] = [files.open(name)!, files.open(name)!];
+  const failures = { head: times, block: times };
+  reader.head = () => {
+    if (failures.head-- > 0) throw new Fault("storage_damaged", "database disk image is malformed");
+    return whole.head();
+  };
+  reader.block = (id) => {
+    if (failures.block-- > 0) throw eio;
+    return whole.block(id);
+  };
+  spyOn(files, "open").mockReturnValue(reader);
+  expect([await log.readFirst(), wholeHead(files, name) === null]).toEqual([
+    answer,
+    times === Infinity,
+  ]);
 });

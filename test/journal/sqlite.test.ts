@@ -6,6 +6,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -124,4 +125,16 @@ test("get() after all() is refused: the native code would keep the earlier value
   const statement = openSqlite(":memory:", "rw").prepare("SELECT ?");
   expect(statement.all([1])).toEqual([[1]]);
   expect(() => statement.get([2])).toThrow("after all()");
+});
+
+test("a read that failed leaves neither its page nor its values behind", () => {
+  const path = join(root, "passing.db");
+  openSqlite(path, "rw").exec("CREATE TABLE t (a); INSERT INTO t VALUES (1), (2)");
+  const whole = readFileSync(path);
+  const reader = openSqlite(path, "immutable");
+  const find = (a: number) => reader.prepare("SELECT a FROM t WHERE a = ?").get([a]);
+  writeFileSync(path, Uint8Array.from(whole).fill(0, whole.length / 2));
+  expect(caught(() => find(1))).toMatchObject({ code: "storage_damaged" });
+  writeFileSync(path, whole);
+  expect(find(2)).toEqual([2]);
 });

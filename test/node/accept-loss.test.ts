@@ -194,3 +194,24 @@ test("old topics outlive the file in which the metadata log was cut", async () =
     expect(verifyFolder(dir)).toMatchObject({ damage: [] });
   }
 });
+
+test("the last write before a kill moves to the next run's file, and is named when that is lost", async () => {
+  const data = join(root, "moved");
+  await using first = await startNodeProcess({ data });
+  await write(first, 0, "sealed");
+  await write(first, 0, "last before the kill");
+  await first.killHard();
+  await using second = await startNodeProcess({ data });
+  await until(() => !existsSync(join(data, "journal", walName(1))));
+  await second.stop();
+  const file = newest(join(data, "journal"));
+  // Any later flush of the first run stores the commit index, and then the record is sealed.
+  const fromOffset = readFileSync(file).includes("last before the kill") ? 1 : 2;
+  rmSync(file);
+  expect(await startNodeProcess({ data }).then((node) => node.stop(), String)).toContain(
+    "earlier runs",
+  );
+  await using node = await startNodeProcess({ data, args: ["--accept-loss"] });
+  expect(await read(node)).toHaveLength(fromOffset);
+  expect(node.output()).toContain(`"fromOffset":${fromOffset}`);
+});
