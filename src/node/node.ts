@@ -352,6 +352,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       state: () => broker.controller.state,
       onChange: (listener) => void broker.controller.onChange(listener),
       misfit: () => broker.controller.misfit,
+      decidesAlone: () => decidesAlone(broker.controller),
       leaderKnown: () => broker.controller.reachesLeader,
       join: (request) => broker.join(request as JoinRequest),
       moved: ({ moved: { nodeId, version, levels, peer, ...place } }) => {
@@ -568,4 +569,8 @@ async function killAll({ served, kafka, broker, peers, opened }: Ends): Promise<
   await broker.abandon();
   await closeStore(opened.store);
   opened.lock?.release();
+}
+
+function decidesAlone({ replica: { ready, members } }: LocalBroker["controller"]): boolean {
+  return ready && !members.joint && members.voters.length === 1;
 }

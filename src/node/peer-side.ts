@@ -66,6 +66,8 @@ export interface Owner {
   misfit(): string | null;
   /** Of the controller. */
   leaderKnown(): boolean;
+  /** It leads the metadata as its only voter, so its state lacks nothing that is committed. */
+  decidesAlone(): boolean;
   join(request: unknown): Promise<unknown>;
   /** A member says where it is reached now. */
   moved(news: AddressChange): Promise<unknown>;
@@ -99,6 +101,8 @@ export class PeerSide {
   /** Why peers refuse this node, by peer; of those that it has not reached since. */
   readonly #refusals = new Map<number, Fault>();
   #known = "";
+  /** The highest node id that has sent a packet; 0: none. */
+  #newestSender = 0;
   /** The other members as they were known before the metadata was. */
   #first: readonly Peer[] = [];
 
@@ -184,14 +188,22 @@ export class PeerSide {
     this.end({ why, next: "renew" });
   }
 
-  /** A first node that is alone has taken in whoever can speak to it, unless its folder is older than that node. It would
+  /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. Packets, unlike hellos, are authenticated. */
   #onSender(from: number): void {
-    if (!this.#knowsNobody) return;
+    this.#newestSender = Math.max(this.#newestSender, from);
+    if (!this.#knowsNobody && !this.#hasForgotten(from)) return;
+    const knows = this.#knowsNobody ? "knows of no other node" : "does not know it";
     const detail =
-      `Node ${from} is a member of this cluster, and this folder knows of no other node. Did it come back from an older copy? ` +
+      `Node ${from} is a member of this cluster, and this folder ${knows}. Did it come back from an older copy? ` +
       "Move it aside: the others lack what was written to it since this start. Then start with an empty folder and --join URL";
     this.end({ why: new Fault("policy_violation", detail), next: "stop" });
+  }
+
+  #hasForgotten(nodeId: number): boolean {
+    if (this.#owner === null || nodeId === 0 || (this.#identity.recovery ?? 0) > 0) return false;
+    const { nodes, removedNodes } = this.#owner.state();
+    return !nodes.has(nodeId) && !removedNodes.has(nodeId) && this.#owner.decidesAlone();
   }
 
   get #knowsNobody(): boolean {
@@ -203,6 +215,11 @@ export class PeerSide {
   /** Before clients are served. A first node that starts again and knows no other has nobody to ask whether its folder is
    *  current, so it gives members the time to call. Rejects with Fault policy_violation when one does. */
   async listenForMembers(): Promise<void> {
+    // It called while this node waited for the members that it knows (cluster/older-metadata.ts).
+    if (this.#hasForgotten(this.#newestSender)) {
+      this.#onSender(this.#newestSender);
+      throw (await this.ended).why;
+    }
     const { callMsMax } = this.#network;
     if (callMsMax === undefined || this.founding !== null || !this.#knowsNobody) return;
     const silence = Promise.withResolvers<null>();

@@ -91,3 +91,20 @@ test("a first node whose folder is from before the others joined stops before it
   );
   expect(told).toContain("this folder knows of no other node");
 }, 60_000);
+
+test("a first node whose folder knows only a member that is down stops when a later one calls", async () => {
+  await using cluster = new ClusterProcesses();
+  const first = await cluster.add();
+  const second = await cluster.add();
+  await first.process.stop();
+  cpSync(first.data, cluster.folder("copy"), { recursive: true });
+  await cluster.restart(first);
+  await cluster.add();
+  await first.process.killHard();
+  await second.process.killHard();
+  rmSync(first.data, { recursive: true });
+  cpSync(cluster.folder("copy"), first.data, { recursive: true });
+
+  const told = await cluster.restart(first).then(() => "it serves", String);
+  expect(told).toContain("this folder does not know it");
+}, 90_000);
