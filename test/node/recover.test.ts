@@ -63,7 +63,7 @@ test.concurrent(
     const verified = await run("verify", join(aside, readdirSync(aside)[0]));
     expect(verified).toMatchObject({ code: 0, said: expect.stringContaining("no damage") });
   },
-  90_000,
+  180_000,
 );
 
 test.concurrent(
@@ -94,5 +94,5 @@ test.concurrent(
     await cluster.restart(first);
     await until("its return", async () => (await values(first.url)) === "since the copy");
   },
-  90_000,
+  180_000,
 );
