@@ -301,7 +301,8 @@ export class DurableLog {
     this.configurations.told(installs.configurationIndex, snapshot.confState);
     this.states.installing();
     const copy = installs.hasCopy === true ? this.states.copies.detach() : undefined;
-    return { reset: installs.reset, state: installs.part, ...(copy && { copy }) };
+    const { reset, part: state } = installs;
+    return { reset, ...(this.states.needs(state) && { state }), ...(copy && { copy }) };
   }
 
   /** False: a snapshot overtakes the entry. A change whose outcome was told before is passed over. */

@@ -110,6 +110,12 @@ export class StateStore {
     return sender === from && its === transfer && durable === part.number;
   }
 
+  /** False: the stored state is as new, and stays. Segments know parts by index and number, so a second state of the
+   *  same index would overwrite the whole one while it arrives. */
+  needs(part: StatePart): boolean {
+    return part.index > this.#storedIndex;
+  }
+
   /** The write that makes a leader's state count is being queued. */
   installing(): void {
     this.#begun += 1;
@@ -167,7 +173,7 @@ export class StateStore {
   async #store(arriving: Arriving, part: StatePart): Promise<void> {
     if (arriving !== this.#arriving) return;
     if (part.number === 0) this.#begun += 1;
-    await this.#write(part);
+    if (this.needs(part)) await this.#write(part);
     arriving.durable = part.number + 1;
   }
 

@@ -112,3 +112,32 @@ test("a restart reads the state back in parts", async () => {
   expect(partsAt(1)).toBe(30);
   expect(limits.statePartBytesMax).toBe(MiB);
 });
+
+test("a state that is stored already is not written over itself when a snapshot brings it again", async () => {
+  const leader = await farBehind(100);
+  const { replica } = cluster.on(leader.nodeId);
+  await cluster.world.until(replica.states.save());
+  const index = leader.journal.state(replica.number).snapshotIndex;
+  const third = cluster.node(3);
+  cluster.network.isolate(3);
+  await third.start();
+  // As an earlier snapshot leaves it: a state that is ahead of the log.
+  for (let number = 0; ; number += 1) {
+    const state = await cluster.world.until(
+      leader.journal.readState(replica.number, { index, number }),
+    );
+    if (state === null) break;
+    await cluster.world.until(
+      third.journal.enqueue({ replica: cluster.on(3).replica.number, state }),
+    );
+  }
+  const before = third.store.disk.counters.appends;
+  cluster.network.heal();
+  await cluster.heard(said);
+  expect(third.store.disk.counters.appends - before).toBeLessThan(50);
+  third.crash();
+  await third.start();
+  cluster.wake();
+  await cluster.heard(said);
+  expect(partsAt(3)).toBe(100);
+}, 30_000);

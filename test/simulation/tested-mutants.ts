@@ -182,6 +182,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/consensus/state-store.test.ts",
   },
   {
+    id: "a state that comes again is written over the stored one",
+    file: "src/consensus/state-store.ts",
+    find: "return part.index > this.#storedIndex;",
+    replace: "return true;",
+    test: "test/consensus/large-states.test.ts",
+  },
+  {
     id: "a leader's state is installed without its first parts",
     file: "src/consensus/state-store.ts",
     find: "    if (part.number === 0) return true;\n",
