@@ -16,11 +16,21 @@ function segmentWith({ data }: ClusterMember, text: string): string | undefined 
   return files.find((file) => readFileSync(file).includes(text));
 }
 
+function hasOnDisk({ data }: ClusterMember, text: string): boolean {
+  return readdirSync(join(data, "journal"), { recursive: true, withFileTypes: true }).some(
+    (one) => one.isFile() && readFileSync(join(one.parentPath, one.name)).includes(text),
+  );
+}
+
 test("a flipped bit and a lost segment are mended from peers, and the replica stays", async () => {
   await using cluster = await threeNodes({ command });
   const [first, second] = cluster.members;
   const client = connect(first.url);
-  for (const value of values) await client.send("t", [{ value }]);
+  for (const [offset, value] of values.entries()) {
+    await client.send("t", [{ value }]);
+    // A follower that lags writes many records in one flush, and so into one segment.
+    await until("its copy", async () => hasOnDisk(second, `record-${offset}-`));
+  }
   const incarnations = async () => {
     const { items } = await json(`${first.url}/v1/cluster/partitions?topic=t`);
     return JSON.stringify(items[0].members, ["nodeId", "incarnation"]);
