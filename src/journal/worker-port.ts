@@ -54,6 +54,8 @@ interface Waiter {
 
 /** The message that asks a Worker to collect its garbage. It has no reply. */
 const collect = "collect";
+/** A verb of every Worker, which does nothing. */
+const ping = "ping";
 const running = new Set<Worker>();
 
 /** Has every Worker collect its garbage after the calls that it has. Each has a collector of its own, which runs only when
@@ -102,8 +104,11 @@ export class WorkerPort<V extends Verbs> {
     });
   }
 
-  /** Resolves when no call is under way. A Worker that is ended inside a statement takes the process with it. */
+  /** Before terminate(): resolves when nothing is under way. A Worker that is ended inside a statement takes the process with it. */
   async idle(): Promise<void> {
+    // Its answer comes behind the work that has none: onSent, and collections.
+    running.delete(this.#worker);
+    (this as WorkerPort<Verbs>).call(ping, undefined as never).catch(() => undefined);
     while (this.#waiting.size > 0)
       await new Promise<void>((resolve) => {
         this.#onSettled = resolve;
@@ -148,7 +153,7 @@ export function serveVerbs(verbs: Verbs): void {
   scope.addEventListener("message", ({ data }) => {
     if (data === collect) return Bun.gc(true);
     try {
-      const answer = verbs[data.verb](data.body as never);
+      const answer = data.verb === ping ? null : verbs[data.verb](data.body as never);
       const moved = answer instanceof Transferred ? answer : new Transferred(answer, []);
       scope.postMessage({ id: data.id, value: moved.value }, moved.buffers);
       moved.onSent?.();

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +7,7 @@ import { LibsqlSegments } from "../../src/journal/libsql-segments.ts";
 import { ReadAhead } from "../../src/journal/read-ahead.ts";
 import type { SegmentRead } from "../../src/journal/segments.ts";
 import { term } from "../../src/quantities.ts";
+import { settle } from "../world/real-time.ts";
 
 const name = { log: 0, logId: "a/0" };
 
@@ -58,4 +59,21 @@ test("a page that was replaced after it was read ahead is read again", async () 
   await segments.close();
   rmSync(dir, { recursive: true });
   expect([...entries[0].batch!.bytes]).toEqual([7]);
+}, 60_000);
+
+// A Worker that is ended inside a statement aborts the process.
+test("closing waits for a reader that is reading ahead", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-read-ahead-"));
+  const segments = new LibsqlSegments({ dir });
+  await segments.open([]);
+  await segments.adopt(name, [blockAt(1), blockAt(2), blockAt(3)]);
+  using posted = spyOn(Worker.prototype, "postMessage");
+  for (const index of [1, 2]) await segments.read(readAt(index));
+  let hasAnsweredSince = false;
+  const reader = posted.mock.contexts.at(-1) as Worker;
+  reader.addEventListener("message", () => (hasAnsweredSince = true));
+  await segments.close();
+  await settle();
+  rmSync(dir, { recursive: true });
+  expect(hasAnsweredSince).toBe(true);
 }, 60_000);
