@@ -21,6 +21,16 @@ afterAll(() => void (globalThis.Worker = RealWorker));
 
 const compactors = () => workers.filter(({ url }) => url.includes("compactor-worker"));
 
+/** Ended inside a statement, it would abort the process. It hears nothing behind a last call, whose answer is awaited. */
+async function endBetweenCalls(worker: Worker): Promise<void> {
+  worker.postMessage({ id: 0, verb: "ping" }, []);
+  worker.postMessage = () => undefined;
+  await new Promise<void>((resolve) =>
+    worker.addEventListener("message", ({ data }) => data.id === 0 && resolve()),
+  );
+  worker.terminate();
+}
+
 test("a compactor that has died is replaced, and what waited for it goes on", async () => {
   /** The pause before the next try is short here. */
   const world = {
@@ -32,7 +42,7 @@ test("a compactor that has died is replaced, and what waited for it goes on", as
   const replica = bench.create("a/0");
   await bench.append(replica, { count: 40 });
   await bench.sealed();
-  compactors().at(-1)!.worker.terminate();
+  await endBetweenCalls(compactors().at(-1)!.worker);
   // More than the two full files that the writer may leave behind.
   for (let i = 0; i < 10; i++) {
     // Appends are refused, and do not wait, while full files cannot be sealed.
