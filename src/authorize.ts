@@ -1,40 +1,101 @@
-// Who may do what: the one question that both doors ask before they touch the broker.
+// Who calls, what they want to do, and to what: the terms of the one question that both doors ask before they touch the
+// broker.
 //
-// Promise: every route and every API calls it with its own action and resource, so that security, when it is built,
-// has one place to stand. Until then everyone is `anonymous` and may do everything; who can reach the port is bounded
-// by the bind address instead.
+// Left to others: finding out who calls (each door), the answer (security/security.ts).
 
 /** Kafka's operations. */
-export type Action =
-  | "read"
-  | "write"
-  | "create"
-  | "delete"
-  | "alter"
-  | "describe"
-  | "cluster_action"
-  | "alter_configs"
-  | "describe_configs"
-  | "idempotent_write";
+export const actions = [
+  "read",
+  "write",
+  "create",
+  "delete",
+  "alter",
+  "describe",
+  "cluster_action",
+  "describe_configs",
+  "alter_configs",
+  "idempotent_write",
+  "create_tokens",
+  "describe_tokens",
+  "two_phase_commit",
+] as const;
+export type Action = (typeof actions)[number];
+
+/** Kafka's resource types. */
+export const resourceTypes = [
+  "topic",
+  "group",
+  "cluster",
+  "transactional_id",
+  "delegation_token",
+  "user",
+] as const;
+export type ResourceType = (typeof resourceTypes)[number];
 
 export type Resource =
   | { readonly type: "cluster" }
-  | { readonly type: "topic"; readonly name: string }
-  /** A consumer group. */
-  | { readonly type: "group"; readonly name: string }
-  | { readonly type: "transactional_id"; readonly name: string }
+  | { readonly type: Exclude<ResourceType, "cluster">; readonly name: string }
   /** What anybody who reaches the port may see: liveness, limits, the door's own description. */
   | { readonly type: "public" };
 
-export interface Principal {
-  readonly name: string;
-}
-
-export const anonymous: Principal = { name: "anonymous" };
 export const theCluster: Resource = { type: "cluster" };
 export const thePublic: Resource = { type: "public" };
 
-/** True when the principal may. */
-export type Authorize = (principal: Principal, action: Action, resource: Resource) => boolean;
+/** One row of a token's `may`. */
+export interface Right {
+  readonly do: Action;
+  readonly topic?: string;
+  readonly topicPrefix?: string;
+  readonly key?: string;
+  readonly keyPrefix?: string;
+}
 
-export const allowAll: Authorize = () => true;
+/** What a key, a token, a password or a certificate has proved. */
+export interface Credential {
+  /** As ACLs name it: "User:billing". */
+  readonly principal: string;
+  /** For whom a token was made; null: for the principal itself. */
+  readonly subject: string | null;
+  /** For quotas and the audit log: a key's id, a token's subject, or what a Kafka client calls itself. */
+  readonly clientId: string;
+  /** How it was proved, for the audit log: "api_key", "SCRAM-SHA-256". */
+  readonly mechanism: string;
+  /** The part of the principal's rights that it carries; null: all of them. */
+  readonly narrowed: readonly Right[] | null;
+  /** Ms since the Unix epoch; Infinity: never. */
+  readonly expiresAt: number;
+  /** By what this node knows now. Asked twice a second for each open stream, so it must be cheap. */
+  readonly isRevoked: () => boolean;
+}
+
+export interface Caller extends Credential {
+  /** IP address; "" where the server does not tell. */
+  readonly host: string;
+  /** Of an HTTP request, for the audit log. */
+  readonly request?: { readonly id: string; readonly traceparent: string | null };
+}
+
+/** Whoever has shown no credential. */
+export const anonymous: Caller = {
+  principal: "User:ANONYMOUS",
+  subject: null,
+  clientId: "",
+  mechanism: "none",
+  narrowed: null,
+  expiresAt: Infinity,
+  isRevoked: () => false,
+  host: "",
+};
+
+export function callerOf(
+  credential: Credential,
+  host: string,
+  request?: Caller["request"],
+): Caller {
+  return { ...credential, host, request };
+}
+
+/** Whose idempotency keys and group tokens these are: two subjects of one principal must not share receipts. */
+export function ownerOf({ principal, subject }: Credential): string {
+  return subject === null ? principal : JSON.stringify([principal, subject]);
+}

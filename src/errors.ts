@@ -88,6 +88,14 @@ export const codes = {
   producer_fenced: row(90, 409, false, "A newer producer has the transactional id"),
   transactional_id_not_found: row(105, 404, false, "Unknown transactional id"),
   transaction_abortable: row(120, 409, false, "The transaction must be aborted"),
+  // Security.
+  security_disabled: row(54, 409, false, "Auth is off"),
+  authentication_failed: row(58, 401, false, "Not authenticated"),
+  too_many_failed_logins: row(58, 429, true, "Too many failed logins"),
+  resource_not_found: row(91, 404, false, "No such key, user or ACL"),
+  duplicate_resource: row(92, 409, false, "It is already there"),
+  security_metadata_stale: row(-1, 503, true, "Keys and ACLs may be out of date here"),
+  audit_log_unavailable: row(-1, 503, true, "The audit log cannot be written"),
   // Codes that Kafka does not have.
   no_committed_offset: row(-1, 409, false, "The group has committed no offset"),
   record_not_found: row(-1, 404, false, "No record at that offset"),

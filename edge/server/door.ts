@@ -1,6 +1,6 @@
 // The HTTP door: Hono's router over one broker. Created after the broker, closed before it.
 //
-//   request -> context (path, headers, id) -> gate (Host, Origin, sizes) -> Hono's router -> call (checked) -> handler
+//   request -> context (path, headers, id) -> gate (Host, Origin, sizes) -> Hono's router -> caller -> call (checked) -> handler
 //           <- counted and logged        <- a problem where anything was refused or thrown
 //
 // Promise: every answer is one of the declared shapes or a problem; a thrown fault never leaves it as anything else.
@@ -10,16 +10,17 @@ import { Buffer } from "node:buffer";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { SmartRouter } from "hono/router/smart-router";
 import { TrieRouter } from "hono/router/trie-router";
-import { allowAll } from "../../src/authorize.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { TurnBudget } from "../http/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
+import { authenticate } from "./authenticate.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Encoders } from "./content-encoding.ts";
@@ -72,7 +73,6 @@ const defaults: DoorOptions = {
   hosts: [],
   corsOrigins: [],
   requestTimeoutMs: 30_000,
-  authorize: allowAll,
   log: null,
   logsAll: true,
 };
@@ -99,6 +99,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
   const closing = new AbortController();
   const services: Services = {
     broker,
+    security: options.security ?? new Security({ world }),
     slabs,
     world,
     routes,
@@ -154,7 +155,7 @@ function enter(services: Services, router: Routes, request: HttpRequest): Answer
   if (refused !== null) return finish(services, context, { id: "gate", startedAt: 0 }, { refused });
   const method = request.method === "HEAD" ? "GET" : request.method;
   const [found] = router.match(method, context.path);
-  if (found.length > 0) return answerRouted(services, context, found[0][0]);
+  if (found.length > 0) return answerCaller(services, context, found[0][0]);
   if (method !== "GET" || !isConsolePath(context.path)) return answerUnrouted(services, context);
   const started = { id: "console", startedAt: 0 };
   return answerConsole(context).then(
@@ -167,6 +168,16 @@ interface Started {
   readonly id: string;
   /** world.monotonic() */
   readonly startedAt: number;
+}
+
+function answerCaller(services: Services, context: RequestContext, route: Route): Answering {
+  if (services.security.mode === "off") return answerRouted(services, context, route);
+  const answer = (refused: Refusal | null): Answering =>
+    refused === null
+      ? answerRouted(services, context, route)
+      : finish(services, context, { id: route.id, startedAt: 0 }, { refused });
+  const refused = authenticate(services, context);
+  return refused instanceof Promise ? refused.then(answer) : answer(refused);
 }
 
 /** One routed request, from declaration to answer. */

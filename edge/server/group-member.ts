@@ -5,6 +5,7 @@
 // Promise: what is done is committed before a partition goes to somebody else; a partition that is new to the member begins
 // where the group stands. Left to others: the group's rules (the coordinator), records (group-page.ts).
 
+import { ownerOf } from "../../src/authorize.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
@@ -59,15 +60,15 @@ export class GroupMember {
 
   /** The member of the request's token, or a new one. */
   static async of(call: RouteContext, wants: Wants): Promise<GroupMember | Refusal> {
-    const { services, group, principal } = call;
+    const { services, group, caller } = call;
     if (wants.token === undefined) {
       const fault = subscriptionFault(call, wants);
       const id = Buffer.from(services.world.randomBytes(16)).toString("hex");
       return fault ?? new GroupMember(call, wants, { memberId: `fetch-${id}`, epoch: 0, held: [] });
     }
-    const token = readToken(wants.token, { group, principal: principal.name });
+    const token = readToken(wants.token, { group, principal: ownerOf(caller) });
     if (token === null) {
-      const detail = `The token is none of group ${group} for ${principal.name}, or was damaged on its way`;
+      const detail = `The token is none of group ${group} for ${caller.principal}, or was damaged on its way`;
       return refuse("invalid_request", detail);
     }
     const { topics, cluster } = services.broker;
@@ -92,9 +93,9 @@ export class GroupMember {
   }
 
   get token(): string {
-    const { group, principal } = this.#call;
+    const { group, caller } = this.#call;
     const token = { memberId: this.#memberId, epoch: this.#epoch, inHand: this.#held };
-    return tokenText(token, { group, principal: principal.name });
+    return tokenText(token, { group, principal: ownerOf(caller) });
   }
 
   get assignment(): readonly { readonly topic: string; readonly partitions: readonly number[] }[] {
@@ -313,12 +314,12 @@ function isHarmless({ code, members }: Refusal): boolean {
   return code === "fenced_member_epoch" && Array.isArray(lost) && lost.length === 0;
 }
 
-export function mayRead({ services, principal }: RouteContext, name: string): boolean {
-  return services.options.authorize(principal, "read", { type: "topic", name });
+export function mayRead(call: RouteContext, name: string): boolean {
+  return call.may("read", { type: "topic", name });
 }
 
-export function notReadable({ principal }: RouteContext, topic: string): Refusal {
-  return refuse("topic_authorization_failed", `${principal.name} may not read ${topic}`);
+export function notReadable({ caller }: RouteContext, topic: string): Refusal {
+  return refuse("topic_authorization_failed", `${caller.principal} may not read ${topic}`);
 }
 
 /** An offset that the partition's log cannot have. */
@@ -347,7 +348,7 @@ function subscriptionFault(call: RouteContext, { topics, pattern }: Wants): Refu
   }
   if (topics?.length === 0) return refuse("invalid_request", "topics is an empty list");
   if (topics === undefined || topics.some((topic) => mayRead(call, topic))) return null;
-  const detail = `${call.principal.name} may read none of ${topics.join(", ")}`;
+  const detail = `${call.caller.principal} may read none of ${topics.join(", ")}`;
   return refuse("topic_authorization_failed", detail);
 }
 

@@ -143,9 +143,9 @@ async function offsetsOf(
   group: string,
   topic: string,
 ): Promise<ReadonlyMap<number, number> | Refusal> {
-  const { services, principal } = call;
-  if (!services.options.authorize(principal, "describe", { type: "group", name: group }))
-    return refuse("group_authorization_failed", `${principal.name} may not describe ${group}`);
+  const { services, caller } = call;
+  if (!services.security.authorize(caller, "describe", { type: "group", name: group }))
+    return refuse("group_authorization_failed", `${caller.principal} may not describe ${group}`);
   const stored = await storedOffsets(call, group);
   if ("ok" in stored) return stored;
   const own = stored.find((one) => one.topic === topic)?.partitions ?? [];

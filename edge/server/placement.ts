@@ -3,6 +3,7 @@
 //
 // Promise: all records are placed or none; order within a partition is request order.
 
+import { ownerOf } from "../../src/authorize.ts";
 import type { TopicView } from "../../src/broker/broker.ts";
 import { partitionForKey } from "../../src/bytes/murmur2.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
@@ -44,7 +45,7 @@ export function placementOfFirstAttempt(
   if (key === undefined || call.partition >= 0) return view;
   const count = call.services.broker.records.countForKey({
     topic: view.name,
-    principal: call.principal.name,
+    principal: ownerOf(call.caller),
     key,
     partitionsOf: (partitions) => records.map((record) => placeOf(record, key, partitions)),
   });

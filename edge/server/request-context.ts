@@ -1,5 +1,6 @@
 // One request as the door first sees it: its path, headers and id taken out once.
 
+import { anonymous, type Caller } from "../../src/authorize.ts";
 import { headerNames } from "../contract/names.ts";
 import type { HeaderTable, HttpRequest } from "../http/message.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
@@ -18,6 +19,8 @@ export interface RequestContext {
   readonly heads: ResponseHeaders;
   /** Headers of this answer beside those that all have; completed by whoever answers. */
   readonly ownHeaders: Record<string, string>;
+  /** Anonymous until authenticate.ts has found out more. */
+  caller: Caller;
   /** Of its large body, or of a large page; ends with the answer. */
   turn: Turn | null;
 }
@@ -59,6 +62,7 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     search: query < 0 ? "" : target.slice(query + 1),
     heads: services.heads,
     ownHeaders: {},
+    caller: anonymous,
     turn: null,
   };
 }

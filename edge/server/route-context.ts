@@ -6,7 +6,7 @@ import {
   theCluster,
   thePublic,
   type Action,
-  type Principal,
+  type Caller,
   type Resource,
 } from "../../src/authorize.ts";
 import { unreachable } from "../../src/assert.ts";
@@ -37,9 +37,17 @@ interface PathValues {
   readonly partition: number;
   readonly node: number;
   readonly transactionalId: string;
+  readonly name: string;
 }
 
-const noPath: PathValues = { topic: "", group: "", partition: -1, node: -1, transactionalId: "" };
+const noPath: PathValues = {
+  topic: "",
+  group: "",
+  partition: -1,
+  node: -1,
+  transactionalId: "",
+  name: "",
+};
 
 /** NDJSON has no registered media type, so tools use all of these. */
 const namesOfLines = /^application\/(?:x-)?(?:ndjson|jsonl|json-?lines)$/;
@@ -50,13 +58,15 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   readonly route: Route;
   readonly query: Parsed<Q>;
   readonly header: Parsed<H>;
-  readonly principal: Principal;
+  readonly caller: Caller;
   /** The topic's name, also on routes by id. */
   readonly topic: string;
   readonly group: string;
   readonly partition: number;
   readonly node: number;
   readonly transactionalId: string;
+  /** Of a key or a user. */
+  readonly name: string;
   /** How fresh a read must be; undefined: as the leader has it. */
   consistency: ReadConsistency | undefined;
   /** What the caller has seen of the topic, by the session that it brought. */
@@ -72,21 +82,40 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.route = parts.route;
     this.query = parts.query as Parsed<Q>;
     this.header = parts.header as Parsed<H>;
-    this.principal = anonymous;
+    this.caller = context.caller;
     this.topic = parts.path.topic;
     this.group = parts.path.group;
     this.partition = parts.path.partition;
     this.node = parts.path.node;
     this.transactionalId = parts.path.transactionalId;
+    this.name = parts.path.name;
     const header = this.header as { readonly [headerNames.consistency]?: ReadConsistency };
     this.consistency = header[headerNames.consistency];
   }
 
-  /** null: the caller may. */
+  /** null: the caller may. Audited. */
   forbidden(action: Action, resource: Resource): Refusal | null {
-    if (this.services.options.authorize(this.principal, action, resource)) return null;
+    if (this.services.security.authorize(this.caller, action, resource)) return null;
+    return this.denial(action, resource);
+  }
+
+  /** For filtering lists: not audited. */
+  may(action: Action, resource: Resource): boolean {
+    return this.services.security.allows(this.caller, action, resource);
+  }
+
+  /** The answer to a caller who may not: 401 where a credential could help, else 403. */
+  denial(action: Action, resource: Resource): Refusal {
+    const {
+      caller,
+      services: { security },
+    } = this;
+    const unavailable = security.unavailable(caller);
+    if (unavailable !== null) return unavailable;
     const name = "name" in resource ? ` ${resource.name}` : "";
-    const detail = `${this.principal.name} may not ${action} ${resource.type}${name}`;
+    const detail = `${caller.principal} may not ${action} ${resource.type}${name}`;
+    if (security.mode === "on" && caller.principal === anonymous.principal)
+      return refuse("authentication_failed", `${detail}. Send Authorization: Bearer KEY`);
     return refuse(authorizationCodes[resource.type], detail);
   }
 
@@ -208,11 +237,13 @@ const authorizationCodes = {
   group: "group_authorization_failed",
   transactional_id: "transactional_id_authorization_failed",
   cluster: "cluster_authorization_failed",
+  user: "cluster_authorization_failed",
+  delegation_token: "cluster_authorization_failed",
   public: "cluster_authorization_failed",
 } as const;
 
 function resourceOf(
-  type: Resource["type"],
+  type: Exclude<Route["resource"], "named_in_body">,
   { topic, group, transactionalId }: PathValues,
 ): Resource {
   switch (type) {
@@ -248,6 +279,7 @@ function parsePath(
   const name = decodeSegment(segment);
   if (name === null) return badPath(`"${clipped(segment)}" is not percent-encoded UTF-8`);
   if (isFence) return { ...noPath, transactionalId: name };
+  if (route.path.includes("{name}")) return { ...noPath, name };
   if (route.path.includes("{group}")) return { ...noPath, group: name };
   let topic = name;
   if (route.path.startsWith("/v1/topic-ids/")) {

@@ -51,12 +51,12 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   /** operationId of the document and label of the metrics. */
   readonly id: string;
   readonly method: Method;
-  /** "{topic}", "{topicId}", "{partition}", "{group}", "{id}" and "{node}" are parameters. */
+  /** "{topic}", "{topicId}", "{partition}", "{group}", "{id}", "{name}" and "{node}" are parameters. */
   readonly path: string;
   readonly summary: string;
   readonly action: Action;
   /** "named_in_body": the handler asks about each resource that it finds there. */
-  readonly resource: Resource["type"] | "named_in_body";
+  readonly resource: Exclude<Resource["type"], "user" | "delegation_token"> | "named_in_body";
   /** What it asks for is a leader's to do: a caller may want to be sent there (forwarding.ts). */
   readonly redirects?: true;
   readonly query: Q;

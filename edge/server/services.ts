@@ -1,8 +1,8 @@
 // What every handler of one door shares: the broker, memory, clock, counters. Made once by createDoor().
 
-import type { Authorize } from "../../src/authorize.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
+import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import type { TurnBudget } from "../http/turn-budget.ts";
 import type { Encoders } from "./content-encoding.ts";
@@ -37,7 +37,8 @@ export interface DoorOptions {
   readonly corsOrigins: readonly string[];
   /** How long an append may take before the answer is request_timed_out, ms. */
   readonly requestTimeoutMs: number;
-  readonly authorize: Authorize;
+  /** Left out: auth is off. */
+  readonly security?: Security;
   /** Called for each answer of status 500 or above; null: nobody listens. */
   readonly log: ((line: DoorLogLine) => void) | null;
   /** `log` is called for all other answers too, at the level debug. */
@@ -46,6 +47,7 @@ export interface DoorOptions {
 
 export interface Services {
   readonly broker: Broker;
+  readonly security: Security;
   readonly slabs: SlabPool;
   readonly world: World;
   readonly options: DoorOptions;

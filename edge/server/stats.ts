@@ -2,6 +2,7 @@
 //
 // Left to others: counting (src/broker/stats.ts), the live stream (live-stats.ts).
 
+import { ownerOf } from "../../src/authorize.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { TopicEnds, TopicWritten, Written } from "../../src/broker/stats.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -111,14 +112,14 @@ function followStats(call: RouteContext<typeof liveFields>): HttpAnswer {
     const { items } = services.broker.topics.list(all);
     return items.map(({ name }) => name).filter((name) => maySee(call, name));
   };
-  const subject = { key: `${call.principal.name} ${topic?.join() ?? ""}`, names };
+  const subject = { key: `${ownerOf(call.caller)} ${topic?.join() ?? ""}`, names };
   return respond(context, { status: 200, type: mediaTypes.events }, (line) =>
     services.liveStats.connect(services, subject, { address: context.request.address, line }),
   );
 }
 
-function maySee({ services, principal }: RouteContext, name: string): boolean {
-  return services.options.authorize(principal, "describe", { type: "topic", name });
+function maySee(call: RouteContext, name: string): boolean {
+  return call.may("describe", { type: "topic", name });
 }
 
 function refusalOfTopics(
@@ -132,7 +133,7 @@ function refusalOfTopics(
   if (refused !== undefined)
     return refuse(
       "topic_authorization_failed",
-      `${call.principal.name} may not describe topic ${refused}`,
+      `${call.caller.principal} may not describe topic ${refused}`,
     );
   const unknown = names.find((name) => call.services.broker.topics.named(name) === null);
   return unknown === undefined ? null : unknownTopic(call, unknown);

@@ -4,6 +4,7 @@
 // body (transaction-body.ts), the commit (src/broker/atomic).
 
 import { createHash } from "node:crypto";
+import { ownerOf } from "../../src/authorize.ts";
 import type { Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -97,7 +98,7 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
   const committed = await broker.atomic.commit({
     ...body,
     offsets,
-    idempotency: key === undefined ? undefined : { principal: call.principal.name, key, bodyHash },
+    idempotency: key === undefined ? undefined : { principal: ownerOf(call.caller), key, bodyHash },
     timeoutMs: options.requestTimeoutMs,
   });
   if (committed.ok || offsets === undefined || body.offsets?.token === undefined) return committed;

@@ -7,6 +7,7 @@
 // its receipt in its own place. Left to others: atomicity, conditions and idempotency (the broker), JSON
 // (record-json.ts).
 
+import { ownerOf } from "../../src/authorize.ts";
 import type { Answering, HttpAnswer } from "../http/message.ts";
 import { createHash } from "node:crypto";
 import type {
@@ -484,7 +485,7 @@ function idempotencyOf(
   const request = [view.topicId, call.partition, call.mediaType, ...raw];
   const digest = createHash("sha256").update(JSON.stringify(request)).update("\n").update(body);
   const bodyHash = new Uint8Array(digest.digest().subarray(0, 16));
-  const principal = call.principal.name;
+  const principal = ownerOf(call.caller);
   const knownCount = call.partition >= 0 ? undefined : (view.knownCount ?? view.partitions);
   return { principal, key, bodyHash, partitionCount: view.partitions, knownCount };
 }

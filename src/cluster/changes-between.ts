@@ -12,6 +12,7 @@ export function changesBetween(before: ClusterState, after: ClusterState): reado
     ...levelChanges(before, after),
     ...nodeChanges(before, after),
     ...topicChanges(before, after),
+    ...securityChanges(before, after),
   ];
 }
 
@@ -42,6 +43,11 @@ function* topicChanges(before: ClusterState, after: ClusterState): Generator<Cha
     else if (!isEqual(topicRow(known), topicRow(topic)))
       yield { kind: "topicChanged", topic, before: known };
   }
+}
+
+/** By content: after a recovery the same epoch may stand for other rows. */
+function* securityChanges(before: ClusterState, after: ClusterState): Generator<Change> {
+  if (!isEqual(before.security.data(), after.security.data())) yield { kind: "security" };
 }
 
 /** Of what snapshots hold: arrays of plain values, in one order. */

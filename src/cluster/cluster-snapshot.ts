@@ -1,6 +1,6 @@
 // The controller's state as bytes.
 //
-//   msgpackr [level, clusterId, nodes, topics, deleted, nextProducerId, rest]
+//   msgpackr [level, clusterId, nodes, topics, deleted, nextProducerId, rest, security]
 //   rest     [controllerVoters, nextNodeId, nextIncarnation, version, held]      version: who can do the level at all
 //
 // Nodes, topics, deleted topics and moves are rows of the columns below; assignments are flat, as in commands.ts.
@@ -24,6 +24,7 @@ import {
 import { ClusterState, type DeletedTopic } from "./cluster-state.ts";
 import { assignmentOf, flatAssignment } from "./commands.ts";
 import type { NodeState } from "./node-registry.ts";
+import { noSecurity, type SecurityData } from "./security-state.ts";
 import type { Reassignment, TopicState } from "./topic-state.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -121,11 +122,12 @@ type PackedState = readonly [
   deleted: readonly Packed[],
   nextProducerId: number,
   rest: PackedRest,
+  security?: SecurityData,
 ];
 
 /** The state's bytes in its own level, owned by the caller. */
 export function encodeState(state: ClusterState, program: Program = thisProgram): Uint8Array {
-  const { clusterId, nodes, topics, deleted, nextProducerId, nextIncarnation, level } =
+  const { clusterId, nodes, topics, deleted, nextProducerId, nextIncarnation, level, security } =
     state.data();
   const at = { program, level: level.level };
   const packed: PackedState = [
@@ -136,6 +138,7 @@ export function encodeState(state: ClusterState, program: Program = thisProgram)
     deleted.map((topic) => pack("deleted", topic, at)),
     nextProducerId,
     [nodes.controllerVoters, nodes.nextNodeId, nextIncarnation, level.version, level.held],
+    security,
   ];
   return Uint8Array.from(packr.pack(packed));
 }
@@ -147,7 +150,7 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
   const level = levelIn(packed);
   const fault = misfit(program.levels, level);
   if (fault !== null) throw new Fault("unsupported_version", `Cannot follow the cluster: ${fault}`);
-  const [, clusterId, nodes, topics, deleted, nextProducerId, rest] = packed;
+  const [, clusterId, nodes, topics, deleted, nextProducerId, rest, security = noSecurity] = packed;
   const [controllerVoters, nextNodeId, nextIncarnation, , held = false] = rest;
   return ClusterState.of({
     clusterId,
@@ -157,6 +160,7 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
     nextProducerId,
     nextIncarnation,
     level: { ...level, held },
+    security,
   });
 }
 

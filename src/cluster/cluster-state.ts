@@ -1,4 +1,5 @@
-// The controller's state: cluster id, nodes (node-registry.ts), topics, deleted topics, producer ids, incarnations.
+// The controller's state: cluster id, nodes (node-registry.ts), topics, deleted topics, producer ids, incarnations,
+// keys and ACLs (security-state.ts).
 //
 // Promise: apply() is a pure function of (state, command, entry time), so that replay(log) equals the live state on
 // every node; describe is a map look-up, and names are kept in order, so that a list never sorts. A TopicState is
@@ -18,6 +19,7 @@ import {
   type NodeOutcome,
   type NodeState,
 } from "./node-registry.ts";
+import { SecurityState, type SecurityData } from "./security-state.ts";
 import { collisionKey } from "./topic-names.ts";
 import { changeConfigs } from "./topic-settings.ts";
 import { confirm, reassign, replace, type TopicState } from "./topic-state.ts";
@@ -53,6 +55,8 @@ export type Change =
   | { readonly kind: "nodeChanged"; readonly node: NodeState; readonly before: NodeState | null }
   /** The cluster works in another level, or its rise is held. */
   | { readonly kind: "level"; readonly level: CommittedLevel }
+  /** The security tables have a new epoch. */
+  | { readonly kind: "security" }
   /** Wanted members of the controller's log are others. */
   | { readonly kind: "controllerVoters"; readonly voters: readonly number[] };
 
@@ -69,6 +73,7 @@ export interface ClusterData {
   readonly nextProducerId: number;
   readonly nextIncarnation: number;
   readonly level: CommittedLevel;
+  readonly security: SecurityData;
 }
 
 export class ClusterState {
@@ -93,6 +98,7 @@ export class ClusterState {
   #unsettled = 0;
   /** By node id. Invariant: the sum over all assignments. */
   #loads = new Map<number, NodeLoad>();
+  #security = new SecurityState();
 
   get clusterId(): string | null {
     return this.#clusterId;
@@ -100,6 +106,9 @@ export class ClusterState {
   /** In which everything is written. */
   get level(): CommittedLevel {
     return this.#level;
+  }
+  get security(): SecurityState {
+    return this.#security;
   }
   get partitions(): number {
     return this.#partitions;
@@ -203,6 +212,8 @@ export class ClusterState {
         return this.#confirm(command);
       case "alterConfigs":
         return this.#alterConfigs(command);
+      case "changeSecurity":
+        return this.#security.apply(command.changes) ?? { ok: true, change: { kind: "security" } };
       case "allocateProducerIds":
         return this.#allocateProducerIds(command.count);
       default:
@@ -220,6 +231,7 @@ export class ClusterState {
       nextProducerId: this.#nextProducerId,
       nextIncarnation: this.#nextIncarnation,
       level: this.#level,
+      security: this.#security.data(),
     };
   }
 
@@ -233,6 +245,7 @@ export class ClusterState {
     state.#nextProducerId = data.nextProducerId;
     state.#nextIncarnation = data.nextIncarnation;
     state.#level = data.level;
+    state.#security = new SecurityState(data.security);
     return state;
   }
 

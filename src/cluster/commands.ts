@@ -14,6 +14,7 @@ import { assert } from "../assert.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import { sinceOf, type Level, type LevelRange, type Levels } from "../levels.ts";
+import { securityTables, type RowChange } from "./security-state.ts";
 import type { ConfigValues } from "./topic-settings.ts";
 
 /** The replicas of one partition, the preferred leader first. */
@@ -138,6 +139,8 @@ export type Command =
       readonly topicId: string;
       readonly changes: Readonly<Record<string, string | null>>;
     }
+  /** Rows of the security tables: all of them, or none. */
+  | { readonly kind: "changeSecurity"; readonly changes: readonly RowChange[] }
   /** Gives the proposer the next `count` producer ids. Nobody submits it any more: ids are drawn at random. */
   | { readonly kind: "allocateProducerIds"; readonly count: number };
 
@@ -176,6 +179,8 @@ export const commandRows: {
   replaceReplica: { since: 2, repeatable: true },
   confirmReplicas: { since: 2, repeatable: true },
   alterConfigs: { since: 2, repeatable: true },
+  // A second try could bring back what was revoked in between.
+  changeSecurity: { since: 2, repeatable: false },
   // A block that nobody got is never used: ids are plenty.
   allocateProducerIds: { since: 2, repeatable: true },
 };
@@ -186,8 +191,13 @@ export function isRepeatable(command: Command): boolean {
 }
 
 /** Why the command cannot be submitted in the cluster's level; null: it can. */
-export function levelRefusal({ kind }: Command, levels: Levels): Refusal | null {
-  const { since } = commandRows[kind];
+export function levelRefusal(command: Command, levels: Levels): Refusal | null {
+  const { kind } = command;
+  const rows = kind === "changeSecurity" ? command.changes : [];
+  const since = rows.reduce(
+    (level, { table }) => Math.max(level, securityTables[table].since),
+    commandRows[kind].since,
+  );
   if (levels.writes(kind, since)) return null;
   const wanted = sinceOf(levels.program, kind, since);
   const detail = `Cannot submit ${kind}: the cluster works in level ${levels.written}, and ${wanted} is wanted. Finish its upgrade first: rivulet cluster upgrade`;

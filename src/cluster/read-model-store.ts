@@ -87,6 +87,7 @@ async function applyChange(tx: Transaction, change: Change): Promise<void> {
     case "controllerVoters":
     case "producerIds":
     case "level":
+    case "security":
     case "none":
       return;
   }

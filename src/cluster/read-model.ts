@@ -151,7 +151,5 @@ export class ReadModel {
 
 /** The tables hold nodes and topics alone. */
 function concerns({ kind }: Change): boolean {
-  return (
-    kind !== "none" && kind !== "producerIds" && kind !== "controllerVoters" && kind !== "level"
-  );
+  return kind === "nodeChanged" || kind.startsWith("topic");
 }

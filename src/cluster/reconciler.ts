@@ -176,6 +176,7 @@ export class Reconciler {
       case "topicDeleted":
       case "producerIds":
       case "level":
+      case "security":
       case "none":
     }
   }

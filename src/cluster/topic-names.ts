@@ -23,10 +23,13 @@ export function collisionKey(name: string): string {
   return name.replaceAll(".", "_");
 }
 
+export const auditTopic = "__audit_log";
+
 const internalNames: ReadonlySet<string> = new Set([
   "__consumer_offsets",
   "__transaction_state",
   "__share_group_state",
+  auditTopic,
 ]);
 
 /** Topics that the node makes itself, in its own shape. Others may begin with two underscores too, as Debezium's do. */

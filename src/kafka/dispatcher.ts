@@ -7,7 +7,7 @@
 // and ends it too: a client that waits for an answer would wait for ever. The writes of a connection reach the broker in their
 // order, however many turns each takes. Left to others: sockets, and the order of answers.
 
-import { anonymous, type Authorize } from "../authorize.ts";
+import { anonymous } from "../authorize.ts";
 import { putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
@@ -86,12 +86,10 @@ export function readHead(bytes: Uint8Array): RequestHead {
 
 export class Dispatcher {
   readonly #services: Services;
-  readonly #authorize: Authorize;
   readonly #long: LongRequests;
 
   constructor(services: Services) {
     this.#services = services;
-    this.#authorize = services.authorize;
     this.#long = new LongRequests(services.world);
   }
 
@@ -123,7 +121,7 @@ export class Dispatcher {
       signal: caller.signal,
       budget,
       handedOver,
-      may: (action, resource) => this.#authorize(anonymous, action, resource),
+      may: (action, resource) => this.#services.security.authorize(anonymous, action, resource),
       sliceOf: (view) => partOf(frame, view),
       onSent: (one) => void releases.push(one),
     };

@@ -1,7 +1,7 @@
 // What the handlers of all APIs stand on: the broker's verbs, and where clients reach the nodes.
 
-import type { Authorize } from "../authorize.ts";
 import type { Broker, PartitionLeadership, Where } from "../broker/broker.ts";
+import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
 import { ClosestReplica } from "./closest-replica.ts";
@@ -14,7 +14,7 @@ export interface ShownLeadership extends PartitionLeadership {
 
 type ServicesGiven = Pick<
   Services,
-  "broker" | "addresses" | "authorize" | "world" | "settings" | "logDir"
+  "broker" | "addresses" | "security" | "world" | "settings" | "logDir"
 >;
 
 export class Services {
@@ -28,7 +28,7 @@ export class Services {
   readonly fetchSessions: FetchSessions | null;
   /** null: clients see one node alone. */
   readonly closest: ClosestReplica | null;
-  readonly authorize: Authorize;
+  readonly security: Security;
   readonly world: World;
   /** The node's settings as they were given, under Kafka's names. */
   readonly settings: Readonly<Record<string, string>>;
@@ -45,7 +45,7 @@ export class Services {
     const { world } = given;
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
     this.closest = given.addresses.isGateway ? null : new ClosestReplica(given.broker, world);
-    this.authorize = given.authorize;
+    this.security = given.security;
     this.world = given.world;
     this.settings = given.settings;
     this.logDir = given.logDir;

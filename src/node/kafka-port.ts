@@ -1,12 +1,12 @@
 // The node's Kafka port: where it listens, and where it goes when another process has the usual one.
 
-import { allowAll } from "../authorize.ts";
 import type { Broker } from "../broker/broker.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
 import { Addresses, type HostPort } from "../kafka/addresses.ts";
 import { Listener } from "../kafka/listener.ts";
 import { Services } from "../kafka/services.ts";
+import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import type { World } from "../world.ts";
 import { kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
@@ -24,6 +24,7 @@ export async function openKafkaPort(
   kafka: KafkaOptions,
   node: {
     readonly broker: Broker;
+    readonly security: Security;
     readonly slabs: SlabPool;
     readonly world: World;
     readonly log: Log;
@@ -38,7 +39,7 @@ export async function openKafkaPort(
   const services = new Services({
     broker,
     addresses,
-    authorize: allowAll,
+    security: node.security,
     world,
     settings,
     logDir,

@@ -10,6 +10,7 @@
 //   host      the Raft replicas that the journal holds; they replay on first use
 //   peers     the peer port: from now on the others are heard, without whom a member cannot find its leader
 //   broker    the controller leads, or follows, and knows the topics
+//   security  keys and ACLs are in the metadata; a node that would check less than its cluster ends here
 //   door      HTTP over the broker
 //   port      last: whoever reaches the port reaches a node that works
 //
@@ -36,6 +37,8 @@ import { Fault } from "../errors.ts";
 import { closeStore } from "../journal/store.ts";
 import type { Journal } from "../journal/journal.ts";
 import { Levels, type Program } from "../levels.ts";
+import type { AuthOptions } from "../security/auth-mode.ts";
+import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
 import type { Founding } from "./founding.ts";
@@ -78,6 +81,8 @@ export interface NodeOptions {
   readonly version: string;
   /** What its program reads and writes; left out: this one. For tests of two versions in one cluster. */
   readonly program?: Program;
+  /** Left out: off. */
+  readonly auth?: AuthOptions;
   readonly corsOrigins?: readonly string[];
   /** Names for which the door answers, beside those that nobody else can have. */
   readonly hosts?: readonly string[];
@@ -99,6 +104,7 @@ export interface RunningNode {
   /** Where Kafka's clients reach it: "127.0.0.1:9092"; null: it does not speak Kafka. */
   readonly kafka: string | null;
   readonly broker: LocalBroker;
+  readonly security: Security;
   /** Who the node is: what a store in memory needs again at its next start. */
   readonly identity: Identity;
   /** From the call of startNode() until the port was bound, ms. */
@@ -126,6 +132,8 @@ interface Parts {
   /** What a recovery of the cluster wants of this start. */
   readonly order: RecoveryOrder | null;
 }
+
+type DoorParts = Parts & { readonly security: Security };
 
 /** What is open so far, for a start that fails. */
 interface Begun {
@@ -180,13 +188,16 @@ async function startOnce(
     else
       confirmed.catch((fault) => log.write("error", "Cannot remember who this node is", { fault }));
     await finishLoss(parts, broker);
-    const { door, served, kafka } = await openDoors(timed, broker);
+    const { openSecurity } = await import("./security.ts");
+    const security = await openSecurity(timed, broker, core.peers?.calls ?? null);
+    const { door, served, kafka } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
     const ends = { ...parts, served, kafka, door, broker, host: core.host, peers: core.peers };
     const identity = withClusterId(membership.identity, clusterIdOf(broker));
     const ended = core.peers?.ended ?? new Promise<never>(() => undefined);
-    return { ...reachedAt(served, kafka), broker, identity, startMs, ended, ...endsOf(ends) };
+    const running = { broker, security, identity, startMs, ended };
+    return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
   } catch (fault) {
     await begun.broker?.close().catch(() => undefined);
     await begun.peers?.close().catch(() => undefined);
@@ -468,7 +479,7 @@ function clusterIdOf(broker: LocalBroker): string {
 }
 
 async function openDoor(
-  { options, slabs, world, log }: Parts,
+  { options, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
 ): Promise<{ readonly door: Door; readonly served: Served }> {
   const [{ createDoor }, { serve }] = await Promise.all([
@@ -484,6 +495,7 @@ async function openDoor(
     options: {
       hosts: [...hosts, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
       corsOrigins,
+      security,
       log: log === silentLog ? null : (line) => logAnswer(log, line),
       logsAll: log.level === "debug",
     },
@@ -493,7 +505,7 @@ async function openDoor(
   return { door, served };
 }
 
-async function openDoors(parts: Parts, broker: LocalBroker) {
+async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const { door, served } = await openDoor(parts, broker);
   return { door, served, kafka: await openKafka(parts, broker, served) };
 }
@@ -504,7 +516,7 @@ function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
 
 /** A door that does not open lets go of the one that did. */
 async function openKafka(
-  { options: { kafka = null, settings = {} }, opened, slabs, world, log }: Parts,
+  { options: { kafka = null, settings = {} }, opened, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
   served: Served,
 ): Promise<KafkaPort | null> {
@@ -512,7 +524,7 @@ async function openKafka(
   try {
     const { openKafkaPort } = await import("./kafka-port.ts");
     const logDir = opened.dir ?? "memory";
-    const given = { broker, slabs, world, log, httpUrl: served.url, settings, logDir };
+    const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
     const port = await openKafkaPort(kafka, given);
     if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
     return port;

@@ -5,6 +5,7 @@ import { gzipSync } from "node:zlib";
 import { mediaTypes } from "../../edge/contract/names.ts";
 import { limits } from "../../src/limits.ts";
 import { openDoor, type Answered, type DoorUnderTest } from "../edge/harness.ts";
+import { stubSecurity } from "../security/stub-security.ts";
 
 let door: DoorUnderTest;
 /** "action type name" */
@@ -12,8 +13,9 @@ let forbidden = "";
 beforeEach(async () => {
   forbidden = "";
   door = await openDoor({
-    authorize: (_, action, resource) =>
-      [action, ...Object.values(resource)].join(" ") !== forbidden,
+    security: stubSecurity(
+      (_, action, resource) => [action, ...Object.values(resource)].join(" ") !== forbidden,
+    ),
   });
 });
 afterEach(() => door.close());

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import type { Action, Resource } from "../../src/authorize.ts";
 import { limits } from "../../src/limits.ts";
 import { routes } from "../../edge/server/door.ts";
+import { stubSecurity } from "../security/stub-security.ts";
 import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
 import type { DoorLogLine, DoorOptions } from "../../edge/server/services.ts";
 
@@ -184,11 +185,11 @@ describe("routes", () => {
   test("each declares who may, and asks before anything else is done", async () => {
     const asked: [Action, Resource][] = [];
     const door = await open({
-      authorize(principal, action, resource) {
-        expect(principal.name).toBe("anonymous");
+      security: stubSecurity((caller, action, resource) => {
+        expect(caller.principal).toBe("User:ANONYMOUS");
         asked.push([action, resource]);
         return false;
-      },
+      }),
     });
     const id = "00000000-0000-4000-8000-000000000000";
     const ofTopic = JSON.stringify({ records: [{ topic: "t", value: "" }] });

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
+import { stubSecurity } from "../security/stub-security.ts";
 import { openDoor, overriding, type Answered, type DoorUnderTest, type Json } from "./harness.ts";
 
 let node: DoorUnderTest;
@@ -285,7 +286,7 @@ describe("members", () => {
   test("commit nothing for a topic that they may not read", async () => {
     const door = createDoor({
       ...node,
-      options: { authorize: (_, __, { type }) => type !== "topic" },
+      options: { security: stubSecurity((_, __, { type }) => type !== "topic") },
     });
     const answer = await door.fetch(post("offsets", { offsets: [{ ...place(0), offset: 0 }] }));
     door.close();
@@ -297,7 +298,7 @@ describe("members", () => {
     const { token } = await join();
     const door = createDoor({
       ...node,
-      options: { authorize: (_, __, { type }) => type !== "topic" },
+      options: { security: stubSecurity((_, __, { type }) => type !== "topic") },
     });
     const answer = await door.fetch(post(verb, { token }));
     door.close();

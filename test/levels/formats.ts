@@ -86,6 +86,7 @@ const commands: Samples = {
   endQuarantine: { nodeId: 2, incarnation: 2 },
   drainNode: { nodeId: 2 },
   holdLevel: {},
+  changeSecurity: { changes: [{ table: "facts", key: "auth", row: "on", expected: null }] },
   deleteTopic: { topicId: other },
   forgetTopics: { topicIds: [other], nodeId: 1 },
   removeNode: { nodeId: 2 },

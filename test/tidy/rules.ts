@@ -50,9 +50,11 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
+  "src/security": ["src/cluster", "src/transactions", "src/transport", "src/bytes", "."],
   "src/sockets": ["."],
   "src/schema": ["src/bytes", "."],
   "src/kafka": [
+    "src/security",
     "src/broker",
     "src/cluster",
     "src/schema",
@@ -66,6 +68,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client"],
   "edge/server": [
+    "src/security",
     "edge/contract",
     "edge/http",
     "src/sockets",
@@ -78,6 +81,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/security",
     "edge",
     "edge/client",
     "edge/server",
@@ -93,6 +97,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
+    "src/security",
     "src/bytes",
     "src/demo",
     "src/node",
@@ -103,6 +108,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/testing": [
+    "src/security",
     "src/node",
     "src/cluster",
     "src/transport",

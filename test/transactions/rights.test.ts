@@ -10,6 +10,7 @@ import { systemWorld } from "../../src/world.ts";
 import { must } from "../broker/harness.ts";
 import { openDoor } from "../edge/harness.ts";
 import { answerOf, requestBytes, type Asked } from "../kafka/wire-client.ts";
+import { stubSecurity } from "../security/stub-security.ts";
 import { topic, transactionalBatch, Writer } from "./writer.ts";
 
 const door = await openDoor();
@@ -26,7 +27,7 @@ async function ask(asked: Asked, denied: string): Promise<string> {
   const services = new Services({
     broker,
     addresses: new Addresses(broker, { advertise: null }),
-    authorize: (_, action, { type }) => `${action} ${type}` !== denied,
+    security: stubSecurity((_, action, { type }) => `${action} ${type}` !== denied),
     world: systemWorld,
     settings: {},
     logDir: "",

@@ -1,0 +1,160 @@
+// What one set of ACLs allows. The order is that of Kafka's StandardAuthorizer: a super user, any DENY, any ALLOW, else no.
+//
+// It differs from Kafka's in two ways: User:* does not include User:ANONYMOUS, and the node's own topics and
+// transactional ids are allowed only by their literal name.
+//
+// Promise: pure; answers are cached, bounded, by principal, action and resource, and by host where a rule of the
+// principal names one. Cost of a cached answer: three map look-ups. Left to others: making a new matcher when ACLs change.
+
+import { anonymous, type Action, type Caller, type ResourceType } from "../authorize.ts";
+import { isInternalTopic } from "../cluster/topic-names.ts";
+import { isInternalId } from "../transactions/internal-ids.ts";
+import { aclText, clusterName, type Acl } from "./acls.ts";
+import { canonicalHost } from "./hosts.ts";
+import { everyUser, isSuperUser } from "./principals.ts";
+
+export interface Decision {
+  readonly allowed: boolean;
+  /** What decided, for the audit log. */
+  readonly rule: string;
+  /** The audit log's last minute that has a line for it, so that a repeated answer costs it one comparison. */
+  auditedIn: number;
+}
+
+type Who = Pick<Caller, "principal" | "host">;
+
+/** A resource that ACLs can name. */
+export interface Target {
+  readonly type: ResourceType;
+  readonly name?: string;
+}
+
+/** When so many are cached, all are forgotten. */
+const answersMax = 100_000;
+/** Callers choose names, so longer ones are not kept. */
+const cachedNameCharsMax = 255;
+
+/** An ALLOW of one of these allows the action too. A DENY implies nothing. */
+const impliedBy: Partial<Record<Action, readonly Acl["operation"][]>> = {
+  describe: ["read", "write", "delete", "alter"],
+  describe_configs: ["alter_configs"],
+};
+
+interface Answer extends Decision {
+  readonly action: Action;
+  readonly type: ResourceType;
+}
+
+interface Answers {
+  readonly namesHost: boolean;
+  /** By host ("" where it does not matter) and resource name. */
+  readonly byHost: Map<string, Map<string, Answer[]>>;
+}
+
+export class AclMatcher {
+  readonly #rules = new Map<string, Rules>();
+  /** By principal. */
+  readonly #answers = new Map<string, Answers>();
+  #answerCount = 0;
+
+  constructor(acls: Iterable<Acl>) {
+    for (const [principal, own] of Map.groupBy(acls, (acl) => acl.principal))
+      this.#rules.set(principal, new Rules(own));
+  }
+
+  decide(who: Who, action: Action, { type, name = clusterName }: Target): Decision {
+    const answers = this.#answers.get(who.principal);
+    const known = answers?.byHost.get(answers.namesHost ? who.host : "")?.get(name);
+    if (known !== undefined)
+      for (const answer of known)
+        if (answer.action === action && answer.type === type) return answer;
+    const { allowed, rule } = this.#match(who, action, { type, name });
+    const answer = { allowed, rule, auditedIn: -1, action, type };
+    if (name.length <= cachedNameCharsMax) this.#remember(who, name, answer);
+    return answer;
+  }
+
+  /** Whether the action is allowed on some resource of the type: Kafka's authorizeByResourceType. Cost: the
+   *  principal's ACLs. */
+  allowsAny(who: Who, action: Action, type: ResourceType): boolean {
+    if (isSuperUser(who.principal)) return true;
+    return this.#rulesOf(who.principal).some(({ all }) =>
+      all.some(({ resourceType, patternType, name }) => {
+        // A name that the pattern covers, and no narrower DENY can.
+        const sample = patternType === "literal" && name !== "*" ? name : `${name}\0`;
+        return resourceType === type && this.decide(who, action, { type, name: sample }).allowed;
+      }),
+    );
+  }
+
+  #match(who: Who, action: Action, { type, name }: Required<Target>) {
+    if (isSuperUser(who.principal)) return { allowed: true, rule: "super user" };
+    const host = canonicalHost(who.host);
+    const matching = this.#rulesOf(who.principal)
+      .flatMap((rules) => rules.about(name))
+      .filter((acl) => acl.resourceType === type && hasAction(acl, action))
+      .filter((acl) => acl.host === "*" || canonicalHost(acl.host) === host);
+    const isOwn =
+      (type === "topic" && isInternalTopic(name)) ||
+      (type === "transactional_id" && isInternalId(name));
+    const deciding =
+      matching.find((acl) => acl.permission === "deny") ??
+      matching.find((acl) => !isOwn || acl.name === name);
+    if (deciding === undefined) return { allowed: false, rule: "no ACL allows it" };
+    return { allowed: deciding.permission === "allow", rule: aclText(deciding) };
+  }
+
+  #rulesOf(principal: string): readonly Rules[] {
+    const names = principal === anonymous.principal ? [principal] : [principal, everyUser];
+    return names.flatMap((name) => this.#rules.get(name) ?? []);
+  }
+
+  #remember({ principal, host }: Who, name: string, answer: Answer): void {
+    if (++this.#answerCount % answersMax === 0) this.#answers.clear();
+    const { namesHost, byHost } = entry(this.#answers, principal, () => ({
+      namesHost: this.#rulesOf(principal).some((rules) => rules.namesHost),
+      byHost: new Map<string, Map<string, Answer[]>>(),
+    }));
+    const byName = entry(byHost, namesHost ? host : "", () => new Map<string, Answer[]>());
+    entry(byName, name, () => []).push(answer);
+  }
+}
+
+/** The ACLs of one principal, by name. */
+class Rules {
+  readonly all: readonly Acl[];
+  readonly namesHost: boolean;
+  readonly #literal = new Map<string, Acl[]>();
+  readonly #prefixed = new Map<string, Acl[]>();
+  /** Longest first. */
+  readonly #prefixLengths: readonly number[];
+
+  constructor(all: readonly Acl[]) {
+    this.all = all;
+    this.namesHost = all.some(({ host }) => host !== "*");
+    for (const acl of all) {
+      const byName = acl.patternType === "literal" ? this.#literal : this.#prefixed;
+      entry(byName, acl.name, () => []).push(acl);
+    }
+    const lengths = new Set([...this.#prefixed.keys()].map(({ length }) => length));
+    this.#prefixLengths = [...lengths].sort((a, b) => b - a);
+  }
+
+  /** Those whose pattern covers the name, the most specific first. */
+  about(name: string): readonly Acl[] {
+    const prefixed = this.#prefixLengths
+      .filter((length) => length <= name.length)
+      .flatMap((length) => this.#prefixed.get(name.slice(0, length)) ?? []);
+    return [...(this.#literal.get(name) ?? []), ...prefixed, ...(this.#literal.get("*") ?? [])];
+  }
+}
+
+function hasAction({ operation, permission }: Acl, action: Action): boolean {
+  if (operation === action || operation === "all") return true;
+  return permission === "allow" && impliedBy[action]?.includes(operation) === true;
+}
+
+function entry<Value>(map: Map<string, Value>, key: string, make: () => NoInfer<Value>): Value {
+  if (!map.has(key)) map.set(key, make());
+  return map.get(key)!;
+}

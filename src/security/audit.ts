@@ -1,0 +1,167 @@
+// Which events the audit log gets, and what each says.
+//
+//   changes, logins, allowed create / alter / delete     always
+//   other allowed actions                                the first in a minute for each principal, action and resource
+//   denials and failed logins                            a principal's first ten in a minute; then one line for each
+//                                                        action and resource at the minute's end, with a count
+//
+// Promise: whoever has no credential causes a bounded number of lines a minute; no event holds a secret. Left to others:
+// the envelope, the queue and the topic (the sink).
+
+import { anonymous, type Action, type Caller } from "../authorize.ts";
+import type { Timer, World } from "../world.ts";
+import type { Decision, Target } from "./acl-matcher.ts";
+import { canonicalHost } from "./hosts.ts";
+
+export interface AuditEvent {
+  readonly type: "authentication" | "authorization" | "change" | "gap";
+  /** What it is about: "topic/orders". */
+  readonly subject: string;
+  readonly traceparent?: string;
+  readonly data: object;
+}
+
+export interface AuditSink {
+  add(event: AuditEvent): void;
+  /** What is added now is lost. */
+  readonly isFull: boolean;
+}
+
+export interface FailedLogin extends Pick<Caller, "host" | "mechanism" | "request"> {
+  /** Who it claimed to be. Only a name that the cluster knows: people type passwords into the wrong field. */
+  readonly name?: string;
+}
+
+interface Question {
+  readonly action: Action;
+  readonly resource: Target;
+  /** false: a denial is only observed. */
+  readonly enforced: boolean;
+}
+
+const minuteMs = 60_000;
+const denialsInFull = 10;
+/** Different lines of one principal in a minute; all further ones are counted in one. */
+const linesMax = { counted: 20, allowed: 10_000, allowedAnonymous: 100 } as const;
+/** Of a text that a caller chose. */
+const textCharsMax = 255;
+
+/** One principal's minute. */
+interface Tally {
+  denials: number;
+  readonly allowed: Set<string>;
+  readonly counted: Map<string, { readonly event: AuditEvent; count: number }>;
+}
+
+export class Audit {
+  readonly #world: World;
+  readonly #write: AuditSink["add"];
+  readonly #tallies = new Map<string, Tally>();
+  #minute = 0;
+  #timer: Timer | null = null;
+
+  constructor(world: World, write: AuditSink["add"]) {
+    this.#world = world;
+    this.#write = write;
+  }
+
+  /** Whether this minute needs no further line for the decision. */
+  has(decision: Decision): boolean {
+    return decision.auditedIn === this.#minute;
+  }
+
+  decided(caller: Caller, { action, resource, enforced }: Question, decision: Decision): void {
+    const { allowed, rule } = decision;
+    const name = resource.name?.slice(0, textCharsMax);
+    const subject = name === undefined ? resource.type : `${resource.type}/${name}`;
+    const data = { action, resource: { type: resource.type, name }, allowed, enforced, rule };
+    const event = eventOf(caller, { type: "authorization", subject, data });
+    const key = `${action} ${subject}`;
+    if (!allowed) return this.#denied(caller.principal, key, event);
+    const isStranger = caller.principal === anonymous.principal;
+    if (changesSomething(action)) return this.#write(event);
+    const tally = this.#tallyOf(caller.principal);
+    decision.auditedIn = this.#minute;
+    if (tally.allowed.has(key)) return;
+    if (tally.allowed.size >= (isStranger ? linesMax.allowedAnonymous : linesMax.allowed))
+      return count(tally, "allowed", { ...event, subject: "others" });
+    tally.allowed.add(key);
+    this.#write(event);
+  }
+
+  /** A change is committed. `change`: "api_key.add"; `details`: JSON without secrets. */
+  changed(by: Caller, change: string, details: object): void {
+    this.#write(eventOf(by, { type: "change", subject: change, data: { change, details } }));
+  }
+
+  loggedIn(caller: Caller): void {
+    const data = { allowed: true };
+    this.#write(eventOf(caller, { type: "authentication", subject: "login", data }));
+  }
+
+  loginFailed({ name, ...login }: FailedLogin): void {
+    const data = { allowed: false, claimed: name?.slice(0, textCharsMax) };
+    const caller = { ...anonymous, ...login };
+    const event = eventOf(caller, { type: "authentication", subject: "login", data });
+    this.#denied("", login.host, event);
+  }
+
+  /** Ends the minute now: what was counted is written. */
+  flush(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#minute += 1;
+    for (const { counted } of this.#tallies.values())
+      for (const { event, count } of counted.values())
+        this.#write({ ...event, data: { ...event.data, count } });
+    this.#tallies.clear();
+  }
+
+  #denied(principal: string, key: string, event: AuditEvent): void {
+    const tally = this.#tallyOf(principal);
+    if (++tally.denials <= denialsInFull) this.#write(event);
+    else if (tally.counted.has(key) || tally.counted.size < linesMax.counted)
+      count(tally, key, event);
+    else count(tally, "denied", { ...event, subject: "others" });
+  }
+
+  #tallyOf(principal: string): Tally {
+    this.#timer ??= this.#world.setTimer(minuteMs, () => this.flush());
+    if (!this.#tallies.has(principal))
+      this.#tallies.set(principal, { denials: 0, allowed: new Set(), counted: new Map() });
+    return this.#tallies.get(principal)!;
+  }
+}
+
+export function changesSomething(action: Action): boolean {
+  return changing.has(action);
+}
+
+const changing: ReadonlySet<Action> = new Set([
+  "create",
+  "delete",
+  "alter",
+  "alter_configs",
+  "cluster_action",
+  "create_tokens",
+]);
+
+function count({ counted }: Tally, key: string, event: AuditEvent): void {
+  const line = counted.get(key);
+  if (line === undefined) counted.set(key, { event, count: 1 });
+  else line.count += 1;
+}
+
+function eventOf(caller: Caller, event: AuditEvent): AuditEvent {
+  const { principal, subject, mechanism, clientId, host, request } = caller;
+  const who = {
+    principal,
+    subject: subject?.slice(0, textCharsMax),
+    mechanism,
+    clientId: clientId.slice(0, textCharsMax),
+    host: canonicalHost(host),
+    requestId: request?.id,
+  };
+  const traceparent = request?.traceparent ?? undefined;
+  return { ...event, traceparent, data: { ...who, ...event.data } };
+}

@@ -1,0 +1,31 @@
+// Principals with a meaning of their own, and which names a credential may be made for.
+
+import { anonymous, type Caller } from "../authorize.ts";
+
+/** In an ACL: whoever has proved who they are. It does not include User:ANONYMOUS. */
+export const everyUser = "User:*";
+/** Whoever can read the node's data folder. */
+export const localUser = "User:local";
+export const adminUser = "User:admin";
+
+/** The author of what a node does at its start. */
+export const theNode: Caller = { ...anonymous, principal: localUser, mechanism: "node" };
+
+/** No ACL applies to them. */
+export function isSuperUser(principal: string): boolean {
+  return principal === localUser || principal === adminUser;
+}
+
+const reserved: ReadonlySet<string> = new Set([anonymous.principal, everyUser, localUser]);
+const nameCharsMax = 255;
+
+/** Why no credential may be made for "User:" and this name, for a person; null: it may. */
+export function userNameFault(name: string): string | null {
+  if (name === "" || name.length > nameCharsMax)
+    return `a user's name must have 1 to ${nameCharsMax} characters, got ${name.length}`;
+  if (reserved.has(`User:${name}`)) return `the name ${name} is reserved`;
+  if (name.includes("@")) return 'names with "@" belong to the users of an OIDC provider';
+  if (/\p{C}/u.test(name) || name !== name.trim())
+    return "a user's name must have no control characters, and no space at either end";
+  return null;
+}

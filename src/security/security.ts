@@ -1,0 +1,245 @@
+// The security of one node, which both doors ask: who is this, and may they?
+//
+//   credential -> authenticate() -> Caller -> authorize(): the principal's ACLs allow it, and the token's rows cover it
+//                                                     \-> audit log
+//
+// Promise: decided by what this node knows, without a question to another; with auth off a question costs one
+// comparison. Left to others: taking a credential out of a request (each door), putting it together (node/security.ts).
+
+import type { Action, Caller, Credential, Resource, ResourceType } from "../authorize.ts";
+import { sizeRefusal, type RowChange, type Table } from "../cluster/security-state.ts";
+import { auditTopic } from "../cluster/topic-names.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import type { World } from "../world.ts";
+import { AclMatcher, type Decision } from "./acl-matcher.ts";
+import { aclTable } from "./acls.ts";
+import { apiKeyPrefix, checkApiKey, digestOf, newKeyText } from "./api-keys.ts";
+import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./audit.ts";
+import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
+import { FailedLogins } from "./failed-logins.ts";
+import { localUser, theNode } from "./principals.ts";
+import { covers } from "./rights.ts";
+import { memoryStore, type Changed, type SecurityStore } from "./store.ts";
+import { Watches } from "./watches.ts";
+
+export interface SecurityParts {
+  readonly world: World;
+  /** Left out: off. */
+  readonly auth?: AuthOptions;
+  /** Left out: in memory. */
+  readonly store?: SecurityStore;
+  /** Left out: events are dropped. */
+  readonly sink?: AuditSink;
+}
+
+export type Authenticated = Credential | Refusal;
+
+export class Security {
+  readonly world: World;
+  readonly audit: Audit;
+  readonly failures: FailedLogins;
+  /** The API key of User:local, at this node until it stops. */
+  readonly localKey: string;
+  /** Checks a bearer text that is no API key. It asks `failures` before costly work, and never rejects. */
+  checkToken: (text: string, host: string) => Authenticated | Promise<Authenticated> = () =>
+    wrongCredential;
+  /** The controller has not been heard for longer than AuthOptions.staleMsMax. */
+  isStale = false;
+
+  readonly #auth: AuthOptions;
+  readonly #store: SecurityStore;
+  readonly #sink: AuditSink | null;
+  readonly #watches: Watches;
+  readonly #localDigest: string;
+  readonly #listeners = new Set<() => void>();
+  #mode: AuthMode = "off";
+  /** Of this epoch; made at the first question. */
+  #matcher: AclMatcher | null = null;
+
+  constructor({ world, auth = { mode: "off" }, store = memoryStore(), sink }: SecurityParts) {
+    this.world = world;
+    this.#auth = auth;
+    this.#store = store;
+    this.#sink = sink ?? null;
+    this.audit = new Audit(world, (event) => {
+      if (this.#mode !== "off") sink?.add(event);
+    });
+    this.failures = new FailedLogins(world);
+    this.#watches = new Watches(world, () => this.#mode === "on");
+    this.localKey = newKeyText(world, "local");
+    this.#localDigest = digestOf(this.localKey);
+    this.#follow();
+    store.onChange(() => {
+      this.#follow();
+      for (const listener of this.#listeners) listener();
+      // Not while the controller applies entries.
+      world.defer(() => this.#watches.sweep());
+    });
+  }
+
+  /** The stricter of this node's and the cluster's. */
+  get mode(): AuthMode {
+    return this.#mode;
+  }
+
+  get clusterMode(): AuthMode {
+    return (this.rows(facts).get("auth") ?? "off") as AuthMode;
+  }
+
+  /** Random, and the same at every node once the cluster has a mode; until then this node's own. */
+  get secret(): string {
+    return this.rows(facts).get("secret") ?? this.#localDigest;
+  }
+
+  /** Moves with every change of any table. */
+  get epoch(): number {
+    return this.#store.state().epoch;
+  }
+
+  /** Borrowed, valid until the next await. */
+  rows<Row>(table: Table<Row>): ReadonlyMap<string, Row> {
+    return this.#store.state().rows(table);
+  }
+
+  /** Commits all of them or none. Refuses invalid_request (too large), policy_violation (a table is full), as
+   *  Table.replace() says, and as elections do. Never rejects. */
+  async change(changes: readonly RowChange[]): Promise<Changed> {
+    if (changes.length === 0) return { ok: true, unheard: [] };
+    return sizeRefusal(changes) ?? (await this.#store.change(changes));
+  }
+
+  /** Hears of each new epoch, until the answer is called. The listener must not throw. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** What an API key or a token proves; no promise for a key or a token that was seen before. A failure is counted
+   *  and audited. */
+  authenticate(
+    text: string,
+    host: string,
+    request?: Caller["request"],
+  ): Authenticated | Promise<Authenticated> {
+    const isKey = text.startsWith(apiKeyPrefix);
+    const noted = (outcome: Authenticated): Authenticated => {
+      if ("ok" in outcome && outcome.code === "authentication_failed")
+        this.loginFailed({ host, mechanism: isKey ? "api_key" : "token", request });
+      return outcome;
+    };
+    const checked = isKey ? this.#checkKey(text, host) : this.checkToken(text, host);
+    return checked instanceof Promise ? checked.then(noted) : noted(checked);
+  }
+
+  loggedIn(caller: Caller): void {
+    this.audit.loggedIn(caller);
+  }
+
+  loginFailed(login: FailedLogin): void {
+    this.failures.count(login.host);
+    this.audit.loginFailed(login);
+  }
+
+  /** Whether the caller may do what it is about to do. Audited. */
+  authorize(caller: Caller, action: Action, resource: Resource): boolean {
+    if (this.#mode === "off" || resource.type === "public") return true;
+    const decision = this.#decide(caller, action, resource);
+    const enforced = this.#mode === "on" || decision === auditLogStays;
+    if (!this.audit.has(decision))
+      this.audit.decided(caller, { action, resource, enforced }, decision);
+    return decision.allowed || !enforced;
+  }
+
+  /** The same answer without a line in the audit log: for filtering lists, and for the first of two ways. */
+  allows(caller: Caller, action: Action, resource: Resource): boolean {
+    if (this.#mode !== "on" || resource.type === "public") return true;
+    return this.#decide(caller, action, resource).allowed;
+  }
+
+  /** Whether the caller may do it to some resource of the type. Audited. */
+  authorizeAny(caller: Caller, action: Action, type: ResourceType): boolean {
+    if (this.#mode === "off") return true;
+    const isCovered = (caller.narrowed ?? [{ do: action }]).some(
+      (right) => right.do === action && (right.key ?? right.keyPrefix) === undefined,
+    );
+    const allowed =
+      isCovered && this.unavailable(caller) === null && this.#acls.allowsAny(caller, action, type);
+    const enforced = this.#mode === "on";
+    const decision = { allowed, rule: `any ${type}`, auditedIn: -1 };
+    this.audit.decided(caller, { action, resource: { type }, enforced }, decision);
+    return allowed || !enforced;
+  }
+
+  /** Why this node allows the caller nothing for now, whatever its rights; null: it decides as usual. */
+  unavailable({ principal }: Credential): Refusal | null {
+    const isUnaudited = this.#auth.auditRequired === true && this.#sink?.isFull === true;
+    if (!(this.isStale || isUnaudited) || principal === localUser) return null;
+    return this.isStale ? stale : unaudited;
+  }
+
+  /** Why a caller that was let in is not served any more; null: it is. */
+  ended(caller: Credential): Refusal | null {
+    if (this.#mode !== "on") return null;
+    if (this.world.now() >= caller.expiresAt) return expired;
+    return caller.isRevoked() ? revoked : this.unavailable(caller);
+  }
+
+  /** Calls `end` once, within a second of the caller having ended() or `check` refusing; not after the answer was
+   *  called. */
+  watch(caller: Caller, check: () => Refusal | null, end: (why: Refusal) => void): () => void {
+    return this.#watches.add({ check: () => this.ended(caller) ?? check(), end });
+  }
+
+  get #acls(): AclMatcher {
+    return (this.#matcher ??= new AclMatcher(this.rows(aclTable).values()));
+  }
+
+  #follow(): void {
+    const [own, { clusterMode }] = [this.#auth.mode, this];
+    this.#mode = isWeaker(own, clusterMode) ? clusterMode : own;
+    this.#matcher = null;
+  }
+
+  /** A right key passes from an address that is limited: it costs one hash, and cannot be guessed. */
+  #checkKey(key: string, host: string): Authenticated {
+    const digest = digestOf(key);
+    if (digest === this.#localDigest) return localCredential;
+    return checkApiKey(this, key, digest) ?? this.failures.refusal(host) ?? wrongCredential;
+  }
+
+  #decide(
+    caller: Caller,
+    action: Action,
+    resource: Exclude<Resource, { type: "public" }>,
+  ): Decision {
+    if (resource.type === "topic" && resource.name === auditTopic && changesSomething(action))
+      return auditLogStays;
+    const unavailable = this.unavailable(caller);
+    if (unavailable !== null) return denial(unavailable.code);
+    if (caller.narrowed !== null && !covers(caller.narrowed, action, resource)) return notCovered;
+    return this.#acls.decide(caller, action, resource);
+  }
+}
+
+const denial = (rule: string): Decision => ({ allowed: false, rule, auditedIn: -1 });
+const notCovered = denial("no row of the token covers it");
+const auditLogStays = denial("nobody changes the audit log");
+
+const localCredential: Credential = { ...theNode, clientId: "local", mechanism: "local_key" };
+
+const wrongCredential = refuse(
+  "authentication_failed",
+  "The credential is unknown, wrong, expired or revoked",
+);
+const expired = refuse("authentication_failed", "The credential has expired");
+const revoked = refuse("authentication_failed", "The credential was revoked");
+const stale = refuse(
+  "security_metadata_stale",
+  "This node has not heard the controller for longer than --auth-stale-max, so it may not know of a revocation. Ask another node",
+  { retryAfterMs: 1_000 },
+);
+const unaudited = refuse(
+  "audit_log_unavailable",
+  "The audit log cannot be written, and this node runs with --audit-required",
+  { retryAfterMs: 1_000 },
+);
