@@ -6,7 +6,10 @@
 import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import process from "node:process";
+import { restartWithCollectorSettings } from "./launcher/collector.ts";
 import { freshBundle } from "./launcher/fresh-bundle.ts";
+
+if (process.argv[2] === "start") restartWithCollectorSettings();
 
 // What is preloaded may change the sources as they load, which a bundle would pass over.
 const isPreloaded = process.execArgv.some((option) =>

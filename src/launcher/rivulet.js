@@ -24,8 +24,6 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 /** npm's placeholder has 450 bytes, the binary about 100 MB. */
 const binaryBytesMin = 1024 * 1024;
-/** The collector lets garbage lie in proportion to the machine's memory; a node is to be small on a large one too. */
-const heapScale = String(256 * 1024 * 1024);
 const windows = process.platform === "win32";
 const launcherFile = realpathSync(fileURLToPath(import.meta.url));
 const packageRoot = resolve(dirname(launcherFile), "..", "..");
@@ -64,7 +62,7 @@ function run(buns) {
   child = spawn(bun, [...bunFlags(serves), script, ...scriptArgs()], {
     stdio: ["inherit", "inherit", "inherit", ...(serves ? ["pipe"] : [])],
     env: serves
-      ? { BUN_JSC_forceRAMSize: heapScale, ...process.env, RIVULET_LAUNCHER_PIPE: "3" }
+      ? { ...collectorSettings(), ...process.env, RIVULET_LAUNCHER_PIPE: "3" }
       : process.env,
   });
   child.on("error", () => run(buns));
@@ -77,6 +75,11 @@ function run(buns) {
 function bunFlags(serves) {
   const flags = [`--config=${join(packageRoot, "bunfig.toml")}`, "--no-env-file", "--no-install"];
   return serves ? flags : [...flags, "--no-orphans"];
+}
+
+/** collector.ts says why. */
+function collectorSettings() {
+  return JSON.parse(readFileSync(join(dirname(launcherFile), "collector.json"), "utf8"));
 }
 
 function scriptArgs() {

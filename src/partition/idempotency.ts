@@ -1,13 +1,15 @@
 // Idempotency keys of one partition: the receipts of keyed requests, so that a retry gets its first answer.
 //
 // Promise: a state of the log in bounded memory: at most 100,000 keys, each for at most 24 h of entry time, the oldest
-// out first. Columns in typed arrays and one map, so that a snapshot is a copy and not a walk over objects.
+// out first. All of it lies in typed arrays, 88 bytes a slot: a snapshot is a copy, and the collector has nothing to walk.
 // Left to others: hashing (keyHashOf is here, bodies are hashed by the door), keys in flight (pending-state.ts).
 //
 //   ring   ... head |oldest|  ...  |newest| tail ...        one slot: key 16 bytes, body 16 bytes, five numbers
+//   index  bucket -> its newest key -> the one before ...   hash chains as in zlib's deflate: a chain ends where it passes head
 
 import { createHash } from "node:crypto";
 
+import { int32At } from "../bytes/big-endian.ts";
 import { limits } from "../limits.ts";
 
 export const hashBytes = 16;
@@ -44,8 +46,8 @@ export function keyHashOf(of: {
 }
 
 /** A hash as a map key: its bytes as Latin-1. */
-export function hashText(bytes: Uint8Array, at = 0): string {
-  return String.fromCharCode(...bytes.subarray(at, at + hashBytes));
+export function hashText(bytes: Uint8Array): string {
+  return String.fromCharCode(...bytes);
 }
 
 export function sameHash(a: Uint8Array, b: Uint8Array): boolean {
@@ -56,23 +58,25 @@ export function sameHash(a: Uint8Array, b: Uint8Array): boolean {
 const [noHashes, noNumbers] = [new Uint8Array(0), new Float64Array(0)];
 
 export class KeyTable {
-  /** Key hash -> position counted since the table was made; slot = position % capacity. */
-  readonly #positions = new Map<string, number>();
+  /** Positions are counted since the last resize; slot = position % capacity. */
   #head = 0;
   #tail = 0;
   #capacity = 0;
   #hashes = noHashes;
   #numbers = noNumbers;
+  /** By bucket, of which there are as many as slots: the position of its newest key. */
+  #newest = noNumbers;
+  /** By slot: the position of the key before it in its bucket. */
+  #earlier = noNumbers;
 
   get size(): number {
     return this.#tail - this.#head;
   }
 
-  /** Cost: a map look-up and, when found, one small object. */
+  /** Cost: a hash look-up and, when found, one small object. */
   get(keyHash: Uint8Array): RememberedKey | null {
-    const position = this.#positions.get(hashText(keyHash));
-    if (position === undefined) return null;
-    const slot = position % this.#capacity;
+    const slot = this.#slotOf(keyHash);
+    if (slot < 0) return null;
     const h = slot * 2 * hashBytes + hashBytes;
     const n = slot * numbersPerSlot;
     return {
@@ -87,10 +91,9 @@ export class KeyTable {
 
   /** A committed receipt. The first of two with one key stands; the leader lets no second through. */
   apply(receipt: KeyReceipt, time: number): void {
-    const text = hashText(receipt.keyHash);
-    if (this.#positions.has(text)) return;
-    if (this.size === limits.idempotencyKeysPerPartitionMax) this.#dropOldest();
-    if (this.size === this.#capacity) this.#grow(Math.max(16, this.#capacity * 2));
+    if (this.#slotOf(receipt.keyHash) >= 0) return;
+    if (this.size === limits.idempotencyKeysPerPartitionMax) this.#head += 1;
+    if (this.size === this.#capacity) this.#resize();
     const slot = this.#tail % this.#capacity;
     this.#hashes.set(receipt.keyHash, slot * 2 * hashBytes);
     this.#hashes.set(receipt.bodyHash, slot * 2 * hashBytes + hashBytes);
@@ -99,14 +102,14 @@ export class KeyTable {
       [baseOffset, recordCount, maxTimestamp, partitionCount, time],
       slot * numbersPerSlot,
     );
-    this.#positions.set(text, this.#tail);
-    this.#tail += 1;
+    this.#linkTail();
   }
 
-  /** Forgets keys whose entries are 24 h old in entry time. Cost: O(forgotten). */
+  /** Forgets keys whose entries are 24 h old in entry time. Cost: O(forgotten), amortized. */
   expire(time: number): void {
     const timeMin = time - limits.idempotencyKeyAgeMsMax;
-    while (this.size > 0 && this.#timeOfOldest() <= timeMin) this.#dropOldest();
+    while (this.size > 0 && this.#timeOfOldest() <= timeMin) this.#head += 1;
+    if (this.#capacity > 2 * capacityFor(this.size)) this.#resize();
   }
 
   /** Columns in order of age, owned by the caller. */
@@ -117,46 +120,52 @@ export class KeyTable {
     return { hashes, numbers };
   }
 
-  /** Rebuilds an empty table from columns(). */
+  /** Becomes what columns() gave, which are borrowed. */
   restore(columns: { readonly hashes: Uint8Array; readonly numbers: Float64Array }): void {
     const count = columns.numbers.length / numbersPerSlot;
-    this.#positions.clear();
     this.#head = 0;
     this.#tail = 0;
-    this.#grow(Math.max(16, count));
+    this.#capacity = capacityFor(count);
+    this.#hashes = new Uint8Array(this.#capacity * 2 * hashBytes);
+    this.#numbers = new Float64Array(this.#capacity * numbersPerSlot);
+    this.#newest = new Float64Array(this.#capacity).fill(-1);
+    this.#earlier = new Float64Array(this.#capacity);
     this.#hashes.set(columns.hashes);
     this.#numbers.set(columns.numbers);
-    this.#tail = count;
-    for (let i = 0; i < count; i += 1) {
-      this.#positions.set(hashText(columns.hashes, i * 2 * hashBytes), i);
+    while (this.#tail < count) this.#linkTail();
+  }
+
+  /** -1: the key is not remembered. */
+  #slotOf(keyHash: Uint8Array): number {
+    if (this.size === 0) return -1;
+    let position = this.#newest[this.#bucketOf(keyHash, 0)];
+    while (position >= this.#head) {
+      const slot = position % this.#capacity;
+      if (keyHash.every((byte, i) => byte === this.#hashes[slot * 2 * hashBytes + i])) return slot;
+      position = this.#earlier[slot];
     }
+    return -1;
+  }
+
+  #bucketOf(hashes: Uint8Array, at: number): number {
+    return (int32At(hashes, at) >>> 0) % this.#capacity;
+  }
+
+  /** The slot at the tail is filled: its key is remembered from now on. */
+  #linkTail(): void {
+    const slot = this.#tail % this.#capacity;
+    const bucket = this.#bucketOf(this.#hashes, slot * 2 * hashBytes);
+    this.#earlier[slot] = this.#newest[bucket];
+    this.#newest[bucket] = this.#tail;
+    this.#tail += 1;
+  }
+
+  #resize(): void {
+    this.restore(this.columns());
   }
 
   #timeOfOldest(): number {
     return this.#numbers[(this.#head % this.#capacity) * numbersPerSlot + 4];
-  }
-
-  #dropOldest(): void {
-    const slot = this.#head % this.#capacity;
-    this.#positions.delete(hashText(this.#hashes, slot * 2 * hashBytes));
-    this.#head += 1;
-  }
-
-  #grow(capacity: number): void {
-    const hashes = new Uint8Array(capacity * 2 * hashBytes);
-    const numbers = new Float64Array(capacity * numbersPerSlot);
-    this.#copyTo(hashes, numbers, this.#capacity);
-    const size = this.size;
-    if (this.#head > 0) {
-      for (const [text, position] of this.#positions) {
-        this.#positions.set(text, position - this.#head);
-      }
-    }
-    this.#head = 0;
-    this.#tail = size;
-    this.#capacity = capacity;
-    this.#hashes = hashes;
-    this.#numbers = numbers;
   }
 
   /** Copies the ring, oldest first, to the front of the targets, in one or two runs. */
@@ -172,4 +181,9 @@ export class KeyTable {
     numbers.set(this.#numbers.subarray(first * n, (first + run) * n));
     numbers.set(this.#numbers.subarray(0, rest * n), run * n);
   }
+}
+
+/** Room for half as many again. */
+function capacityFor(count: number): number {
+  return Math.min(Math.max(4, Math.ceil(1.5 * count)), limits.idempotencyKeysPerPartitionMax);
 }

@@ -204,7 +204,8 @@ exit 42`;
 /** A package with nothing but the launcher, its package.json and the folder of the script that is never run. */
 function install(at: string): void {
   mkdirSync(join(folder, at, "src", "launcher"), { recursive: true });
-  copyFileSync(join(root, "src/launcher/rivulet.js"), join(folder, at, "src/launcher/rivulet.js"));
+  for (const file of ["src/launcher/rivulet.js", "src/launcher/collector.json"])
+    copyFileSync(join(root, file), join(folder, at, file));
   const manifest = { type: "module", dependencies: { bun: pin } };
   writeFileSync(join(folder, at, "package.json"), JSON.stringify(manifest));
 }

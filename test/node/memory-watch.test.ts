@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { watchMemory } from "../../src/node/memory-watch.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
-test("young garbage is collected often, and all of it only when the process has grown too far", () => {
+test("the thread waits for a collection only when the process has grown too far", () => {
   const world = new StillWorld();
   let bytes = 100e6;
   const collected: string[] = [];
@@ -15,25 +15,22 @@ test("young garbage is collected often, and all of it only when the process has 
       if (part === "all") bytes = 330e6;
     },
   });
-  for (const next of [250, 260, 262, 270, 300, 410, 361, 200, 251, 251]) {
+  for (const next of [250, 260, 262, 270, 300, 421, 430, 441, 350, 200, 251, 251]) {
     bytes = next * 1e6;
     world.advance(500);
   }
   expect(collected).toEqual([
-    "young at 260",
     "beside at 260",
-    "young at 270",
-    "young at 300",
     "beside at 300",
-    "young at 410",
-    "all at 410",
-    "young at 361",
-    "young at 251",
+    "young at 421",
+    "beside at 421",
+    "young at 430",
+    "all at 441",
     "beside at 251",
   ]);
   expect(times.size).toBe(collected.length);
   watch[Symbol.dispose]();
   bytes = 900e6;
   world.advance(5_000);
-  expect(collected).toHaveLength(10);
+  expect(collected).toHaveLength(7);
 });

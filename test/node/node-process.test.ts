@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
+import collectorSettings from "../../src/launcher/collector.json" with { type: "json" };
 import { startNodeProcess } from "../durability/node-process.ts";
 
 const root = join(import.meta.dir, "..", "..");
@@ -103,6 +104,18 @@ describe("rivulet start", () => {
     await using node = await startNodeProcess({ data, env: { RIVULET_DURABILTY: "os" } });
     expect(node.output()).toContain('"nearest":"RIVULET_DURABILITY"');
   }, 20_000);
+
+  test.skipIf(process.platform !== "linux")(
+    "has the collector's settings without the launcher, but for those that were given",
+    async () => {
+      const env = { BUN_JSC_forceRAMSize: "1000000000" };
+      await using node = await startNodeProcess({ data, env });
+      const found = (await Bun.file(`/proc/${node.pid}/environ`).text()).split("\0");
+      for (const [name, value] of Object.entries({ ...collectorSettings, ...env }))
+        expect(found).toContain(`${name}=${value}`);
+    },
+    20_000,
+  );
 
   test("stops when the pipe of its launcher ends", async () => {
     const child = spawn(
