@@ -10,17 +10,17 @@
 // alone. Loopback alone; nothing is left behind.
 
 import { mkdtempSync, rmSync } from "node:fs";
-import { constants, setPriority, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { sparePort } from "../world/spare-port.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { quantile, tableLines, type BenchRow } from "../bench/report.ts";
 import { startNodeProcess, type NodeProcess } from "../durability/node-process.ts";
-import { attacks, prepare, type Attack, type Target } from "./attacks.ts";
-import { Callers } from "./callers.ts";
-import { HonestClients, type Kind, type Met } from "./honest.ts";
+import { prepare } from "./attacks.ts";
+import { HonestClients, kinds, type Kind, type Met } from "./honest.ts";
 import { LivezWatch } from "./livez-watch.ts";
+import { runStrangers } from "./strangers.ts";
 
 const rssMbMax = 500;
 /** Between two answers of /livez the steps of several callers may pass. */
@@ -43,13 +43,11 @@ const { values } = parseArgs({
 const abuseMs = Number(values.seconds) * 1_000;
 /** A short run says nothing of the time that others take on the machine. */
 const judgesTimes = abuseMs >= 60_000;
-const chosen = attacks.filter(({ name }) => name.includes(values.only));
-
-/** Attacks under way. */
-const underWay = new Set<string>();
 
 /** What was seen while strangers were at work. */
 class Seen {
+  /** Names of attacks. */
+  underWay: readonly string[] = [];
   /** Of each tenth of a second. */
   readonly rssMb: number[] = [];
   highest = { rssMb: 0, during: "" };
@@ -60,13 +58,13 @@ class Seen {
   look(node: NodeProcess, honest: HonestClients): void {
     const rssMb = usageOf(node.pid)?.rssMb ?? 0;
     this.rssMb.push(rssMb);
-    if (rssMb > this.highest.rssMb) this.highest = { rssMb, during: [...underWay].join(" and ") };
+    if (rssMb > this.highest.rssMb) this.highest = { rssMb, during: this.underWay.join(" and ") };
     for (const [kind, { failed, latencies }] of honest.lap()) {
       const all = this.#met.get(kind) ?? { failed: 0, latencies: [] };
       this.#met.set(kind, all);
       all.failed += failed;
       all.latencies.push(...latencies);
-      for (const name of kind === "write" ? underWay : [])
+      for (const name of kind === "write" ? this.underWay : [])
         this.writes.set(name, [...(this.writes.get(name) ?? []), ...latencies]);
     }
   }
@@ -78,18 +76,6 @@ class Seen {
         { failed, latencies: Float64Array.from(latencies).sort() },
       ]),
     );
-  }
-}
-
-/** One attack after the other until the time is over. */
-async function abuse(target: Target, endsAt: number, first: number): Promise<void> {
-  for (let i = first; performance.now() < endsAt; i += 2) {
-    const attack: Attack = chosen[i % chosen.length];
-    const callers = new Callers();
-    underWay.add(attack.name);
-    await attack.round(target, callers, () => performance.now() > endsAt);
-    underWay.delete(attack.name);
-    callers.close();
   }
 }
 
@@ -131,31 +117,33 @@ async function run(folder: string): Promise<readonly string[]> {
   const peerPort = await sparePort();
   await using node = await startNodeProcess({
     data: join(folder, "data"),
-    // As `rivulet start` sets it (src/launcher/rivulet.js).
-    env: { BUN_JSC_forceRAMSize: String(256 * 1024 * 1024) },
     args: ["--peer", `127.0.0.1:${peerPort}`],
   });
+  await using control = await startNodeProcess({ data: join(folder, "control") });
+  await fetch(`${control.url}/v1/topics/honest/records`, { method: "POST", body: "x" });
   const target = await prepare(node.url, peerPort);
   const [honest, watch] = [new HonestClients(node.url), new LivezWatch(node)];
+  const unharmed = new HonestClients(control.url);
   await watch.lap();
   honest.lap();
-  // Of this thread alone, on Linux.
-  setPriority(constants.priority.PRIORITY_LOW);
   await Bun.sleep(Math.min(30_000, abuseMs / 5));
   const [quiet, quietHeld] = [honest.lap(), await watch.lap()];
-  const endsAt = performance.now() + abuseMs;
+  unharmed.lap();
   const seen = new Seen();
   const sampler = setInterval(() => seen.look(node, honest), 100);
-  await Promise.all([abuse(target, endsAt, 0), abuse(target, endsAt, 1)]);
+  await runStrangers(
+    { target, ms: abuseMs, only: values.only },
+    (names) => (seen.underWay = names),
+  );
   clearInterval(sampler);
   seen.look(node, honest);
-  const [met, held] = [seen.met, await watch.lap()];
-  await honest.stop();
-  await watch.stop();
-  const rows = [...quiet].flatMap(([kind, before]) => {
-    const during = met.get(kind);
-    return [rowOf(kind, "quiet", before), ...(during ? [rowOf(kind, "abuse", during)] : [])];
-  });
+  const [met, usual, held] = [seen.met, unharmed.lap(), await watch.lap()];
+  await Promise.all([honest.stop(), unharmed.stop(), watch.stop()]);
+  const rows = kinds.flatMap((kind) =>
+    Object.entries({ quiet, control: usual, abuse: met }).map(([time, all]) =>
+      rowOf(kind, time, all.get(kind)!),
+    ),
+  );
   console.log(tableLines("Honest clients", rows).join("\n"));
   const byAttack = [...seen.writes].map(([name, latencies]) => ({
     "small writes during": name,
@@ -171,7 +159,7 @@ async function run(folder: string): Promise<readonly string[]> {
       `/livez silent for ${held.silentMs.toFixed(0)} ms (${quietHeld.silentMs.toFixed(0)})`,
   );
   return [
-    ...noticed(quiet, met),
+    ...noticed(usual, met),
     ...(peak > rssMbMax ? [`The node took ${peak} MB, ${rssMbMax} are allowed`] : []),
     ...(judgesTimes && held.heldMs > heldMsMax
       ? [`Its thread was held for ${held.heldMs.toFixed(0)} ms`]
