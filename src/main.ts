@@ -19,8 +19,6 @@ const bundle =
   process.versions.bun === undefined || isPreloaded
     ? null
     : freshBundle(dirname(import.meta.dirname));
-// The form of msgpackr that a bundle gets would load a native reader of strings, which the sources do without: 8 ms.
-if (bundle !== null) process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED = "true";
 const { runCommand } =
   bundle === null
     ? await import("./command.ts")

@@ -28,7 +28,7 @@ export interface Terminal {
 
 /** The terminal of this process. */
 export function systemTerminal(): Terminal {
-  const { stdout, stderr, stdin } = process;
+  const { stdout, stderr } = process;
   // A closed pipe arrives twice: at the write's callback, and as an event that would end the process if unheard.
   stdout.on("error", () => {});
   stderr.on("error", () => {});
@@ -39,12 +39,14 @@ export function systemTerminal(): Terminal {
       }),
     say: (line) => void stderr.write(`${line}\n`),
     progress: (line) => void (stderr.isTTY && stderr.write(`\r\x1b[K${line}`)),
-    input: () => readable(stdin),
+    input: () => readable(process.stdin),
     pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
     screen: () =>
       stdout.isTTY ? { columns: stdout.columns || 80, rows: stdout.rows || 24 } : null,
     env: process.env,
-    typed: stdin.isTTY,
+    get typed() {
+      return process.stdin.isTTY;
+    },
     watched: stderr.isTTY,
   };
 }

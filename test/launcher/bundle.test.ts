@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { appendFileSync, cpSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from "node:fs";
-import { utimesSync, writeFileSync } from "node:fs";
+import { renameSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startNodeProcess } from "../durability/node-process.ts";
@@ -12,13 +12,16 @@ const main = join(copy, "src", "main.ts");
 /** What stands in for the bundle's command, so that one sees which of the two ran. */
 const marked = 77;
 
+// Made in one place and run in another, as a package is.
 beforeAll(async () => {
+  const built = `${copy}-built`;
   for (const part of ["src", "edge", "raft", "drizzle", "package.json"])
-    cpSync(join(root, part), join(copy, part), { recursive: true });
-  symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
+    cpSync(join(root, part), join(built, part), { recursive: true });
+  symlinkSync(join(root, "node_modules"), join(built, "node_modules"));
   // Files as young as the bundle may have changed while it was made.
   await Bun.sleep(20);
-  expect(await exitCode(join(copy, "src/launcher/bundle.ts"))).toBe(0);
+  expect(await exitCode(join(built, "src/launcher/bundle.ts"))).toBe(0);
+  renameSync(built, copy);
 }, 60_000);
 
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
@@ -26,7 +29,7 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 const exitCode = (...args: string[]): Promise<number> =>
   Bun.spawn([process.execPath, ...args], { cwd: copy, stdout: "ignore" }).exited;
 
-test("a node from the bundle writes, reads and starts again", async () => {
+test("a node from a bundle that was moved writes, reads and starts again", async () => {
   const data = join(copy, "data");
   const command = [process.execPath, main];
   for (const count of [1, 2]) {
