@@ -7,6 +7,7 @@
 import { limits } from "../src/limits.ts";
 import { doorConnectionsMax } from "../src/sockets/connections-max.ts";
 import { bind } from "../src/sockets/listen.ts";
+import type { ServerTls } from "../src/sockets/tls.ts";
 import { systemWorld, type World } from "../src/world.ts";
 import { HttpServer } from "./http/server.ts";
 import type { Door } from "./server/door.ts";
@@ -19,6 +20,8 @@ export interface ServeOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
+  /** Left out: plain text. */
+  readonly tls?: ServerTls | undefined;
   /** Half of the process's descriptors unless given. */
   readonly connectionsMax?: number;
 }
@@ -36,11 +39,12 @@ export async function serve({
   door,
   host,
   port,
+  tls,
   world = systemWorld,
   connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
   const server = new HttpServer({
-    listen: await bind({ hostname: host, port, allowHalfOpen: true }),
+    listen: await bind({ hostname: host, port, allowHalfOpen: true, tls }, world),
     world,
     connectionsMax,
     heldBytesMax: limits.heldBytesMax,
@@ -52,14 +56,14 @@ export async function serve({
     return server.stop(graceMs);
   };
   return {
-    url: urlOf(host, server.port),
+    url: urlOf(host, server.port, tls === undefined ? "http" : "https"),
     port: server.port,
     stop: ({ graceMs }) => (stopping ??= stop(graceMs)),
   };
 }
 
 /** The address as a URL's host: IPv6 in brackets, "any" as loopback. */
-export function urlOf(host: string, port: number): string {
+export function urlOf(host: string, port: number, scheme = "http"): string {
   const name = host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host;
-  return `http://${name.includes(":") ? `[${name}]` : name}:${port}`;
+  return `${scheme}://${name.includes(":") ? `[${name}]` : name}:${port}`;
 }

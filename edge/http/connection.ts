@@ -65,6 +65,7 @@ const crlf = Buffer.from("\r\n");
 
 export class Connection implements Member {
   readonly #parts: ConnectionParts;
+  readonly secured: Wire["secured"];
   readonly #wire: Wire;
   readonly address: string;
   /** Received and not yet parsed. */
@@ -100,6 +101,7 @@ export class Connection implements Member {
     this.#parts = parts;
     this.#wire = wire;
     this.address = wire.remoteAddress;
+    this.secured = wire.secured;
     this.dueAt = parts.now() + waits.idleMs;
   }
 
@@ -313,7 +315,7 @@ export class Connection implements Member {
     if (body !== null && !this.#fill(body))
       return this.#refuse({ status: 400, detail: "The chunked encoding of the body is malformed" });
     this.#body = body;
-    const exchange = new Exchange(head, body, this.address);
+    const exchange = new Exchange(head, body, this);
     this.#exchange = exchange;
     const answering = this.#parts.answer(exchange);
     if (!(answering instanceof Promise)) return this.#send(exchange, answering);
@@ -494,13 +496,15 @@ class Exchange implements HttpRequest {
   readonly head: RequestHead;
   readonly body: IncomingBody | null;
   readonly address: string;
+  readonly secured: Wire["secured"];
   #left: AbortController | null = null;
   #hasLeft = false;
 
-  constructor(head: RequestHead, body: IncomingBody | null, address: string) {
+  constructor(head: RequestHead, body: IncomingBody | null, { address, secured }: Connection) {
     this.head = head;
     this.body = body;
     this.address = address;
+    this.secured = secured;
   }
 
   get method(): string {

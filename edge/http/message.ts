@@ -4,6 +4,8 @@
 // Why not Request and Response themselves: on Bun the two and their headers cost 5 us a request, and tell nothing of what
 // waits in a socket.
 
+import type { Secured } from "../../src/sockets/tls.ts";
+
 /** Lower-case names. A name that came twice has its values joined by ", ". */
 export type HeaderTable = Readonly<Record<string, string>>;
 
@@ -16,6 +18,8 @@ export interface HttpRequest {
   readonly body: HttpBody | null;
   /** IP address of the caller; "" where the server does not tell. */
   readonly address: string;
+  /** Left out: it came in plain text. */
+  readonly secured?: Secured | undefined;
   /** Aborts when the caller leaves before its answer is whole. Made when it is first asked for. */
   readonly signal: AbortSignal;
 }

@@ -36,8 +36,8 @@ export function traceparentOf({ headers }: RequestContext): string | null {
 }
 
 /** Where the caller found this node: for commands to paste. */
-export function reachedAt({ headers }: RequestContext): string {
-  return `http://${headers["host"] ?? "127.0.0.1"}`;
+export function reachedAt({ headers, request }: RequestContext): string {
+  return `${request.secured === undefined ? "http" : "https"}://${headers["host"] ?? "127.0.0.1"}`;
 }
 
 /** What it had a turn for is done. Idempotent. */

@@ -44,6 +44,8 @@ interface PackedNode {
   readonly levels?: LevelRange;
   readonly kafka?: string | null;
   readonly quarantined?: boolean;
+  readonly key?: string | null;
+  readonly keySince?: number;
 }
 interface PackedTopic {
   readonly name: string;
@@ -91,6 +93,8 @@ const columns: {
     levels: 2,
     kafka: 2,
     quarantined: 2,
+    key: 2,
+    keySince: 2,
   },
   topic: {
     name: 2,
@@ -201,9 +205,12 @@ function unpackNode(packed: Packed): NodeState {
     levels = firstRange,
     kafka = null,
     quarantined = false,
+    key = null,
+    keySince = 0,
     ...node
   } = unpack("node", packed);
-  return { ...node, peer: host === null ? null : { host, port }, levels, kafka, quarantined };
+  const peer = host === null ? null : { host, port };
+  return { ...node, peer, levels, kafka, quarantined, key, keySince };
 }
 
 /** One topic as a snapshot holds it; left out: with all that is known. */

@@ -39,6 +39,8 @@ export interface NodeInfo {
   readonly region?: string | null;
   /** "host:port" at which it tells Kafka's clients to reach it; null: it does not speak Kafka. */
   readonly kafka?: string | null;
+  /** Its public key (node-key.ts); null: its row keeps the one that it has. */
+  readonly key?: string | null;
 }
 
 /** A partition's replicas, by node: the state gives a node that had none a fresh incarnation. */

@@ -55,7 +55,7 @@ export class MemberService {
     const cut = await cutDamagedMetadata(controller, this.#parts.journal);
     if (!cut.ok) return cut;
     const former = this.#former(request, renews);
-    if (former !== null) return await this.#renew(former, holds);
+    if (former !== null) return await this.#renew(former, { ...told, holds });
     const applied = await controller.submit({ kind: "joinNode", ...told });
     if (!applied.ok) return applied;
     const { state } = controller;
@@ -77,7 +77,10 @@ export class MemberService {
 
   /** The controller's replica comes last: a node whose metadata names that one knows of all others too, and makes none
    *  anew that has voted before. */
-  async #renew({ nodeId, controllerIncarnation }: NodeState, holds: boolean): Promise<JoinAnswer> {
+  async #renew(
+    { nodeId, controllerIncarnation }: NodeState,
+    { holds, key = null }: Pick<JoinRequest, "holds" | "key">,
+  ): Promise<JoinAnswer> {
     const { controller, reachable } = this.#parts;
     const what = `Cannot take node ${nodeId} in anew`;
     if (nodeId === this.#parts.nodeId || reachable(nodeId))
@@ -85,12 +88,15 @@ export class MemberService {
         "node_unreachable",
         `${what}: it is heard still. If this is another node, give it an address of its own: --peer, --advertise-peer`,
       );
-    const sole = holds ? this.#soleNames(nodeId) : null;
+    const sole = holds === true ? this.#soleNames(nodeId) : null;
     if (sole !== null) {
       const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else. Restore it from a copy; or give it up: rivulet cluster remove ${nodeId} --force, then start with an empty folder`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
-    const commands = replacements(controller.state, nodeId);
+    const commands = [
+      ...newKey(controller.state, nodeId, key),
+      ...replacements(controller.state, nodeId),
+    ];
     for (let at = 0; at < commands.length; at += replacedAtOnce) {
       const page = commands.slice(at, at + replacedAtOnce);
       const outcomes = await Promise.all(page.map((command) => controller.submit(command)));
@@ -192,6 +198,14 @@ export class MemberService {
   }
 }
 
+/** A new disk has a new key. None when the member has that key already. */
+function newKey(state: ClusterState, nodeId: number, key: string | null): readonly Command[] {
+  const node = state.nodes.get(nodeId);
+  if (node === undefined || key === null || key === node.key) return [];
+  const { version, levels, http, peer, region, kafka } = node;
+  return [{ kind: "registerNode", nodeId, version, levels, http, peer, region, kafka, key }];
+}
+
 /** One for each replica of a partition that the node is to have. */
 export function replacements(
   state: ClusterState,
@@ -214,6 +228,6 @@ export function peersOf(state: ClusterState): readonly Peer[] {
 }
 
 /** One peer; none for a node that runs without a peer port. */
-export function addressOf({ nodeId, peer }: NodeState): readonly Peer[] {
-  return peer === null ? [] : [{ nodeId, ...peer }];
+export function addressOf({ nodeId, peer, key, keySince }: NodeState): readonly Peer[] {
+  return peer === null ? [] : [{ nodeId, ...peer, ...(key === null ? {} : { key, keySince }) }];
 }

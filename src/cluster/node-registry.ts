@@ -28,6 +28,10 @@ export interface NodeState {
   readonly region: string | null;
   /** "host:port" of its Kafka port as clients reach it; null: it told none. */
   readonly kafka: string | null;
+  /** Its public key (node-key.ts); null: it told none. */
+  readonly key: string | null;
+  /** Entry time at which it told that key, ms; greater with each new key. 0 without one. */
+  readonly keySince: number;
   /** Its replica of the controller's log: (node id, this). */
   readonly controllerIncarnation: number;
   /** Its disk has lost something, and not all of its partitions' replicas are checked yet (quarantine.ts). */
@@ -83,6 +87,7 @@ export class NodeRegistry {
     if (fault !== null) return fault;
     const before = this.#members.get(nodeId) ?? null;
     const kept = {
+      ...keyOf(command, before, time),
       controllerIncarnation: before?.controllerIncarnation ?? 1,
       quarantined: before?.quarantined ?? false,
       requestId: before?.requestId ?? null,
@@ -104,6 +109,7 @@ export class NodeRegistry {
     return this.#put(
       {
         ...told(command),
+        ...keyOf(command, null, time),
         nodeId,
         registeredAt: time,
         controllerIncarnation: incarnation,
@@ -242,9 +248,15 @@ function controllerReplica({ nodeId, controllerIncarnation }: NodeState): Replic
   return { nodeId, incarnation: controllerIncarnation };
 }
 
-function told({ version, levels, ...place }: NodeInfo): Required<NodeInfo> {
+function told({ version, levels, ...place }: NodeInfo): Required<Omit<NodeInfo, "key">> {
   const { http = null, peer = null, region = null, kafka = null } = place;
   return { version, levels: levels ?? firstRange, http, peer, region, kafka };
+}
+
+function keyOf({ key = null }: NodeInfo, before: NodeState | null, time: number) {
+  const had = { key: before?.key ?? null, keySince: before?.keySince ?? 0 };
+  if (key === null || key === had.key) return had;
+  return { key, keySince: Math.max(time, had.keySince + 1) };
 }
 
 /** A node tells this of itself, so that it has bounds. */
@@ -255,6 +267,7 @@ function toldFault(action: string, told: NodeInfo): Refusal | null {
     ["http", http ?? "", limits.nodeUrlCharsMax],
     ["peer host", peer?.host ?? "", limits.nodeTextCharsMax],
     ["region", region ?? "", limits.nodeTextCharsMax],
+    ["key", told.key ?? "", limits.nodeTextCharsMax],
     ["kafka address", kafka ?? "", limits.nodeTextCharsMax + 8],
   ];
   for (const [name, text, max] of rows)

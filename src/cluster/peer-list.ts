@@ -4,6 +4,7 @@
 //   a node that was removed        for a while more: the removal comes to it over the very connections that would be cut
 //   nodes that others know         while its own metadata does not name them: it may be behind, and then the leader may be
 //                                  a node that joined meanwhile, to which nobody here could answer
+//   keys that others know          if they are newer: the leader may have got a new disk meanwhile
 //
 // Promise: told at once and after each change; who does not reach the controller's leader asks one of those that it
 // reaches for theirs, again and again, until it does; bounded. Left to others: the connections (transport), whether a
@@ -11,6 +12,7 @@
 
 import { limits } from "../limits.ts";
 import type { Calls } from "../transport/calls.ts";
+import { withNewerKey } from "../transport/member-keys.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { Timer, World } from "../world.ts";
 import type { Change, ClusterState } from "./cluster-state.ts";
@@ -89,9 +91,11 @@ export class PeerList {
   #peers(): readonly Peer[] {
     const state = this.#parts.state();
     for (const nodeId of this.#told.keys())
-      if (state.nodes.has(nodeId) || state.removedNodes.has(nodeId)) this.#told.delete(nodeId);
+      if (state.removedNodes.has(nodeId)) this.#told.delete(nodeId);
+    const members = peersOf(state).map((peer) => withNewerKey(peer, this.#told.get(peer.nodeId)));
+    const others = [...this.#told.values()].filter(({ nodeId }) => !state.nodes.has(nodeId));
     const lingering = [...this.#lingering.values()].flatMap(({ peers }) => peers);
-    return [...peersOf(state), ...lingering, ...this.#told.values()];
+    return [...members, ...lingering, ...others];
   }
 
   #askWhenLost(): void {
@@ -112,11 +116,11 @@ export class PeerList {
 
   #learn(peers: readonly Peer[]): void {
     if (peers.length === 0) return;
-    const { state, nodeId } = this.#parts;
+    const { nodeId } = this.#parts;
     for (const peer of peers) {
-      const known = state().nodes.has(peer.nodeId) || state().removedNodes.has(peer.nodeId);
-      if (!known && peer.nodeId !== nodeId && this.#told.size < limits.nodesMax)
-        this.#told.set(peer.nodeId, peer);
+      const known = this.#told.get(peer.nodeId);
+      if (peer.nodeId !== nodeId && (known !== undefined || this.#told.size < limits.nodesMax))
+        this.#told.set(peer.nodeId, withNewerKey(peer, known));
     }
     this.#tell();
   }

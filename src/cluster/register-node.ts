@@ -80,6 +80,7 @@ function isKnown({ state }: Controller, nodeId: number, told: NodeInfo): boolean
     row.http === http &&
     row.region === region &&
     row.kafka === kafka &&
+    row.key === (told.key ?? row.key) &&
     row.peer?.host === peer?.host &&
     row.peer?.port === peer?.port
   );

@@ -8,6 +8,7 @@ import { limits } from "../limits.ts";
 import { ConnectionTable } from "../sockets/connection-table.ts";
 import { Crowd } from "../sockets/crowd.ts";
 import { bind, type Listen, type Sockets } from "../sockets/listen.ts";
+import type { ServerTls } from "../sockets/tls.ts";
 import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -18,6 +19,8 @@ export interface ListenerOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
+  /** Left out: plain text. */
+  readonly tls?: ServerTls | undefined;
   readonly services: Services;
   readonly slabs: SlabPool;
   readonly connectionsMax: number;
@@ -58,8 +61,8 @@ export class Listener {
 
   /** Throws what the runtime throws when the port cannot be bound (`code` EADDRINUSE, EACCES). */
   static async open(options: ListenerOptions): Promise<Listener> {
-    const { host, port } = options;
-    return new Listener(options, await bind({ hostname: host, port, allowHalfOpen: false }));
+    const { host, port, tls } = options;
+    return new Listener(options, await bind({ hostname: host, port, allowHalfOpen: false, tls }));
   }
 
   get port(): number {

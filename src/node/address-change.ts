@@ -5,12 +5,13 @@
 //   it    --POST /peer/v1/join: "node 3 is here now"-->  any of them  --registerNode-->  everybody calls it here
 //
 // So it asks by the one question whose answer comes back the same way, until it hears a leader. Promise: nothing is
-// asked where a leader is known; a node that is no member, or of another cluster, changes nothing. Left to others: the
-// proof of who asks, which is that of joining (transport).
+// asked where a leader is known; a node that is no member, or of another cluster, changes nothing. A member whose key
+// the others do not know tells them the same way. Left to others: who may say so (peer-side.ts).
 
 import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
+import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import type { Log } from "./logs.ts";
@@ -33,6 +34,7 @@ export interface Telling {
   readonly log: Log;
   readonly network: PeerNetwork;
   readonly news: AddressChange;
+  readonly key: NodeKey | null;
   /** The others, where this node last knew them. */
   readonly peers: readonly Peer[];
   /** A leader is heard, or the node stops. */
@@ -41,12 +43,12 @@ export interface Telling {
 
 /** Tells one peer after the other where this node is. Never rejects. */
 export async function announceAddress(telling: Telling): Promise<void> {
-  const { world, log, network, news, peers, isOver } = telling;
+  const { world, log, network, news, key, peers, isOver } = telling;
   for (let turn = 0; peers.length > 0; turn += 1) {
     await new Promise<void>((resolve) => void world.setTimer(pauseMs, resolve));
     if (isOver()) return;
     const { nodeId, host, port } = peers[turn % peers.length];
-    const answer = await network.join({ host, port }, news).catch((fault: unknown) => fault);
+    const answer = await network.join({ host, port }, news, key).catch((fault: unknown) => fault);
     const taken = (answer as { readonly ok?: unknown } | null)?.ok === true;
     const level = taken ? "info" : "debug";
     log.write(level, "Told a peer where this node is", { peer: nodeId, taken });

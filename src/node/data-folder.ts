@@ -3,6 +3,7 @@
 //   DIR/lock.db, lock.json   held while a node runs here (journal/folder-lock.ts)
 //   DIR/identity.json        format version, node id, cluster id, ..., their CRC-32C; written before anything else, and
 //                            again when the cluster has its id and when the node becomes one of several
+//   DIR/node.key             the node's private key (key-file.ts)
 //   DIR/level.json           in which level the cluster works (known-level.ts)
 //   DIR/join.json            the request id of a join under way (joining.ts)
 //   DIR/peers.json           where the other nodes were last (known-peers.ts); may be deleted
@@ -17,8 +18,16 @@
 // identity belongs to another cluster than its journal; a flipped bit in the identity is damage (with another node's id
 // the start would wait for a leader for ever). Left to others: what is in the journal.
 
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import {
+  closeSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault } from "../errors.ts";
 import { syncFolder } from "../journal/file-sync.ts";
@@ -148,6 +157,13 @@ export function writeWhole(dir: string, file: string, content: string | Uint8Arr
   }
   renameSync(`${file}.tmp`, file);
   syncFolder(dir);
+}
+
+/** As writeWhole(), readable by the owner alone. */
+export function writeSecret(file: string, content: string): void {
+  rmSync(`${file}.tmp`, { force: true });
+  writeFileSync(`${file}.tmp`, "", { mode: 0o600, flag: "wx" });
+  writeWhole(dirname(file), file, content);
 }
 
 /** The text of identity.json. */

@@ -8,8 +8,7 @@
 // second cluster and acknowledged writes that the old one never saw. Why by waiting: an empty folder knows nobody to ask.
 // Why topics and members alone: without a topic nothing can be written, and a person needs longer than this to begin.
 // Promise: nothing is acknowledged before it is sure, but for callers who need longer than listenMs; those end the node too,
-// as long as no other has joined it in this life. A hello is no proof: the worst that a forged one does is to end the first
-// life of a cluster of one node.
+// as long as no other has joined it in this life. Only callers count that have the secret or a certificate.
 // Left to others: hearing hellos (transport), ending the process (cli/start.ts).
 
 import { Fault, refusalOf, type Refusal } from "../errors.ts";

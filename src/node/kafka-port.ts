@@ -8,6 +8,7 @@ import { Listener } from "../kafka/listener.ts";
 import { Services } from "../kafka/services.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import type { ServerTls } from "../sockets/tls.ts";
 import type { World } from "../world.ts";
 import { kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
 import { mayMove } from "./known-kafka-port.ts";
@@ -31,6 +32,7 @@ export async function openKafkaPort(
     readonly httpUrl: string;
     readonly settings: Readonly<Record<string, string>>;
     readonly logDir: string;
+    readonly tls?: ServerTls | undefined;
   },
 ): Promise<KafkaPort> {
   const { listen, advertise, gateway = null } = kafka;
@@ -50,6 +52,7 @@ export async function openKafkaPort(
       const listener = await Listener.open({
         host,
         port,
+        tls: node.tls,
         services,
         slabs,
         connectionsMax: doorConnectionsMax(settings).kafka,

@@ -1,4 +1,4 @@
-// DIR/peers.json: where the other members were when this node last heard of it.
+// DIR/peers.json: where the other members were, and which keys they had, when this node last heard of it.
 //
 // A member that starts must find the others before it can ask anybody where they are. Promise: only a hint: who answers
 // there proves to be the node that was asked for (transport), and a lost or damaged file costs what the controller's own

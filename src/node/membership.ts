@@ -25,6 +25,7 @@ import { Fault } from "../errors.ts";
 import type { LevelRange } from "../levels.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
 import type { JoinRequest } from "../cluster/membership.ts";
+import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import {
@@ -46,6 +47,7 @@ import {
   type PeerPlace,
 } from "./joining.ts";
 import { hasJournal, setFormerAside } from "./former-data.ts";
+import { writePeers } from "./known-peers.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork, PeerOptions } from "./peering.ts";
 import { peek, type Opened, type Storage } from "./storage.ts";
@@ -72,6 +74,8 @@ export interface MembershipNeeds {
   /** Why what the folder holds cannot be used, so that the node begins anew; null: it is not known to be so. */
   readonly lost: Fault | null;
   readonly durability: "full" | "os";
+  /** Left out or null: it has none. */
+  readonly key?: NodeKey | null;
 }
 
 /** Peer ports of the cluster to join; null: nothing is to be joined. Asked before the folder is touched. */
@@ -165,13 +169,15 @@ async function join(
   needs: MembershipNeeds & { readonly peer: PeerOptions; readonly network: PeerNetwork },
 ): Promise<Membership> {
   const { dir } = opened;
-  const { world, log, peer, network } = needs;
-  const request = requestOf(opened, needs);
+  const { world, log, peer, network, key = null } = needs;
+  const request = { ...requestOf(opened, needs), ...(key === null ? {} : { key: key.publicKey }) };
   const joining: Joining = { world, log, urls: peer.join };
   try {
-    const answer = await askMembers(joining, places, (place) => network.join(place, request));
+    const answer = await askMembers(joining, places, (place) => network.join(place, request, key));
     const { nodeId, clusterId, incarnation, recovery = 0, peers } = answer;
     const kept = dir === null ? null : setFormerAside(dir, world.now());
+    // Without their keys the next start would let none of them in.
+    if (dir !== null) writePeers(dir, peers);
     const of = { nodeId, clusterId, controllerIncarnation: incarnation, unborn: true } as const;
     const identity = remember(dir, recovery === 0 ? of : { ...of, recovery });
     if (dir !== null) forgetRequest(dir);

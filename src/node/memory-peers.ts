@@ -41,7 +41,7 @@ export class MemoryMeeting {
       },
       join: async ({ port }, request) => {
         const door = this.#doors.get(port);
-        if (door !== undefined) return await door(request);
+        if (door !== undefined) return await door(request, { key: null, unproven: null });
         throw new Fault("node_unreachable", `Nobody is at place ${port} of this process`);
       },
     };

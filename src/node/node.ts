@@ -21,8 +21,7 @@
 import process from "node:process";
 import type { Served, ServeOptions } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
-import type { DoorLogLine } from "../../edge/server/services.ts";
-import { addressText, type Address } from "../address.ts";
+import type { Address } from "../address.ts";
 import { assert } from "../assert.ts";
 import type { PeerAccess } from "../broker/create-broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
@@ -39,8 +38,10 @@ import type { Journal } from "../journal/journal.ts";
 import { Levels, type Program } from "../levels.ts";
 import type { AuthOptions } from "../security/auth-mode.ts";
 import type { Security } from "../security/security.ts";
-import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import type { NodeKey } from "../node-key.ts";
+import type { ServerTls } from "../sockets/tls.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
+import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
 import {
   becomeMember,
@@ -56,7 +57,7 @@ import { writeMetadataCopy } from "./metadata-copy.ts";
 import { handOver } from "./handover.ts";
 import { advertisedKafka, type KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
-import { rememberPort, withKnownPort } from "./known-kafka-port.ts";
+import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
@@ -83,6 +84,8 @@ export interface NodeOptions {
   readonly program?: Program;
   /** Left out: off. */
   readonly auth?: AuthOptions;
+  /** Of both doors; left out: plain text. */
+  readonly tls?: ServerTls;
   readonly corsOrigins?: readonly string[];
   /** Names for which the door answers, beside those that nobody else can have. */
   readonly hosts?: readonly string[];
@@ -121,7 +124,7 @@ export interface RunningNode {
 }
 
 /** The parts that a start makes one after the other, and a stop ends. */
-interface Parts {
+export interface Parts {
   readonly options: NodeOptions;
   readonly world: World;
   readonly log: Log;
@@ -129,11 +132,11 @@ interface Parts {
   readonly levels: Levels;
   readonly opened: Opened;
   readonly membership: Membership;
+  /** null: the node has nothing to prove to anybody. */
+  readonly key: NodeKey | null;
   /** What a recovery of the cluster wants of this start. */
   readonly order: RecoveryOrder | null;
 }
-
-type DoorParts = Parts & { readonly security: Security };
 
 /** What is open so far, for a start that fails. */
 interface Begun {
@@ -173,10 +176,11 @@ async function startOnce(
   let membership: Membership | null = null;
   try {
     if (options.acceptLoss === true) await (await loadLoss()).acceptLoss(opened, world, log);
-    const settled = await settleMembership(opened, places, needs);
+    const key = await keyOf(options, opened);
+    const settled = await settleMembership(opened, places, { ...needs, key });
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
     membership = { ...settled, identity: known };
-    const parts: Parts = { options, world, log, slabs, levels, opened, membership, order };
+    const parts: Parts = { options, world, log, slabs, levels, opened, membership, key, order };
     const core = await openCore(parts, network);
     // From here on clients are served: by the time that the nodes agree on.
     const timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
@@ -207,6 +211,12 @@ async function startOnce(
     log.write("error", "What this node holds cannot be used: it begins anew", { fault });
     return await startOnce(options, fault);
   }
+}
+
+async function keyOf(options: NodeOptions, { dir }: Opened): Promise<NodeKey | null> {
+  const hasPeerPort = (options.peer ?? null) !== null && options.network === undefined;
+  if (!hasPeerPort && (options.auth?.mode ?? "off") === "off") return null;
+  return (await import("./key-file.ts")).openNodeKey(dir, options.log ?? silentLog);
 }
 
 const loadLoss = () => import("./accept-loss.ts");
@@ -367,9 +377,9 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       leaderKnown: () => broker.controller.reachesLeader,
       join: (request) => broker.join(request as JoinRequest),
       moved: ({ moved: { nodeId, version, levels, peer, ...place } }) => {
-        const { http = null, region = null, kafka = null } = place;
+        const { http = null, region = null, kafka = null, key = null } = place;
         const { host, port } = peer;
-        const told = { version, levels, http, peer: { host, port }, region, kafka };
+        const told = { version, levels, http, peer: { host, port }, region, kafka, key };
         return broker.controller.submit({ kind: "registerNode", nodeId, ...told });
       },
       wanted: (logId, incarnation) => broker.wanted(logId, incarnation),
@@ -389,22 +399,23 @@ function brokerFiles({ dir }: Opened, identity: Identity) {
 }
 
 async function openPeers(
-  { options, levels, opened: { dir }, world, log, membership: { identity } }: Parts,
+  { options, levels, key, opened: { dir }, world, log, membership: { identity } }: Parts,
   network: PeerNetwork,
 ): Promise<PeerSide> {
   const { peer = null, version } = options;
   const { nodeId, clusterId } = identity;
   assert(peer !== null && clusterId !== null, "A member has a peer port and a cluster");
-  const program = { version, levels: levels.range };
+  const program = { version, levels: levels.range, key: key?.publicKey ?? null };
   const news = { moved: { nodeId, clusterId, ...program, ...placeOf(peer, options) } };
-  return await PeerSide.create({ world, log, identity, levels, network, news, dir });
+  return await PeerSide.create({ world, log, identity, levels, network, key, news, dir });
 }
 
-/** What the node's row in the cluster says; a node that is alone tells nothing. */
-function toldOf({ options, membership: { identity } }: Parts) {
+/** What the node's row in the cluster says; a node that is alone tells its key at most. */
+function toldOf({ options, key, membership: { identity } }: Parts) {
   const { peer = null } = options;
-  if (peer === null) return {};
-  const told = placeOf(peer, options);
+  const keyed = key === null ? {} : { key: key.publicKey };
+  if (peer === null) return { told: keyed };
+  const told = { ...placeOf(peer, options), ...keyed };
   return { told, ...(identity.clusterId === null ? {} : { clusterId: identity.clusterId }) };
 }
 
@@ -476,71 +487,6 @@ function tellClock(fault: string | null, log: Log): void {
 
 function clusterIdOf(broker: LocalBroker): string {
   return broker.status().clusterId;
-}
-
-async function openDoor(
-  { options, slabs, world, log, security }: DoorParts,
-  broker: LocalBroker,
-): Promise<{ readonly door: Door; readonly served: Served }> {
-  const [{ createDoor }, { serve }] = await Promise.all([
-    import("../../edge/server/door.ts"),
-    import("../../edge/serve.ts"),
-  ]);
-  const { http, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
-  const advertised = options.peer?.advertiseHttp ?? null;
-  const door = createDoor({
-    broker,
-    slabs,
-    world,
-    options: {
-      hosts: [...hosts, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
-      corsOrigins,
-      security,
-      log: log === silentLog ? null : (line) => logAnswer(log, line),
-      logsAll: log.level === "debug",
-    },
-  });
-  const connectionsMax = doorConnectionsMax(options.settings).http;
-  const served = await serveHere({ door, host: http.host, port: http.port, connectionsMax });
-  return { door, served };
-}
-
-async function openDoors(parts: DoorParts, broker: LocalBroker) {
-  const { door, served } = await openDoor(parts, broker);
-  return { door, served, kafka: await openKafka(parts, broker, served) };
-}
-
-function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
-  return { url, port, kafka: kafka === null ? null : addressText(kafka) };
-}
-
-/** A door that does not open lets go of the one that did. */
-async function openKafka(
-  { options: { kafka = null, settings = {} }, opened, slabs, world, log, security }: DoorParts,
-  broker: LocalBroker,
-  served: Served,
-): Promise<KafkaPort | null> {
-  if (kafka === null) return null;
-  try {
-    const { openKafkaPort } = await import("./kafka-port.ts");
-    const logDir = opened.dir ?? "memory";
-    const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
-    const port = await openKafkaPort(kafka, given);
-    if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
-    return port;
-  } catch (fault) {
-    await served.stop({ graceMs: 0 });
-    throw fault;
-  }
-}
-
-/** Of a URL; "" for what is none. */
-function hostnameOf(url: string): string {
-  return URL.canParse(url) ? new URL(url).hostname : "";
-}
-
-function logAnswer(log: Log, { level, message, cause, ...line }: DoorLogLine): void {
-  log.write(level, message, { ...line, traceparent: line.traceparent ?? undefined, cause });
 }
 
 function endsOf(ends: Ends): Pick<RunningNode, "stop" | "kill"> {

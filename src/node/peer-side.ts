@@ -6,6 +6,9 @@
 // Promise: a node that was removed is soon not talked to, and one that learns that it was removed says so once, in
 // words, and is not ready any more. Left to others: what packets mean (host, calls), who is a member (cluster/).
 
+import type { NodeKey } from "../node-key.ts";
+import { MemberKeys } from "../transport/member-keys.ts";
+import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
 import type { InPacket, Lane, Peer, Transport, TransportEvents } from "../transport/transport.ts";
 import type { HostOptions } from "../consensus/host.ts";
@@ -34,6 +37,7 @@ export interface PeerSideNeeds {
   readonly identity: Identity;
   readonly levels: Levels;
   readonly network: PeerNetwork;
+  readonly key: NodeKey | null;
   /** Where this node is reached. */
   readonly news: AddressChange;
   /** null: nothing is remembered on disk. */
@@ -94,6 +98,10 @@ export class PeerSide {
   readonly #world: World;
   readonly #network: PeerNetwork;
   readonly #news: AddressChange;
+  readonly #key: NodeKey | null;
+  readonly #members = new MemberKeys();
+  /** Peers that are being told this node's key. */
+  readonly #telling = new Set<number>();
   #closed = false;
   #owner: Owner | null = null;
   #peers: PeerList | null = null;
@@ -112,7 +120,7 @@ export class PeerSide {
   }
 
   private constructor(
-    { world, log, identity, levels, network, news, dir }: PeerSideNeeds,
+    { world, log, identity, levels, network, key, news, dir }: PeerSideNeeds,
     createCalls: typeof import("../transport/rpc-channel.ts").createCalls,
   ) {
     const { nodeId, clusterId } = identity;
@@ -121,6 +129,7 @@ export class PeerSide {
     this.#world = world;
     this.#network = network;
     this.#news = news;
+    this.#key = key;
     this.#log = log;
     this.#nodeId = nodeId;
     this.#dir = dir;
@@ -128,10 +137,13 @@ export class PeerSide {
       identity: { ...identity, clusterId: nameOfCluster(identity) },
       bootId: Buffer.from(world.randomBytes(16)).toString("hex"),
       levels,
-      onJoin: (request) => this.#onJoin(request),
+      key,
+      members: this.#members,
+      onJoin: (request, asker) => this.#onJoin(request, asker),
+      onUnknown: (from) => this.#onSender(from),
       admit: (other) => this.#admit(other),
       onRefused: (peerId, why) => this.#onRefused(peerId, why),
-      onStranger: (from, cluster) => this.#onStranger(from, cluster),
+      onStranger: (from, cluster, asker) => this.#onStranger(from, cluster, asker),
     });
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
   }
@@ -177,9 +189,9 @@ export class PeerSide {
     this.#ended.resolve(ending);
   }
 
-  /** The members that went on without this node call it by the cluster's new name. A forged call does no harm: who is
-   *  renewed asks a member that has that name first. */
-  #onStranger(from: number, cluster: string): void {
+  /** The members that went on without this node call it by the cluster's new name. */
+  #onStranger(from: number, cluster: string, asker: Asker): void {
+    if (this.#memberOf(asker) === null && asker.unproven !== null) return;
     const recovery = recoveryIn(cluster, this.#identity);
     if (recovery === null) return this.founding?.called(from, cluster);
     if (recovery <= (this.#identity.recovery ?? 0)) return;
@@ -189,7 +201,7 @@ export class PeerSide {
   }
 
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
-   *  lead every log beside the real leaders. Packets, unlike hellos, are authenticated. */
+   *  lead every log beside the real leaders. */
   #onSender(from: number): void {
     this.#newestSender = Math.max(this.#newestSender, from);
     if (!this.#knowsNobody && !this.#hasForgotten(from)) return;
@@ -256,7 +268,7 @@ export class PeerSide {
       known: this.#first,
       set,
     });
-    void this.#announceAddress(owner);
+    void this.#announce(this.#first, () => owner.leaderKnown());
   }
 
   /** What the host is made with beside its own. */
@@ -268,14 +280,15 @@ export class PeerSide {
     };
   }
 
-  #announceAddress(owner: Owner): Promise<void> {
+  #announce(peers: readonly Peer[], isHeard: () => boolean): Promise<void> {
     return announceAddress({
       world: this.#world,
       log: this.#log,
       network: this.#network,
       news: this.#news,
-      peers: this.#first,
-      isOver: () => this.#closed || this.#removed || owner.leaderKnown(),
+      key: this.#key,
+      peers,
+      isOver: () => this.#closed || this.#removed || isHeard(),
     });
   }
 
@@ -325,13 +338,47 @@ export class PeerSide {
   #onRefused(peerId: number, why: Fault): void {
     if (why.members.removed === true) this.#wasRemoved();
     this.#refusals.set(peerId, why);
+    if (why.members.key === "other" && why.members.nodeId === this.#nodeId)
+      void this.#tellKey(peerId);
   }
 
-  async #onJoin(request: unknown): Promise<unknown> {
+  /** The peer knows this node by another key: node.key was lost, or one of both folders is an older copy. */
+  async #tellKey(peerId: number): Promise<void> {
+    const peer = this.#members.peers.find(({ nodeId }) => nodeId === peerId);
+    if (peer === undefined || this.#telling.has(peerId)) return;
+    this.#telling.add(peerId);
+    await this.#announce([peer], () => !this.#refusals.has(peerId));
+    this.#telling.delete(peerId);
+  }
+
+  /** A member may ask by its key; everybody else needs what lets a node join. */
+  async #onJoin(request: unknown, asker: Asker): Promise<unknown> {
+    const member = this.#memberOf(asker);
+    const isKnown = isAddressChange(request) ? member === request.moved.nodeId : member !== null;
+    if (!isKnown && asker.unproven !== null) return asker.unproven;
     const owner = this.#owner;
     if (owner === null) return starting;
     if (!isAddressChange(request)) return await owner.join(request);
-    return addressChangeFault(request, owner.state()) ?? (await owner.moved(request));
+    const refused =
+      addressChangeFault(request, owner.state()) ?? (isKnown ? null : this.#takeKey(request));
+    return refused ?? (await owner.moved(request));
+  }
+
+  /** As after a lost disk: who may join may take the place of a member that is silent, never of one that is heard. */
+  #takeKey({ moved: { nodeId, key = null } }: AddressChange): Refusal | null {
+    const isSelf = nodeId === this.#nodeId;
+    if (!isSelf && this.#members.judge(nodeId, null) !== "other") return null;
+    if (isSelf || key === null || this.#connected().includes(nodeId))
+      return refuse("peer_authentication_failed", `Node ${nodeId} has another key`);
+    this.#log.write("warn", "A member has a new key", { node: nodeId, key });
+    this.#members.accept(nodeId, key);
+    return null;
+  }
+
+  /** The member whose key the asker holds; null: nobody's, or a removed node's. */
+  #memberOf({ key }: Asker): number | null {
+    const nodeId = this.#members.ownerOf(key);
+    return nodeId !== null && this.#admit(nodeId) === null ? nodeId : null;
   }
 
   #admit(nodeId: number): Refusal | null {

@@ -4,6 +4,9 @@
 import type { Address } from "../address.ts";
 import { Fault, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
+import type { NodeKey } from "../node-key.ts";
+import type { MemberKeys } from "../transport/member-keys.ts";
+import type { Asker, PeerTls } from "../transport/peer-auth.ts";
 import type { Transport } from "../transport/transport.ts";
 import type { World } from "../world.ts";
 import type { Identity } from "./data-folder.ts";
@@ -20,10 +23,10 @@ export interface PeerOptions {
   /** Where clients reach its HTTP door; null: derived (advertisedHttp()). */
   readonly advertiseHttp: string | null;
   readonly region: string | null;
-  /** Known to every node of the cluster; null: none. */
+  /** Lets a node join; null: none. */
   readonly secret: string | null;
   /** PEM texts; null: cleartext. */
-  readonly tls: { readonly cert: string; readonly key: string; readonly ca: string } | null;
+  readonly tls: PeerTls | null;
 }
 
 /** How nodes meet. */
@@ -31,7 +34,7 @@ export interface PeerNetwork {
   /** The transport of a member; not open yet. */
   transport(self: PeerSelf): Transport;
   /** Asks the node at that place to be let in; resolves to what its onJoin answered. Throws Fault. */
-  join(place: PeerPlace, request: unknown): Promise<unknown>;
+  join(place: PeerPlace, request: unknown, key: NodeKey | null): Promise<unknown>;
   /** Members that look for a node at its address call within this time, ms; left out: at once. */
   readonly callMsMax?: number;
 }
@@ -41,14 +44,20 @@ export interface PeerSelf {
   /** Of this process alone. */
   readonly bootId: string;
   readonly levels: Levels;
+  /** null: within one process nothing is proven. */
+  readonly key: NodeKey | null;
+  /** The transport keeps them up to date. */
+  readonly members: MemberKeys;
   /** Answers a node that wants to become a member. */
-  readonly onJoin: (request: unknown) => Promise<unknown>;
+  readonly onJoin: (request: unknown, asker: Asker) => Promise<unknown>;
   /** Why that node may not connect; null: it may. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A peer refuses this node for a reason that lasts; what it says is not proven. */
   readonly onRefused: (peerId: number, why: Fault) => void;
-  /** A node of another cluster takes this one for one of its own; what it says is not proven. */
-  readonly onStranger: (from: number, clusterId: string) => void;
+  /** A node of another cluster takes this one for one of its own. */
+  readonly onStranger: (from: number, clusterId: string, asker: Asker) => void;
+  /** A node that is not known here has the secret or a certificate, and calls itself a member. */
+  readonly onUnknown: (from: number) => void;
 }
 
 /** Nodes in processes of their own. Throws Fault invalid_config for a peer port that must not be opened so, or
@@ -71,7 +80,7 @@ export async function processNetwork(
       createHttp2Transport({ ...common, nodeId, clusterId, ...self }),
     // They try again each 2 s at the latest (defaultPace), and connect.
     callMsMax: 2_500,
-    join: (address, request) => askToJoin({ world, address, secret, tls, request }),
+    join: (address, request, key) => askToJoin({ world, address, secret, tls, key, request }),
   };
 }
 

@@ -6,6 +6,8 @@
 
 import { Buffer } from "node:buffer";
 import { createServer, type Server, type Socket } from "node:net";
+import { systemWorld, type World } from "../world.ts";
+import type { Secured, ServerTls } from "./tls.ts";
 
 export interface Place {
   readonly hostname: string;
@@ -13,6 +15,8 @@ export interface Place {
   readonly port: number;
   /** Whoever closes the sending side still gets an answer. */
   readonly allowHalfOpen: boolean;
+  /** Left out: plain text. */
+  readonly tls?: ServerTls | undefined;
 }
 
 /** The part of a socket that a connection needs; Bun.Socket is one. */
@@ -20,6 +24,8 @@ export interface Wire {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly localPort: number;
+  /** Left out: plain text. */
+  readonly secured?: Secured | undefined;
   /** Bytes that the socket took; less than all: drain() follows. Below 0: it is closed. */
   write(data: string | Uint8Array): number;
   pause(): void;
@@ -56,7 +62,8 @@ export type Listen = <Connection extends Listener>(events: SocketEvents<Connecti
 
 /** As this runtime does it. Throws what the runtime throws when the port cannot be bound (`code` EADDRINUSE, EACCES): Bun at the
  *  call of the answer, others here. */
-export async function bind(place: Place): Promise<Listen> {
+export async function bind(place: Place, world: World = systemWorld): Promise<Listen> {
+  if (place.tls !== undefined) return await overTls(place, place.tls, world);
   return "Bun" in globalThis ? onBun(place) : await onNode(place);
 }
 
@@ -84,23 +91,38 @@ export function onBun({ hostname, port, allowHalfOpen }: Place): Listen {
 }
 
 /** Binds now. Rejects with what node:net says when the port cannot be bound; listen in the same turn. */
-export async function onNode({ hostname, port, allowHalfOpen }: Place): Promise<Listen> {
-  const server = createServer({ allowHalfOpen, noDelay: true });
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(port, hostname, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
+export async function onNode(place: Place): Promise<Listen> {
+  const server = createServer({ allowHalfOpen: place.allowHalfOpen, noDelay: true });
+  const sockets = await listenAt(server, place);
   return (events) => {
     server.on("connection", (socket) => follow(socket, events));
-    return { port: portOf(server), stop: () => void server.close() };
+    return sockets;
   };
 }
 
-function follow(socket: Socket, events: SocketEvents<Listener>): void {
-  const wire = new NodeWire(socket);
+/** As onNode(); a connection opens when its handshake is done. */
+async function overTls(place: Place, tls: ServerTls, world: World): Promise<Listen> {
+  const { createTlsServer, securedOf } = await import("./tls.ts");
+  const server = createTlsServer(tls, world, { allowHalfOpen: place.allowHalfOpen, noDelay: true });
+  const sockets = await listenAt(server, place);
+  return (events) => {
+    server.on("secureConnection", (socket) => follow(socket, events, securedOf(socket)));
+    return sockets;
+  };
+}
+
+function listenAt(server: Server, { hostname, port }: Place): Promise<Sockets> {
+  return new Promise((resolve, reject) => {
+    server.once("error", reject);
+    server.listen(port, hostname, () => {
+      server.off("error", reject);
+      resolve({ port: portOf(server), stop: () => void server.close() });
+    });
+  });
+}
+
+function follow(socket: Socket, events: SocketEvents<Listener>, secured?: Secured): void {
+  const wire = new NodeWire(socket, secured);
   const connection = events.open(wire);
   socket.on("data", (bytes: Buffer) => connection.data(bytes));
   socket.on("drain", () => {
@@ -118,10 +140,12 @@ const pieceBytes = 65_536;
 class NodeWire implements Wire {
   readonly #socket: Socket;
   readonly remoteAddress: string;
+  readonly secured: Secured | undefined;
   /** Not all was taken: whoever writes waits for drain(). */
   isAwaited = false;
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, secured?: Secured) {
+    this.secured = secured;
     this.#socket = socket;
     this.remoteAddress = socket.remoteAddress ?? "";
   }

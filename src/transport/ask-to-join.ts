@@ -7,16 +7,14 @@ import { unpackFromPeer } from "./message-pack.ts";
 import { faultIn, shakeHands } from "./handshake-client.ts";
 import { Http1Wire } from "./http1-wire.ts";
 import { Http2Wire } from "./http2-wire.ts";
-import { PeerAuth, type PeerTls } from "./peer-auth.ts";
+import { PeerAuth, type PeerAuthOptions } from "./peer-auth.ts";
 import { answeredFault, type PeerClient, type WireTarget } from "./peer-client.ts";
 import { sha256 } from "./sha256.ts";
 
-export interface JoinQuestion {
+export interface JoinQuestion extends PeerAuthOptions {
   readonly world: World;
   /** A peer port of any member. */
   readonly address: { readonly host: string; readonly port: number };
-  readonly secret?: string | null;
-  readonly tls?: PeerTls | null;
   /** Plain data for msgpackr. */
   readonly request: unknown;
   /** Default 10,000. */
@@ -48,9 +46,9 @@ export async function askToJoin(question: JoinQuestion): Promise<unknown> {
 async function ask(
   wire: PeerClient,
   target: WireTarget,
-  { world, secret = null, tls = null, request, timeoutMs = 10_000 }: JoinQuestion,
+  { world, request, timeoutMs = 10_000, ...credentials }: JoinQuestion,
 ): Promise<unknown> {
-  const auth = new PeerAuth({ secret, tls }, () => world.now());
+  const auth = new PeerAuth(credentials, () => world.now());
   const nobody = { levels: null, clusterId: "", from: 0, to: 0, bootId: "" } as const;
   const who = { purpose: "join", ...nobody } as const;
   let isLate = false;

@@ -39,14 +39,17 @@ export async function shakeHands(
   const nonce = world.randomBytes(nonceBytes);
   const hello: HelloRequest = { ...who, nonce, certificate: auth.certificate };
   const asked = encodeHello(hello);
-  const answered = await wire.ask("/peer/v1/hello", {}, asked);
+  // A hello that is refused can still tell the callee that its folder is out of date, if it is signed.
+  const signed = { [proofHeader]: encodeProof(auth.prove("hello", asked)) };
+  const answered = await wire.ask("/peer/v1/hello", signed, asked);
   const read = answered.status === 200 ? decodeHelloAnswer(answered.body) : null;
   if (read === null) throw answeredFault(target, answered);
   const { answer, said, proof } = read;
   const transcript = transcriptOf(asked, said);
+  const shown = { label: "callee", transcript, proof, certificate: answer.certificate };
   const refused =
     strange(who, answer) ??
-    auth.check({ label: "callee", transcript, proof, certificate: answer.certificate }) ??
+    (who.purpose === "join" ? auth.check(shown) : auth.checkMember(who.to, shown)) ??
     misfitRefusal(who, answer);
   if (refused !== null) throw faultOf(refused);
   const session = Buffer.from(answer.session).toString("hex");

@@ -72,7 +72,7 @@ export function encodeHelloAnswer(answer: HelloAnswer): Uint8Array {
 }
 
 export function encodeProven(said: Uint8Array, proof: Proof): Uint8Array {
-  return pack([said, proof.mac, proof.signature]);
+  return pack([said, proof.mac, proof.signature, proof.node ?? null]);
 }
 
 export interface DecodedAnswer {
@@ -83,7 +83,7 @@ export interface DecodedAnswer {
 }
 
 export function decodeHelloAnswer(bytes: Uint8Array): DecodedAnswer | null {
-  const [said, mac, signature] = listIn(bytes);
+  const [said, mac, signature, node] = listIn(bytes);
   if (!isBytes(said) || !isBytes(mac) || !isBytes(signature)) return null;
   const [told, clusterId, nodeId, bootId, nonce, session, certificate] = listIn(said);
   const levels = unpackLevels(told);
@@ -93,7 +93,7 @@ export function decodeHelloAnswer(bytes: Uint8Array): DecodedAnswer | null {
   return {
     answer: { levels, clusterId, nodeId, bootId, nonce, session, certificate },
     said,
-    proof: { mac, signature },
+    proof: isBytes(node) ? { mac, signature, node } : { mac, signature },
   };
 }
 
@@ -122,13 +122,14 @@ export function seedOf(transcript: Uint8Array, lane: string): number {
 }
 
 /** A proof as the value of one header. */
-export function encodeProof({ mac, signature }: Proof): string {
-  return `${Buffer.from(mac).toString("base64")},${Buffer.from(signature).toString("base64")}`;
+export function encodeProof({ mac, signature, node = new Uint8Array(0) }: Proof): string {
+  return [mac, signature, node].map((part) => Buffer.from(part).toString("base64")).join(",");
 }
 
 export function decodeProof(text: string): Proof {
-  const [mac = "", signature = ""] = text.split(",");
-  return { mac: Buffer.from(mac, "base64"), signature: Buffer.from(signature, "base64") };
+  const parts = text.split(",", 3);
+  const [mac, signature, node] = [0, 1, 2].map((at) => Buffer.from(parts[at] ?? "", "base64"));
+  return { mac, signature, node };
 }
 
 function listIn(bytes: Uint8Array): readonly unknown[] {

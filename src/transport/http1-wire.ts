@@ -14,6 +14,7 @@ import { faultIn } from "./handshake-client.ts";
 import { bytesOf } from "./packet.ts";
 import {
   answeredFault,
+  clientTls,
   type LaneEvents,
   type LaneWire,
   type PeerClient,
@@ -41,7 +42,7 @@ export class Http1Wire implements PeerClient {
     this.#agent =
       target.tls === null
         ? new HttpAgent({ keepAlive: true })
-        : new HttpsAgent({ ...target.tls, keepAlive: true, rejectUnauthorized: true });
+        : new HttpsAgent({ ...clientTls(target.tls), keepAlive: true });
   }
 
   get reached(): boolean {

@@ -16,7 +16,7 @@ import { connectionsMax } from "../sockets/connections-max.ts";
 import type { Timer, World } from "../world.ts";
 import { ChunkPool } from "./chunk-pool.ts";
 import { checkedBytesOf } from "./packet.ts";
-import { PeerAuth, type PeerTls } from "./peer-auth.ts";
+import { type Asker, PeerAuth, type PeerAuthOptions, type PeerTls } from "./peer-auth.ts";
 import { defaultTimings, type Timings, type Protocol, type Self } from "./peer-connection.ts";
 import { PeerRoutes } from "./peer-routes.ts";
 import { PeerLink } from "./peer-link.ts";
@@ -33,7 +33,7 @@ import type {
   TransportEvents,
 } from "./transport.ts";
 
-export interface Http2TransportOptions {
+export interface Http2TransportOptions extends PeerAuthOptions {
   readonly world: World;
   readonly nodeId: number;
   readonly clusterId: string;
@@ -43,18 +43,17 @@ export interface Http2TransportOptions {
   readonly levels?: Levels;
   /** Port 0: any free one. */
   readonly listen: { readonly host: string; readonly port: number };
-  /** Known to every node of the cluster, at least secretCharsMin characters. */
-  readonly secret?: string | null;
-  readonly tls?: PeerTls | null;
   readonly log: PeerLog;
   /** Answers a node that wants to become a member: plain data for msgpackr, both ways, at most limits.helloBytesMax. */
-  readonly onJoin?: (request: unknown) => Promise<unknown>;
+  readonly onJoin?: (request: unknown, asker: Asker) => Promise<unknown>;
   /** Why a node of the cluster may not connect, e.g. because it was removed; null: it may. Default: every node may. */
   readonly admit?: (nodeId: number) => Refusal | null;
   /** A peer refuses this node for a reason that lasts, e.g. because it was removed: what the peer said, unproven. */
   readonly onRefused?: (peerId: number, why: Fault) => void;
-  /** A node of another cluster takes this one for one of its own: what it said, unproven. */
-  readonly onStranger?: (from: number, clusterId: string) => void;
+  /** A node of another cluster takes this one for one of its own. */
+  readonly onStranger?: (from: number, clusterId: string, asker: Asker) => void;
+  /** A node that setPeers() did not name has the secret or a certificate, and calls itself a member. */
+  readonly onUnknown?: (from: number) => void;
   readonly timings?: Partial<Timings>;
   /** auto: HTTP/1.1 where HTTP/2 does not get through. */
   readonly protocol?: Protocol;
@@ -98,7 +97,7 @@ class Http2Transport implements Transport {
     if (refused !== null) throw new Fault(refused.code, refused.detail);
     this.#options = options;
     this.#tls = tls;
-    const auth = new PeerAuth({ secret, tls }, () => world.now());
+    const auth = new PeerAuth(options, () => world.now());
     const timings = { ...defaultTimings, ...options.timings };
     const protocol = options.protocol ?? "auto";
     const pool = new ChunkPool();
@@ -113,6 +112,7 @@ class Http2Transport implements Transport {
       log,
       admit: options.admit ?? (() => null),
       onStranger: options.onStranger ?? (() => undefined),
+      onUnknown: options.onUnknown ?? (() => undefined),
       onJoin: options.onJoin ?? null,
       onPacket: (packet) => this.#received(packet),
       onProcess: (from, boot) => this.#links.get(from)?.processIs(boot),
@@ -160,11 +160,13 @@ class Http2Transport implements Transport {
     if (this.#closing !== null) return;
     const wanted = new Map(peers.map((peer) => [peer.nodeId, peer]));
     wanted.delete(this.#options.nodeId);
+    const rekeyed = this.#self.auth.members.set([...wanted.values()]);
     for (const [nodeId, link] of this.#links) {
       const peer = wanted.get(nodeId);
-      if (peer?.host === link.peer.host && peer.port === link.peer.port) continue;
+      const isGone = peer === undefined || rekeyed.includes(nodeId);
+      if (!isGone && peer.host === link.peer.host && peer.port === link.peer.port) continue;
       this.#leave(nodeId, link);
-      if (peer === undefined) this.#door.endFrom(nodeId, null);
+      if (isGone) this.#door.endFrom(nodeId, null);
     }
     for (const [nodeId, peer] of wanted)
       if (!this.#links.has(nodeId)) this.#links.set(nodeId, this.#newLink(peer));

@@ -10,6 +10,7 @@ import { limits } from "../limits.ts";
 import { AckReader } from "./acks.ts";
 import {
   answeredFault,
+  clientTls,
   type LaneEvents,
   type LaneWire,
   originOf,
@@ -36,10 +37,7 @@ export class Http2Wire implements PeerClient {
     this.#target = target;
     this.#defer = defer;
     const { tls } = target;
-    const session = connect(
-      originOf(target),
-      tls === null ? {} : { ...tls, rejectUnauthorized: true },
-    );
+    const session = connect(originOf(target), tls === null ? {} : clientTls(tls));
     this.#session = session;
     session.on("connect", () => {
       this.#reached = true;

@@ -1,7 +1,8 @@
-// How one node proves to another that it belongs to the cluster: by a secret that all know, or by a certificate of the
-// cluster's own authority, or by both.
+// How one node proves to another who it is. A member shows its own key. What all nodes share (a secret, certificates of
+// one authority, or both) only lets a node join.
 //
-//   proof = HMAC-SHA256(secret, label | transcript)        and / or        signature(key, label | transcript)
+//   node key      Ed25519(node's key, label | transcript)
+//   shared        HMAC-SHA256(secret, label | transcript)   and / or   signature(certificate's key, label | transcript)
 //
 // The transcript holds fresh random bytes of both sides, so no proof is of use twice; the label says what is proven.
 // Certificates are checked here and not by TLS alone: Deno.serve cannot ask a client for one, and Bun is known to let
@@ -19,11 +20,12 @@ import {
   X509Certificate,
 } from "node:crypto";
 import { type Refusal, refuse } from "../errors.ts";
+import { isSignedBy, type NodeKey } from "../node-key.ts";
+import type { ServerTls } from "../sockets/tls.ts";
+import { MemberKeys } from "./member-keys.ts";
 
-/** PEM texts. `cert` is the node's own, intermediates behind it; `ca` is every authority that is believed. */
-export interface PeerTls {
-  readonly cert: string;
-  readonly key: string;
+/** `cert` and `key` are "" while a node that joins has none; `ca` is every authority that is believed. */
+export interface PeerTls extends ServerTls {
   readonly ca: string;
 }
 
@@ -31,6 +33,10 @@ export interface PeerAuthOptions {
   /** At least secretCharsMin characters. */
   readonly secret?: string | null;
   readonly tls?: PeerTls | null;
+  /** Without one the node knows no keys, and believes whoever shows what is shared: for tests of the lanes alone. */
+  readonly key?: NodeKey | null;
+  /** Left out: new ones. */
+  readonly members?: MemberKeys;
 }
 
 export const secretCharsMin = 16;
@@ -39,47 +45,96 @@ export const secretCharsMin = 16;
 export interface Proof {
   readonly mac: Uint8Array;
   readonly signature: Uint8Array;
+  /** The node's public key (32 bytes), then its signature. */
+  readonly node?: Uint8Array;
 }
 
-export class PeerAuth {
-  /** Own certificate as it is shown to others; "" without. */
+export interface Shown {
+  readonly label: string;
+  readonly transcript: Uint8Array;
+  readonly proof: Proof;
   readonly certificate: string;
-  readonly #secret: string | null;
-  readonly #key: KeyObject | null;
-  readonly #authorities: readonly X509Certificate[];
-  readonly #now: () => number;
+}
 
-  /** Throws what node:crypto throws about a text that is no certificate or key. `now`: wall clock, ms. */
-  constructor({ secret = null, tls = null }: PeerAuthOptions, now: () => number) {
+/** Who asks a question outside the lanes, as far as it is proven. */
+export interface Asker {
+  /** The node key that it holds; null: it showed none. */
+  readonly key: string | null;
+  /** What is wrong with its secret or certificate; null: nothing. */
+  readonly unproven: Refusal | null;
+}
+
+const publicKeyBytes = 32;
+
+export class PeerAuth {
+  readonly members: MemberKeys;
+  readonly #secret: string | null;
+  readonly #tls: PeerTls | null;
+  readonly #nodeKey: NodeKey | null;
+  readonly #now: () => number;
+  /** The certificate's key as it was last read. */
+  #parsed: { readonly pem: string; readonly key: KeyObject } | null = null;
+
+  /** `now`: wall clock, ms. */
+  constructor(
+    { secret = null, tls = null, key = null, members }: PeerAuthOptions,
+    now: () => number,
+  ) {
+    this.members = members ?? new MemberKeys();
     this.#secret = secret;
-    this.#key = tls === null ? null : createPrivateKey(tls.key);
-    this.#authorities = tls === null ? [] : certificatesIn(tls.ca);
-    this.certificate = tls?.cert ?? "";
+    this.#tls = tls;
+    this.#nodeKey = key;
     this.#now = now;
+  }
+
+  /** Own certificate as it is shown to others; "" without. */
+  get certificate(): string {
+    return this.#tls?.cert ?? "";
   }
 
   prove(label: string, transcript: Uint8Array): Proof {
     const message = messageOf(label, transcript);
-    return { mac: this.#mac(message), signature: signed(message, this.#key) };
+    const shared = { mac: this.#mac(message), signature: this.#signed(message) };
+    if (this.#nodeKey === null) return shared;
+    const { publicKey, privateKey } = this.#nodeKey;
+    const parts = [Buffer.from(publicKey, "base64url"), sign(null, message, privateKey)];
+    return { ...shared, node: Buffer.concat(parts) };
   }
 
-  /** Null when the proof holds in every way that this side uses. `certificate`: what the other side showed. */
-  check(shown: {
-    readonly label: string;
-    readonly transcript: Uint8Array;
-    readonly proof: Proof;
-    readonly certificate: string;
-  }): Refusal | null {
+  /** Null when the proof is of that member. The refusal has `key: "other"` when the member is known by another key, and
+   *  `key: "unknown"` when no such member is known although the shared proof holds: this node's metadata may be behind. */
+  checkMember(nodeId: number, shown: Shown): Refusal | null {
+    const key = this.#nodeKey === null ? "keyless" : this.members.judge(nodeId, keyIn(shown));
+    if (key === "own") return null;
+    if (key === "other") return unproven(`it must show the key of node ${nodeId}`, { key, nodeId });
+    const refused = this.check(shown);
+    if (refused !== null || key === "keyless") return refused;
+    return unproven(`node ${nodeId} is not known as a member`, { key, nodeId });
+  }
+
+  askerOf(shown: Shown): Asker {
+    return { key: keyIn(shown), unproven: this.check(shown) };
+  }
+
+  /** Null when the shared proof holds in every way that this side uses. */
+  check(shown: Shown): Refusal | null {
     const { proof, certificate } = shown;
     const message = messageOf(shown.label, shown.transcript);
     if (this.#secret !== null && !equal(proof.mac, this.#mac(message)))
       return unproven("it must show the cluster's secret, got none or another");
-    if (this.#key === null) return null;
+    if (this.#tls === null) return null;
     const chain = this.#trustedChain(certificate);
     if (typeof chain === "string") return unproven(chain);
     return verified(message, chain.publicKey, proof.signature)
       ? null
       : unproven("the certificate is not its own: its signature does not verify");
+  }
+
+  #signed(message: Uint8Array): Uint8Array {
+    const pem = this.#tls?.key ?? "";
+    if (pem === "") return new Uint8Array(0);
+    if (this.#parsed?.pem !== pem) this.#parsed = { pem, key: createPrivateKey(pem) };
+    return sign(digestOf(this.#parsed.key), message, this.#parsed.key);
   }
 
   #mac(message: Uint8Array): Uint8Array {
@@ -97,10 +152,11 @@ export class PeerAuth {
     }
     if (chain.length === 0) return "it must show a certificate, got none";
     const [leaf] = chain;
+    const authorities = certificatesIn(this.#tls?.ca ?? "");
     for (let at = 0; at < chain.length; at += 1) {
       const link = chain[at];
       if (!this.#isCurrent(link)) return `the certificate of ${link.subject} is not valid now`;
-      if (this.#authorities.some((authority) => issued(link, authority))) return leaf;
+      if (authorities.some((authority) => issued(link, authority))) return leaf;
       const next = chain[at + 1] as X509Certificate | undefined;
       if (next === undefined || !issued(link, next)) break;
     }
@@ -129,8 +185,12 @@ function messageOf(label: string, transcript: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(`rivulet peer ${label}\n`), transcript]);
 }
 
-function signed(message: Uint8Array, key: KeyObject | null): Uint8Array {
-  return key === null ? new Uint8Array(0) : sign(digestOf(key), message, key);
+/** The node key that has signed the proof; null: none has. */
+function keyIn({ label, transcript, proof: { node } }: Shown): string | null {
+  if (node === undefined || node.length <= publicKeyBytes) return null;
+  const key = Buffer.from(node.subarray(0, publicKeyBytes)).toString("base64url");
+  const signature = node.subarray(publicKeyBytes);
+  return isSignedBy(key, { message: messageOf(label, transcript), signature }) ? key : null;
 }
 
 function verified(message: Uint8Array, key: KeyObject, signature: Uint8Array): boolean {
@@ -149,11 +209,11 @@ function equal(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && timingSafeEqual(a, b);
 }
 
-const unproven = (why: string): Refusal =>
-  refuse("peer_authentication_failed", `Cannot talk to this peer: ${why}`);
+const unproven = (why: string, members: Refusal["members"] = {}): Refusal =>
+  refuse("peer_authentication_failed", `Cannot talk to this peer: ${why}`, { members });
 
 /** Whether a key belongs to a certificate; throws about texts that are neither. */
-export function keyFits({ cert, key }: PeerTls): boolean {
+export function keyFits({ cert, key }: ServerTls): boolean {
   const [leaf] = certificatesIn(cert);
   const own = createPublicKey(createPrivateKey(key)).export({ type: "spki", format: "der" });
   return leaf.publicKey.export({ type: "spki", format: "der" }).equals(own);

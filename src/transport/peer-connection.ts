@@ -291,7 +291,7 @@ export class PeerConnection {
     const doubled = Math.min(timings.backOffMsMin * 2 ** this.#failures, timings.backOffMsMax);
     const longest = isLasting(why) ? timings.refusedMs : doubled;
     this.#failures += 1;
-    if (isLasting(why)) this.#self.onRefused(this.#peerId, why);
+    if (lasting.has(why.code)) this.#self.onRefused(this.#peerId, why);
     this.#trouble = why;
     const waitMs = longest * (0.5 + world.random() / 2);
     this.#timer = world.setTimer(waitMs, () => this.start());
@@ -317,4 +317,6 @@ const lasting: ReadonlySet<string> = new Set([
   "policy_violation",
 ]);
 
-export const isLasting = (why: Fault | null): boolean => why !== null && lasting.has(why.code);
+/** A refused key is tried again soon: the metadata that names it may be on its way. */
+export const isLasting = (why: Fault | null): boolean =>
+  why !== null && lasting.has(why.code) && why.members["key"] === undefined;

@@ -24,7 +24,7 @@ import {
 } from "./handshake.ts";
 import { InboundLane } from "./inbound-lane.ts";
 import { LaneReceiver } from "./lane-receiver.ts";
-import type { PeerAuth } from "./peer-auth.ts";
+import type { Asker, PeerAuth, Shown } from "./peer-auth.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { PeerAnswer, PeerRequest } from "./peer-server.ts";
 import { sha256 } from "./sha256.ts";
@@ -44,9 +44,11 @@ export interface PeerRoutesOptions {
   /** Whether a node may connect; null: yes. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A node of another cluster takes this one for one of its own. */
-  readonly onStranger: (from: number, clusterId: string) => void;
-  /** Answers one who wants to join; null: this node does not take such questions. */
-  readonly onJoin: ((request: unknown) => Promise<unknown>) | null;
+  readonly onStranger: (from: number, clusterId: string, asker: Asker) => void;
+  /** A node that is not known here has the secret or a certificate, and calls itself a member. */
+  readonly onUnknown: (from: number) => void;
+  /** Answers one who may join, or has a member's key; null: this node does not take such questions. */
+  readonly onJoin: ((request: unknown, asker: Asker) => Promise<unknown>) | null;
   readonly onPacket: (packet: InPacket) => void;
   /** A node's process proved who it is. */
   readonly onProcess: (nodeId: number, bootId: string) => void;
@@ -143,10 +145,9 @@ export class PeerRoutes {
       return problem(refuse("invalid_request", "Cannot read hello: it is not of this version"));
     const refused = this.#strange(hello);
     if (refused !== null) {
-      const { from, to, clusterId } = hello;
-      const { nodeId, onStranger } = this.#options;
-      if (refused.code === "wrong_cluster" && to === nodeId) onStranger(from, clusterId);
-      this.#logRefused(from, refused);
+      if (refused.code === "wrong_cluster")
+        this.#tellStranger(hello, shownIn(request, { hello, transcript: bytes }, "hello"));
+      this.#logRefused(hello.from, refused);
       return problem(refused);
     }
     const { world, clusterId, nodeId, bootId, levels, auth } = this.#options;
@@ -171,6 +172,12 @@ export class PeerRoutes {
     return octets(encodeProven(said, auth.prove("callee", transcript)));
   }
 
+  /** The news can stop this node, so it comes with what the caller has proven. */
+  #tellStranger({ from, to, clusterId }: HelloRequest, shown: Shown): void {
+    const { nodeId, auth, onStranger } = this.#options;
+    if (to === nodeId) onStranger(from, clusterId, auth.askerOf(shown));
+  }
+
   /** Why this node has nothing to say to the caller, or null. */
   #strange({ levels, purpose, clusterId, from, to, bootId }: HelloRequest): Refusal | null {
     const own = this.#options;
@@ -191,7 +198,7 @@ export class PeerRoutes {
   }
 
   async #join(request: PeerRequest): Promise<PeerAnswer> {
-    const { onJoin } = this.#options;
+    const { onJoin, auth } = this.#options;
     const bytes = await bodyOf(request);
     const session = this.#sessionOf(request);
     if (bytes === null || onJoin === null || session?.hello.purpose !== "join")
@@ -199,12 +206,16 @@ export class PeerRoutes {
         refuse("invalid_request", "Cannot join: a hello that says so is wanted first"),
       );
     // The proof covers the question: who changes it on its way does not get it answered.
-    const refused = this.#unproven(request, session, `join ${sha256(bytes)}`);
+    const asker = auth.askerOf(shownIn(request, session, `caller join ${sha256(bytes)}`));
     this.#sessions.delete(headerOf(request, sessionHeader));
-    if (refused !== null) return problem(refused);
+    if (asker.unproven !== null && auth.members.ownerOf(asker.key) === null) {
+      this.#logRefused(0, asker.unproven);
+      return problem(asker.unproven);
+    }
+    request.trust();
     const asked = unpackFromPeer(bytes);
     if (!asked.ok) return problem(refuse("invalid_request", "Cannot join: MessagePack is wanted"));
-    return onJoin(asked.value).then(
+    return onJoin(asked.value, asker).then(
       (answer) => octets(encodeHead(answer)),
       (thrown: unknown) => problem(refusalOf(thrown)),
     );
@@ -291,14 +302,13 @@ export class PeerRoutes {
 
   /** The proof of a session's hello is checked before anything is done in its name. */
   #unproven(request: PeerRequest, session: Session, label: string): Refusal | null {
-    const refused = this.#options.auth.check({
-      label: `caller ${label}`,
-      transcript: session.transcript,
-      proof: decodeProof(headerOf(request, proofHeader)),
-      certificate: session.hello.certificate,
-    });
+    const { auth, onUnknown } = this.#options;
+    const { from } = session.hello;
+    const refused = auth.checkMember(from, shownIn(request, session, `caller ${label}`));
     if (refused === null) request.trust();
-    else this.#logRefused(session.hello.from, refused);
+    // Not logged: a node that has just joined often calls before the news of it arrives.
+    else if (refused.members?.["key"] === "unknown") onUnknown(from);
+    else this.#logRefused(from, refused);
     return refused;
   }
 
@@ -332,6 +342,14 @@ export class PeerRoutes {
     for (const [id, session] of this.#sessions)
       if (!isOpen(session)) return void this.#sessions.delete(id);
   }
+}
+
+function shownIn(
+  request: PeerRequest,
+  { hello: { certificate }, transcript }: Pick<Session, "hello" | "transcript">,
+  label: string,
+): Shown {
+  return { label, transcript, proof: decodeProof(headerOf(request, proofHeader)), certificate };
 }
 
 function isOpen({ opened }: Session): boolean {

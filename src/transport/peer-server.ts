@@ -14,9 +14,9 @@ import { createServer as createHttp1, type IncomingMessage, type ServerResponse 
 import { createServer as createHttp2, type Http2ServerRequest } from "node:http2";
 import { createServer as createTcp, type Server, type Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
-import { createServer as createTls } from "node:tls";
 import { limits } from "../limits.ts";
 import { Crowd, type Member } from "../sockets/crowd.ts";
+import { createTlsServer, nameOf } from "../sockets/tls.ts";
 import type { Timer, World } from "../world.ts";
 import type { PeerTls } from "./peer-auth.ts";
 
@@ -73,14 +73,15 @@ export class PeerServer {
     this.#strangerMsMax = options.strangerMsMax ?? defaultStrangerMsMax;
     this.#strangers = new Crowd(options.strangersMax);
     const speak = this.#protocols();
-    const { tls } = options;
+    const { tls, world } = options;
     this.#server =
       tls === null
         ? createTcp(speak)
-        : createTls({ cert: tls.cert, key: tls.key, ALPNProtocols: ["h2", "http/1.1"] }, speak);
+        : createTlsServer(tls, world, { ALPNProtocols: ["h2", "http/1.1"] }).on(
+            "secureConnection",
+            speak,
+          );
     this.#server.on("connection", (socket) => this.#accept(socket));
-    // The socket is closed by then.
-    this.#server.on("tlsClientError", () => undefined);
   }
 
   /** Rejects with what the runtime says, e.g. when the port is in use. */
@@ -105,7 +106,7 @@ export class PeerServer {
 
   #accept(socket: Socket): void {
     const { world } = this.#options;
-    const key = keyOf(socket);
+    const key = nameOf(socket);
     const connection: Connection = {
       address: socket.remoteAddress ?? "",
       drop: () => socket.destroy(),
@@ -158,7 +159,7 @@ export class PeerServer {
   }
 
   async #answer(request: Incoming, response: ServerResponse): Promise<void> {
-    const connection = this.#connections.get(keyOf(request.socket));
+    const connection = this.#connections.get(nameOf(request.socket));
     request.on("error", () => undefined);
     response.on("error", () => undefined);
     if (connection === undefined || !this.#tolerate(connection)) return;
@@ -215,5 +216,3 @@ interface Connection extends Member {
   /** Monotonic ms at which it ends. */
   dueAt: number;
 }
-
-const keyOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;

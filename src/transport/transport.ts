@@ -17,6 +17,9 @@ export interface Peer {
   readonly nodeId: number;
   readonly host: string;
   readonly port: number;
+  /** Its public key, and since when it has it (ms); left out: it has told none. */
+  readonly key?: string;
+  readonly keySince?: number;
 }
 
 export interface OutPacket {

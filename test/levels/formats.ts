@@ -56,6 +56,7 @@ const told = {
   peer,
   region: "eu",
   kafka: "h:9092",
+  key: "k",
 } as const;
 const replicas = [
   { nodeId: 1, incarnation: 1 },

@@ -54,6 +54,7 @@ test("the peers are told in turn until a leader is heard, whatever they answer",
   ];
   const state = { over: false };
   const telling = announceAddress({
+    key: null,
     world,
     log: silentLog,
     network: {
@@ -92,6 +93,7 @@ test("where a leader is heard nobody is asked", async () => {
   };
   const peers = [{ nodeId: 1, host: "a", port: 1 }];
   const telling = announceAddress({
+    key: null,
     world,
     log: silentLog,
     network,

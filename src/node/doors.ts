@@ -1,0 +1,80 @@
+// The last step of a start: the HTTP door and the Kafka door, each on its port.
+
+import type { Served } from "../../edge/serve.ts";
+import type { Door } from "../../edge/server/door.ts";
+import type { DoorLogLine } from "../../edge/server/services.ts";
+import { addressText } from "../address.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
+import type { Security } from "../security/security.ts";
+import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import type { KafkaPort } from "./kafka-port.ts";
+import { rememberPort } from "./known-kafka-port.ts";
+import { silentLog, type Log } from "./logs.ts";
+import type { Parts } from "./node.ts";
+
+type DoorParts = Parts & { readonly security: Security };
+
+export async function openDoors(parts: DoorParts, broker: LocalBroker) {
+  const { door, served } = await openDoor(parts, broker);
+  return { door, served, kafka: await openKafka(parts, broker, served) };
+}
+
+export function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
+  return { url, port, kafka: kafka === null ? null : addressText(kafka) };
+}
+
+async function openDoor(
+  { options, slabs, world, log, security }: DoorParts,
+  broker: LocalBroker,
+): Promise<{ readonly door: Door; readonly served: Served }> {
+  const [{ createDoor }, { serve }] = await Promise.all([
+    import("../../edge/server/door.ts"),
+    import("../../edge/serve.ts"),
+  ]);
+  const { http, tls, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
+  const advertised = options.peer?.advertiseHttp ?? null;
+  const door = createDoor({
+    broker,
+    slabs,
+    world,
+    options: {
+      hosts: [...hosts, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
+      corsOrigins,
+      security,
+      log: log === silentLog ? null : (line) => logAnswer(log, line),
+      logsAll: log.level === "debug",
+    },
+  });
+  const connectionsMax = doorConnectionsMax(options.settings).http;
+  const served = await serveHere({ door, host: http.host, port: http.port, tls, connectionsMax });
+  return { door, served };
+}
+
+/** A door that does not open lets go of the one that did. */
+async function openKafka(
+  { options: { kafka = null, settings = {}, tls }, opened, slabs, world, log, security }: DoorParts,
+  broker: LocalBroker,
+  served: Served,
+): Promise<KafkaPort | null> {
+  if (kafka === null) return null;
+  try {
+    const { openKafkaPort } = await import("./kafka-port.ts");
+    const logDir = opened.dir ?? "memory";
+    const given = { broker, security, slabs, world, log, httpUrl: served.url, settings, logDir };
+    const port = await openKafkaPort(kafka, { ...given, tls });
+    if (opened.dir !== null) rememberPort(opened.dir, kafka, port.port);
+    return port;
+  } catch (fault) {
+    await served.stop({ graceMs: 0 });
+    throw fault;
+  }
+}
+
+/** Of a URL; "" for what is none. */
+function hostnameOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).hostname : "";
+}
+
+function logAnswer(log: Log, { level, message, cause, ...line }: DoorLogLine): void {
+  log.write(level, message, { ...line, traceparent: line.traceparent ?? undefined, cause });
+}
