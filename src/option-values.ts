@@ -141,10 +141,16 @@ function parseInteger(option: Option, text: string): number | ParseFault {
   return { wrong: `must be a whole number from ${min} to ${max}, got "${text}"` };
 }
 
-const msOfUnit: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+const msOfUnit: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
 
 function parseDuration(option: Option, text: string): number | ParseFault {
-  const [, digits, unit] = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h)$/.exec(text) ?? [];
+  const [, digits, unit] = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)$/.exec(text) ?? [];
   const value = digits === undefined ? Number.NaN : Math.round(Number(digits) * msOfUnit[unit]);
   const min = option.min ?? 0;
   const max = option.max ?? Number.MAX_SAFE_INTEGER;

@@ -6,6 +6,7 @@
 // (option-values.ts), which command takes which option (cli/commands.ts), what an option does, how a file is read
 // (cli/config-file.ts).
 
+import { accessOptions } from "./access-options.ts";
 import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
 
@@ -321,6 +322,7 @@ export const optionTable = {
     unit: "WHERE",
     why: "earliest, latest, an offset, or a time as RFC 3339; the default is latest, with --until-end earliest",
   },
+  ...accessOptions,
   ...groupOptions,
   ...consumeOptions,
   noOpen: {
@@ -539,7 +541,10 @@ type ChoiceOf<O extends Option> = O extends { choices: readonly (infer Choice)[]
   : string;
 
 /** The values of all options; those that a command does not take have their defaults. */
-export type Options = { readonly [Name in OptionName]: ValueOf<(typeof optionTable)[Name]> };
+export type Options = { readonly [Name in OptionName]: ValueOf<(typeof optionTable)[Name]> } & {
+  /** What commands send as Bearer. It has no flag (cli/credential.ts). */
+  readonly token?: string;
+};
 
 /** A flag as it stood on the command line; true for a flag without a value. */
 export interface GivenFlag {

@@ -13,6 +13,11 @@ const histogram = (help: string): MetricRow => ({ type: "histogram", help });
 
 export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_ready: gauge("1 when the node takes requests"),
+  rivulet_auth_denials_total: counter("Actions that were denied, or would be if auth were on"),
+  rivulet_auth_failed_logins_total: counter("Wrong credentials, at both doors"),
+  rivulet_auth_stale: gauge("1 while this node is cut off, and may not know of a revocation"),
+  rivulet_audit_events_total: counter("Events written to the audit log"),
+  rivulet_audit_events_lost_total: counter("Audit events that found the queue full"),
   rivulet_http_requests_total: counter("Answers by route and status"),
   rivulet_http_request_seconds: histogram(
     "Time from the request's head to the answer's head, by route; long polls include their wait",

@@ -5,6 +5,7 @@
 
 import { codes } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { accessShapes, type AccessBodies } from "./access-schemas.ts";
 import { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 import { groupShapes, type GroupBodies } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
@@ -469,6 +470,7 @@ export const shapes = {
   Live: answer({ live: { type: "boolean" } }),
   ...groupShapes,
   ...statsShapes,
+  ...accessShapes,
   ...transactionShapes,
   TransactionRecord: {
     ...recordWritten,
@@ -488,7 +490,7 @@ interface TopicFields {
 }
 
 /** What a body is once its shape was checked. */
-export interface BodyTypes extends GroupBodies {
+export interface BodyTypes extends AccessBodies, GroupBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };

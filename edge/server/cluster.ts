@@ -60,7 +60,8 @@ export const clusterRoutes: readonly Route[] = [
     path: "/v1/cluster/partitions",
     summary: "Each partition's leader, term, members and how far they are behind",
     action: "describe",
-    resource: "cluster",
+    resource: "topic",
+    of: "each",
     query: partitionFields,
     headers: {},
     answers: {
@@ -203,10 +204,12 @@ async function listPartitions(call: RouteContext<typeof partitionFields>): Promi
   const place = after === undefined ? undefined : placeIn(after);
   if (place === null)
     return call.refuse(refuse("invalid_request", "after must be the `next` of the page before"));
+  const forbidden = call.forbiddenTopics("describe", topic === undefined ? [] : [topic]);
+  if (forbidden !== null) return call.refuse(forbidden);
   const looked = unhealthy ? limits.listPageMax : limit;
   const status = await call.services.broker.cluster.status({
     ...knowledge(call),
-    ...(topic === undefined ? {} : { topic }),
+    ...(topic === undefined ? { shows: call.shows } : { topic }),
     ...(place === undefined ? {} : { after: place }),
     // One more tells whether there is a next page.
     limit: looked + 1,

@@ -14,12 +14,14 @@ import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { changesSomething } from "../../src/security/audit.ts";
 import { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { TurnBudget } from "../http/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
+import { accessRoutes } from "./access.ts";
 import { authenticate } from "./authenticate.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -81,6 +83,7 @@ const defaults: DoorOptions = {
 export const routes: readonly Route[] = [
   ...nodeRoutes,
   ...clusterRoutes,
+  ...accessRoutes,
   ...producerRoutes,
   ...groupRoutes,
   ...transactionRoutes,
@@ -183,7 +186,12 @@ function answerCaller(services: Services, context: RequestContext, route: Route)
 /** One routed request, from declaration to answer. */
 function answerRouted(services: Services, context: RequestContext, route: Route): Answering {
   const started = { id: route.id, startedAt: services.world.monotonic() };
-  const told = (outcome: Outcome): HttpAnswer => finish(services, context, started, outcome);
+  const told = (outcome: Outcome): HttpAnswer => {
+    const answer = finish(services, context, started, outcome);
+    if (services.security.mode !== "off" && answer.status < 300)
+      auditDone(services, context, route);
+    return answer;
+  };
   try {
     if (services.closing.aborted && route.resource !== "public") return told({ refused: stopping });
     const call = openRoute(services, context, route);
@@ -195,6 +203,16 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
   } catch (thrown) {
     return told({ thrown });
   }
+}
+
+/** That it was allowed is in the audit log already; this says that it was done. Keys and ACLs tell of themselves. */
+function auditDone(
+  { security }: Services,
+  { caller, path, search }: RequestContext,
+  route: Route,
+): void {
+  if (changesSomething(route.action) && /^\/v1\/(?:topic|groups|cluster)/.test(path))
+    security.audit.changed(caller, route.id, { method: route.method, path, query: search });
 }
 
 function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAnswer): Answering {
@@ -257,7 +275,8 @@ function logAnswer(
     requestId: context.requestId,
     traceparent: traceparentOf(context),
     method: context.request.method,
-    path: context.path,
+    // Somebody may give a whole API key where its id belongs.
+    path: context.path.replaceAll(/(rv_\w+_)[\da-f]{64}/g, "$1"),
     status,
     ...(cause === undefined ? {} : { cause }),
   });

@@ -315,11 +315,11 @@ function isHarmless({ code, members }: Refusal): boolean {
 }
 
 export function mayRead(call: RouteContext, name: string): boolean {
-  return call.may("read", { type: "topic", name });
+  return call.forbidden("read", { type: "topic", name }) === null;
 }
 
-export function notReadable({ caller }: RouteContext, topic: string): Refusal {
-  return refuse("topic_authorization_failed", `${caller.principal} may not read ${topic}`);
+export function notReadable(call: RouteContext, topic: string): Refusal {
+  return call.denial("read", { type: "topic", name: topic });
 }
 
 /** An offset that the partition's log cannot have. */

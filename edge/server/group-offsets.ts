@@ -36,7 +36,7 @@ async function storedOffsets(
 ): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
   const everything = { memberId: null, memberEpoch: -1, topics: null };
   const told = await askGroup(call, { kind: "fetchOffsets", groupId, ...everything });
-  return told.ok ? told.topics.filter(({ topic }) => mayRead(call, topic)) : told;
+  return told.ok ? told.topics.filter(({ topic }) => call.shows(topic)) : told;
 }
 
 type Offset = BodyTypes["CommitOffsets"]["offsets"][number];
@@ -63,7 +63,20 @@ async function commit(
   const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
   const kind = "commitOffsets";
   const told = await askGroup(call, { kind, groupId: call.group, ...nobody, topics });
-  return told.ok ? refusedPlace(told.topics) : told;
+  const refusal = told.ok ? refusedPlace(told.topics) : told;
+  if (refusal === null) auditMove(call, topics);
+  return refusal;
+}
+
+/** Offsets were set by somebody who is no member. */
+export function auditMove(
+  { services, caller, group }: RouteContext,
+  topics: readonly OfTopic<PartitionOffset>[],
+): void {
+  for (const { topic, partitions } of topics) {
+    const offsets = Object.fromEntries(partitions.map((one) => [one.partition, one.offset]));
+    services.security.audit.changed(caller, "offsets.move", { group, topic, offsets });
+  }
 }
 
 /** The offsets by topic, if the caller may read the topics and their logs reach so far. */
@@ -143,9 +156,8 @@ async function offsetsOf(
   group: string,
   topic: string,
 ): Promise<ReadonlyMap<number, number> | Refusal> {
-  const { services, caller } = call;
-  if (!services.security.authorize(caller, "describe", { type: "group", name: group }))
-    return refuse("group_authorization_failed", `${caller.principal} may not describe ${group}`);
+  const forbidden = call.forbidden("describe", { type: "group", name: group });
+  if (forbidden !== null) return forbidden;
   const stored = await storedOffsets(call, group);
   if ("ok" in stored) return stored;
   const own = stored.find((one) => one.topic === topic)?.partitions ?? [];
@@ -208,6 +220,8 @@ async function offsetsAt(
 
 export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer> {
   const { topic: named = [] } = call.query;
+  const forbidden = call.forbiddenTopics("read", named);
+  if (forbidden !== null) return call.refuse(forbidden);
   const stored = await storedOffsets(call, call.group);
   if ("ok" in stored) return call.refuse(stored);
   const topics = stored

@@ -2,6 +2,8 @@
 //
 // One table of routes; what they do stands in group-poll.ts, group-membership.ts and group-offsets.ts.
 
+import type { GroupQuery } from "../../src/broker/groups.ts";
+import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { groupOverview, totalLag, type GroupOverview } from "../../src/broker/group-overview.ts";
 import { refuse } from "../../src/errors.ts";
@@ -139,7 +141,8 @@ export const groupRoutes: readonly Route[] = [
     path: "/v1/groups",
     summary: "List groups by name",
     action: "describe",
-    resource: "cluster",
+    resource: "group",
+    of: "each",
     query: groupListFields,
     headers: {},
     answers: { 200: { description: "One page", shape: "GroupList" } },
@@ -155,7 +158,7 @@ export const groupRoutes: readonly Route[] = [
     resource: "group",
     answers: { 200: { description: "The group", shape: "Group" } },
     async handle(call) {
-      const overview = await groupOverview(call.services, call.group);
+      const overview = await groupOverview(call.services, call.group, call.shows);
       return "ok" in overview ? call.refuse(overview) : call.json(200, groupJson(overview));
     },
   }),
@@ -205,20 +208,40 @@ async function listGroups(call: RouteContext<typeof groupListFields>): Promise<H
         `At most ${topicsMax} topics can be asked for, got ${topics.length}`,
       ),
     );
+  const forbidden = call.forbiddenTopics("describe", topics);
+  if (forbidden !== null) return call.refuse(forbidden);
   const contains = call.query.contains?.toLowerCase() ?? "";
   const room = lag ? Math.min(limit, lagsMax) : limit;
   // One more tells whether there is a next page.
   const query = { prefix, after, state, type, contains, topics, limit: room + 1 };
-  const groups = await call.services.broker.groups.list({ where: "anywhere", query });
-  if ("ok" in groups) return call.refuse(groups);
-  const found = groups.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1));
+  const found = await shownGroups(call, query);
+  if ("ok" in found) return call.refuse(found);
   const page = found.slice(0, room).map(({ groupId: name, ...one }) => ({ name, ...one }));
   const items = lag ? await Promise.all(page.map((one) => withLag(call, one))) : page;
   return call.json(200, { items, next: found.length > room ? page.at(-1)?.name : null });
 }
 
-async function withLag<T extends { readonly name: string }>({ services }: RouteContext, one: T) {
-  const overview = await groupOverview(services, one.name);
+/** The first groups by name that the caller may describe: query.limit of them at least, if there are as many. */
+async function shownGroups(call: RouteContext, query: GroupQuery) {
+  const shown = [];
+  for (let asked = query; ;) {
+    const groups = await call.services.broker.groups.list({ where: "anywhere", query: asked });
+    if ("ok" in groups) return groups;
+    const page = groups.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1)).slice(0, asked.limit);
+    shown.push(
+      ...page.filter(({ groupId: name }) => call.may("describe", { type: "group", name })),
+    );
+    if (shown.length >= query.limit || page.length < asked.limit) return shown;
+    asked = { ...query, after: page.at(-1)!.groupId, limit: limits.listPageMax };
+    await call.step();
+  }
+}
+
+async function withLag<T extends { readonly name: string }>(
+  { services, shows }: RouteContext,
+  one: T,
+) {
+  const overview = await groupOverview(services, one.name, shows);
   // Deleted a moment ago, or its coordinator is away.
   if ("ok" in overview) return one;
   const { members, lag, lagMs, partitions } = overview;

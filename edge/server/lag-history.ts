@@ -17,7 +17,7 @@ type Lag = Pick<GroupPartition, "offset" | "highWatermark" | "lag" | "lagMs">;
 
 export async function handleLagHistory(call: RouteContext): Promise<HttpAnswer> {
   const now = call.services.world.now();
-  const overview = await groupOverview(call.services, call.group);
+  const overview = await groupOverview(call.services, call.group, call.shows);
   if ("ok" in overview) return call.refuse(overview);
   const logs = overview.partitions;
   const partitions = logs.map(({ topic, partition }) => ({ topic, partition }));

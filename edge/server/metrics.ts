@@ -75,6 +75,7 @@ export function metricsPage(services: Services): string {
     rivulet_http_records_encoded_total: metrics.recordsEncoded,
     rivulet_http_waiting: waiters.taken,
     rivulet_ready: broker.status().ready ? 1 : 0,
+    ...services.security.metrics(),
   };
   const lines = new Map<string, string[]>();
   for (const [name, line] of metrics.routeLines()) appendLine(lines, name, line);

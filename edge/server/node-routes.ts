@@ -1,5 +1,6 @@
 // What the node says of itself: live, ready, metrics, limits, and the description of this door.
 
+import { anonymous, theCluster } from "../../src/authorize.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { limits } from "../../src/limits.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -125,11 +126,21 @@ async function docs(call: RouteContext): Promise<HttpAnswer> {
 }
 
 function isReady(call: RouteContext): HttpAnswer {
-  const { broker, closing } = call.services;
-  const { ready, reason, warnings } = broker.status();
-  if (closing.aborted)
-    return call.json(503, { ready: false, reason: "The node is stopping", warnings });
-  return call.json(ready ? 200 : 503, { ready, reason, warnings });
+  const { broker, closing, security } = call.services;
+  const status = broker.status();
+  const refusing = security.mode === "on" ? security.unavailable(anonymous) : null;
+  const why = closing.aborted
+    ? "The node is stopping"
+    : (status.reason ?? refusing?.detail ?? null);
+  const ready = status.ready && why === null;
+  // They name topics, nodes and files.
+  const told = call.may("describe", theCluster)
+    ? { reason: why, warnings: [...status.warnings, ...security.warnings()] }
+    : {
+        reason: why && (refusing?.detail ?? "DESCRIBE on the cluster is needed to see why"),
+        warnings: [],
+      };
+  return call.json(ready ? 200 : 503, { ready, ...told });
 }
 
 let text: string | null = null;

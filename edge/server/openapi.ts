@@ -11,6 +11,8 @@ import type { Answer, Field, Fields, Route } from "./route.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
+const bearer = { type: "http", scheme: "bearer", description: "An API key or a token" };
+
 /** The document of these routes. */
 export function openApiDocument(routes: readonly Route[], version: string): Json {
   const paths: Record<string, Record<string, Json>> = {};
@@ -27,9 +29,10 @@ export function openApiDocument(routes: readonly Route[], version: string): Json
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
     servers: [{ url: "/" }],
-    security: [],
+    // With auth off, or with an ACL for User:ANONYMOUS, none is needed.
+    security: [{ bearer: [] }, {}],
     paths,
-    components: { schemas: shapes, headers: answerHeaders() },
+    components: { schemas: shapes, headers: answerHeaders(), securitySchemes: { bearer } },
   };
 }
 

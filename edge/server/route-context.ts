@@ -99,20 +99,49 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return this.denial(action, resource);
   }
 
+  /** The refusal for the first of the topics on which the caller may not. */
+  forbiddenTopics(action: Action, names: Iterable<string>): Refusal | null {
+    for (const name of names) {
+      const forbidden = this.forbidden(action, { type: "topic", name });
+      if (forbidden !== null) return forbidden;
+    }
+    return null;
+  }
+
   /** For filtering lists: not audited. */
   may(action: Action, resource: Resource): boolean {
     return this.services.security.allows(this.caller, action, resource);
   }
 
+  /** Which topics a list may show. */
+  get shows(): (topic: string) => boolean {
+    return (name) => this.may("describe", { type: "topic", name });
+  }
+
+  /** Why a call that was let in must not go on: its credential has ended, or its route's right. null: it may. */
+  lapsed(): Refusal | null {
+    const { security } = this.services;
+    if (security.mode === "off") return null;
+    const { action, resource: type, of } = this.route;
+    const ended = security.ended(this.caller);
+    if (type === "public") return null;
+    if (ended !== null || type === "named_in_body" || of !== undefined) return ended;
+    const resource = resourceOf(type, this);
+    return this.may(action, resource) ? null : this.forbidden(action, resource);
+  }
+
   /** The answer to a caller who may not: 401 where a credential could help, else 403. */
-  denial(action: Action, resource: Resource): Refusal {
+  denial(
+    action: Action,
+    resource: { readonly type: Resource["type"]; readonly name?: string },
+  ): Refusal {
     const {
       caller,
       services: { security },
     } = this;
     const unavailable = security.unavailable(caller);
     if (unavailable !== null) return unavailable;
-    const name = "name" in resource ? ` ${resource.name}` : "";
+    const name = resource.name === undefined ? "" : ` ${resource.name}`;
     const detail = `${caller.principal} may not ${action} ${resource.type}${name}`;
     if (security.mode === "on" && caller.principal === anonymous.principal)
       return refuse("authentication_failed", `${detail}. Send Authorization: Bearer KEY`);
@@ -203,6 +232,9 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     endTurn(this.context);
     this.context.request.body?.keep(bytes.length);
     if (!parsed.ok) return parsed;
+    // The caller chose how long the body took.
+    const lapsed = this.lapsed();
+    if (lapsed !== null) return lapsed;
     const faults = faultsOf(shapes[shape], parsed.value, "body");
     if (faults.length === 0) return { ok: true, value: parsed.value as BodyTypes[S] };
     const errors = faults.map((detail) => ({ code: "invalid_request", detail }));
@@ -218,6 +250,24 @@ export function openRoute(
 ): RouteContext | Refusal {
   const path = parsePath(services, context, route);
   if ("ok" in path) return path;
+  const call = openCall(services, context, { route, path });
+  if (!("ok" in call) || !route.path.includes("{topicId}")) return call;
+  // The refusal would tell that the id is in use, and the topic's name.
+  const topic = { type: "topic", name: path.topic } as const;
+  if (services.security.allows(context.caller, "describe", topic)) return call;
+  return unknownId(services, context);
+}
+
+function unknownId({ security }: Services, { caller, path }: RequestContext): Refusal {
+  const detail = `No topic has the id ${clipped(path.split("/")[3])}`;
+  return security.ended(caller) ?? refuse("unknown_topic_id", detail);
+}
+
+function openCall(
+  services: Services,
+  context: RequestContext,
+  { route, path }: { readonly route: Route; readonly path: PathValues },
+): RouteContext | Refusal {
   const query = parseQuery(context.search, route);
   if (!query.ok) return query;
   const header = parseHeaders(context.headers, route.headers);
@@ -228,8 +278,25 @@ export function openRoute(
     query: query.values,
     header: header.values,
   });
-  if (route.resource === "named_in_body") return call;
+  if (route.resource === "named_in_body" || route.of !== undefined)
+    return forbiddenAny(call) ?? call;
   return call.forbidden(route.action, resourceOf(route.resource, call)) ?? call;
+}
+
+/** Of a route whose path names no resource. A stranger without any such right is asked to log in, before a body is read
+ *  and instead of being shown an empty list. */
+function forbiddenAny(call: RouteContext): Refusal | null {
+  const {
+    route,
+    caller,
+    services: { security },
+  } = call;
+  const isStranger = security.mode !== "off" && caller.principal === anonymous.principal;
+  if (route.of !== "any" && !isStranger) return security.ended(caller);
+  const type = route.resource === "group" ? "group" : "topic";
+  return security.authorizeAny(caller, route.action, type)
+    ? null
+    : call.denial(route.action, { type });
 }
 
 const authorizationCodes = {
@@ -284,7 +351,7 @@ function parsePath(
   let topic = name;
   if (route.path.startsWith("/v1/topic-ids/")) {
     const view = services.broker.topics.withId(name.toLowerCase());
-    if (view === null) return refuse("unknown_topic_id", `No topic has the id ${clipped(name)}`);
+    if (view === null) return unknownId(services, context);
     topic = view.name;
   }
   if (!route.path.includes("{partition}")) return { ...noPath, topic };

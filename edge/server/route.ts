@@ -57,6 +57,9 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   readonly action: Action;
   /** "named_in_body": the handler asks about each resource that it finds there. */
   readonly resource: Exclude<Resource["type"], "user" | "delegation_token"> | "named_in_body";
+  /** Where the path names none of them. "each": the handler shows only those that the caller has the right on. "any": the
+   *  right on one of them is enough. */
+  readonly of?: "each" | "any";
   /** What it asks for is a leader's to do: a caller may want to be sent there (forwarding.ts). */
   readonly redirects?: true;
   readonly query: Q;

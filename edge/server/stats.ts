@@ -2,7 +2,6 @@
 //
 // Left to others: counting (src/broker/stats.ts), the live stream (live-stats.ts).
 
-import { ownerOf } from "../../src/authorize.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { TopicEnds, TopicWritten, Written } from "../../src/broker/stats.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
@@ -12,6 +11,7 @@ import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { unknownTopic } from "./positions.ts";
 import { listFields } from "./topics.ts";
+import { whileAllowed } from "./while-allowed.ts";
 
 /** Topics with their history in one answer: a thousand numbers each. */
 const historiesMax = 100;
@@ -51,7 +51,8 @@ export const statsRoutes: readonly Route[] = [
     path: "/v1/stats",
     summary: "How far topics reach, and how much was written to them lately",
     action: "describe",
-    resource: "cluster",
+    resource: "topic",
+    of: "each",
     query: statsFields,
     headers: {},
     answers: { 200: { description: "One page, by topic", shape: "Stats" } },
@@ -63,7 +64,8 @@ export const statsRoutes: readonly Route[] = [
     path: "/v1/stats/live",
     summary: "How far topics reach, once a second (server-sent events)",
     action: "describe",
-    resource: "cluster",
+    resource: "topic",
+    of: "each",
     query: liveFields,
     headers: {},
     answers: {
@@ -80,8 +82,8 @@ export const statsRoutes: readonly Route[] = [
 async function getStats(call: RouteContext<typeof statsFields>): Promise<HttpAnswer> {
   const { broker } = call.services;
   const { topic, step = "second", prefix = "", after = "", limit = historiesMax } = call.query;
-  const page = broker.topics.list({ prefix, after, limit, internal: false });
-  const names = topic ?? page.items.map(({ name }) => name).filter((name) => maySee(call, name));
+  const page = broker.topics.list({ prefix, after, limit, internal: false, shows: call.shows });
+  const names = topic ?? page.items.map(({ name }) => name);
   const refusal = refusalOfTopics(call, topic ?? [], historiesMax);
   if (refusal !== null) return call.refuse(refusal);
   const [ends, history] = await Promise.all([
@@ -108,18 +110,20 @@ function followStats(call: RouteContext<typeof liveFields>): HttpAnswer {
   const { services, context } = call;
   const names = (): readonly string[] => {
     if (topic !== null) return topic;
-    const all = { prefix: "", after: "", limit: liveTopicsMax, internal: false };
+    const all = { prefix: "", after: "", limit: liveTopicsMax, internal: false, shows: call.shows };
     const { items } = services.broker.topics.list(all);
-    return items.map(({ name }) => name).filter((name) => maySee(call, name));
+    return items.map(({ name }) => name);
   };
-  const subject = { key: `${ownerOf(call.caller)} ${topic?.join() ?? ""}`, names };
-  return respond(context, { status: 200, type: mediaTypes.events }, (line) =>
-    services.liveStats.connect(services, subject, { address: context.request.address, line }),
+  // A feed is shared only by callers who are shown the same topics.
+  const { principal, host, narrowed } = call.caller;
+  const subject = { key: JSON.stringify(topic ?? { principal, host, narrowed }), names };
+  const body = whileAllowed(
+    call,
+    (line) =>
+      services.liveStats.connect(services, subject, { address: context.request.address, line }),
+    () => call.forbiddenTopics("describe", topic ?? []),
   );
-}
-
-function maySee(call: RouteContext, name: string): boolean {
-  return call.may("describe", { type: "topic", name });
+  return respond(context, { status: 200, type: mediaTypes.events }, body);
 }
 
 function refusalOfTopics(
@@ -129,12 +133,8 @@ function refusalOfTopics(
 ): Refusal | null {
   if (names.length > max)
     return refuse("invalid_request", `At most ${max} topics can be asked for, got ${names.length}`);
-  const refused = names.find((name) => !maySee(call, name));
-  if (refused !== undefined)
-    return refuse(
-      "topic_authorization_failed",
-      `${call.caller.principal} may not describe topic ${refused}`,
-    );
+  const forbidden = call.forbiddenTopics("describe", names);
+  if (forbidden !== null) return forbidden;
   const unknown = names.find((name) => call.services.broker.topics.named(name) === null);
   return unknown === undefined ? null : unknownTopic(call, unknown);
 }

@@ -15,6 +15,7 @@ import {
 import { filterOf } from "./record-filter.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { TailConnection, type TailStart } from "./tail-connection.ts";
+import { whileAllowed } from "./while-allowed.ts";
 
 const tailHeaders = {
   [headerNames.lastEventId]: {
@@ -126,6 +127,6 @@ function events(call: TailCall, start: TailStart): HttpAnswer {
   return respond(
     context,
     head,
-    (line) => new TailConnection(services, context, { ...start, line }),
+    whileAllowed(call, (line) => new TailConnection(services, context, { ...start, line })),
   );
 }

@@ -57,7 +57,7 @@ export const topicRoutes: readonly Route[] = [
     path: "/v1/topics",
     summary: "Create a topic",
     action: "create",
-    resource: "cluster",
+    resource: "named_in_body",
     bodies: { "application/json": "NewTopic" },
     answers: { 201: { description: "Created", shape: "Topic" } },
     handle: createTopic,
@@ -68,15 +68,20 @@ export const topicRoutes: readonly Route[] = [
     path: "/v1/topics",
     summary: "List topics by name",
     action: "describe",
-    resource: "cluster",
+    resource: "topic",
+    of: "each",
     query: topicListFields,
     headers: {},
     answers: { 200: { description: "One page", shape: "TopicList" } },
     handle(call) {
       const { prefix = "", after = "", limit = 100, internal = false } = call.query;
       const contains = call.query.contains?.toLowerCase();
-      const page = call.services.broker.topics.list({ prefix, contains, after, limit, internal });
-      return call.json(200, { items: page.items.map(topicJson), next: page.next });
+      const query = { prefix, contains, after, limit, internal, shows: call.shows };
+      const page = call.services.broker.topics.list(query);
+      return call.json(200, {
+        items: page.items.map((topic) => topicJson(call, topic)),
+        next: page.next,
+      });
     },
   }),
   route({
@@ -211,9 +216,10 @@ export const topicRoutes: readonly Route[] = [
   }),
 ];
 
-function topicJson(topic: TopicDescription): unknown {
+function topicJson(call: RouteContext, topic: TopicDescription): unknown {
   const { name, topicId, partitions, replicationFactor, internal, configs } = topic;
-  const values = Object.fromEntries(configs.map((config) => [config.name, config.value]));
+  const shown = call.may("describe_configs", { type: "topic", name }) ? configs : [];
+  const values = Object.fromEntries(shown.map((config) => [config.name, config.value]));
   return { name, topicId, partitions, replicationFactor, internal, configs: values };
 }
 
@@ -224,7 +230,7 @@ function answerTopic(call: RouteContext, outcome: TopicDescription | Refusal): H
 /** The session that comes with it knows the topic with all its partitions. */
 function tellTopic(call: RouteContext, status: number, topic: TopicDescription): HttpAnswer {
   call.setSessionHeader(topic.topicId, [{ partition: topic.partitions - 1, offset: 0 }]);
-  return call.json(status, topicJson(topic));
+  return call.json(status, topicJson(call, topic));
 }
 
 function mapValues<A, B>(
@@ -247,6 +253,8 @@ function newTopic(name: string, body: BodyTypes["EnsureTopic"]): NewTopic {
 async function createTopic(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("NewTopic");
   if (!body.ok) return call.refuse(body);
+  const forbidden = call.forbidden("create", { type: "topic", name: body.value.name });
+  if (forbidden !== null) return call.refuse(forbidden);
   const outcome = await call.services.broker.topics.create(newTopic(body.value.name, body.value));
   return "ok" in outcome ? call.refuse(outcome) : created(call, outcome);
 }
@@ -267,6 +275,12 @@ async function ensure(call: RouteContext, wanted: NewTopic): Promise<HttpAnswer>
   const outcome = await broker.topics.create(wanted);
   if (!("ok" in outcome)) return created(call, outcome);
   if (outcome.code !== "topic_already_exists") return call.refuse(outcome);
+  // Comparing tells what is there.
+  const topic = { type: "topic", name: call.topic } as const;
+  const forbidden =
+    call.forbidden("describe", topic) ??
+    (wanted.configs === undefined ? null : call.forbidden("describe_configs", topic));
+  if (forbidden !== null) return call.refuse(forbidden);
   const found = broker.topics.describe(call.topic);
   // It was there, and was deleted at once.
   if ("ok" in found) return await ensure(call, wanted);

@@ -13,13 +13,14 @@ import { sessionText } from "../contract/session.ts";
 import type { CommitFields } from "../contract/transaction-schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { GroupMember, placesOf } from "./group-member.ts";
-import { checkOffsets } from "./group-offsets.ts";
+import { auditMove, checkOffsets } from "./group-offsets.ts";
 import { fenced } from "./group-requests.ts";
 import { checkRecords } from "./placement.ts";
 import { countExpired } from "./receipts.ts";
 import { errorsMax, invalidRecords } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { forbiddenToCreate } from "./topic-for-write.ts";
 import { readTransaction, type TopicRecord, type TransactionBody } from "./transaction-body.ts";
 
 export const transactionRoutes: readonly Route[] = [
@@ -88,7 +89,7 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
   const hash = key === undefined ? null : createHash("sha256");
   const body = await readTransaction(call, hash);
   if ("ok" in body) return body;
-  const refusal = refuseBody(call, body);
+  const refusal = call.lapsed() ?? refuseBody(call, body);
   if (refusal !== null) return refusal;
   const offsets = body.offsets && (await offsetsOf(call, body.offsets));
   if (offsets !== undefined && "ok" in offsets) return offsets;
@@ -101,6 +102,8 @@ async function commit(call: RouteContext, key: string | undefined): Promise<Comm
     idempotency: key === undefined ? undefined : { principal: ownerOf(call.caller), key, bodyHash },
     timeoutMs: options.requestTimeoutMs,
   });
+  if (committed.ok && offsets?.memberId === "")
+    auditMove(call.inGroup(offsets.groupId), offsets.topics);
   if (committed.ok || offsets === undefined || body.offsets?.token === undefined) return committed;
   return fenced(committed, placesOf(offsets.topics));
 }
@@ -111,7 +114,7 @@ function refuseBody(call: RouteContext, body: TransactionBody): Refusal | null {
     return refuse("invalid_request", "There is nothing to commit: records or offsets are wanted");
   const written = new Set(records.map(({ topic }) => topic));
   const refusals = [
-    ...Array.from(written, (name) => call.forbidden("write", { type: "topic", name })),
+    call.forbiddenTopics("write", written),
     ...conditions.map(({ topic: name }) => call.forbidden("describe", { type: "topic", name })),
     offsets && call.forbidden("read", { type: "group", name: offsets.group }),
     fence && call.forbidden("write", { type: "transactional_id", name: fence.id }),
@@ -144,6 +147,8 @@ async function refuseRecords(
   call: RouteContext,
   records: readonly TopicRecord[],
 ): Promise<Refusal | null> {
+  const forbidden = await forbiddenToCreate(call, [...new Set(records.map(({ topic }) => topic))]);
+  if (forbidden !== null) return forbidden;
   const views = await topicsFor(call.services.broker, records);
   if ("ok" in views) return views;
   let expired = 0;

@@ -133,6 +133,8 @@ export interface ProduceRequest {
   readonly sender?: object;
   /** The batch was built by our own builder in this process: skip the full record walk. */
   readonly trusted: boolean;
+  /** The node itself writes, so the topic may be an internal one. */
+  readonly internal?: true;
 }
 
 export interface Appended {
@@ -321,6 +323,8 @@ export interface ClusterStatus {
 export interface ClusterQuery {
   /** Only this topic's partitions. */
   readonly topic?: string;
+  /** Left out: every topic. */
+  readonly shows?: (topic: string) => boolean;
   /** Only partitions behind this one, by topic name and partition. */
   readonly after?: { readonly topic: string; readonly partition: number };
   /** Partitions at most; limits.listPageMax when left out. */
@@ -395,6 +399,8 @@ export interface TopicVerbs {
     readonly after: string;
     readonly limit: number;
     readonly internal: boolean;
+    /** Left out: every topic. */
+    readonly shows?: (topic: string) => boolean;
   }): {
     readonly items: readonly TopicDescription[];
     readonly next: string | null;

@@ -84,7 +84,8 @@ export class ClusterView {
     const named = of.topic === undefined ? null : topics.byName(of.topic);
     if (of.topic !== undefined && named === null) return unknownTopic(of.topic);
     const all = allTopics(topics);
-    const shown = pageOf(named === null ? all : [named], of);
+    const asked = named === null ? all.filter(({ name }) => of.shows?.(name) !== false) : [named];
+    const shown = pageOf(asked, of);
     const logIds = shown.map(({ topic, partition }) => topic.logId(partition));
     const isLocal = of.local === true;
     const [controllerGroup, reports] = await Promise.all([
@@ -99,7 +100,7 @@ export class ClusterView {
       level: upgradeHere(controller),
       controller: controllerGroup,
       partitions: shown.map((place) => this.#partition(place, reports)),
-      partitionsTotal: (named ?? controller.state).partitions,
+      partitionsTotal: asked.reduce((sum, { partitions }) => sum + partitions, 0),
     };
   }
 

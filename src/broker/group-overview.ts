@@ -58,10 +58,12 @@ interface Owned {
   readonly partitions: GroupMemberView["partitions"];
 }
 
-/** Refuses group_id_not_found, and as requests to groups do. Settles within seconds, whoever is down. */
+/** Refuses group_id_not_found, and as requests to groups do. Settles within seconds, whoever is down. `shows`: which
+ *  topics it tells of. */
 export async function groupOverview(
   { broker, world }: { readonly broker: Broker; readonly world: World },
   groupId: string,
+  shows: (topic: string) => boolean = () => true,
 ): Promise<GroupOverview | Refusal> {
   const anywhere = { where: "anywhere" } as const;
   const group = await broker.groups.ask({ kind: "describeGroup", groupId }, anywhere);
@@ -76,7 +78,7 @@ export async function groupOverview(
   const subscribed = new Set(
     group.type === "consumer" ? group.members.flatMap(({ topics }) => topics) : [],
   );
-  for (const topic of new Set([...places.keys(), ...subscribed].sort())) {
+  for (const topic of new Set([...places.keys(), ...subscribed].filter(shows).sort())) {
     const described = await broker.topics.describePartitions(topic);
     // It was deleted.
     if ("ok" in described) continue;
@@ -89,7 +91,11 @@ export async function groupOverview(
     }
   }
   const timed = await Promise.all(partitions);
-  const members = owned.map(({ member }) => ({ ...member, lag: lagOf(timed, member.memberId) }));
+  const members = owned.map(({ member }) => ({
+    ...member,
+    partitions: member.partitions.filter(({ topic }) => shows(topic)),
+    lag: lagOf(timed, member.memberId),
+  }));
   return { group, members, partitions: timed, ...totalLag(timed) };
 }
 

@@ -13,6 +13,7 @@ import type { Where } from "./broker.ts";
 export type {
   AnswerOf,
   FetchedOffset,
+  GroupQuery,
   ListedGroup,
   OfTopic,
   PartitionOffset,

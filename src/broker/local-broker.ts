@@ -3,6 +3,7 @@
 // Promise: after close() has begun, nothing new is taken and what is under way is answered. Left to others: the verbs
 // (verbs.ts) and everything behind them.
 
+import type { Refusal } from "../errors.ts";
 import { AtomicCommits } from "./atomic/atomic-commits.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -16,6 +17,7 @@ import type { Journal } from "../journal/journal.ts";
 import type { LargeBatches } from "../partition/large-batches.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
+import { appendAudit } from "./audit-topic.ts";
 import type { Broker, BrokerStatus, ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -122,6 +124,11 @@ export class LocalBroker implements Broker {
     if (this.#parts.shutdown.isOver) return;
     if (logId === controllerLogId) this.#parts.controller.wanted(incarnation);
     else this.#parts.logs.wanted(logId, incarnation);
+  }
+
+  /** For the node alone: JSON texts. null: they are committed. */
+  appendAudit(events: readonly string[]): Promise<Refusal | null> {
+    return appendAudit(this.#parts, events);
   }
 
   /** One round of retention now; settles when it is done. For tests and operators. */

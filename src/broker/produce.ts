@@ -167,12 +167,12 @@ export class Producing {
 
   /** The batch as it is to be stored. A trusted one is walked only when a bound is in doubt. */
   #check(
-    { trusted }: ProduceRequest,
+    { trusted, internal }: ProduceRequest,
     { topic: name, partition, batch }: PartitionAppend,
   ): Slice | Refusal | Promise<Slice | Refusal> {
     const topic = this.#topics.byName(name);
     if (topic === null) return unknownTopic(name);
-    if (topic.isInternal) return ownRecords(name);
+    if (topic.isInternal && internal !== true) return ownRecords(name);
     if (!topic.has(partition)) return unknownPartition(name, partition);
     const now = this.#world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);

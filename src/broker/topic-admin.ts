@@ -8,7 +8,7 @@ import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { defaultFactor, nodesFault, place, placeableNodes } from "../cluster/placement.ts";
-import { isInternalTopic, topicNameFault } from "../cluster/topic-names.ts";
+import { auditTopic, isInternalTopic, topicNameFault } from "../cluster/topic-names.ts";
 import {
   checkConfigNames,
   checkTopicConfigs,
@@ -155,7 +155,10 @@ export class TopicAdmin {
   }
 
   async #makeInternal(name: string): Promise<Topic | Refusal> {
-    const created = await this.#submitNew({ name, ...internalShape });
+    const created = await this.#submitNew({
+      name,
+      ...(name === auditTopic ? auditShape : internalShape),
+    });
     if (!("ok" in created) || !isOvertaken(created)) return created;
     return this.#parts.topics.byName(name) ?? unknownTopic(name);
   }
@@ -318,6 +321,18 @@ export class TopicAdmin {
 
 /** Kafka's own: by the number of partitions its tools find a group's. */
 const internalShape = { partitions: 50, factor: null, configs: { "cleanup.policy": "compact" } };
+
+/** Kept for 90 days whatever its size, so that no flood pushes events out. No default of the node changes that. */
+const auditShape = {
+  partitions: 1,
+  factor: null,
+  configs: {
+    "cleanup.policy": "delete",
+    "retention.ms": String(90 * 24 * 3_600_000),
+    "retention.bytes": "-1",
+    "max.message.bytes": "1048588",
+  },
+};
 
 /** What a new topic will be. */
 interface CheckedTopic {

@@ -252,6 +252,8 @@ export interface TopicListQuery {
   readonly after: string;
   readonly limit: number;
   readonly internal: boolean;
+  /** Left out: every topic. */
+  readonly shows?: (topic: string) => boolean;
 }
 
 export class Topics {
@@ -345,13 +347,17 @@ export class Topics {
     dropped.catch(() => undefined);
   }
 
-  *#matching({ prefix, contains = "", after, internal }: TopicListQuery): Generator<string> {
+  *#matching({ prefix, contains = "", after, internal, shows }: TopicListQuery): Generator<string> {
     const cluster = this.#cluster();
     const { names } = cluster;
     let at = cluster.position(after > prefix ? after : prefix);
     if (names[at] === after) at += 1;
     for (; at < names.length && names[at].startsWith(prefix); at += 1)
-      if ((internal || !isInternalTopic(names[at])) && names[at].toLowerCase().includes(contains))
+      if (
+        (internal || !isInternalTopic(names[at])) &&
+        names[at].toLowerCase().includes(contains) &&
+        shows?.(names[at]) !== false
+      )
         yield names[at];
   }
 

@@ -18,7 +18,7 @@ import { listenForInterrupt } from "./interrupt.ts";
 
 export async function bench({ options, terminal }: Invocation): Promise<number> {
   const plan = planOf(options);
-  const client = new Client(options.url);
+  const client = new Client(options);
   const nodeVersion = (await client.ask("/livez")).headers.get("rivulet-version");
   const topic = await openTopic(client, plan);
   const interrupt = listenForInterrupt(systemWorld);

@@ -51,7 +51,10 @@ async function run(parsed: Parsed, terminal: Terminal): Promise<number> {
     case "run": {
       const command = await parsed.command.load();
       const { options, origins, positionals } = parsed;
-      return command({ options, origins, positionals, terminal });
+      const token = parsed.command.options.includes("url")
+        ? (await import("./credential.ts")).credentialOf(options, terminal.env)
+        : undefined;
+      return command({ options: { ...options, token }, origins, positionals, terminal });
     }
     default:
       return unreachable(parsed);

@@ -4,6 +4,7 @@
 // checked only as far as the commands use it.
 
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
+import type { Options } from "../options.ts";
 import { Failure } from "./failure.ts";
 
 /** One answer; `json` is null when the body is none. */
@@ -24,15 +25,18 @@ export interface Ask {
   readonly signal?: AbortSignal;
 }
 
+/** Whom a command asks, and with which credential. */
+export type Target = Pick<Options, "url" | "token">;
+
 export class Client {
   readonly #base: string;
   readonly #nodes: Nodes;
 
   /** `url` is the node's address, or those of several, parted by commas. Throws Failure when it is none. */
-  constructor(url: string) {
+  constructor({ url, token }: Target) {
     const urls = urlsOf(url);
     this.#base = urls.join(", ");
-    this.#nodes = connect(urls);
+    this.#nodes = connect(urls, { token });
   }
 
   /** An answer with its JSON read. */
@@ -85,8 +89,11 @@ export function describeProblem(status: number, json: unknown, base: string): st
   const code = typeof problem.code === "string" ? ` (${problem.code})` : "";
   return words === undefined
     ? `${base} answered ${status}; is a Rivulet node there?`
-    : `${words}${code}`;
+    : `${words}${code}${status === 401 ? `\n${credentialHint}` : ""}`;
 }
+
+const credentialHint =
+  "Give a key by RIVULET_TOKEN or --token-file FILE. On the node's machine --data DIR finds its local.key";
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);

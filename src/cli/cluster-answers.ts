@@ -1,7 +1,7 @@
 // What the door tells of a cluster, as far as the commands use it; read with the patience of a person who watches.
 
 import type { World } from "../world.ts";
-import { Client, isObject } from "./client.ts";
+import { Client, isObject, type Target } from "./client.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 
 export interface NodeRow {
@@ -88,9 +88,9 @@ export class ClusterClient {
   readonly #patienceMs: number;
   readonly url: string;
 
-  constructor(url: string, { world, patienceMs }: { world: World; patienceMs: number }) {
-    this.url = url;
-    this.#client = new Client(url);
+  constructor(target: Target, { world, patienceMs }: { world: World; patienceMs: number }) {
+    this.url = target.url;
+    this.#client = new Client(target);
     this.#world = world;
     this.#patienceMs = patienceMs;
   }

@@ -34,10 +34,10 @@ interface Plan {
 }
 
 export async function clusterRecover({ options, terminal }: Invocation): Promise<number> {
-  const { url, json, acceptLoss, clusterId } = options;
+  const { json, acceptLoss, clusterId } = options;
   if (clusterId !== null && !acceptLoss)
     throw new WrongUsage("--cluster-id confirms --accept-loss; without it nothing is changed");
-  const client = new Client(url);
+  const client = new Client(options);
   const plan = (await client.ask(path)).json as Plan;
   if (!json) for (const line of planLines(plan)) terminal.say(line);
   if (!acceptLoss) {

@@ -5,7 +5,7 @@
 
 import { systemWorld } from "../world.ts";
 import { timeText } from "./format.ts";
-import { Client, isObject } from "./client.ts";
+import { Client, isObject, type Target } from "./client.ts";
 import {
   ClusterClient,
   nodeIdOf,
@@ -19,13 +19,13 @@ import { WrongUsage } from "./failure.ts";
 const patienceMs = 15_000;
 
 export async function clusterUpgrade({ options, terminal }: Invocation): Promise<number> {
-  const { plan, finish, hold, without, url, json } = options;
+  const { plan, finish, hold, without, json } = options;
   if ([plan, finish, hold].filter(Boolean).length > 1 || (without.length > 0 && !finish))
     throw new WrongUsage(
       "One of --plan, --finish and --hold is wanted; --without goes with --finish",
     );
   if (plan) {
-    const cluster = await new ClusterClient(url, { world: systemWorld, patienceMs }).cluster(
+    const cluster = await new ClusterClient(options, { world: systemWorld, patienceMs }).cluster(
       "leaders",
     );
     const order = restartOrder(cluster);
@@ -35,23 +35,25 @@ export async function clusterUpgrade({ options, terminal }: Invocation): Promise
     await terminal.out(`${shown.join("\n")}\n`);
     return 0;
   }
-  const level = finish || hold ? await change(url, { finish, without }) : await levelOf(url);
+  const level =
+    finish || hold ? await change(options, { finish, without }) : await levelOf(options);
   await terminal.out(
     `${json ? JSON.stringify(level) : `The cluster works in level ${levelText(level)}`}\n`,
   );
   return 0;
 }
 
-async function levelOf(url: string): Promise<LevelRow> {
-  return (await new ClusterClient(url, { world: systemWorld, patienceMs }).cluster("local")).level;
+async function levelOf(target: Target): Promise<LevelRow> {
+  return (await new ClusterClient(target, { world: systemWorld, patienceMs }).cluster("local"))
+    .level;
 }
 
 async function change(
-  url: string,
+  target: Target,
   { finish, without }: { readonly finish: boolean; readonly without: readonly string[] },
 ): Promise<LevelRow> {
   const body = finish ? { action: "finish", without: without.map(nodeIdOf) } : { action: "hold" };
-  const { json } = await new Client(url).ask("/v1/cluster/level", { method: "POST", body });
+  const { json } = await new Client(target).ask("/v1/cluster/level", { method: "POST", body });
   return (isObject(json) ? json : {}) as unknown as LevelRow;
 }
 

@@ -21,7 +21,7 @@ import { Failure, WrongUsage } from "./failure.ts";
 const patienceMs = 15_000;
 
 export async function clusterStatus({ options, terminal }: Invocation): Promise<number> {
-  const client = new ClusterClient(options.url, { world: systemWorld, patienceMs });
+  const client = new ClusterClient(options, { world: systemWorld, patienceMs });
   // First, since partitions that nobody has used yet are given their leaders by it.
   const partitions = await client.partitions("leaders");
   const cluster = await client.cluster("leaders");
@@ -106,7 +106,7 @@ function partitionsText({ items, total }: PartitionsAnswer): string {
 
 /** Prints the command line that starts the next node. */
 export async function clusterAdd({ options, terminal }: Invocation): Promise<number> {
-  const client = new ClusterClient(options.url, { world: systemWorld, patienceMs });
+  const client = new ClusterClient(options, { world: systemWorld, patienceMs });
   const cluster = await client.cluster("local");
   const { nodes, nodeId } = cluster;
   const peer = nodes.find((node) => node.nodeId === nodeId)?.peer ?? null;
@@ -149,7 +149,7 @@ export async function clusterRemove({
   terminal,
 }: Invocation): Promise<number> {
   const node = nodeIdOf(positionals[0]);
-  const asker = new ClusterClient(options.url, { world: systemWorld, patienceMs });
+  const asker = new ClusterClient(options, { world: systemWorld, patienceMs });
   const { nodes } = await asker.cluster("local");
   const isUp = nodes.find(({ nodeId }) => nodeId === node)?.state === "up";
   if (isUp && !options.yes && !options.force)
@@ -157,7 +157,7 @@ export async function clusterRemove({
       `Node ${node} is up. Removed, it can never come back with the data that it has now.\n` +
         `If that is meant: rivulet cluster remove ${node} --yes`,
     );
-  const client = new Client(options.url);
+  const client = new Client(options);
   const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
   // Asked again and again: each answer comes when it is removed, or after some seconds.
   while (await isDraining(client, path)) {
@@ -186,7 +186,7 @@ export async function clusterTransfer({
   if (controller ? topic !== null || partition !== null : topic === null || partition === null)
     throw new WrongUsage("What is to be led? Either --controller, or --topic TOPIC --partition N");
   const body = controller ? { controller, to } : { topic, partition, to };
-  await new Client(options.url).ask("/v1/cluster/transfer", { method: "POST", body });
+  await new Client(options).ask("/v1/cluster/transfer", { method: "POST", body });
   const what = controller ? "the controller" : `${topic}-${partition}`;
   if (options.json) await terminal.out(`${JSON.stringify({ leader: to })}\n`);
   else terminal.say(`Node ${to} leads ${what}`);

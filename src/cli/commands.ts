@@ -3,6 +3,7 @@
 // Promise: the command line knows nothing that is not here; a command's code is loaded only when it runs.
 
 import { peerOptionNames, type OptionName, type Options, type Origins } from "../options.ts";
+import { accessCommands } from "./access-commands.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** One run of a command. */
@@ -30,7 +31,7 @@ export interface Command {
   readonly load: () => Promise<Run>;
 }
 
-export const commands: readonly Command[] = [
+const rows: readonly Command[] = [
   {
     name: "start",
     positionals: [],
@@ -298,6 +299,7 @@ export const commands: readonly Command[] = [
     ],
     load: async () => (await import("./groups.ts")).deleteGroup,
   },
+  ...accessCommands,
   {
     name: "verify",
     positionals: ["[DIR]"],
@@ -462,3 +464,10 @@ export const commands: readonly Command[] = [
     load: async () => (await import("./completion.ts")).completion,
   },
 ];
+
+/** Whatever asks a node takes a credential too, or finds one in the node's data folder. */
+export const commands: readonly Command[] = rows.map((row) =>
+  row.options.includes("url")
+    ? { ...row, options: [...new Set([...row.options, "tokenFile", "data"] as const)] }
+    : row,
+);

@@ -34,6 +34,7 @@ export async function consume(call: Invocation): Promise<number> {
   const told = new Interruptions(call, (fault) => leaving.abort(unreachable(base, fault.cause)));
   const { signal } = leaving;
   const client = connect(urls, {
+    token: call.options.token,
     signal,
     // Without a wait: another node is asked.
     onRetry: (error, delayMs) => void (delayMs > 0 && told.failed(error)),

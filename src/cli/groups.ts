@@ -48,7 +48,7 @@ interface Group extends ListedGroup {
 const pageSize = 1_000;
 
 export async function listGroups({ options, terminal }: Invocation): Promise<number> {
-  const client = new Client(options.url);
+  const client = new Client(options);
   let count = 0;
   let after: string | null = "";
   while (after !== null) {
@@ -71,7 +71,7 @@ export async function listGroups({ options, terminal }: Invocation): Promise<num
 
 export async function describeGroup(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
-  const { json } = await new Client(options.url).ask(`/v1/groups/${segment(positionals[0])}`);
+  const { json } = await new Client(options).ask(`/v1/groups/${segment(positionals[0])}`);
   const text = options.json ? JSON.stringify(json) : describe(json as Group);
   await terminal.out(`${text}\n`);
   return 0;
@@ -123,7 +123,7 @@ export async function resetGroup({ options, positionals, terminal }: Invocation)
   const { ofTopic: topic, to, partition, dryRun } = options;
   if (topic === null || to === null) throw new Failure("Give --topic TOPIC and --to WHERE");
   const partitions = partition === null ? {} : { partitions: [partition] };
-  const { json } = await new Client(options.url).ask(`/v1/groups/${segment(name)}/offsets`, {
+  const { json } = await new Client(options).ask(`/v1/groups/${segment(name)}/offsets`, {
     method: "PATCH",
     body: { topic, to: targetOf(to), dryRun, ...partitions },
   });
@@ -161,7 +161,7 @@ export async function deleteGroup({ options, positionals, terminal }: Invocation
   const { ofTopic: topic } = options;
   const path = `/v1/groups/${segment(name)}`;
   const query = topic === null ? "" : `/offsets?topic=${segment(topic)}`;
-  const { json } = await new Client(options.url).ask(path + query, { method: "DELETE" });
+  const { json } = await new Client(options).ask(path + query, { method: "DELETE" });
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
   else
     terminal.say(topic === null ? `Deleted ${name}` : `Deleted the offsets of ${name} in ${topic}`);

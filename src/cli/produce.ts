@@ -52,7 +52,7 @@ export async function produce(call: Invocation): Promise<number> {
   const { options, positionals } = call;
   const interrupt = listenForInterrupt(systemWorld);
   const sender: Sender = {
-    client: new Client(options.url),
+    client: new Client(options),
     path: `/v1/topics/${segment(positionals[0])}/records`,
     call,
     interrupted: interrupt.signal,

@@ -98,7 +98,7 @@ function warnOfUnknownVariables(env: Invocation["terminal"]["env"], log: Log): v
   const known = Object.values<Option>(optionTable).flatMap(({ env: name }) => name ?? []);
   for (const name of Object.keys(env)) {
     if (!name.startsWith("RIVULET_") || known.includes(name)) continue;
-    if (name === "RIVULET_LAUNCHER_PIPE") continue;
+    if (name === "RIVULET_LAUNCHER_PIPE" || name === "RIVULET_TOKEN") continue;
     log.write("warn", "Unknown variable has no effect", {
       name,
       nearest: nearestName(name, known) ?? undefined,

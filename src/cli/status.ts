@@ -16,7 +16,7 @@ const shown: readonly (readonly [metric: string, label: string, text: (n: number
 export async function status(call: Invocation): Promise<number> {
   const { options, terminal } = call;
   if (options.watch) return await (await import("./watch.ts")).watch(call);
-  const client = new Client(options.url);
+  const client = new Client(options);
   const { json, headers } = await client.ask("/readyz", { accept: [503] });
   const answer = isObject(json) ? json : {};
   const metrics = readMetrics(await (await client.send("/metrics")).text());

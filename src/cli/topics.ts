@@ -25,7 +25,7 @@ interface Partition {
 const pageSize = 1_000;
 
 export async function listTopics({ options, terminal }: Invocation): Promise<number> {
-  const client = new Client(options.url);
+  const client = new Client(options);
   let count = 0;
   for await (const topic of allTopics(client, options)) {
     count++;
@@ -57,7 +57,7 @@ async function* allTopics(client: Client, options: Invocation["options"]): Async
 
 export async function createTopic({ options, positionals, terminal }: Invocation): Promise<number> {
   const [name] = positionals;
-  const { json } = await new Client(options.url).ask("/v1/topics", {
+  const { json } = await new Client(options).ask("/v1/topics", {
     method: "POST",
     body: {
       name,
@@ -79,7 +79,7 @@ export async function describeTopic({
   positionals,
   terminal,
 }: Invocation): Promise<number> {
-  const client = new Client(options.url);
+  const client = new Client(options);
   const path = `/v1/topics/${segment(positionals[0])}`;
   const topic = (await client.ask(path)).json as Topic;
   const configs = itemsOf((await client.ask(`${path}/configs`)).json);
@@ -133,7 +133,7 @@ export async function alterTopic({ options, positionals, terminal }: Invocation)
   const changesConfigs = Object.keys(changes).length > 0;
   if (options.partitions === null && !changesConfigs)
     throw new Failure("Nothing to alter: give --partitions N, --set NAME=VALUE or --reset NAME");
-  const client = new Client(options.url);
+  const client = new Client(options);
   const path = `/v1/topics/${segment(name)}`;
   let topic: unknown = null;
   if (changesConfigs)
@@ -150,7 +150,7 @@ export async function alterTopic({ options, positionals, terminal }: Invocation)
 export async function deleteTopic({ options, positionals, terminal }: Invocation): Promise<number> {
   const [name] = positionals;
   const path = `/v1/topics/${segment(name)}`;
-  await new Client(options.url).ask(path, { method: "DELETE" });
+  await new Client(options).ask(path, { method: "DELETE" });
   if (options.json) await terminal.out(`${JSON.stringify({ deleted: name })}\n`);
   else terminal.say(`Deleted ${name}`);
   return 0;

@@ -10,6 +10,7 @@
 // (watch-view.ts).
 
 import { systemWorld, type World } from "../world.ts";
+import type { Target } from "./client.ts";
 import { ClusterClient } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import type { Terminal } from "./terminal.ts";
@@ -22,7 +23,7 @@ const lagsMs = 1_000;
 const drawMs = 200;
 
 export async function watch({ options, terminal }: Invocation): Promise<number> {
-  const watcher = new Watcher(options.url, terminal, systemWorld);
+  const watcher = new Watcher(options, terminal, systemWorld);
   // The first answer must come: a wrong address is a failure, as for every command.
   await watcher.begin();
   const show = terminal.screen() === null ? new Lines(terminal, options.json) : new Table(terminal);
@@ -42,12 +43,14 @@ class Watcher {
   readonly #terminal: Terminal;
   readonly #world: World;
   readonly #first: string;
+  readonly #token: string | undefined;
   /** Who is asked, by URL; and which node answered there last. */
   readonly #asked = new Map<string, number | null>();
   #over = false;
 
-  constructor(url: string, terminal: Terminal, world: World) {
+  constructor({ url, token }: Target, terminal: Terminal, world: World) {
     this.#first = url;
+    this.#token = token;
     this.#terminal = terminal;
     this.#world = world;
   }
@@ -75,7 +78,7 @@ class Watcher {
   }
 
   #client(url: string, patienceMs: number): ClusterClient {
-    return new ClusterClient(url, { world: this.#world, patienceMs });
+    return new ClusterClient({ url, token: this.#token }, { world: this.#world, patienceMs });
   }
 
   /** Asks a node again and again. */

@@ -5,11 +5,17 @@
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Log } from "./logs.ts";
 
 export const localKeyFile = (dir: string): string => join(dir, "local.key");
 
-export function writeLocalKey(dir: string, key: string): void {
-  // A file that is there would keep its mode.
-  rmSync(localKeyFile(dir), { force: true });
-  writeFileSync(localKeyFile(dir), `${key}\n`, { mode: 0o600, flag: "wx" });
+/** Never throws: a node must start on a full disk. */
+export function writeLocalKey(dir: string, key: string, log: Log): void {
+  try {
+    // A file that is there would keep its mode.
+    rmSync(localKeyFile(dir), { force: true });
+    writeFileSync(localKeyFile(dir), `${key}\n`, { mode: 0o600, flag: "wx" });
+  } catch (fault) {
+    log.write("error", "Cannot write local.key", { fault });
+  }
 }

@@ -197,7 +197,16 @@ async function startOnce(
     const { door, served, kafka } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
-    const ends = { ...parts, served, kafka, door, broker, host: core.host, peers: core.peers };
+    const ends = {
+      ...parts,
+      security,
+      served,
+      kafka,
+      door,
+      broker,
+      host: core.host,
+      peers: core.peers,
+    };
     const identity = withClusterId(membership.identity, clusterIdOf(broker));
     const ended = core.peers?.ended ?? new Promise<never>(() => undefined);
     const running = { broker, security, identity, startMs, ended };
@@ -500,6 +509,7 @@ const handOverMsMax = 3_000;
 
 /** What a running node consists of. */
 interface Ends extends Parts {
+  readonly security: Security;
   readonly served: Served;
   readonly kafka: KafkaPort | null;
   readonly door: Door;
@@ -516,6 +526,7 @@ async function stopAll(ends: Ends, graceMs: number): Promise<void> {
   }
   await Promise.all([served.stop({ graceMs }), kafka?.stop(graceMs)]);
   door.close();
+  await ends.security.close();
   await broker.close();
   await peers?.close();
   opened.lock?.release();

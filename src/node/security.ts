@@ -5,7 +5,9 @@
 import { Buffer } from "node:buffer";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { Fault } from "../errors.ts";
+import { AuditQueue } from "../security/audit-queue.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "../security/auth-mode.ts";
+import { Freshness } from "../security/freshness.ts";
 import { theNode } from "../security/principals.ts";
 import { Security } from "../security/security.ts";
 import { clusterStore } from "../security/store.ts";
@@ -24,18 +26,44 @@ export interface SecurityNeeds {
 
 /** `calls`: null for a node that is alone. Throws Fault policy_violation. */
 export async function openSecurity(
-  { world, options: { auth = { mode: "off" } }, opened: { dir } }: SecurityNeeds,
+  { world, log, options: { auth = { mode: "off" } }, opened: { dir } }: SecurityNeeds,
   broker: LocalBroker,
   calls: Calls | null,
 ): Promise<Security> {
   const { controller } = broker;
-  const security = new Security({ world, auth, store: clusterStore({ controller, calls }) });
+  const { clusterId, nodeId } = broker.status();
+  const source = `/rivulet/${clusterId}/nodes/${nodeId}`;
+  const sink = new AuditQueue({ world, source, append: (events) => broker.appendAudit(events) });
+  const security = new Security({ world, auth, sink, store: clusterStore({ controller, calls }) });
   if (isWeaker(auth.mode, security.clusterMode)) throw tooWeak(security.clusterMode);
-  if (dir !== null && auth.mode !== "off") writeLocalKey(dir, security.localKey);
+  onceAuthBegins(security, () => {
+    if (dir !== null) writeLocalKey(dir, security.localKey, log);
+    if (calls === null) return;
+    security.freshness = new Freshness({
+      world,
+      staleMsMax: auth.staleMsMax,
+      isFresh: controller.hasCaughtUp,
+      catchUp: () => broker.cluster.catchUp(),
+      onWarning: (detail) =>
+        detail === null
+          ? log.write("info", "Keys and ACLs are up to date again")
+          : log.write("warn", "Keys and ACLs may be out of date", { detail }),
+    });
+  });
   const committed = commitMode(security, auth.mode);
   // Among others it needs a leader, which may not be there yet.
   if (controller.alone) await committed;
   return security;
+}
+
+/** Now, or when another node makes it the cluster's. */
+function onceAuthBegins(security: Security, begin: () => void): void {
+  if (security.mode !== "off") return begin();
+  const stop = security.onChange(() => {
+    if (security.mode === "off") return;
+    stop();
+    security.world.defer(begin);
+  });
 }
 
 /** Settles after the first try, and tries on until the cluster has the mode or the node stops. */
@@ -54,6 +82,6 @@ async function commitMode(security: Security, mode: AuthMode): Promise<void> {
 }
 
 function tooWeak(mode: AuthMode): Fault {
-  const detail = `Cannot start: this cluster runs with --auth ${mode}, and one node that checks less would open all of it. Start it with --auth ${mode}, or with --secure`;
+  const detail = `Cannot start: this cluster runs with --auth ${mode}, and one node that checks less would open all of it. Start it with --auth ${mode}, or with --secure. To check less, run this first: rivulet auth set MODE`;
   return new Fault("policy_violation", detail);
 }

@@ -23,17 +23,19 @@ interface KeyRow {
   readonly createdAt: number;
   /** null: never. */
   readonly expiresAt: number | null;
+  /** The lifetime that it was made with, which its successor gets; a rotation changes only expiresAt. */
+  readonly ttlMs: number | null;
 }
 
 /** What may be shown of a key. */
-export type ApiKey = Omit<KeyRow, "sha256"> & { readonly id: string };
+export type ApiKey = Omit<KeyRow, "sha256" | "ttlMs"> & { readonly id: string };
 
 export interface WantedKey {
   /** "User:billing" */
   readonly principal: string;
   readonly description?: string;
   /** Left out: it does not expire. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | null;
 }
 
 export type MadeKey = (Changed & ApiKey & { readonly ok: true; readonly key: string }) | Refusal;
@@ -80,7 +82,7 @@ export function listApiKeys(security: Security): readonly ApiKey[] {
 export async function addApiKey(
   security: Security,
   by: Caller,
-  { principal, description = "", ttlMs }: WantedKey,
+  { principal, description = "", ttlMs = null }: WantedKey,
   alongside: readonly RowChange[] = [],
 ): Promise<MadeKey> {
   const fault = principal.startsWith("User:")
@@ -91,8 +93,8 @@ export async function addApiKey(
   const id = hex(world.randomBytes(idBytes));
   const key = newKeyText(world, id);
   const createdAt = world.now();
-  const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
-  const row = { principal, description, sha256: digestOf(key), createdAt, expiresAt };
+  const expiresAt = ttlMs === null ? null : createdAt + ttlMs;
+  const row = { principal, description, sha256: digestOf(key), createdAt, expiresAt, ttlMs };
   const changes = [...longExpired(security), ...alongside, keys.replace(id, null, row)];
   const changed = await security.change(changes);
   if (!changed.ok) return changed;
@@ -117,10 +119,9 @@ export async function rotateApiKey(
 ): Promise<MadeKey> {
   const old = security.rows(keys).get(id);
   if (old === undefined) return unknownKey;
-  const ttlMs = old.expiresAt === null ? undefined : old.expiresAt - old.createdAt;
   const expiresAt = Math.min(old.expiresAt ?? Infinity, security.world.now() + graceMs);
   const ending = keys.replace(id, old, graceMs === 0 ? null : { ...old, expiresAt });
-  const made = await addApiKey(security, by, { ...old, ttlMs }, [ending]);
+  const made = await addApiKey(security, by, old, [ending]);
   if (made.ok) security.audit.changed(by, "api_key.rotate", { id, expiresAt, successor: made.id });
   return made;
 }

@@ -5,8 +5,8 @@
 //   denials and failed logins                            a principal's first ten in a minute; then one line for each
 //                                                        action and resource at the minute's end, with a count
 //
-// Promise: whoever has no credential causes a bounded number of lines a minute; no event holds a secret. Left to others:
-// the envelope, the queue and the topic (the sink).
+// Promise: whoever is allowed nothing causes a bounded number of lines a minute; no event holds a secret. Left to others:
+// the envelope, the queue and the topic (audit-queue.ts).
 
 import { anonymous, type Action, type Caller } from "../authorize.ts";
 import type { Timer, World } from "../world.ts";
@@ -25,6 +25,12 @@ export interface AuditSink {
   add(event: AuditEvent): void;
   /** What is added now is lost. */
   readonly isFull: boolean;
+  /** Why events cannot be written; null: they can. */
+  readonly failure: string | null;
+  /** Of events, since the start. */
+  readonly counts: { readonly written: number; readonly lost: number };
+  /** Writes what waits, within seconds. */
+  close(): Promise<void>;
 }
 
 export interface FailedLogin extends Pick<Caller, "host" | "mechanism" | "request"> {
@@ -54,6 +60,8 @@ interface Tally {
 }
 
 export class Audit {
+  /** Since the start, whether they got a line of their own or not. */
+  readonly counts = { denials: 0, failedLogins: 0 };
   readonly #world: World;
   readonly #write: AuditSink["add"];
   readonly #tallies = new Map<string, Tally>();
@@ -77,7 +85,10 @@ export class Audit {
     const data = { action, resource: { type: resource.type, name }, allowed, enforced, rule };
     const event = eventOf(caller, { type: "authorization", subject, data });
     const key = `${action} ${subject}`;
-    if (!allowed) return this.#denied(caller.principal, key, event);
+    if (!allowed) {
+      this.counts.denials += 1;
+      return this.#denied(caller.principal, key, event);
+    }
     const isStranger = caller.principal === anonymous.principal;
     if (changesSomething(action)) return this.#write(event);
     const tally = this.#tallyOf(caller.principal);
@@ -103,6 +114,7 @@ export class Audit {
     const data = { allowed: false, claimed: name?.slice(0, textCharsMax) };
     const caller = { ...anonymous, ...login };
     const event = eventOf(caller, { type: "authentication", subject: "login", data });
+    this.counts.failedLogins += 1;
     this.#denied("", login.host, event);
   }
 

@@ -11,6 +11,11 @@ export const adminUser = "User:admin";
 /** The author of what a node does at its start. */
 export const theNode: Caller = { ...anonymous, principal: localUser, mechanism: "node" };
 
+/** As people type it: "billing" is User:billing. */
+export function principalOf(name: string): string {
+  return name.startsWith("User:") ? name : `User:${name}`;
+}
+
 /** No ACL applies to them. */
 export function isSuperUser(principal: string): boolean {
   return principal === localUser || principal === adminUser;

@@ -17,6 +17,7 @@ import { apiKeyPrefix, checkApiKey, digestOf, newKeyText } from "./api-keys.ts";
 import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./audit.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
 import { FailedLogins } from "./failed-logins.ts";
+import type { Freshness } from "./freshness.ts";
 import { localUser, theNode } from "./principals.ts";
 import { covers } from "./rights.ts";
 import { memoryStore, type Changed, type SecurityStore } from "./store.ts";
@@ -43,8 +44,8 @@ export class Security {
   /** Checks a bearer text that is no API key. It asks `failures` before costly work, and never rejects. */
   checkToken: (text: string, host: string) => Authenticated | Promise<Authenticated> = () =>
     wrongCredential;
-  /** The controller has not been heard for longer than AuthOptions.staleMsMax. */
-  isStale = false;
+  /** null: the node is alone, or auth is off. */
+  freshness: Freshness | null = null;
 
   readonly #auth: AuthOptions;
   readonly #store: SecurityStore;
@@ -173,8 +174,9 @@ export class Security {
   /** Why this node allows the caller nothing for now, whatever its rights; null: it decides as usual. */
   unavailable({ principal }: Credential): Refusal | null {
     const isUnaudited = this.#auth.auditRequired === true && this.#sink?.isFull === true;
-    if (!(this.isStale || isUnaudited) || principal === localUser) return null;
-    return this.isStale ? stale : unaudited;
+    const isStale = this.freshness?.isStale === true;
+    if (!(isStale || isUnaudited) || principal === localUser) return null;
+    return isStale ? stale : unaudited;
   }
 
   /** Why a caller that was let in is not served any more; null: it is. */
@@ -188,6 +190,30 @@ export class Security {
    *  called. */
   watch(caller: Caller, check: () => Refusal | null, end: (why: Refusal) => void): () => void {
     return this.#watches.add({ check: () => this.ended(caller) ?? check(), end });
+  }
+
+  /** What an operator should know, in words. */
+  warnings(): readonly string[] {
+    const audit = this.#sink?.failure && `the audit log cannot be written: ${this.#sink.failure}`;
+    return [this.freshness?.warning() ?? [], audit ?? []].flat();
+  }
+
+  /** Under the names that /metrics shows. */
+  metrics(): Readonly<Record<string, number>> {
+    return {
+      rivulet_auth_denials_total: this.audit.counts.denials,
+      rivulet_auth_failed_logins_total: this.audit.counts.failedLogins,
+      rivulet_auth_stale: Number(Boolean(this.freshness?.warning())),
+      rivulet_audit_events_total: this.#sink?.counts.written ?? 0,
+      rivulet_audit_events_lost_total: this.#sink?.counts.lost ?? 0,
+    };
+  }
+
+  /** After the doors and before the broker: the last events are written. */
+  async close(): Promise<void> {
+    this.freshness?.close();
+    this.audit.flush();
+    await this.#sink?.close();
   }
 
   get #acls(): AclMatcher {
@@ -217,7 +243,11 @@ export class Security {
     const unavailable = this.unavailable(caller);
     if (unavailable !== null) return denial(unavailable.code);
     if (caller.narrowed !== null && !covers(caller.narrowed, action, resource)) return notCovered;
-    return this.#acls.decide(caller, action, resource);
+    const decision = this.#acls.decide(caller, action, resource);
+    if (decision.allowed || action !== "create") return decision;
+    // As in Kafka, CREATE on the cluster allows any topic.
+    const onCluster = this.#acls.decide(caller, action, { type: "cluster" });
+    return onCluster.allowed ? onCluster : decision;
   }
 }
 

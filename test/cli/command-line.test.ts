@@ -14,7 +14,7 @@ describe("a wrong command line ends with 2 and names the nearest word:", () => {
     ["topic", 'Did you mean "topics"?'],
     ["start --dat x", "Did you mean --data?"],
     ["consume t --until-ned", "Did you mean --until-end?"],
-    ["status --data x", '"rivulet status" does not take --data'],
+    ["status --durability x", '"rivulet status" does not take --durability'],
     ["produce", '"rivulet produce" needs TOPIC'],
     ["topics list extra", 'does not know what to do with "extra"'],
     ["start --stop-timeout-ms soon", "--stop-timeout-ms must be a whole number from 0 to 600000"],

@@ -4,6 +4,6 @@ import { startBroker } from "../../src/testing/index.ts";
 
 test("a command that is given the Kafka port names the HTTP address", async () => {
   await using broker = await startBroker();
-  const told = await new Client(broker.kafka).ask("/v1/topics").catch(String);
+  const told = await new Client({ url: broker.kafka }).ask("/v1/topics").catch(String);
   expect(told).toContain(`HTTP is spoken at ${broker.url}`);
 });

@@ -192,8 +192,13 @@ describe("routes", () => {
       }),
     });
     const id = "00000000-0000-4000-8000-000000000000";
-    const ofTopic = JSON.stringify({ records: [{ topic: "t", value: "" }] });
-    for (const route of routes) {
+    const bodies: Record<string, string> = {
+      commitTransaction: JSON.stringify({ records: [{ topic: "t", value: "" }] }),
+      createTopic: JSON.stringify({ name: "t" }),
+    };
+    // Lists filter instead (test/security/lists.test.ts).
+    const refusing = routes.filter(({ of }) => of !== "each");
+    for (const route of refusing) {
       expect([route.id, route.action.length > 0, route.resource.length > 0]).toEqual([
         route.id,
         true,
@@ -209,9 +214,7 @@ describe("routes", () => {
       );
       const response = await door.send(`${route.method} ${path}?${query.join("&")}`, {
         headers: { "content-type": "application/json" },
-        ...(route.method === "GET"
-          ? {}
-          : { body: route.resource === "named_in_body" ? ofTopic : unread() }),
+        ...(route.method === "GET" ? {} : { body: bodies[route.id] ?? unread() }),
       });
       // By id the topic must be known to be named: that one is refused before.
       expect([route.id, response.status]).toEqual([
@@ -219,7 +222,7 @@ describe("routes", () => {
         route.path.includes("{topicId}") ? 404 : 403,
       ]);
     }
-    const named = routes.filter(({ path }) => !path.includes("{topicId}"));
+    const named = refusing.filter(({ path }) => !path.includes("{topicId}"));
     expect(asked.map(([action, { type }]) => [action, type])).toEqual(
       named.map(({ action, resource }) => [
         action,

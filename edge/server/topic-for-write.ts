@@ -1,0 +1,34 @@
+// The topic that a write goes to. A write that would create it needs CREATE besides WRITE.
+
+import type { TopicView } from "../../src/broker/broker.ts";
+import type { Refusal } from "../../src/errors.ts";
+import type { RouteContext } from "./route-context.ts";
+
+/** No promise when the topic is there. */
+export function topicForWrite(
+  call: RouteContext,
+): TopicView | Refusal | Promise<TopicView | Refusal> {
+  const { security, broker } = call.services;
+  const { topics } = broker;
+  if (security.mode === "off") return topics.forWrite(call.topic);
+  // A body may take long to come.
+  if (topics.named(call.topic) !== null) return call.lapsed() ?? topics.forWrite(call.topic);
+  return forbiddenToCreate(call, [call.topic]).then(
+    (refusal) => refusal ?? call.lapsed() ?? topics.forWrite(call.topic),
+  );
+}
+
+/** null: each of the topics is there, or the caller may create it. */
+export async function forbiddenToCreate(
+  call: RouteContext,
+  names: readonly string[],
+): Promise<Refusal | null> {
+  const { topics, cluster } = call.services.broker;
+  const missing = () => names.filter((name) => topics.named(name) === null);
+  // It may have been made through another node a moment ago.
+  if (missing().some((name) => !call.may("create", { type: "topic", name }))) {
+    const caughtUp = await cluster.catchUp();
+    if (!caughtUp.ok) return caughtUp;
+  }
+  return call.forbiddenTopics("create", missing());
+}

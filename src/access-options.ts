@@ -1,0 +1,68 @@
+// Options about credentials, API keys and ACLs: rows of the one table (options.ts).
+
+import { actions } from "./authorize.ts";
+import type { Option } from "./options.ts";
+
+const text = { env: null, kind: "text", default: null } as const;
+const list = { env: null, kind: "list", default: null } as const;
+const flag = { env: null, kind: "flag", default: false, unit: "" } as const;
+const yearMs = 365 * 24 * 3_600_000;
+
+export const accessOptions = {
+  tokenFile: {
+    ...text,
+    flag: "token-file",
+    env: "RIVULET_TOKEN_FILE",
+    unit: "FILE",
+    why: "Holds an API key or a token. Without it: the variable RIVULET_TOKEN, else local.key in the node's data folder",
+  },
+  description: { ...text, flag: "description", unit: "TEXT", why: "What the key is for" },
+  ttlMs: {
+    ...text,
+    flag: "ttl",
+    kind: "duration",
+    min: 1_000,
+    max: 100 * yearMs,
+    unit: "TIME",
+    why: "How long the key works, such as 90d; without it, until it is revoked",
+  },
+  graceMs: {
+    ...text,
+    flag: "grace",
+    kind: "duration",
+    default: "1h",
+    min: 0,
+    max: yearMs,
+    unit: "TIME",
+    why: "How long the old key still works",
+  },
+  allow: {
+    ...list,
+    flag: "allow",
+    choices: [...actions, "all"],
+    unit: "OPERATIONS",
+    why: "What is allowed, separated by commas",
+  },
+  deny: {
+    ...list,
+    flag: "deny",
+    choices: [...actions, "all"],
+    unit: "OPERATIONS",
+    why: "What is denied, whatever other ACLs allow",
+  },
+  aclTopics: {
+    ...list,
+    flag: "topic",
+    unit: "PATTERN",
+    why: "A topic's name, a prefix and *, or * for all",
+  },
+  aclGroups: { ...list, flag: "group", unit: "PATTERN", why: "Consumer groups, as in --topic" },
+  aclTransactionalIds: {
+    ...list,
+    flag: "transactional-id",
+    unit: "PATTERN",
+    why: "Transactional ids, as in --topic",
+  },
+  aclCluster: { ...flag, flag: "cluster", why: "The cluster itself" },
+  aclHost: { ...text, flag: "from-host", unit: "IP", why: "Only for callers at this address" },
+} as const satisfies Record<string, Option>;

@@ -1,0 +1,82 @@
+// rivulet acl: add, remove, list.
+
+import type { Options } from "../options.ts";
+import { clusterName, type Acl } from "../security/acls.ts";
+import { principalOf } from "../security/principals.ts";
+import { Client } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, WrongUsage } from "./failure.ts";
+import { plural, tableLines } from "./format.ts";
+import { warnOfUnheard } from "./unheard.ts";
+
+export async function addAcl(call: Invocation): Promise<number> {
+  const count = await change(call, "/v1/acls");
+  call.terminal.say(count === 0 ? "They are there already." : `Added ${plural(count, "ACL")}.`);
+  return 0;
+}
+
+export async function removeAcl(call: Invocation): Promise<number> {
+  const count = await change(call, "/v1/acls/remove");
+  if (count === 0) throw new Failure("No ACL is exactly like that. See: rivulet acl list");
+  call.terminal.say(`Removed ${plural(count, "ACL")}.`);
+  return 0;
+}
+
+export async function listAcls(call: Invocation): Promise<number> {
+  const { options, positionals, terminal } = call;
+  const query = new URLSearchParams(positionals.map((name) => ["principal", principalOf(name)]));
+  const { json } = await new Client(options).ask(`/v1/acls?${query}`);
+  if ((await print(call, json)) === 0 && !options.json)
+    terminal.say("There are no ACLs. Add one: rivulet acl add NAME --allow read --topic TOPIC");
+  return 0;
+}
+
+/** How many were changed. */
+async function change(call: Invocation, path: string): Promise<number> {
+  const body = { acls: aclsOf(call) };
+  const { json } = await new Client(call.options).ask(path, { method: "POST", body });
+  warnOfUnheard(call.terminal, json);
+  return await print(call, json);
+}
+
+/** Each operation on each resource. */
+function aclsOf({ options, positionals }: Invocation): readonly object[] {
+  const who = { principal: principalOf(positionals[0]), host: options.aclHost ?? "*" };
+  const operations = (["allow", "deny"] as const).flatMap((permission) =>
+    options[permission].map((operation) => ({ permission, operation })),
+  );
+  if (operations.length === 0) throw new WrongUsage("Name operations with --allow or --deny");
+  const resources = resourcesOf(options);
+  if (resources.length === 0)
+    throw new WrongUsage("Name resources with --topic, --group, --transactional-id or --cluster");
+  return resources.flatMap((on) => operations.map((what) => ({ ...who, ...what, ...on })));
+}
+
+function resourcesOf(options: Options): readonly object[] {
+  const patterns = {
+    topic: options.aclTopics,
+    group: options.aclGroups,
+    transactional_id: options.aclTransactionalIds,
+    cluster: options.aclCluster ? [clusterName] : [],
+  };
+  return Object.entries(patterns).flatMap(([resourceType, names]) =>
+    names.map((name) =>
+      name !== "*" && name.endsWith("*")
+        ? { resourceType, patternType: "prefixed", name: name.slice(0, -1) }
+        : { resourceType, name },
+    ),
+  );
+}
+
+async function print({ options, terminal }: Invocation, json: unknown): Promise<number> {
+  const { items } = json as { readonly items: readonly Acl[] };
+  const rows = items.map((acl) => {
+    const pattern = acl.patternType === "prefixed" ? `${acl.name}*` : acl.name;
+    return [acl.principal, acl.permission, acl.operation, acl.resourceType, pattern, acl.host];
+  });
+  const lines = options.json
+    ? items.map((acl) => JSON.stringify(acl))
+    : tableLines([["principal", "permission", "operation", "resource", "name", "host"], ...rows]);
+  if (items.length > 0) await terminal.out(`${lines.join("\n")}\n`);
+  return items.length;
+}

@@ -1,0 +1,24 @@
+// rivulet auth: whoami, set.
+
+import { Client } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { warnOfUnheard } from "./unheard.ts";
+
+export async function whoAmI({ options, terminal }: Invocation): Promise<number> {
+  const { json } = await new Client(options).ask("/v1/whoami");
+  const { principal, mechanism, auth } = json as Readonly<Record<string, string>>;
+  const text = `${principal} (credential: ${mechanism}, auth: ${auth})`;
+  await terminal.out(`${options.json ? JSON.stringify(json) : text}\n`);
+  return 0;
+}
+
+export async function setAuth({ options, positionals, terminal }: Invocation): Promise<number> {
+  const [mode] = positionals;
+  const body = { mode: mode === "none" ? "off" : mode };
+  const { json } = await new Client(options).ask("/v1/auth", { method: "PUT", body });
+  terminal.say(
+    `The cluster's auth mode is ${mode}. Start each node with --auth ${mode} from now on.`,
+  );
+  warnOfUnheard(terminal, json);
+  return 0;
+}

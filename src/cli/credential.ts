@@ -1,0 +1,49 @@
+// The API key or token that a command sends. The first that is there:
+//
+//   --token-file  >  RIVULET_TOKEN  >  the systemd credential rivulet-token  >  local.key of the node at --url
+//
+// Promise: never taken from a flag, which other users can see; local.key goes to no node but the one that wrote it.
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { localKeyFile } from "../node/local-key.ts";
+import type { Options } from "../options.ts";
+import { Failure, reasonOf } from "./failure.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** undefined: there is none. Throws Failure when --token-file cannot be read. */
+export function credentialOf(options: Options, env: Terminal["env"]): string | undefined {
+  if (options.tokenFile !== null) return readTokenFile(options.tokenFile);
+  const { RIVULET_TOKEN: token = "", CREDENTIALS_DIRECTORY: folder } = env;
+  if (token !== "") return token.trim();
+  return (folder && readIfThere(join(folder, "rivulet-token"))) || localKeyOf(options);
+}
+
+function readTokenFile(file: string): string {
+  try {
+    return readFileSync(file, "utf8").trim();
+  } catch (thrown) {
+    // Without its name, which may be a key that was given in its place.
+    throw new Failure(`Cannot read --token-file: ${reasonOf(thrown).split(",")[0]}`);
+  }
+}
+
+function localKeyOf({ data, url }: Options): string | undefined {
+  const [, own = ""] = /"url":"([^"]+)"/.exec(readIfThere(join(data, "lock.json")) ?? "") ?? [];
+  return own !== "" && originOf(own) === originOf(url)
+    ? readIfThere(localKeyFile(data))
+    : undefined;
+}
+
+function originOf(url: string): string {
+  const whole = url.includes("://") ? url : `http://${url}`;
+  return whole.replace("://localhost:", "://127.0.0.1:").replace(/\/+$/, "");
+}
+
+function readIfThere(file: string): string | undefined {
+  try {
+    return readFileSync(file, "utf8").trim();
+  } catch {
+    return undefined;
+  }
+}

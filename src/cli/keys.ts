@@ -1,0 +1,67 @@
+// rivulet keys: add, list, revoke, rotate.
+
+import type { ApiKey } from "../security/api-keys.ts";
+import { principalOf } from "../security/principals.ts";
+import { Client, segment } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { tableLines } from "./format.ts";
+import { warnOfUnheard } from "./unheard.ts";
+
+export async function addKey(call: Invocation): Promise<number> {
+  const { options, positionals } = call;
+  const body = {
+    principal: principalOf(positionals[0]),
+    description: options.description ?? undefined,
+    ttlMs: options.ttlMs ?? undefined,
+  };
+  const { json } = await new Client(options).ask("/v1/api-keys", { method: "POST", body });
+  return await printMade(call, json);
+}
+
+export async function listKeys({ options, terminal }: Invocation): Promise<number> {
+  const { json } = await new Client(options).ask("/v1/api-keys");
+  const { items } = json as { readonly items: readonly ApiKey[] };
+  if (items.length === 0) {
+    if (!options.json) terminal.say("There are no API keys. Make one: rivulet keys add NAME");
+    return 0;
+  }
+  const rows = items.map(({ id, principal, createdAt, expiresAt, description }) => {
+    return [id, principal, dateText(createdAt), dateText(expiresAt), description];
+  });
+  const lines = options.json
+    ? items.map((key) => JSON.stringify(key))
+    : tableLines([["id", "principal", "created", "expires", "description"], ...rows]);
+  await terminal.out(`${lines.join("\n")}\n`);
+  return 0;
+}
+
+export async function revokeKey({ options, positionals, terminal }: Invocation): Promise<number> {
+  const { json } = await new Client(options).ask(pathOf(positionals[0]), { method: "DELETE" });
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else terminal.say(`Revoked the key ${idOf(positionals[0])}.`);
+  warnOfUnheard(terminal, json);
+  return 0;
+}
+
+export async function rotateKey(call: Invocation): Promise<number> {
+  const { options, positionals } = call;
+  const ask = { method: "POST", body: { graceMs: options.graceMs } } as const;
+  const { json } = await new Client(options).ask(`${pathOf(positionals[0])}/rotate`, ask);
+  return await printMade(call, json);
+}
+
+async function printMade({ options, terminal }: Invocation, json: unknown): Promise<number> {
+  const { id, principal, key } = json as ApiKey & { readonly key: string };
+  if (!options.json) terminal.say(`Made the key ${id} for ${principal}. It is shown only now.`);
+  await terminal.out(`${options.json ? JSON.stringify(json) : key}\n`);
+  warnOfUnheard(terminal, json);
+  return 0;
+}
+
+/** Of a whole key only the id goes into a URL. */
+const idOf = (text: string): string => /^rv_([^_]+)_/.exec(text)?.[1] ?? text;
+const pathOf = (text: string): string => `/v1/api-keys/${segment(idOf(text))}`;
+
+function dateText(ms: number | null): string {
+  return ms === null ? "never" : `${new Date(ms).toISOString().slice(0, 19)}Z`;
+}

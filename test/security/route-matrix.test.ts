@@ -1,0 +1,116 @@
+// Every route of the routing table with every kind of credential. A new route fails here until its right is written down.
+
+import { afterAll, expect, test } from "bun:test";
+import { routes } from "../../edge/server/door.ts";
+import type { Route } from "../../edge/server/route.ts";
+import { resourceTypes, type Action, type ResourceType } from "../../src/authorize.ts";
+import { addAcls } from "../../src/security/acls.ts";
+import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { aclOf, startSecureNode } from "./secure-node.ts";
+
+/** The ids of the routes that need each right. */
+const decisions: Readonly<Record<string, string>> = {
+  public: "getRoot isLive isReady getLimits getOpenApi getDocs whoAmI",
+  "describe cluster": "getMetrics getCluster getRecovery listApiKeys listAcls",
+  "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
+    addAcls removeAcls setAuthMode`,
+  "describe topic each": "listTopics listClusterPartitions getStats followStats",
+  "describe topic": "describeTopic listPartitions listOffsets getHistogram",
+  "read topic": "readRecords readPartitionRecords tailTopic",
+  "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",
+  "create topic": "createTopic ensureTopic",
+  "alter topic": "addPartitions setFence clearFence",
+  "delete topic": "deleteTopic deleteRecords",
+  "describe_configs topic": "listConfigs",
+  "alter_configs topic": "alterConfigs",
+  "describe group each": "listGroups",
+  "describe group": "describeGroup listGroupOffsets getLagHistory",
+  "read group": "pollGroup joinGroup heartbeatGroup leaveGroup commitGroupOffsets moveGroupOffsets",
+  "delete group": "deleteGroup deleteGroupOffsets",
+  "write transactional_id": "raiseTransactionFence",
+};
+
+const node = await startSecureNode();
+afterAll(() => node.stop());
+const { security } = node;
+const { topics } = node.node.broker;
+
+const expired = await addApiKey(security, theNode, { principal: "User:admin", ttlMs: 0 });
+const revoked = await addApiKey(security, theNode, { principal: "User:admin" });
+if (!expired.ok || !revoked.ok) throw new Error("No key was made");
+await revokeApiKey(security, theNode, revoked.id);
+const wrong = `${node.admin.slice(0, -1)}x`;
+const nobody = await node.keyOf("nobody");
+// All these failures come from one address.
+security.failures.count = () => undefined;
+
+/** Keys of a user with only this right, and of one with all but this one. */
+async function usersOf(id: string, action: Action, type: ResourceType) {
+  const name = type === "cluster" ? undefined : "t";
+  await addAcls(security, theNode, [
+    aclOf(`only-${id}`, action, type, name),
+    // The topic of the query when a group's offsets are deleted.
+    aclOf(`only-${id}`, "read", "topic", "0"),
+    ...resourceTypes.map((one) =>
+      aclOf(`but-${id}`, "all", one, one === "cluster" ? undefined : "*"),
+    ),
+    { ...aclOf(`but-${id}`, action, type, name && "*"), permission: "deny" },
+    ...(action === "create"
+      ? [{ ...aclOf(`but-${id}`, action, "cluster"), permission: "deny" } as const]
+      : []),
+  ]);
+  return { only: await node.keyOf(`only-${id}`), but: await node.keyOf(`but-${id}`) };
+}
+
+const bodies: Readonly<Record<string, object>> = {
+  createTopic: { name: "t" },
+  commitTransaction: { records: [{ topic: "t", value: "" }] },
+};
+
+/** The status of a refusal for who the caller is; "in" for any other answer. */
+async function outcomeOf(route: Route, key: string | null): Promise<number | "in"> {
+  await topics.forWrite("t");
+  const values: Record<string, string> = {
+    partition: "0",
+    node: "9",
+    topicId: topics.named("t")!.topicId,
+  };
+  const path = route.path.replaceAll(/\{(\w+)\}/g, (_, name: string) => values[name] ?? "t");
+  const query = Object.keys(route.query).filter((name) => route.query[name].required === true);
+  const line = `${route.method} ${path}?${query.map((name) => `${name}=0`).join("&")}`;
+  const response = await node.send(key, line, route.bodies && (bodies[route.id] ?? []));
+  if (response.ok) {
+    await response.body?.cancel();
+    return "in";
+  }
+  const { code } = (await response.json()) as { code: string };
+  return /^unknown_(topic_id|server_error)$|auth/.test(code) ? response.status : "in";
+}
+
+for (const route of routes)
+  test(`${route.method} ${route.path}`, async () => {
+    const id = route.id.replace(/ById$/, "");
+    const decision = Object.keys(decisions).find((right) =>
+      decisions[right].split(/\s+/).includes(id),
+    );
+    if (decision === undefined) throw new Error(`Write down which right ${id} needs`);
+    for (const key of [wrong, "no.such.token", expired.key, revoked.key])
+      expect(await outcomeOf(route, key)).toBe(401);
+    if (decision === "public") return expect(await outcomeOf(route, null)).toBe("in");
+    const [action, type, each] = decision.split(" ");
+    const { only, but } = await usersOf(route.id, action as Action, type as ResourceType);
+    const isById = id !== route.id;
+    const refused = each === undefined ? 403 : "in";
+    expect({
+      none: await outcomeOf(route, null),
+      nobody: await outcomeOf(route, nobody),
+      denied: await outcomeOf(route, but),
+      allowed: await outcomeOf(route, only),
+    }).toEqual({
+      none: isById ? 404 : 401,
+      nobody: isById ? 404 : refused,
+      denied: isById && action === "describe" ? 404 : refused,
+      allowed: "in",
+    });
+  }, 30_000);
