@@ -20,6 +20,10 @@ export const limits = {
   kafkaRequestElementsMax: 60_000,
   /** Answers of the Kafka port that lie unsent. */
   kafkaUnsentBytesMax: 64 * MiB,
+  /** Before its login a connection may have so many bytes unanswered, which is room for a large JWT ... */
+  kafkaStrangerBytesMax: 32 * 1024,
+  /** ... and has so long for it, ms. */
+  kafkaLoginMsMax: 15_000,
   /** One batch after decompression, and what a stream of lines may hold beyond a hundred times what was sent. */
   decodedBytesMax: 64 * MiB,
   /** Default of max.message.bytes: one batch as stored, Kafka's own number. */

@@ -9,6 +9,7 @@
 import { accessOptions } from "./access-options.ts";
 import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
+import { userOptions } from "./user-options.ts";
 
 export interface Option {
   /** Without the dashes. */
@@ -323,6 +324,7 @@ export const optionTable = {
     why: "earliest, latest, an offset, or a time as RFC 3339; the default is latest, with --until-end earliest",
   },
   ...accessOptions,
+  ...userOptions,
   ...groupOptions,
   ...consumeOptions,
   noOpen: {

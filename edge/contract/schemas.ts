@@ -11,6 +11,7 @@ import { groupShapes, type GroupBodies } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
 import { statsShapes } from "./stats-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
+import { userShapes, type UserBodies } from "./user-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 
@@ -468,6 +469,7 @@ export const shapes = {
   }),
   Root: answer({ rivulet: text, console: text, docs: text, openapi: text }),
   Live: answer({ live: { type: "boolean" } }),
+  ...userShapes,
   ...groupShapes,
   ...statsShapes,
   ...accessShapes,
@@ -490,7 +492,7 @@ interface TopicFields {
 }
 
 /** What a body is once its shape was checked. */
-export interface BodyTypes extends AccessBodies, GroupBodies {
+export interface BodyTypes extends AccessBodies, GroupBodies, UserBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };

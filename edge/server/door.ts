@@ -38,6 +38,7 @@ import { histogramRoute } from "./histogram.ts";
 import { nodeRoutes } from "./node-routes.ts";
 import { problemResponse } from "./problem.ts";
 import { producerRoutes } from "./producers.ts";
+import { quotaRoutes } from "./quotas.ts";
 import { readRoutes } from "./read.ts";
 import { withTopicIds, type Route } from "./route.ts";
 import { openRouteBehind, wantsMore } from "./session.ts";
@@ -51,6 +52,8 @@ import { Turns } from "./turns.ts";
 import { topicRoutes } from "./topics.ts";
 import { transactionRoutes } from "./transactions.ts";
 import { endTurn, openRequest, traceparentOf, type RequestContext } from "./request-context.ts";
+import { handleThrottled } from "./throttling.ts";
+import { userRoutes } from "./users.ts";
 import { writeRoutes } from "./write.ts";
 
 export interface DoorParts {
@@ -88,6 +91,8 @@ export const routes: readonly Route[] = [
   ...groupRoutes,
   ...transactionRoutes,
   ...statsRoutes,
+  ...userRoutes,
+  ...quotaRoutes,
   ...withTopicIds([
     ...writeRoutes,
     ...readRoutes,
@@ -218,7 +223,9 @@ function auditDone(
 function handle(call: RouteContext | Refusal, told: (outcome: Outcome) => HttpAnswer): Answering {
   try {
     if ("ok" in call) return told({ refused: call });
-    const answered = redirectOf(call) ?? call.route.handle(call);
+    const answered =
+      redirectOf(call) ??
+      (call.services.security.quotas.isEmpty ? call.route.handle(call) : handleThrottled(call));
     if (!(answered instanceof Promise)) return told({ response: answered });
     return answered.then(
       (response) => told({ response }),

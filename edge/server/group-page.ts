@@ -49,6 +49,7 @@ export async function readGroupPage(
   );
   if ("ok" in fetched) return fetched;
   const page = pageOf(fetched, held, request);
+  services.security.quotas.charge(context.caller, "consumer_byte_rate", page.bytes);
   endTurn(context);
   return page;
 }

@@ -33,6 +33,7 @@ import { problemOf } from "./problem.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { invalidRecords, parseRecord } from "./record-json.ts";
 import type { Turn } from "./turns.ts";
+import { payDebt } from "./throttling.ts";
 
 /** What the request asks of every batch of its stream. */
 export interface LinePlan {
@@ -149,6 +150,7 @@ class LineWriter {
       if (step.over) break;
       const isRead = await this.#room(controller);
       if (this.#cancelled) return this.#left();
+      await this.#throttle();
       step = isRead ? await this.#step() : this.#unread();
     }
     controller.close();
@@ -172,7 +174,10 @@ class LineWriter {
   /** All steps, and the last one. */
   async finish(first: Step): Promise<Step> {
     let step = first;
-    while (!step.over) step = await this.#step();
+    while (!step.over) {
+      await this.#throttle();
+      step = await this.#step();
+    }
     if (step.failed === null) this.#left();
     else this.end(step.failed);
     return step;
@@ -193,6 +198,12 @@ class LineWriter {
   #unread(): Step {
     this.#intake.stop(notRead);
     return this.#ending(notRead, { line: this.#lines.line + 1, receipts: "" });
+  }
+
+  /** The end of the answer does not wait for the quota: only further records do. */
+  async #throttle(): Promise<void> {
+    if (this.#call.charge("producer_byte_rate", 0) > 0 && (await this.#lines.first()) === null)
+      await payDebt(this.#call, "producer_byte_rate");
   }
 
   /** One batch of lines, appended and told. */
@@ -253,6 +264,7 @@ class LineWriter {
     const appends = placed.appends.map(({ partition, records }): PartitionAppend => {
       const batch = slabs.allocate(batchBytes(records));
       buildBatch(batch.bytes, records, built);
+      this.#call.charge("producer_byte_rate", batch.bytes.length);
       const append = { topic: view.name, partition, batch };
       return conditions === null ? append : { ...append, conditions };
     });

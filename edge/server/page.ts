@@ -137,6 +137,7 @@ export async function withFetched<T>(
   const request = { view, positions: [position], fetchBytes, consistency, isolation, ...atOnce };
   const fetched = await fetchInTurn(services, context, () => fetchRecords(services, request));
   if ("ok" in fetched) return fetched;
+  services.security.quotas.charge(context.caller, "consumer_byte_rate", storedBytes(fetched));
   try {
     const [part] = fetched.partitions;
     return part.ok ? await use(part) : refusedPart(services, view, { refusal: part, position });

@@ -23,6 +23,7 @@ import { problemOf } from "./problem.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { endTurn } from "./request-context.ts";
 import type { ShownAs } from "./record-text.ts";
+import { payDebt } from "./throttling.ts";
 
 /** Text of a page. */
 const pageBytes = 131_072;
@@ -135,6 +136,7 @@ export class ReadAnswer {
   /** A large page has its turn until it is encoded. */
   async #make(encoder: ChunkEncoder | null): Promise<Encoded> {
     try {
+      await payDebt(this.#call, "consumer_byte_rate");
       const piece = await this.next().catch((thrown: unknown) => refusalOf(thrown));
       return await this.encoded(piece, encoder);
     } finally {
@@ -165,6 +167,10 @@ export class ReadAnswer {
       this.#scannedBytes += page.scannedBytes;
       this.#lastScannedBytes = page.scannedBytes;
       metrics.recordsRead += page.records.length;
+      this.#call.charge(
+        "consumer_byte_rate",
+        this.#request.filter === null ? page.bytes : page.scannedBytes,
+      );
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
         const texts = this.#textsOf(page);
@@ -172,6 +178,7 @@ export class ReadAnswer {
         return { ok: true, texts, over };
       }
       endTurn(this.#call.context);
+      await payDebt(this.#call, "consumer_byte_rate");
       // Pages without a wanted record come out of memory: others are to have their turn between them.
       await steps.next(context.request.address);
       if (this.#cancelled) return { ok: true, texts: [], over: true };

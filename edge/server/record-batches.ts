@@ -36,6 +36,7 @@ import { outOfRange } from "./positions.ts";
 import { problemOf } from "./problem.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
+import { storedBytes } from "./filter-ahead.ts";
 
 /** What the write's headers and query ask for, whatever its body is. */
 export interface BatchesPlan {
@@ -209,6 +210,7 @@ async function fetchBatches(
     }),
   );
   if ("ok" in fetched) return call.refuse(fetched);
+  call.charge("consumer_byte_rate", storedBytes(fetched));
   try {
     const [part] = fetched.partitions;
     if (part.ok) return tellRead(call, wanted, part);

@@ -13,6 +13,7 @@ import { unreachable } from "../../src/assert.ts";
 import type { Isolation, ReadConsistency, SeenOffset } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import type { RateName } from "../../src/security/quota-table.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { mergeSessions, sessionText, type Session } from "../contract/session.ts";
 import { faultsOf } from "./validate.ts";
@@ -203,6 +204,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return namesOfLines.test(name) ? mediaTypes.lines : name;
   }
 
+  /** To the caller's quota; returns the ms for which it is in debt. */
+  charge(rate: RateName, amount: number): number {
+    return this.services.security.quotas.charge(this.caller, rate, amount);
+  }
+
   /** Long work goes on when others have had their turn (steps.ts). */
   step(): Promise<void> {
     return this.services.steps.next(this.context.request.address);
@@ -210,7 +216,12 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
 
   /** The body within the limits of size and time. */
   body(): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
-    return readBody(this.services, this.context);
+    const body = readBody(this.services, this.context);
+    if (this.services.security.quotas.isEmpty || this.route.action !== "write") return body;
+    return Promise.resolve(body).then((bytes) => {
+      if (bytes instanceof Uint8Array) this.charge("producer_byte_rate", bytes.length);
+      return bytes;
+    });
   }
 
   /** A small JSON body of the shape, or what is wrong with it. */

@@ -19,6 +19,8 @@ import { problemOf } from "./problem.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-reader.ts";
+import { storedBytes } from "./filter-ahead.ts";
+import type { Caller } from "../../src/authorize.ts";
 
 const greeting = encodeUtf8(`retry: ${tailTimes.retryMs}\n\n`);
 
@@ -29,6 +31,7 @@ export interface TailStart {
 
 export class TailConnection implements LiveSource, Subscriber, Member {
   readonly address: string;
+  readonly #caller: Caller;
   readonly #requestId: string;
   readonly #services: Services;
   readonly #subject: TailSubject;
@@ -41,6 +44,8 @@ export class TailConnection implements LiveSource, Subscriber, Member {
   #id = "";
   /** All that was written has gone out. */
   #hasRoom = false;
+  /** It waits for its caller's quota. */
+  #isThrottled = false;
   #hasBegun = false;
   #isReading = false;
   /** There may be more to read than there was. */
@@ -51,10 +56,11 @@ export class TailConnection implements LiveSource, Subscriber, Member {
 
   constructor(
     services: Services,
-    { request, requestId }: RequestContext,
+    { request, requestId, caller }: RequestContext,
     { subject, positions, line }: TailStart & { readonly line: LiveLine },
   ) {
     this.address = request.address;
+    this.#caller = caller;
     this.#requestId = requestId;
     this.#services = services;
     this.#subject = subject;
@@ -81,12 +87,13 @@ export class TailConnection implements LiveSource, Subscriber, Member {
       if (!this.#isReading) void this.#readOn();
       return;
     }
-    while (this.#hasRoom && this.#number < this.#feed.newest) {
+    while (this.#hasRoom && !this.#isThrottled && this.#number < this.#feed.newest) {
       const chunk = this.#feed.chunks.get(this.#number + 1);
       if (chunk === undefined) return this.#fallBehind();
       this.#number = chunk.number;
       this.#id = chunk.id;
       this.#send(chunk);
+      this.#charge(chunk.bytes.length);
     }
   }
 
@@ -119,6 +126,20 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     this.#hasRoom = this.#line.write(bytes);
   }
 
+  #charge(bytes: number): void {
+    const { security, world } = this.#services;
+    const debtMs = security.quotas.charge(this.#caller, "consumer_byte_rate", bytes);
+    this.#isThrottled = debtMs > 0;
+    if (debtMs === 0) return;
+    // A long debt is looked at again each second: the quota may be raised.
+    world.setTimer(Math.min(debtMs, 1_000), () => {
+      if (this.#isOver) return;
+      if (debtMs > 1_000) this.#charge(0);
+      else this.#isThrottled = false;
+      this.flow();
+    });
+  }
+
   #fallBehind(): void {
     const positions = readCursor(this.#id)?.positions ?? [];
     this.#reader = new TailReader(this.#services, this.#subject, positions);
@@ -129,7 +150,13 @@ export class TailConnection implements LiveSource, Subscriber, Member {
   async #readOn(): Promise<void> {
     this.#isReading = true;
     try {
-      while (this.#reader !== null && this.#isWoken && this.#hasRoom && !this.#isOver) {
+      while (
+        this.#reader !== null &&
+        this.#isWoken &&
+        this.#hasRoom &&
+        !this.#isThrottled &&
+        !this.#isOver
+      ) {
         this.#isWoken = false;
         await this.#step(this.#reader);
       }
@@ -149,7 +176,9 @@ export class TailConnection implements LiveSource, Subscriber, Member {
       this.#hasBegun = this.#isWoken = true;
       return await this.#services.steps.next(this.address);
     }
-    const taken = reader.take(await reader.look(apart, this.address), this.#feed.reader);
+    const found = await reader.look(apart, this.address);
+    if (!("ok" in found.fetched)) this.#charge(storedBytes(found.fetched));
+    const taken = reader.take(found, this.#feed.reader);
     if (this.#isOver) return;
     if (taken === "nothing" && this.#feed.reader === null) {
       this.#feed.begin(reader);

@@ -15,6 +15,7 @@ import type { RouteContext } from "./route-context.ts";
 import { unknownPartition } from "./placement.ts";
 import { parseTime, unknownTopic } from "./positions.ts";
 import { route, type Fields, type Route } from "./route.ts";
+import { partitionsOf } from "./throttling.ts";
 
 /** Of every list. */
 export const listFields = {
@@ -123,10 +124,13 @@ export const topicRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("AddPartitions");
       if (!body.ok) return call.refuse(body);
-      return answerTopic(
-        call,
-        await call.services.broker.topics.addPartitions(call.topic, body.value.partitions),
+      const before = partitionsOf(call);
+      const raised = await call.services.broker.topics.addPartitions(
+        call.topic,
+        body.value.partitions,
       );
+      if (!("ok" in raised)) call.charge("controller_mutation_rate", raised.partitions - before);
+      return answerTopic(call, raised);
     },
   }),
   route({
@@ -139,6 +143,7 @@ export const topicRoutes: readonly Route[] = [
     resource: "topic",
     answers: { 200: { description: "Deleted", shape: "Deleted" } },
     async handle(call) {
+      call.charge("controller_mutation_rate", partitionsOf(call));
       const outcome = await call.services.broker.topics.delete(call.topic);
       return outcome.ok
         ? call.json(200, { name: call.topic, deleted: true })
@@ -260,6 +265,7 @@ async function createTopic(call: RouteContext): Promise<HttpAnswer> {
 }
 
 function created(call: RouteContext, topic: TopicDescription): HttpAnswer {
+  call.charge("controller_mutation_rate", topic.partitions);
   call.setHeader("location", `/v1/topics/${encodeURIComponent(topic.name)}`);
   return tellTopic(call, 201, topic);
 }

@@ -5,6 +5,7 @@
 import { peerOptionNames, type OptionName, type Options, type Origins } from "../options.ts";
 import { accessCommands } from "./access-commands.ts";
 import type { Terminal } from "./terminal.ts";
+import { userCommands } from "./user-commands.ts";
 
 /** One run of a command. */
 export interface Invocation {
@@ -300,6 +301,7 @@ const rows: readonly Command[] = [
     load: async () => (await import("./groups.ts")).deleteGroup,
   },
   ...accessCommands,
+  ...userCommands,
   {
     name: "verify",
     positionals: ["[DIR]"],

@@ -26,6 +26,14 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "A write to an unknown topic creates it",
   },
   {
+    name: "connections.max.reauth.ms",
+    type: "int",
+    default: "0",
+    min: 0,
+    max: 2_147_483_647,
+    why: "A Kafka client must log in again after so long; 0: only when its token expires",
+  },
+  {
     name: "default.replication.factor",
     type: "int",
     default: "-1",
@@ -201,6 +209,8 @@ export interface BrokerSettings {
   readonly cleanerBackoffMs: number;
   readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
+  /** Of a Kafka client's login; Infinity: no bound. */
+  readonly sessionMsMax: number;
   readonly groups: GroupNumbers;
   readonly transactions: { readonly timeoutMsMax: number; readonly idExpirationMs: number };
   /** Defaults of topic configs that a synonym sets, canonical. */
@@ -271,6 +281,7 @@ function typed(values: ConfigValues): BrokerSettings {
     cleanerKeyBytesMax: numberOf(value("log.cleaner.dedupe.buffer.size")),
     retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
+    sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,
     groups: groupNumbers((name) => numberOf(value(name))),
     transactions: {
       timeoutMsMax: numberOf(value("transaction.max.timeout.ms")),

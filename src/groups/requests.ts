@@ -200,6 +200,8 @@ interface Exchanges {
       readonly sessionTimeoutMs: number;
       /** As in the member's record; left out: as before. */
       readonly skipsInternalTopics?: boolean;
+      /** Also when it is as it was told before. */
+      readonly wantsAssignment?: boolean;
     };
     answer: {
       readonly memberId: string;

@@ -14,6 +14,7 @@ import { leaveGroup } from "./apis/13-leave-group.ts";
 import { syncGroup } from "./apis/14-sync-group.ts";
 import { describeGroups } from "./apis/15-describe-groups.ts";
 import { listGroups } from "./apis/16-list-groups.ts";
+import { saslHandshake } from "./apis/17-sasl-handshake.ts";
 import { apiVersions } from "./apis/18-api-versions.ts";
 import { createTopics } from "./apis/19-create-topics.ts";
 import { deleteTopics } from "./apis/20-delete-topics.ts";
@@ -31,13 +32,22 @@ import { deleteAcls } from "./apis/31-delete-acls.ts";
 import { describeConfigs } from "./apis/32-describe-configs.ts";
 import { alterConfigs } from "./apis/33-alter-configs.ts";
 import { describeLogDirs } from "./apis/35-describe-log-dirs.ts";
+import { saslAuthenticate } from "./apis/36-sasl-authenticate.ts";
 import { createPartitions } from "./apis/37-create-partitions.ts";
+import { createDelegationToken } from "./apis/38-create-delegation-token.ts";
+import { renewDelegationToken } from "./apis/39-renew-delegation-token.ts";
+import { expireDelegationToken } from "./apis/40-expire-delegation-token.ts";
+import { describeDelegationToken } from "./apis/41-describe-delegation-token.ts";
 import { deleteGroups } from "./apis/42-delete-groups.ts";
 import { electLeaders } from "./apis/43-elect-leaders.ts";
 import { incrementalAlterConfigs } from "./apis/44-incremental-alter-configs.ts";
 import { alterPartitionReassignments } from "./apis/45-alter-partition-reassignments.ts";
 import { listPartitionReassignments } from "./apis/46-list-partition-reassignments.ts";
 import { offsetDelete } from "./apis/47-offset-delete.ts";
+import { describeClientQuotas } from "./apis/48-describe-client-quotas.ts";
+import { alterClientQuotas } from "./apis/49-alter-client-quotas.ts";
+import { describeUserScramCredentials } from "./apis/50-describe-user-scram-credentials.ts";
+import { alterUserScramCredentials } from "./apis/51-alter-user-scram-credentials.ts";
 import { describeQuorum } from "./apis/55-describe-quorum.ts";
 import { describeCluster } from "./apis/60-describe-cluster.ts";
 import { describeProducers } from "./apis/61-describe-producers.ts";
@@ -63,6 +73,7 @@ export const apis: readonly Api[] = [
   syncGroup,
   describeGroups,
   listGroups,
+  saslHandshake,
   apiVersions,
   createTopics,
   deleteTopics,
@@ -80,13 +91,22 @@ export const apis: readonly Api[] = [
   describeConfigs,
   alterConfigs,
   describeLogDirs,
+  saslAuthenticate,
   createPartitions,
+  createDelegationToken,
+  renewDelegationToken,
+  expireDelegationToken,
+  describeDelegationToken,
   deleteGroups,
   electLeaders,
   incrementalAlterConfigs,
   alterPartitionReassignments,
   listPartitionReassignments,
   offsetDelete,
+  describeClientQuotas,
+  alterClientQuotas,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
   describeQuorum,
   describeCluster,
   describeProducers,

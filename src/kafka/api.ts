@@ -3,11 +3,12 @@
 // The tables of fields give the types of the handler, the functions that read and write each version (src/schema), and the
 // row of ApiVersions. Left to others: which APIs there are (api-table.ts), sockets and order (connection.ts).
 
-import type { Action, Resource } from "../authorize.ts";
+import type { Action, Caller, Resource } from "../authorize.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Fields, Read, Write } from "../schema/field.ts";
 import type { AnswerRoom } from "./answer-room.ts";
 import type { Budget } from "./budget.ts";
+import type { Session } from "./sasl/session.ts";
 import type { Services } from "./services.ts";
 
 /** One request, beside what it says. */
@@ -15,6 +16,7 @@ export interface Call {
   readonly services: Services;
   /** All that are answered here. */
   readonly apis: readonly Api[];
+  readonly api: Api;
   readonly version: number;
   readonly clientId: string | null;
   /** The client's own address. */
@@ -27,8 +29,13 @@ export interface Call {
   readonly answerRoom: AnswerRoom;
   /** Aborted when nobody waits for the answer any more. */
   readonly signal: AbortSignal;
-  /** Whether who asks may do this. */
+  readonly session: Session;
+  /** Who asks. */
+  readonly caller: Caller;
+  /** Whether the caller may do what it is about to do. Audited. */
   may(action: Action, resource: Resource): boolean;
+  /** The same without a line in the audit log: for filtering lists, and for the first of two ways. */
+  allows(action: Action, resource: Resource): boolean;
   /** Of the connection; whatever grows with a list of the request is spent from it. */
   readonly budget: Budget;
   /** The broker has all batches of this write: the connection's next one may begin before this one is answered. */
@@ -52,6 +59,8 @@ export interface ApiOf<Q extends Fields, S extends Fields> {
   readonly versionTold?: number;
   /** First version with compact lengths and tagged fields; Infinity: none. */
   readonly flexible: number;
+  /** Answered to a client that has not logged in. */
+  readonly beforeLogin?: true;
   readonly request: Q;
   readonly response: S;
   handle(request: Read<Q>, call: Call): Answer<S> | Promise<Answer<S>>;

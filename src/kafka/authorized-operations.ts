@@ -2,24 +2,26 @@
 
 import type { Action, Resource } from "../authorize.ts";
 import type { Call } from "./api.ts";
+import { operationNumber } from "./acl-bindings.ts";
 
-/** Kafka's number of each operation, and the resources that have it. */
-const operations: readonly (readonly [Action, number, readonly Resource["type"][]])[] = [
-  ["read", 3, ["topic", "group"]],
-  ["write", 4, ["topic"]],
-  ["create", 5, ["topic", "cluster"]],
-  ["delete", 6, ["topic", "group"]],
-  ["alter", 7, ["topic", "cluster"]],
-  ["describe", 8, ["topic", "group", "cluster"]],
-  ["cluster_action", 9, ["cluster"]],
-  ["describe_configs", 10, ["topic", "group", "cluster"]],
-  ["alter_configs", 11, ["topic", "group", "cluster"]],
-  ["idempotent_write", 12, ["cluster"]],
+/** The resources that have each operation. */
+const operations: readonly (readonly [Action, readonly Resource["type"][]])[] = [
+  ["read", ["topic", "group"]],
+  ["write", ["topic"]],
+  ["create", ["topic", "cluster"]],
+  ["delete", ["topic", "group"]],
+  ["alter", ["topic", "cluster"]],
+  ["describe", ["topic", "group", "cluster"]],
+  ["cluster_action", ["cluster"]],
+  ["describe_configs", ["topic", "group", "cluster"]],
+  ["alter_configs", ["topic", "group", "cluster"]],
+  ["idempotent_write", ["cluster"]],
 ];
 
-/** A bit for each operation that the caller may do. */
+/** A bit for each operation that the caller may do; none for who may not describe the resource. */
 export function authorizedOperations(resource: Resource, call: Call): number {
+  if (!call.allows("describe", resource)) return 0;
   return operations
-    .filter(([action, , types]) => types.includes(resource.type) && call.may(action, resource))
-    .reduce((bits, [, operation]) => bits | (1 << operation), 0);
+    .filter(([action, types]) => types.includes(resource.type) && call.allows(action, resource))
+    .reduce((bits, [action]) => bits | (1 << operationNumber(action)), 0);
 }

@@ -11,8 +11,7 @@ import { limits } from "../limits.ts";
 import { brokerConfigTable } from "./broker-config-table.ts";
 import { configSource, configTypes, type DescribedConfig } from "./configs.ts";
 import { errorCodes } from "./errors.ts";
-import type { HostPort } from "./addresses.ts";
-import type { Services } from "./services.ts";
+import type { Call } from "./api.ts";
 
 interface BrokerConfig {
   readonly name: string;
@@ -35,7 +34,8 @@ function rows(): readonly BrokerConfig[] {
 }
 
 /** Configs of the node with this id. Only the node itself knows them, so clients ask it directly. */
-export function brokerConfigs(services: Services, resource: string, reachedAt: HostPort) {
+export function brokerConfigs(resource: string, call: Call) {
+  const { services } = call;
   const { nodeId } = services.addresses;
   if (resource !== "" && resource !== String(nodeId))
     return {
@@ -44,7 +44,7 @@ export function brokerConfigs(services: Services, resource: string, reachedAt: H
     };
   // "": what holds for all nodes and was changed while they ran, of which there is nothing.
   if (resource === "") return [];
-  const facts = factsOf(nodeId, reachedAt);
+  const facts = factsOf(nodeId, call);
   return rows().map((row) => describe(row, services.settings, facts));
 }
 
@@ -72,14 +72,22 @@ function describe(
   };
 }
 
-function factsOf(nodeId: number, reachedAt: HostPort): ReadonlyMap<string, string> {
-  const listener = `PLAINTEXT://${addressText(reachedAt)}`;
+function factsOf(nodeId: number, { reachedAt, session }: Call): ReadonlyMap<string, string> {
+  const mechanisms = session.mechanisms.map(({ name }) => name).join();
+  const protocol = `${mechanisms && "SASL_"}${session.isSecured ? "SSL" : "PLAINTEXT"}`;
+  const listener = `${protocol}://${addressText(reachedAt)}`;
   return new Map([
     ["node.id", String(nodeId)],
     ["broker.id", String(nodeId)],
     ["process.roles", "broker,controller"],
     ["listeners", listener],
     ["advertised.listeners", listener],
+    ["sasl.enabled.mechanisms", mechanisms],
+    // User interfaces show their ACL pages by it.
+    [
+      "authorizer.class.name",
+      mechanisms && "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ],
     ["socket.request.max.bytes", String(limits.kafkaRequestBytesMax)],
     ["fetch.max.bytes", String(limits.responseBytesMax)],
     ["log.cleaner.enable", "true"],

@@ -15,6 +15,8 @@ export const stepsPerCall = 8;
 const callsUnderWayMax = 128;
 
 export class Budget {
+  /** All steps so far. */
+  spent = 0;
   readonly #world: Pick<World, "defer">;
   #left = stepsPerTurn;
   /** In the order in which they came. */
@@ -32,6 +34,7 @@ export class Budget {
   /** Settles when so much may be done; undefined: at once. More than `stepsPerTurn` gets a turn of its own. */
   spend(wanted: number): Promise<void> | undefined {
     const steps = Math.min(wanted, stepsPerTurn);
+    this.spent += steps;
     if (this.#waiting.length === 0 && steps <= this.#left) return void (this.#left -= steps);
     if (this.#waiting.length === 0) this.#world.defer(() => this.#refill());
     return new Promise((go) => void this.#waiting.push({ steps, go }));
@@ -42,6 +45,7 @@ export class Budget {
     if (this.#waiting.length > 0 || items.length >= this.#left)
       return this.#mapInTurns(items, convert);
     this.#left -= items.length + 1;
+    this.spent += items.length + 1;
     return items.map(convert);
   }
 

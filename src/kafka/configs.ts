@@ -1,5 +1,6 @@
 // Configs as Kafka's protocol tells and changes them: numbers for types and sources, lists that grow and shrink.
 
+import { theCluster } from "../authorize.ts";
 import type { ConfigEntry, TopicDescription } from "../broker/broker.ts";
 import { topicConfigByName } from "../cluster/topic-configs.ts";
 import { checkConfigNames, checkTopicConfigs } from "../cluster/topic-settings.ts";
@@ -110,6 +111,8 @@ export async function alterTopicConfigs(
 ): Promise<Outcome> {
   const { resourceType: type, resourceName: name } = resource;
   if (type !== resourceType.topic) {
+    if (type === resourceType.broker && !call.may("alter_configs", theCluster))
+      return { errorCode: errorCodes.clusterAuthorizationFailed };
     const errorMessage =
       type === resourceType.broker
         ? "Settings of a node are given at its start: rivulet start --config NAME=VALUE"

@@ -22,21 +22,29 @@ import { ConnectionEnd } from "./api.ts";
 import { produce } from "./apis/00-produce.ts";
 import { Budget } from "./budget.ts";
 import {
+  answerRaw,
   readHead,
   UnknownRequest,
-  type Caller,
+  type Client,
   type Dispatcher,
   type Outgoing,
+  type RequestHead,
 } from "./dispatcher.ts";
 import { Outbox } from "./outbox.ts";
 import type { Pressure } from "./pressure.ts";
 import { foreignProtocol } from "./foreign-protocol.ts";
+import type { Logins } from "./sasl/logins.ts";
+import { Session } from "./sasl/session.ts";
+import type { Timer } from "../world.ts";
 
 /** What the connections of a listener share. */
 export interface ConnectionParts {
   readonly dispatcher: Dispatcher;
   readonly slabs: SlabPool;
   readonly crowd: Crowd;
+  readonly logins: Logins;
+  /** Connections that have not logged in: they make room for each other, before anybody else has to. */
+  readonly strangers: Crowd;
   /** Unsent answers. */
   readonly unsent: Crowd;
   readonly answerRoom: AnswerRoom;
@@ -48,6 +56,8 @@ export interface ConnectionParts {
   readonly now: () => number;
   /** As World.defer. */
   readonly defer: (fn: () => void) => void;
+  /** As World.setTimer. */
+  readonly setTimer: (delayMs: number, fn: () => void) => Timer;
   /** Where HTTP is spoken. */
   readonly httpUrl: () => string;
   readonly say: (level: "warn" | "error", message: string, facts: object) => void;
@@ -62,12 +72,16 @@ const waitingMax = 64;
 const waitingBytesMax = 4 * 1024 * 1024;
 /** Behind the last answer, for the client to close its side. */
 const lingerMs = 2_000;
+/** A muted connection looks so often whether its quota was raised. */
+const muteMsMax = 1_000;
 /** Length and API: what is written lies in memory that the disk's thread sees. */
 const startBytes = 6;
 
 interface Frame {
   readonly slice: Slice;
   readonly isWrite: boolean;
+  /** Monotonic ms at which the debt is paid that its client had when its turn came. */
+  mutedUntil: number;
 }
 
 /** The place of one answer. */
@@ -79,7 +93,8 @@ export class Connection implements ListedConnection {
   readonly address: string;
   readonly #parts: ConnectionParts;
   readonly #wire: Wire;
-  readonly #caller: Caller;
+  readonly #client: Client;
+  readonly #session: Session;
   readonly #leaving = new AbortController();
   readonly #start = new Uint8Array(startBytes);
   #startBytes = 0;
@@ -99,6 +114,8 @@ export class Connection implements ListedConnection {
   /** A request ended the connection: what was answered before it is still sent. */
   #isOver = false;
   #isFirst = true;
+  /** The next request waits for a quota. */
+  #muted: Timer | null = null;
   /** Monotonic ms at which it has been silent for too long. */
   #silentAt: number;
 
@@ -106,7 +123,10 @@ export class Connection implements ListedConnection {
     this.#parts = parts;
     this.#wire = wire;
     this.address = wire.remoteAddress;
-    this.#caller = {
+    this.#session = new Session(parts.logins, wire);
+    if (this.#session.isStranger) parts.strangers.take(this);
+    this.#client = {
+      session: this.#session,
       remoteAddress: this.address,
       reachedAt: { host: wire.localAddress, port: wire.localPort },
       answerRoom: parts.answerRoom,
@@ -123,11 +143,14 @@ export class Connection implements ListedConnection {
 
   /** A parked request may take its time. */
   get dueAt(): number {
-    return this.#slots.length === 0 ? this.#silentAt : Infinity;
+    if (this.#session.isOver) return 0;
+    return this.#slots.length === 0 && this.#muted === null ? this.#silentAt : Infinity;
   }
 
+  /** Who has just changed its own password still gets the answer. */
   expire(): void {
-    this.drop();
+    if (this.#slots.length > 0 && !this.#isEnding) this.finish();
+    else this.drop();
   }
 
   /** The socket brings bytes, which are its own again after the call. */
@@ -152,6 +175,7 @@ export class Connection implements ListedConnection {
   closed(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#muted?.cancel();
     this.#parts.unsent.leave(this);
     this.#parts.incoming.leave(this);
     this.#frame?.slice.release();
@@ -193,8 +217,11 @@ export class Connection implements ListedConnection {
       if (told !== null) return this.#refuse(told, bytes.length);
     }
     // The smallest head is 10 bytes: API, version, correlation id, no client id.
-    if (length < 10 || length > limits.kafkaRequestBytesMax) {
-      const detail = `A request has 10 to ${limits.kafkaRequestBytesMax} bytes, got ${length}`;
+    const { isRaw, heldBytesMax } = this.#session;
+    const min = isRaw ? 2 : 10;
+    const max = Math.min(limits.kafkaRequestBytesMax, heldBytesMax - this.#heldBytes);
+    if (length < min || length > max) {
+      const detail = `A request has ${min} to ${max} bytes, got ${length}`;
       this.#say("warn", "A connection to the Kafka port was closed", { detail });
       this.#close();
       return bytes.length;
@@ -206,7 +233,7 @@ export class Connection implements ListedConnection {
       ? this.#parts.slabs.allocate(length)
       : privateSlice(new Uint8Array(length));
     slice.bytes.set(this.#start.subarray(4));
-    this.#frame = { slice, isWrite };
+    this.#frame = { slice, isWrite, mutedUntil: Infinity };
     this.#hold(length);
     this.#frameBytes = 2;
     this.#startBytes = 0;
@@ -240,12 +267,30 @@ export class Connection implements ListedConnection {
       // Who does not read its answers gets no further ones.
       if (this.#unsent.bytes > 0) return;
       if (this.#slots.length > 0 && !(this.#onlyWrites && frame.isWrite)) return;
+      if (this.#isMuted(frame)) return;
       this.#waiting.shift();
-      this.#onlyWrites = frame.isWrite;
+      this.#onlyWrites = frame.isWrite && !this.#session.isRaw;
       const slot: Slot = { answer: null };
       this.#slots.push(slot);
       void this.#answer(frame, slot);
     }
+  }
+
+  #isMuted(frame: Frame): boolean {
+    if (this.#muted !== null) return true;
+    const owedMs = this.#parts.dispatcher.mutedMs(frame.slice.bytes, this.#session);
+    if (owedMs === 0) return false;
+    const now = this.#parts.now();
+    // What the client's other connections use meanwhile must not keep this one waiting for ever.
+    frame.mutedUntil = Math.min(frame.mutedUntil, now + owedMs);
+    if (frame.mutedUntil <= now) return false;
+    this.#muted = this.#parts.setTimer(Math.min(frame.mutedUntil - now, muteMsMax), () => {
+      this.#muted = null;
+      this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
+      this.#next();
+      this.#pace();
+    });
+    return true;
   }
 
   async #answer({ slice, isWrite }: Frame, slot: Slot): Promise<void> {
@@ -253,28 +298,40 @@ export class Connection implements ListedConnection {
     const bytes = isWrite ? slice.bytes.length : 0;
     this.#parts.pressure.add(bytes);
     let answer: Outgoing | "end";
+    let head: RequestHead | null = null;
     try {
-      const head = readHead(slice.bytes);
-      try {
-        answer = await this.#parts.dispatcher.answer(head, slice, this.#caller);
-      } catch (thrown) {
-        const { api, version, clientId } = head;
-        answer = this.#fault(thrown, { api: api.name, version, clientId });
-      }
+      if (!this.#session.isRaw) head = readHead(slice.bytes);
+      answer = await (head === null
+        ? answerRaw(slice.bytes, this.#session)
+        : this.#parts.dispatcher.answer(head, slice, this.#client));
     } catch (thrown) {
-      answer = this.#fault(thrown, {});
+      answer = this.#fault(thrown, head);
     }
     this.#hold(-slice.bytes.length);
     slice.release();
     this.#parts.pressure.remove(bytes);
     if (this.#isClosed) return answer === "end" ? undefined : answer.release();
     slot.answer = answer;
+    if (head === null || head.api.beforeLogin) this.#followLogin();
     // Writes that shared a flush arrive here one behind the other: their answers share a packet.
     if (this.#slots.length > 1) await Promise.resolve();
     this.#flush();
   }
 
-  #fault(thrown: unknown, of: object): "end" {
+  #followLogin(): void {
+    const { failure, isStranger } = this.#session;
+    if (!isStranger) this.#parts.strangers.leave(this);
+    if (failure === null) return;
+    this.#say("warn", "A login at the Kafka port failed", { detail: failure.detail });
+    this.#slots.push({ answer: "end" });
+  }
+
+  #fault(thrown: unknown, head: RequestHead | null): "end" {
+    const of = head && {
+      api: head.api.name,
+      version: head.version,
+      clientId: head.clientId?.slice(0, 255) ?? null,
+    };
     const isExpected =
       thrown instanceof WireFault ||
       thrown instanceof UnknownRequest ||

@@ -7,7 +7,6 @@
 // and ends it too: a client that waits for an answer would wait for ever. The writes of a connection reach the broker in their
 // order, however many turns each takes. Left to others: sockets, and the order of answers.
 
-import { anonymous } from "../authorize.ts";
 import { putInt32 } from "../bytes/big-endian.ts";
 import type { Slice } from "../bytes/slab.ts";
 import { partOf } from "../bytes/slab.ts";
@@ -22,13 +21,15 @@ import type { Fields, Write } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
 import type { AnswerRoom } from "./answer-room.ts";
-import type { Api, Call } from "./api.ts";
+import { ConnectionEnd, type Api, type Call } from "./api.ts";
 import { apis } from "./api-table.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
 import type { Budget } from "./budget.ts";
 import { LongRequests } from "./long-requests.ts";
 import type { Services } from "./services.ts";
+import type { Session } from "./sasl/session.ts";
+import { meter, mutedMs } from "./throttling.ts";
 
 /** What was asked, before its body is read. */
 export interface RequestHead {
@@ -47,7 +48,8 @@ export interface Outgoing {
 }
 
 /** One connection, as its requests see it. */
-export interface Caller {
+export interface Client {
+  readonly session: Session;
   readonly remoteAddress: string;
   readonly reachedAt: HostPort;
   readonly answerRoom: AnswerRoom;
@@ -93,18 +95,33 @@ export class Dispatcher {
     this.#long = new LongRequests(services.world);
   }
 
+  /** How long the request has to wait for its client's quotas, ms. */
+  mutedMs(request: Uint8Array, { caller, isRaw }: Session): number {
+    const services = this.#services;
+    if (services.security.quotas.isEmpty || isRaw) return 0;
+    try {
+      return mutedMs({ ...readHead(request), caller, services });
+    } catch {
+      // It is met again, and logged, when the request is answered.
+      return 0;
+    }
+  }
+
   /** `frame` holds the request's bytes; the caller releases it when the promise settles. Throws what the handler throws,
    *  and WireFault. */
-  async answer(head: RequestHead, frame: Slice, caller: Caller): Promise<Outgoing> {
+  async answer(head: RequestHead, frame: Slice, client: Client): Promise<Outgoing> {
     const { api, version, clientId, correlationId } = head;
-    const { budget, handedOver: ahead } = caller;
+    const { budget, session, handedOver: ahead } = client;
+    session.admit(api);
+    const { caller } = session;
+    const { security } = this.#services;
     if (version < 0) {
       const oldest = { api, version: 0, correlationId };
       const parts = await budget.run(written(oldest, unknownVersionAnswer(apis)));
       return { parts, release: () => undefined };
     }
     const { promise, resolve: handedOver } = Promise.withResolvers<void>();
-    caller.handedOver = promise;
+    client.handedOver = promise;
     const releases: (() => void)[] = [];
     const release = (): void => {
       for (const one of releases.splice(0)) one();
@@ -112,19 +129,24 @@ export class Dispatcher {
     const call: Call = {
       services: this.#services,
       apis,
+      api,
+      session,
+      caller,
       version,
       clientId,
-      remoteAddress: caller.remoteAddress,
-      reachedAt: caller.reachedAt,
-      answerRoom: caller.answerRoom,
-      connection: caller,
-      signal: caller.signal,
+      remoteAddress: client.remoteAddress,
+      reachedAt: client.reachedAt,
+      answerRoom: client.answerRoom,
+      connection: client,
+      signal: client.signal,
       budget,
       handedOver,
-      may: (action, resource) => this.#services.security.authorize(anonymous, action, resource),
+      may: (action, resource) => security.authorize(caller, action, resource),
+      allows: (action, resource) => security.allows(caller, action, resource),
       sliceOf: (view) => partOf(frame, view),
       onSent: (one) => void releases.push(one),
     };
+    const charge = meter(call, frame.bytes.length);
     try {
       await ahead;
       await budget.spend(1);
@@ -133,7 +155,10 @@ export class Dispatcher {
       if (first.done !== true) await this.#long.enter(call);
       const request = first.done === true ? first.value : await budget.run(decoding);
       const answer = await api.handle(request, call);
-      return { parts: answer === null ? [] : await budget.run(written(head, answer)), release };
+      const throttleTimeMs = charge?.() ?? 0;
+      if (answer === null) return { parts: [], release };
+      const told = throttleTimeMs === 0 ? answer : { ...answer, throttleTimeMs };
+      return { parts: await budget.run(written(head, told)), release };
     } catch (thrown) {
       release();
       throw thrown;
@@ -142,6 +167,16 @@ export class Dispatcher {
       handedOver();
     }
   }
+}
+
+/** A round of a login after SaslHandshake 0, which has no way to tell an error: throws ConnectionEnd. */
+export async function answerRaw(message: Uint8Array, session: Session): Promise<Outgoing> {
+  const round = await session.authenticate(message);
+  if (!round.ok) throw new ConnectionEnd(round.detail);
+  const frame = new Uint8Array(4 + round.reply.length);
+  putInt32(frame, 0, round.reply.length);
+  frame.set(round.reply, 4);
+  return { parts: [frame], release: () => undefined };
 }
 
 function* written(

@@ -21,7 +21,6 @@ export const errorCodes = {
   invalidConfig: 40,
   invalidRequest: 42,
   transactionalIdAuthorizationFailed: 53,
-  securityDisabled: 54,
   operationNotAttempted: 55,
   fetchSessionIdNotFound: 70,
   invalidFetchSessionEpoch: 71,
@@ -70,6 +69,12 @@ export function controllerErrorCode(refusal: Pick<Refusal, "code">): number {
   const code = errorCode(refusal);
   const isAway = code === errorCodes.notLeaderOrFollower || code === errorCodes.notEnoughReplicas;
   return isAway ? codes.request_timed_out.kafka : code;
+}
+
+/** The two fields by which most answers tell how a change of the cluster's metadata went. */
+export function errorFields(outcome: Refusal | { readonly ok: true }) {
+  if (outcome.ok) return { errorCode: 0, errorMessage: null };
+  return { errorCode: controllerErrorCode(outcome), errorMessage: outcome.detail };
 }
 
 /** Of a coordinator: clients look for it again at 16, and try again at 15. */

@@ -33,6 +33,8 @@ export interface ToldPartition {
 }
 
 export interface SessionRequest {
+  /** Who asks. Nobody else finds the session: its answers name topics. */
+  readonly principal: string;
   readonly sessionId: number;
   readonly sessionEpoch: number;
   readonly wanted: readonly WantedPartition[];
@@ -57,6 +59,7 @@ const int32Max = 2 ** 31 - 1;
 
 export class FetchSession {
   readonly id: number;
+  readonly principal: string;
   /** That the next request must have. */
   epoch = 1;
   /** The answer under way tells changes alone. */
@@ -65,7 +68,8 @@ export class FetchSession {
   usedAt = 0;
   readonly #partitions = new Map<string, Followed>();
 
-  constructor(id: number) {
+  constructor(id: number, principal: string) {
+    this.principal = principal;
     this.id = id;
   }
 
@@ -124,7 +128,8 @@ export class FetchSessions {
   /** The session of a request, null for none; or the error that the client hears, at which it begins anew. */
   of(request: SessionRequest): FetchSession | null | { readonly error: number } {
     const { sessionId, sessionEpoch } = request;
-    const session = this.#sessions.get(sessionId);
+    const found = this.#sessions.get(sessionId);
+    const session = found?.principal === request.principal ? found : undefined;
     if (sessionEpoch <= 0) {
       if (session !== undefined) this.#remove(session);
       return sessionEpoch === 0 ? this.#begin(request) : null;
@@ -142,7 +147,7 @@ export class FetchSessions {
     if (!this.#makeRoom(request.wanted.length)) return null;
     let id = 0;
     while (id === 0 || this.#sessions.has(id)) id = Math.floor(this.#world.random() * int32Max);
-    const session = new FetchSession(id);
+    const session = new FetchSession(id, request.principal);
     session.follow(request);
     return this.#keep(session);
   }

@@ -31,11 +31,12 @@ export function partitionOutcome({
 /** The topic that a request names or gives the id of, or the error that the client hears for it. */
 export function topicOf(
   { name, topicId }: { readonly name: string; readonly topicId: string },
+  action: "read" | "describe",
   call: Call,
 ): { readonly topic: string; readonly topicId: string } | { readonly errorCode: number } {
   const topic = topicId === noUuid ? name : call.services.topicName(topicId);
   if (topic === null) return { errorCode: errorCodes.unknownTopicId };
-  if (!call.may("read", { type: "topic", name: topic }))
+  if (!call.may(action, { type: "topic", name: topic }))
     return { errorCode: errorCodes.topicAuthorizationFailed };
   const known = topicId === noUuid ? call.services.broker.topics.named(topic)?.topicId : topicId;
   return { topic, topicId: known ?? noUuid };

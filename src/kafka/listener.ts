@@ -13,6 +13,7 @@ import { AnswerRoom } from "./answer-room.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { Pressure } from "./pressure.ts";
+import { Logins } from "./sasl/logins.ts";
 import type { Services } from "./services.ts";
 
 export interface ListenerOptions {
@@ -44,18 +45,24 @@ export class Listener {
       dispatcher: new Dispatcher(services),
       slabs,
       crowd: table.crowd,
+      logins: new Logins(services.security, services.config.sessionMsMax),
+      strangers: new Crowd(Math.ceil(connectionsMax / 2)),
       unsent,
       answerRoom: new AnswerRoom(unsent),
       incoming: new Crowd(limits.kafkaIncomingBytesMax),
       pressure: new Pressure(limits.journalQueueBytesMax / 2),
       now: () => world.monotonic(),
       defer: (fn) => world.defer(fn),
+      setTimer: (delayMs, fn) => world.setTimer(delayMs, fn),
       httpUrl,
       say: quieted(say, () => world.monotonic()),
     };
     this.#sockets = listen({
       open: (wire) => table.opened(new Connection(parts, wire)),
-      closed: (connection) => table.closed(connection),
+      closed: (connection) => {
+        parts.strangers.leave(connection);
+        table.closed(connection);
+      },
     });
   }
 

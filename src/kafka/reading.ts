@@ -115,7 +115,8 @@ function discard(fetched: Fetched | null): void {
   if (fetched !== null && !("ok" in fetched)) fetched.release();
 }
 
-function bytesOf(partitions: Partitions): number {
+/** Of their batches. */
+export function bytesOf(partitions: Partitions): number {
   let bytes = 0;
   for (const one of partitions) if (one.ok) for (const { length } of one.batches) bytes += length;
   return bytes;

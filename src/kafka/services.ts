@@ -1,6 +1,8 @@
 // What the handlers of all APIs stand on: the broker's verbs, and where clients reach the nodes.
 
+import { assert } from "../assert.ts";
 import type { Broker, PartitionLeadership, Where } from "../broker/broker.ts";
+import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
@@ -32,6 +34,8 @@ export class Services {
   readonly world: World;
   /** The node's settings as they were given, under Kafka's names. */
   readonly settings: Readonly<Record<string, string>>;
+  /** The same, parsed. */
+  readonly config: BrokerSettings;
 
   /** The data folder's path. */
   readonly logDir: string;
@@ -48,6 +52,9 @@ export class Services {
     this.security = given.security;
     this.world = given.world;
     this.settings = given.settings;
+    const parsed = parseBrokerSettings(given.settings);
+    assert(parsed.ok, () => "The broker has started with these settings");
+    this.config = parsed.settings;
     this.logDir = given.logDir;
   }
 

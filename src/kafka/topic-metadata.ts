@@ -1,11 +1,20 @@
 // One topic with its partitions and leaders, as Metadata and DescribeTopicPartitions tell it.
 
-import { theCluster } from "../authorize.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { noUuid } from "../schema/field.ts";
 import type { Call } from "./api.ts";
 import { authorizedOperations } from "./authorized-operations.ts";
 import { errorCode, errorCodes } from "./errors.ts";
+import { refuseMutation } from "./throttling.ts";
+
+/** The names of all topics that the caller may describe. */
+export async function visibleTopics(call: Call): Promise<readonly string[]> {
+  const names = call.services.topicNames();
+  const isVisible = await call.budget.map(names, (name) =>
+    call.allows("describe", { type: "topic", name }),
+  );
+  return names.filter((_, at) => isVisible[at]);
+}
 
 /** By id where one is given. */
 export async function describeTopic(
@@ -19,10 +28,15 @@ export async function describeTopic(
   const none = { name, topicId: asked.topicId, partitions: [] };
   if (name === null) return { ...none, errorCode: errorCodes.unknownTopicId };
   if (!call.may("describe", { type: "topic", name }))
-    return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
+    return { ...none, name: asked.name, errorCode: errorCodes.topicAuthorizationFailed };
   let topic = services.broker.topics.named(name);
   if (topic === null) {
-    if (!mayCreate() || !call.may("create", theCluster))
+    if (!mayCreate() || !services.config.autoCreateTopics)
+      return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
+    if (!call.may("create", { type: "topic", name }))
+      return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
+    // Clients ask again.
+    if (refuseMutation(services.config.numPartitions, call) !== null)
       return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
     const made = await services.broker.topics.forWrite(name);
     if ("ok" in made) return { ...none, errorCode: errorCode(made) };

@@ -32,6 +32,7 @@ export type Kind =
   | "uint16"
   | "int32"
   | "int64"
+  | "float64"
   | "uuid"
   | "string"
   | "bytes"
@@ -98,6 +99,7 @@ export const uint16 = plain<number>("uint16", 0);
 export const int32 = plain<number>("int32", 0);
 /** A plain number; beyond +-(2^53 - 1) it is read as the nearest that there is. */
 export const int64 = plain<number>("int64", 0);
+export const float64 = plain<number>("float64", 0);
 /** In its canonical text form. */
 export const uuid = plain<string>("uuid", noUuid);
 export const string = plain<string>("string", "");

@@ -61,6 +61,10 @@ export class WireReader {
     return value < 0 ? Number.MIN_SAFE_INTEGER : Number.MAX_SAFE_INTEGER;
   }
 
+  float64(): number {
+    return new DataView(this.bytes.buffer, this.bytes.byteOffset).getFloat64(this.take(8));
+  }
+
   /** Unsigned, at most five bytes. */
   uvarint(): number {
     let value = 0;

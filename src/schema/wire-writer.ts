@@ -53,6 +53,11 @@ export class WireWriter {
     putInt32(this.#bytes, at + 4, value % two32);
   }
 
+  float64(value: number): void {
+    const at = this.#room(8);
+    new DataView(this.#bytes.buffer, this.#bytes.byteOffset).setFloat64(at, value);
+  }
+
   uvarint(value: number): void {
     let rest = value;
     for (; rest > 0x7f; rest >>>= 7) this.int8((rest & 0x7f) | 0x80);

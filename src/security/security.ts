@@ -19,6 +19,8 @@ import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts
 import { FailedLogins } from "./failed-logins.ts";
 import type { Freshness } from "./freshness.ts";
 import { localUser, theNode } from "./principals.ts";
+import { quotaTable } from "./quota-table.ts";
+import { Quotas } from "./quotas.ts";
 import { covers } from "./rights.ts";
 import { memoryStore, type Changed, type SecurityStore } from "./store.ts";
 import { Watches } from "./watches.ts";
@@ -39,6 +41,7 @@ export class Security {
   readonly world: World;
   readonly audit: Audit;
   readonly failures: FailedLogins;
+  readonly quotas: Quotas;
   /** The API key of User:local, at this node until it stops. */
   readonly localKey: string;
   /** Checks a bearer text that is no API key. It asks `failures` before costly work, and never rejects. */
@@ -66,6 +69,7 @@ export class Security {
       if (this.#mode !== "off") sink?.add(event);
     });
     this.failures = new FailedLogins(world);
+    this.quotas = new Quotas(world, () => this.rows(quotaTable));
     this.#watches = new Watches(world, () => this.#mode === "on");
     this.localKey = newKeyText(world, "local");
     this.#localDigest = digestOf(this.localKey);

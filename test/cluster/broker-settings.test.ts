@@ -15,6 +15,7 @@ test("the defaults are Kafka's", () => {
     deleteTopics: true,
     numPartitions: 1,
     replicationFactor: null,
+    sessionMsMax: Infinity,
     replicaLagMsMax: 30_000,
     retentionCheckMs: 300_000,
     cleanerBackoffMs: 15_000,

@@ -2,6 +2,7 @@
 
 import { connect, type Socket } from "node:net";
 import { Buffer } from "node:buffer";
+import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { apis } from "../../src/kafka/api-table.ts";
 import type { Api } from "../../src/kafka/api.ts";
 import {
@@ -92,11 +93,14 @@ export class WireClient implements AsyncDisposable {
     });
   }
 
-  static async connect(address: string): Promise<WireClient> {
+  static async connect(address: string, tls?: ConnectionOptions): Promise<WireClient> {
     const [host, port] = address.split(":");
-    const socket = connect({ host, port: Number(port), noDelay: true });
+    const place = { host, port: Number(port), noDelay: true };
+    const socket = tls === undefined ? connect(place) : connectTls({ ...place, ...tls });
     const client = new WireClient(socket);
-    await new Promise<void>((resolve) => void socket.once("connect", resolve));
+    await new Promise<void>(
+      (resolve) => void socket.once(tls === undefined ? "connect" : "secureConnect", resolve),
+    );
     return client;
   }
 

@@ -61,6 +61,8 @@ function encodeOne(field: Field, value: unknown, at: Version): number[] {
       return integer(value as number, 4);
     case "int64":
       return integer(value as number, 8);
+    case "float64":
+      return [...Buffer.from(Float64Array.of(value as number).buffer).swap64()];
     case "uuid":
       return [...Buffer.from((value as string).replaceAll("-", ""), "hex")];
     case "string": {
@@ -120,6 +122,8 @@ function someOf({ kind, of }: Field, version: number): fc.Arbitrary<unknown> {
       return ints(32);
     case "int64":
       return fc.maxSafeInteger();
+    case "float64":
+      return fc.double({ noNaN: true });
     case "uuid":
       return fc.uuid();
     case "string":

@@ -12,9 +12,9 @@ import { aclOf, startSecureNode } from "./secure-node.ts";
 /** The ids of the routes that need each right. */
 const decisions: Readonly<Record<string, string>> = {
   public: "getRoot isLive isReady getLimits getOpenApi getDocs whoAmI",
-  "describe cluster": "getMetrics getCluster getRecovery listApiKeys listAcls",
+  "describe cluster": "getMetrics getCluster getRecovery listApiKeys listAcls listUsers",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
-    addAcls removeAcls setAuthMode`,
+    addAcls removeAcls setAuthMode setUser removeUser`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
   "read topic": "readRecords readPartitionRecords tailTopic",
@@ -24,6 +24,8 @@ const decisions: Readonly<Record<string, string>> = {
   "delete topic": "deleteTopic deleteRecords",
   "describe_configs topic": "listConfigs",
   "alter_configs topic": "alterConfigs",
+  "describe_configs cluster": "listQuotas",
+  "alter_configs cluster": "alterQuota",
   "describe group each": "listGroups",
   "describe group": "describeGroup listGroupOffsets getLagHistory",
   "read group": "pollGroup joinGroup heartbeatGroup leaveGroup commitGroupOffsets moveGroupOffsets",

@@ -3,7 +3,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { Addresses } from "../../src/kafka/addresses.ts";
 import { Budget } from "../../src/kafka/budget.ts";
-import { Dispatcher, readHead, type Caller } from "../../src/kafka/dispatcher.ts";
+import { Dispatcher, readHead, type Client } from "../../src/kafka/dispatcher.ts";
 import { Services } from "../../src/kafka/services.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -12,6 +12,8 @@ import { openDoor } from "../edge/harness.ts";
 import { answerOf, requestBytes, type Asked } from "../kafka/wire-client.ts";
 import { stubSecurity } from "../security/stub-security.ts";
 import { topic, transactionalBatch, Writer } from "./writer.ts";
+import { Logins } from "../../src/kafka/sasl/logins.ts";
+import { Session } from "../../src/kafka/sasl/session.ts";
 
 const door = await openDoor();
 afterAll(() => door.close());
@@ -27,7 +29,9 @@ async function ask(asked: Asked, denied: string): Promise<string> {
   const services = new Services({
     broker,
     addresses: new Addresses(broker, { advertise: null }),
-    security: stubSecurity((_, action, { type }) => `${action} ${type}` !== denied),
+    security: stubSecurity(
+      (_, action, { type }) => action !== "cluster_action" && `${action} ${type}` !== denied,
+    ),
     world: systemWorld,
     settings: {},
     logDir: "",
@@ -35,7 +39,8 @@ async function ask(asked: Asked, denied: string): Promise<string> {
   const frame = privateSlice(new Uint8Array(requestBytes(asked).subarray(4)));
   const { parts } = await new Dispatcher(services).answer(readHead(frame.bytes), frame, {
     budget: new Budget(systemWorld),
-  } as Caller);
+    session: new Session(new Logins(services.security, Infinity), { remoteAddress: "" }),
+  } as Client);
   return JSON.stringify(answerOf(asked, Buffer.concat(parts).subarray(4)));
 }
 

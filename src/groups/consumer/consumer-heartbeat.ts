@@ -114,6 +114,7 @@ function mustTell(request: Heartbeat, before: MemberState, { current }: MemberSt
   const { memberEpoch, owned } = request;
   const { assignedPartitions: assigned } = current;
   return (
+    request.wantsAssignment === true ||
     memberEpoch !== before.current.memberEpoch ||
     memberEpoch === epochs.join ||
     current.state === memberStates.unrevoked ||

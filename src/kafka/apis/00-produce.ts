@@ -204,7 +204,7 @@ function judge(
     return { error: errorCodes.invalidRequiredAcks, detail: "acks must be -1, 0 or 1" };
   if (name === null) return { error: errorCodes.unknownTopicId, detail: "No topic has this id" };
   if (!call.may("write", { type: "topic", name }))
-    return { error: errorCodes.topicAuthorizationFailed, detail: `Cannot write to ${name}` };
+    return { error: errorCodes.topicAuthorizationFailed, detail: "Not authorized for the topic" };
   if (records === null)
     return { error: errorCodes.invalidRecord, detail: "There must be one record batch, got none" };
   // Clients that ask in older versions could not read it.

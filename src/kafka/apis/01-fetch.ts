@@ -22,6 +22,7 @@ import {
   struct,
   uuid,
 } from "../../schema/field.ts";
+import { chargeFetch, fetchBytesMax } from "../throttling.ts";
 
 export const fetch = api({
   key: 1,
@@ -104,6 +105,7 @@ export const fetch = api({
   handle: async (request, call) => {
     const { services, budget } = call;
     const asked = {
+      principal: call.caller.principal,
       sessionId: request.sessionId,
       sessionEpoch: request.sessionEpoch,
       wanted: await wantedOf(request.topics, budget),
@@ -208,6 +210,7 @@ async function read(
 ): Promise<readonly Outcome[] | Refusal> {
   const { services, signal } = call;
   const { rackId: region } = limit;
+  const { epoch } = services.security;
   let consistency: "local" | undefined;
   const judged = await call.budget.map(
     wanted,
@@ -233,22 +236,33 @@ async function read(
   );
   const positions = judged.filter((one) => "topic" in one);
   const maxWaitMs =
-    positions.length < judged.length ? 0 : Math.min(limit.maxWaitMs, limits.waitMsMax);
+    positions.length < judged.length
+      ? 0
+      : Math.min(limit.maxWaitMs, limits.waitMsMax, call.session.leftMs);
   const asked = {
     consistency,
     positions,
     isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
     // One whole batch comes in any case (KIP-74).
-    maxBytes: Math.max(1, limit.maxBytes),
+    maxBytes: Math.max(1, Math.min(limit.maxBytes, fetchBytesMax(call))),
     maxWaitMs,
     signal,
   };
   const fetched = await readOrWait(asked, call);
   if ("ok" in fetched) return fetched;
   call.onSent(() => fetched.release());
+  chargeFetch(fetched, call);
   let next = 0;
-  return judged.map((one) => ("topic" in one ? fetched.partitions[next++] : one));
+  const outcomes = judged.map((one) => ("topic" in one ? fetched.partitions[next++] : one));
+  if (services.security.epoch === epoch) return outcomes;
+  // A right may have ended while the request waited.
+  if (call.caller.isRevoked()) throw new ConnectionEnd("The credential was revoked");
+  return await call.budget.map(judged, (one, at) =>
+    "topic" in one && !call.may("read", { type: "topic", name: one.topic })
+      ? { error: errorCodes.topicAuthorizationFailed }
+      : outcomes[at],
+  );
 }
 
 function sentAway(region: string, place: Place, { closest, broker }: Services): SentAway | null {

@@ -5,7 +5,7 @@ import { api } from "../api.ts";
 import { theCluster } from "../../authorize.ts";
 import { authorizedOperations } from "../authorized-operations.ts";
 import { distinct } from "../request-lists.ts";
-import { describeTopic } from "../topic-metadata.ts";
+import { describeTopic, visibleTopics } from "../topic-metadata.ts";
 import { array, bool, int16, int32, list, string, uuid } from "../../schema/field.ts";
 
 /** Topics that one request makes. The others are unknown so far, as all new ones are at Kafka: clients ask again. */
@@ -56,7 +56,7 @@ export const metadata = api({
     const { broker, addresses } = call.services;
     const isAll = topics === null || (call.version === 0 && topics.length === 0);
     const asked = isAll
-      ? call.services.topicNames().map((name) => ({ name, topicId: noUuid }))
+      ? (await visibleTopics(call)).map((name) => ({ name, topicId: noUuid }))
       : await distinct(
           topics,
           ({ name, topicId }) => (topicId === noUuid ? name : topicId),

@@ -5,6 +5,7 @@ import { api, type Call } from "../api.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { partitionOutcome, topicOf } from "../group-requests.ts";
 import { array, int16, int32, int64, string, uuid, type Read } from "../../schema/field.ts";
+import { refuseWriter } from "../transaction-requests.ts";
 
 const asked = {
   name: string({ to: 9 }),
@@ -39,16 +40,27 @@ export const offsetCommit = api({
     }),
   },
   handle: (request, call) =>
-    answerCommit(request, call, (commit) =>
-      call.services.groups.ask({
+    answerCommit(request, call, async (commit) => {
+      const { groups, security } = call.services;
+      const answer = await groups.ask({
         kind: "commitOffsets",
         ...commit,
         knowsEpochs: call.version >= 9,
-      }),
-    ),
+      });
+      // Whoever is no member moves the group from outside.
+      if (answer.ok && commit.memberId === "" && commit.topics.length > 0) {
+        const topics = commit.topics.slice(0, 20).map(({ topic }) => topic.slice(0, 255));
+        security.audit.changed(call.caller, "offsets.move", {
+          group: commit.groupId.slice(0, 255),
+          topics,
+        });
+      }
+      return answer;
+    }),
 });
 
 interface CommitRequest {
+  readonly transactionalId?: string;
   readonly groupId: string;
   readonly memberId: string;
   readonly generationIdOrMemberEpoch: number;
@@ -66,9 +78,10 @@ export async function answerCommit(
 ) {
   const { groupId, memberId, groupInstanceId: instanceId, topics } = request;
   const { budget } = call;
-  const mayCommit = call.may("read", { type: "group", name: groupId });
+  const denial = denialOf(request, call);
+  const mayCommit = denial === null;
   const found = await budget.each(topics, async (one) => {
-    const of = mayCommit ? topicOf(one, call) : { errorCode: errorCodes.groupAuthorizationFailed };
+    const of = mayCommit ? topicOf(one, "read", call) : { errorCode: denial };
     if ("errorCode" in of) return of;
     if (one.partitions.length === 0) return { errorCode: 0 };
     return { ...of, partitions: await budget.map(one.partitions, offsetOf) };
@@ -89,6 +102,15 @@ export async function answerCommit(
       };
     }),
   };
+}
+
+/** What all partitions hear; null: each topic is asked about. */
+function denialOf({ transactionalId, groupId }: CommitRequest, call: Call): number | null {
+  if (transactionalId !== undefined && refuseWriter(call, transactionalId) !== null)
+    return errorCodes.transactionalIdAuthorizationFailed;
+  return call.may("read", { type: "group", name: groupId })
+    ? null
+    : errorCodes.groupAuthorizationFailed;
 }
 
 type Asked = Read<typeof asked>;

@@ -101,7 +101,8 @@ async function offsetsOf(wanted: WantedGroup, call: Call) {
   const { budget } = call;
   const named = await distinctPartitions(topics ?? [], budget);
   const found = await budget.map(named, (one) => {
-    const of = one.partitionIndexes.length === 0 ? { errorCode: 0 } : topicOf(one, call);
+    const of =
+      one.partitionIndexes.length === 0 ? { errorCode: 0 } : topicOf(one, "describe", call);
     return "errorCode" in of ? of : { ...of, partitions: one.partitionIndexes };
   });
   const answer = await call.services.groups.ask({
@@ -112,12 +113,12 @@ async function offsetsOf(wanted: WantedGroup, call: Call) {
     topics: topics && found.filter((one) => "partitions" in one),
   });
   if (!answer.ok) return { ...none, errorCode: groupErrorCode(answer) };
-  const mayRead = ({ topic }: { readonly topic: string }): boolean =>
-    call.may("read", { type: "topic", name: topic });
+  const isVisible = ({ topic }: { readonly topic: string }): boolean =>
+    call.allows("describe", { type: "topic", name: topic });
   let [at, next] = [0, 0];
   const all =
     topics === null
-      ? budget.each(answer.topics.filter(mayRead), (one) => told(one, wanted, call))
+      ? budget.each(answer.topics.filter(isVisible), (one) => told(one, wanted, call))
       : budget.each(named, (one) => {
           const of = found[at++];
           if ("errorCode" in of) return refused(one, of.errorCode, call);

@@ -4,6 +4,7 @@ import { api } from "../api.ts";
 import { shortList } from "../request-lists.ts";
 import { groupErrorCode } from "../errors.ts";
 import { array, int16, int32, list, string } from "../../schema/field.ts";
+import { theCluster } from "../../authorize.ts";
 
 export const listGroups = api({
   key: 16,
@@ -32,11 +33,12 @@ export const listGroups = api({
     const isWanted = ({ state, type }: (typeof groups)[number]): boolean =>
       (states.size === 0 || states.has(state.toLowerCase())) &&
       (types.size === 0 || types.has(type));
+    const seesAll = call.allows("describe", theCluster);
     return {
       errorCode: 0,
       groups: groups
         .filter(isWanted)
-        .filter(({ groupId: name }) => call.may("describe", { type: "group", name }))
+        .filter(({ groupId: name }) => seesAll || call.allows("describe", { type: "group", name }))
         .map(({ groupId, protocolType, state, type }) => ({
           groupId,
           protocolType,

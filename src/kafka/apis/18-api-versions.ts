@@ -9,6 +9,7 @@ export const apiVersions = api({
   name: "ApiVersions",
   versions: [0, 5],
   flexible: 3,
+  beforeLogin: true,
   request: {
     clientSoftwareName: string({ from: 3 }),
     clientSoftwareVersion: string({ from: 3 }),

@@ -1,12 +1,12 @@
 // New topics, or a look at whether they could be made.
 
-import { theCluster } from "../../authorize.ts";
 import type { NewTopic } from "../../broker/broker.ts";
 import { describedConfig } from "../configs.ts";
 import { controllerErrorCode, errorCodes } from "../errors.ts";
-import { api } from "../api.ts";
+import { api, type Call } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, int8, list, string, uuid, noUuid } from "../../schema/field.ts";
+import { refuseMutation } from "../throttling.ts";
 
 export const createTopics = api({
   key: 19,
@@ -53,37 +53,45 @@ export const createTopics = api({
     }),
   },
   handle: async ({ topics, validateOnly }, call) => {
-    const mayCreate = call.may("create", theCluster);
     const counts = new Map<string, number>();
     await call.budget.map(topics, ({ name }) => counts.set(name, (counts.get(name) ?? 0) + 1));
-    return {
-      topics: await call.budget.each(
-        topics,
-        async (wish) => {
-          const { name } = wish;
-          const none = { name, topicId: noUuid, configs: [] };
-          if (!mayCreate) return { ...none, errorCode: errorCodes.clusterAuthorizationFailed };
-          if ((counts.get(name) ?? 0) > 1)
-            return {
-              ...none,
-              errorCode: errorCodes.invalidRequest,
-              errorMessage: `Topic ${name} is asked for twice`,
-            };
-          const asked = newTopic(wish);
-          if ("error" in asked)
-            return { ...none, errorCode: asked.error, errorMessage: asked.detail };
-          const made = await call.services.broker.topics.create(asked, { validateOnly });
-          if ("ok" in made)
-            return { ...none, errorCode: controllerErrorCode(made), errorMessage: made.detail };
-          const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
-          const told = configs.map(describedConfig);
-          return { name, topicId, errorCode: 0, numPartitions, replicationFactor, configs: told };
-        },
-        stepsOf,
-      ),
+    const answer = async (wish: Wish) => {
+      const { name } = wish;
+      const none = { name, topicId: noUuid, configs: [] };
+      if (counts.get(name) === 1)
+        return { ...none, ...(await create(wish, { validateOnly }, call)) };
+      const errorMessage = `Topic ${name} is asked for twice`;
+      return { ...none, errorCode: errorCodes.invalidRequest, errorMessage };
     };
+    return { topics: await call.budget.each(topics, answer, stepsOf) };
   },
 });
+
+async function create(wish: Wish, how: { readonly validateOnly: boolean }, call: Call) {
+  const { name } = wish;
+  const { broker, config } = call.services;
+  if (!call.may("create", { type: "topic", name }))
+    return {
+      errorCode: errorCodes.topicAuthorizationFailed,
+      errorMessage: "Not authorized to create the topic",
+    };
+  const asked = newTopic(wish);
+  if ("error" in asked) return { errorCode: asked.error, errorMessage: asked.detail };
+  const isNew = !how.validateOnly && broker.topics.named(name) === null;
+  const added = isNew ? (asked.replicas?.length ?? asked.partitions ?? config.numPartitions) : 0;
+  const made = refuseMutation(added, call) ?? (await broker.topics.create(asked, how));
+  if ("ok" in made) return { errorCode: controllerErrorCode(made), errorMessage: made.detail };
+  const { topicId, partitions: numPartitions, replicationFactor, configs } = made;
+  if (!call.allows("describe_configs", { type: "topic", name }))
+    return { topicId, errorCode: 0, topicConfigErrorCode: errorCodes.topicAuthorizationFailed };
+  return {
+    topicId,
+    errorCode: 0,
+    numPartitions,
+    replicationFactor,
+    configs: configs.map(describedConfig),
+  };
+}
 
 interface Wish {
   readonly name: string;

@@ -3,6 +3,7 @@
 import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, list, string, uuid, noUuid } from "../../schema/field.ts";
+import { refuseMutation } from "../throttling.ts";
 
 export const deleteTopics = api({
   key: 20,
@@ -38,10 +39,13 @@ export const deleteTopics = api({
             errorCode: errorCodes.unknownTopicId,
             errorMessage: "No topic has this id",
           };
-        const id = call.services.broker.topics.named(name)?.topicId ?? topicId;
         if (!call.may("delete", { type: "topic", name }))
-          return { name, topicId: id, errorCode: errorCodes.topicAuthorizationFailed };
-        const gone = await call.services.broker.topics.delete(name);
+          return { name: given, topicId, errorCode: errorCodes.topicAuthorizationFailed };
+        const known = call.services.broker.topics.named(name);
+        const id = known?.topicId ?? topicId;
+        const gone =
+          refuseMutation(known?.partitions ?? 0, call) ??
+          (await call.services.broker.topics.delete(name));
         if (gone.ok) return { name, topicId: id, errorCode: 0 };
         return {
           name,

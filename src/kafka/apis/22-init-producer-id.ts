@@ -29,9 +29,12 @@ export const initProducerId = api({
   },
   handle: async (request, call) => {
     const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request;
-    const { broker, records, where } = call.services;
+    const { broker, records, security, where } = call.services;
     if (transactionalId === null) {
-      if (!call.may("idempotent_write", theCluster))
+      if (
+        !call.allows("idempotent_write", theCluster) &&
+        !security.authorizeAny(call.caller, "write", "topic")
+      )
         return refused(errorCodes.clusterAuthorizationFailed);
       const made = await records.initProducerId();
       if (!made.ok) return refused(errorCode(made));

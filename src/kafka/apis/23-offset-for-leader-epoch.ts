@@ -6,6 +6,7 @@
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { array, int16, int32, int64, string } from "../../schema/field.ts";
+import { theCluster } from "../../authorize.ts";
 
 export const offsetForLeaderEpoch = api({
   key: 23,
@@ -37,7 +38,9 @@ export const offsetForLeaderEpoch = api({
   },
   handle: async ({ topics }, call) => ({
     topics: await call.budget.each(topics, async ({ topic, partitions }) => {
-      const mayRead = call.may("describe", { type: "topic", name: topic });
+      const mayRead =
+        call.allows("cluster_action", theCluster) ||
+        call.may("describe", { type: "topic", name: topic });
       return {
         topic,
         partitions: await call.budget.each(partitions, async ({ partition, leaderEpoch }) => {

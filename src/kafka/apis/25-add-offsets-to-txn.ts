@@ -19,11 +19,11 @@ export const addOffsetsToTxn = api({
   response: { throttleTimeMs: int32({ default: 0 }), errorCode: int16() },
   handle: async (request, call) => {
     const { broker, where } = call.services;
+    if (refuseWriter(call, request.transactionalId) !== null)
+      return { errorCode: errorCodes.transactionalIdAuthorizationFailed };
     if (!call.may("read", { type: "group", name: request.groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed };
-    const added =
-      refuseWriter(call, request.transactionalId) ??
-      (await broker.transactions.addPartitions({ ...request, version: 1 }, where));
+    const added = await broker.transactions.addPartitions({ ...request, version: 1 }, where);
     return { errorCode: transactionErrorCode(added, call, 2) };
   },
 });

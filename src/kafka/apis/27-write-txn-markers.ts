@@ -59,7 +59,8 @@ export const writeTxnMarkers = api({
 });
 
 async function write(place: Place, asked: Read<typeof marker>, call: Call): Promise<number> {
-  if (!call.may("alter", theCluster)) return errorCodes.clusterAuthorizationFailed;
+  const action = call.allows("cluster_action", theCluster) ? "cluster_action" : "alter";
+  if (!call.may(action, theCluster)) return errorCodes.clusterAuthorizationFailed;
   const { broker, where } = call.services;
   const { producerId, producerEpoch, coordinatorEpoch } = asked;
   const type = asked.transactionResult ? "commit" : "abort";

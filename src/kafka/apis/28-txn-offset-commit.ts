@@ -1,7 +1,7 @@
 // How far a group has read, if a transaction commits. From version 5 on that adds the group to the transaction (KIP-890).
 
 import { api } from "../api.ts";
-import { refuseWriter, writeRefusal } from "../transaction-requests.ts";
+import { writeRefusal } from "../transaction-requests.ts";
 import { array, int16, int32, int64, string, uuid } from "../../schema/field.ts";
 import { answerCommit } from "./08-offset-commit.ts";
 
@@ -41,13 +41,11 @@ export const txnOffsetCommit = api({
     answerCommit(request, call, async (commit) => {
       const { broker, where } = call.services;
       const { transactionalId, producerId, producerEpoch } = request;
-      const answer =
-        refuseWriter(call, transactionalId) ??
-        (await broker.transactions.commitOffsets(
-          { transactionalId, producerId, producerEpoch, version: call.version >= 5 ? 2 : 1 },
-          { ...commit, knowsEpochs: call.version >= 6 },
-          where,
-        ));
+      const answer = await broker.transactions.commitOffsets(
+        { transactionalId, producerId, producerEpoch, version: call.version >= 5 ? 2 : 1 },
+        { ...commit, knowsEpochs: call.version >= 6 },
+        where,
+      );
       if (answer.ok) return answer;
       // Clients of version 1 take it for fatal here.
       if (answer.code === "concurrent_transactions")

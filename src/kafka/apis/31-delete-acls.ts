@@ -1,8 +1,18 @@
-// Access rules: there are none until there is security, which Kafka says so as well.
+// Removes the ACLs that match filters, one filter after the other.
 
-import { errorCodes } from "../errors.ts";
-import { api } from "../api.ts";
+import { errorFields } from "../errors.ts";
+import { api, type Call } from "../api.ts";
 import { array, int16, int32, int8, string } from "../../schema/field.ts";
+import { findAcls, removeAcls, type AclFilter } from "../../security/acls.ts";
+import {
+  aclsPerChange,
+  bindingOf,
+  filterFields,
+  filterOf,
+  refuseAclRequest,
+} from "../acl-bindings.ts";
+import { stepsPerTurn } from "../budget.ts";
+import { portions, shortList } from "../request-lists.ts";
 
 export const deleteAcls = api({
   key: 31,
@@ -10,15 +20,7 @@ export const deleteAcls = api({
   versions: [1, 3],
   flexible: 2,
   request: {
-    filters: array({
-      resourceTypeFilter: int8(),
-      resourceNameFilter: string({ nullable: 0 }),
-      patternTypeFilter: int8({ default: 3 }),
-      principalFilter: string({ nullable: 0 }),
-      hostFilter: string({ nullable: 0 }),
-      operation: int8(),
-      permissionType: int8(),
-    }),
+    filters: array(filterFields, shortList),
   },
   response: {
     throttleTimeMs: int32({ default: 0 }),
@@ -38,11 +40,24 @@ export const deleteAcls = api({
       }),
     }),
   },
-  handle: async ({ filters }, { budget }) => ({
-    filterResults: await budget.map(filters, () => ({
-      errorCode: errorCodes.securityDisabled,
-      errorMessage: "No authorizer is configured",
-      matchingAcls: [],
-    })),
-  }),
+  handle: async ({ filters }, call) => {
+    const refusal = refuseAclRequest("alter", call);
+    const filterResults = [];
+    for (const one of filters) {
+      const filter = refusal ?? filterOf(one);
+      if ("ok" in filter) filterResults.push({ ...errorFields(filter), matchingAcls: [] });
+      else filterResults.push({ errorCode: 0, matchingAcls: await remove(filter, call) });
+    }
+    return { filterResults };
+  },
 });
+
+async function remove(filter: AclFilter, { budget, caller, services: { security } }: Call) {
+  await budget.spend(stepsPerTurn);
+  const outcomes = [];
+  for (const acls of portions(findAcls(security, filter), aclsPerChange)) {
+    const outcome = errorFields(await removeAcls(security, caller, acls));
+    outcomes.push(...acls.map((acl) => ({ ...outcome, ...bindingOf(acl) })));
+  }
+  return outcomes;
+}

@@ -66,18 +66,18 @@ export const describeConfigs = api({
 function configsOf(
   type: number,
   name: string,
-  { services, ...call }: Call,
+  call: Call,
 ): readonly DescribedConfig[] | { readonly error: number; readonly detail: string } {
   if (type === resourceType.topic) {
     if (!call.may("describe_configs", { type: "topic", name }))
       return { error: errorCodes.topicAuthorizationFailed, detail: `Cannot describe ${name}` };
-    const topic = services.broker.topics.describe(name);
+    const topic = call.services.broker.topics.describe(name);
     if ("ok" in topic) return { error: errorCode(topic), detail: topic.detail };
     return topic.configs.map(describedConfig);
   }
   if (!call.may("describe_configs", theCluster))
     return { error: errorCodes.clusterAuthorizationFailed, detail: "Cannot describe the cluster" };
-  if (type === resourceType.broker) return brokerConfigs(services, name, call.reachedAt);
+  if (type === resourceType.broker) return brokerConfigs(name, call);
   return {
     error: errorCodes.invalidRequest,
     detail: `Resources of type ${type} have no configs here`,

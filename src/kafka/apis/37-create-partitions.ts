@@ -4,6 +4,7 @@ import { controllerErrorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
 import { longList, shortList } from "../request-lists.ts";
 import { array, bool, int16, int32, list, string } from "../../schema/field.ts";
+import { refuseMutation } from "../throttling.ts";
 
 export const createPartitions = api({
   key: 37,
@@ -33,12 +34,16 @@ export const createPartitions = api({
       async ({ name, count, assignments }) => {
         if (!call.may("alter", { type: "topic", name }))
           return { name, errorCode: errorCodes.topicAuthorizationFailed };
-        const raised = await call.services.broker.topics.addPartitions(name, count, {
-          validateOnly,
-          ...(assignments === null
-            ? {}
-            : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
-        });
+        const { broker } = call.services;
+        const added = validateOnly ? 0 : count - (broker.topics.named(name)?.partitions ?? count);
+        const raised =
+          refuseMutation(added, call) ??
+          (await broker.topics.addPartitions(name, count, {
+            validateOnly,
+            ...(assignments === null
+              ? {}
+              : { replicas: assignments.map(({ brokerIds }) => brokerIds) }),
+          }));
         if (!("ok" in raised)) return { name, errorCode: 0 };
         return { name, errorCode: controllerErrorCode(raised), errorMessage: raised.detail };
       },

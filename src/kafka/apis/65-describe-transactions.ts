@@ -46,6 +46,8 @@ async function describe(transactionalId: string, call: Call) {
     transactionStartTimeMs: found.startTime,
     producerId: found.producerId,
     producerEpoch: found.producerEpoch,
-    topics: found.topics.filter(({ topic: name }) => call.may("describe", { type: "topic", name })),
+    topics: found.topics.filter(({ topic: name }) =>
+      call.allows("describe", { type: "topic", name }),
+    ),
   };
 }

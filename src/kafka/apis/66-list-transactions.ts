@@ -42,7 +42,7 @@ export const listTransactions = api({
       (states.size === 0 || states.has(status)) &&
       (producers.size === 0 || producers.has(producerId)) &&
       (durationFilter < 0 || world.now() - startTime > durationFilter) &&
-      call.may("describe", { type: "transactional_id", name });
+      call.allows("describe", { type: "transactional_id", name });
     const all = await broker.transactions.list(where);
     const found =
       "ok" in all ? all : await matching(all.filter(isWanted), transactionalIdPattern ?? "", call);

@@ -1,6 +1,6 @@
 // A member of a consumer group joins, lives and leaves by one request, and the group assigns for it (KIP-848).
 
-import { api } from "../api.ts";
+import { api, type Call } from "../api.ts";
 import { longList } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
 import { clientOf, newMemberId } from "../group-requests.ts";
@@ -41,6 +41,13 @@ export const consumerGroupHeartbeat = api({
     // From version 1 on members choose their ids themselves.
     const isNew = memberId === "" && memberEpoch === 0 && call.version === 0;
     const { rebalanceTimeoutMs, subscribedTopicNames: topics, subscribedTopicRegex } = request;
+    const allowed: string[] = [];
+    await call.budget.map(topics ?? [], (name) => {
+      if (call.may("describe", { type: "topic", name })) allowed.push(name);
+    });
+    if (allowed.length < (topics?.length ?? 0))
+      return { errorCode: errorCodes.topicAuthorizationFailed };
+    const { epoch, mode } = call.services.security;
     const answer = await call.services.groups.ask({
       kind: "consumerHeartbeat",
       groupId,
@@ -50,25 +57,35 @@ export const consumerGroupHeartbeat = api({
       instanceId,
       rackId,
       rebalanceTimeoutMs,
-      topics:
-        topics &&
-        (
-          await call.budget.map(topics, (name) =>
-            call.may("describe", { type: "topic", name }) ? name : null,
-          )
-        ).filter((name) => name !== null),
+      topics: topics && allowed,
       pattern: subscribedTopicRegex,
       assignor: request.serverAssignor,
       owned: request.topicPartitions,
       sessionTimeoutMs: -1,
+      wantsAssignment: mode === "on" && toldAt.get(call.connection) !== epoch,
     });
     if (!answer.ok) return { errorCode: groupErrorCode(answer), errorMessage: answer.detail };
+    toldAt.set(call.connection, epoch);
     return {
       errorCode: 0,
       memberId: answer.memberId,
       memberEpoch: answer.memberEpoch,
       heartbeatIntervalMs: answer.heartbeatIntervalMs,
-      assignment: answer.assignment === null ? null : { topicPartitions: answer.assignment },
+      assignment:
+        answer.assignment === null
+          ? null
+          : {
+              topicPartitions: answer.assignment.filter(({ topicId }) => isVisible(topicId, call)),
+            },
     };
   },
 });
+
+/** The epoch of the ACLs by which a connection's member knows its assignment. */
+const toldAt = new WeakMap<object, number>();
+
+/** The coordinator knows no rights, so a pattern finds all topics. A member hears only of those that it may describe. */
+function isVisible(topicId: string, call: Call): boolean {
+  const name = call.services.topicName(topicId);
+  return name === null || call.allows("describe", { type: "topic", name });
+}

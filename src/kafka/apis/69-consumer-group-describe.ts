@@ -65,6 +65,11 @@ async function described(groupId: string, call: Call) {
     const errorMessage = `Group ${groupId} is not a consumer group.`;
     return { ...none, errorCode: codes.group_id_not_found.kafka, errorMessage };
   }
+  const isVisible = (name: string): boolean => call.allows("describe", { type: "topic", name });
+  if (!group.members.every(({ topics }) => topics.every(isVisible))) {
+    const errorMessage = "The group reads topics that the client may not describe";
+    return { ...none, errorCode: errorCodes.topicAuthorizationFailed, errorMessage };
+  }
   return {
     errorCode: 0,
     groupId,
@@ -81,8 +86,8 @@ async function described(groupId: string, call: Call) {
       clientHost: member.clientHost,
       subscribedTopicNames: member.topics,
       subscribedTopicRegex: member.pattern === "" ? null : member.pattern,
-      assignment: told(member.assigned),
-      targetAssignment: told(member.target),
+      assignment: told(member.assigned.filter(({ topic }) => isVisible(topic))),
+      targetAssignment: told(member.target.filter(({ topic }) => isVisible(topic))),
       memberType: member.isClassic ? memberTypes.classic : memberTypes.consumer,
     })),
   };

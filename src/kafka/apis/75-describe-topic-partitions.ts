@@ -1,6 +1,6 @@
 // Topics with their partitions, page by page.
 
-import { describeTopic } from "../topic-metadata.ts";
+import { describeTopic, visibleTopics } from "../topic-metadata.ts";
 import { api } from "../api.ts";
 import { distinct } from "../request-lists.ts";
 import { stepsPerCall } from "../budget.ts";
@@ -57,7 +57,7 @@ export const describeTopicPartitions = api({
   handle: async ({ topics, responsePartitionLimit, cursor }, call) => {
     const names =
       topics.length === 0
-        ? call.services.topicNames()
+        ? await visibleTopics(call)
         : await call.budget.map(topics, ({ name }) => name);
     const sorted = (await distinct(names, String, call.budget)).toSorted();
     const from = cursor === null ? sorted : sorted.filter((name) => name >= cursor.topicName);

@@ -1,0 +1,65 @@
+// Quotas at the HTTP door: a caller in debt waits up to a second, and is refused beyond that; an open stream slows down.
+//
+// Promise: nothing of a refused request was applied. Left to others: the buckets (src/security/quotas.ts), charging bytes
+// (wherever they are known).
+
+import { refuse } from "../../src/errors.ts";
+import type { RateName } from "../../src/security/quota-table.ts";
+import { headerNames } from "../contract/names.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import type { RouteContext } from "./route-context.ts";
+
+const delayMsMax = 1_000;
+const changesPartitions = /^(createTopic|ensureTopic|addPartitions|deleteTopic)(ById)?$/;
+
+/** As route.handle(call), while there are quotas. */
+export async function handleThrottled(call: RouteContext): Promise<HttpAnswer> {
+  const { route, caller, context } = call;
+  const { quotas } = call.services.security;
+  // A quota must not fail a health check, nor keep an administrator from removing it.
+  if (route.resource === "public" || route.path === "/v1/quotas") return await route.handle(call);
+  const debts = ratesOf(call).map((rate) => ({ rate, ms: call.charge(rate, 0) }));
+  const [{ rate, ms }] = debts.sort((a, b) => b.ms - a.ms);
+  if (ms > delayMsMax) {
+    const detail = `The quota ${rate} of ${caller.principal} is used up for ${ms} ms`;
+    return call.refuse(refuse("throttling_quota_exceeded", detail, { retryAfterMs: ms }));
+  }
+  quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
+  if (ms > 0) await pause(call, ms);
+  const answer = await route.handle(call);
+  if (context.ownHeaders[headerNames.topicCreated] !== undefined)
+    call.charge("controller_mutation_rate", partitionsOf(call));
+  return answer;
+}
+
+/** Between two pieces of a stream: waits for the debt that there is now, or until the caller leaves or the door closes. */
+export async function payDebt(call: RouteContext, rate: RateName): Promise<void> {
+  let leftMs = call.charge(rate, 0);
+  while (leftMs > 0 && !call.services.closing.aborted && !call.context.request.signal.aborted) {
+    await pause(call, Math.min(leftMs, delayMsMax));
+    leftMs = Math.min(leftMs - delayMsMax, call.charge(rate, 0));
+  }
+}
+
+/** Of the route's topic; 0: it is not there. */
+export function partitionsOf({
+  services,
+  topic,
+}: Pick<RouteContext, "services" | "topic">): number {
+  return services.broker.topics.named(topic)?.partitions ?? 0;
+}
+
+function ratesOf(call: RouteContext): readonly RateName[] {
+  const { id, action, resource } = call.route;
+  const rates: RateName[] = ["request_percentage"];
+  if (action === "write") rates.push("producer_byte_rate");
+  if ((action === "read" && resource === "topic") || id === "pollGroup")
+    rates.push("consumer_byte_rate");
+  const createsTopic = action === "write" && resource === "topic" && partitionsOf(call) === 0;
+  if (createsTopic || changesPartitions.test(id)) rates.push("controller_mutation_rate");
+  return rates;
+}
+
+function pause({ services }: RouteContext, ms: number): Promise<void> {
+  return new Promise((resolve) => void services.world.setTimer(ms, resolve));
+}

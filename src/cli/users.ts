@@ -1,0 +1,55 @@
+// rivulet users: add, list, remove.
+
+import { text } from "node:stream/consumers";
+import { Client, segment } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { warnOfUnheard } from "./unheard.ts";
+
+interface User {
+  readonly name: string;
+  readonly mechanisms: readonly { readonly mechanism: string }[];
+}
+
+export async function addUser({ options, positionals, terminal }: Invocation): Promise<number> {
+  const name = userNameOf(positionals[0]);
+  const given = options.passwordStdin ? await text(terminal.input()) : undefined;
+  const body = { name, password: given?.replace(/\r?\n$/, "") };
+  const { json } = await new Client(options).ask("/v1/users", { method: "POST", body });
+  const { password } = json as { readonly password?: string };
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else if (password === undefined) terminal.say(`Set the password of User:${name}.`);
+  else {
+    terminal.say(`Made a password for User:${name}. It is shown only now.`);
+    await terminal.out(`${password}\n`);
+  }
+  warnOfUnheard(terminal, json);
+  return 0;
+}
+
+export async function listUsers({ options, terminal }: Invocation): Promise<number> {
+  const { json } = await new Client(options).ask("/v1/users");
+  const { items } = json as { readonly items: readonly User[] };
+  if (items.length === 0 && !options.json)
+    terminal.say("There are no users. Add one: rivulet users add NAME");
+  for (const user of items) {
+    const mechanisms = user.mechanisms.map(({ mechanism }) => mechanism).join();
+    await terminal.out(
+      options.json ? `${JSON.stringify(user)}\n` : `${user.name}\t${mechanisms}\n`,
+    );
+  }
+  return 0;
+}
+
+export async function removeUser({ options, positionals, terminal }: Invocation): Promise<number> {
+  const name = userNameOf(positionals[0]);
+  const { json } = await new Client(options).ask(`/v1/users/${segment(name)}`, {
+    method: "DELETE",
+  });
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else terminal.say(`Removed the password of User:${name}.`);
+  warnOfUnheard(terminal, json);
+  return 0;
+}
+
+/** People also type the principal, as ACLs show it. */
+export const userNameOf = (typed: string): string => typed.replace(/^User:/, "");

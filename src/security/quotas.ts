@@ -1,0 +1,115 @@
+// How much a client has used of its quotas at this node, at both doors together: a token bucket for each.
+//
+// Promise: what was done is charged, even into debt; the debt is the time that the client has to wait. Without quotas a request
+// costs one look at `isEmpty`. Left to others: which quotas there are (quota-table.ts), how a door lets a client wait.
+
+import type { World } from "../world.ts";
+import {
+  entityKey,
+  entityNameCharsMax,
+  type Quota,
+  type QuotaEntity,
+  type RateName,
+} from "./quota-table.ts";
+
+export interface QuotaClient {
+  /** "User:billing" */
+  readonly principal: string;
+  readonly clientId: string;
+}
+
+/** Seconds of its rate that a client may save up. Topics are made seldom, and many at once. */
+const burstSeconds: Readonly<Record<RateName, number>> = {
+  producer_byte_rate: 1,
+  consumer_byte_rate: 1,
+  request_percentage: 1,
+  controller_mutation_rate: 10,
+};
+/** Kafka's clients choose their own ids. Beyond it the bucket that was charged longest ago is forgotten. */
+const bucketsMax = 50_000;
+const int32Max = 2 ** 31 - 1;
+
+interface Bucket {
+  /** Below 0: debt. */
+  readonly tokens: number;
+  /** Monotonic ms. */
+  readonly at: number;
+}
+
+export class Quotas {
+  readonly #world: Pick<World, "monotonic">;
+  readonly #rows: () => ReadonlyMap<string, Quota>;
+  readonly #buckets = new Map<string, Bucket>();
+
+  /** `rows`: by entityKey(), as they are now. */
+  constructor(world: Pick<World, "monotonic">, rows: () => ReadonlyMap<string, Quota>) {
+    this.#world = world;
+    this.#rows = rows;
+  }
+
+  get isEmpty(): boolean {
+    return this.#rows().size === 0;
+  }
+
+  /** In the rate's unit a second; Infinity: no quota. */
+  rate(client: QuotaClient, name: RateName): number {
+    return this.#find(client, name)?.rate ?? Infinity;
+  }
+
+  /** `amount`: bytes, partitions, or hundredths of a second. Returns the whole ms until the client is out of debt. */
+  charge(client: QuotaClient, name: RateName, amount: number): number {
+    const found = this.#find(client, name);
+    if (found === null) return 0;
+    const { key, rate } = found;
+    const at = this.#world.monotonic();
+    const before = this.#buckets.get(key);
+    const saved =
+      before === undefined ? Infinity : before.tokens + (rate * (at - before.at)) / 1_000;
+    const tokens = Math.min(saved, rate * burstSeconds[name]) - amount;
+    if (amount > 0) this.#keep(key, { tokens, at });
+    return tokens >= 0 ? 0 : Math.min(Math.ceil((-tokens / rate) * 1_000), int32Max);
+  }
+
+  /** Requests share one thread in many short turns, so their time is estimated: 50 us each, and 4 us for each element of
+   *  their lists (`steps`) or KiB. */
+  chargeRequest(client: QuotaClient, work: { bytes: number; steps: number }): number {
+    const us = 50 + 4 * (work.steps + work.bytes / 1_024);
+    return this.charge(client, "request_percentage", us / 10_000);
+  }
+
+  /** Whole ms until a request may begin that uses this rate, beside the request time that all use. */
+  waitMs(client: QuotaClient, name: RateName | null): number {
+    const ownMs = name === null ? 0 : this.charge(client, name, 0);
+    return Math.max(ownMs, this.charge(client, "request_percentage", 0));
+  }
+
+  #find(client: QuotaClient, name: RateName): { key: string; rate: number } | null {
+    const rows = this.#rows();
+    if (rows.size === 0) return null;
+    const own = {
+      user: client.principal.slice("User:".length),
+      clientId: client.clientId.slice(0, entityNameCharsMax),
+    };
+    // Kafka's order: the user's own, the default user's, any user's; within each the same for the client id.
+    for (const user of [own.user, null, undefined])
+      for (const clientId of [own.clientId, null, undefined]) {
+        const rate = rows.get(entityKey({ user, clientId }))?.rates[name];
+        if (rate === undefined) continue;
+        // A default gives each its own bucket; all share one in what the quota does not name.
+        const shared: QuotaEntity = {
+          user: user === null ? own.user : user,
+          clientId: clientId === null ? own.clientId : clientId,
+        };
+        return { key: `${name} ${entityKey(shared)}`, rate };
+      }
+    return null;
+  }
+
+  #keep(key: string, bucket: Bucket): void {
+    this.#buckets.delete(key);
+    this.#buckets.set(key, bucket);
+    if (this.#buckets.size <= bucketsMax) return;
+    const [oldest] = this.#buckets.keys();
+    this.#buckets.delete(oldest);
+  }
+}

@@ -1,0 +1,90 @@
+// The states of a login, in virtual time.
+
+import { expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { anonymous } from "../../src/authorize.ts";
+import { Logins } from "../../src/kafka/sasl/logins.ts";
+import { Session } from "../../src/kafka/sasl/session.ts";
+import { limits } from "../../src/limits.ts";
+import { Security } from "../../src/security/security.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { bearerMessage } from "./sasl-client.ts";
+import { apiNamed } from "./wire-client.ts";
+
+/** Any text is a token of that user, for a minute. */
+function open(sessionMsMax = Infinity) {
+  const world = new VirtualWorld(1);
+  const security = new Security({ world, auth: { mode: "on" } });
+  security.checkToken = (name) => ({
+    ...anonymous,
+    principal: `User:${name}`,
+    expiresAt: world.now() + 60_000,
+  });
+  const session = new Session(new Logins(security, sessionMsMax), {
+    remoteAddress: "::1",
+    secured: { subject: null },
+  });
+  const send = (message: string) => session.authenticate(Buffer.from(message));
+  const logIn = (name: string) => {
+    expect(session.handshake("OAUTHBEARER", "wrapped")).toBe(0);
+    return send(bearerMessage(name));
+  };
+  return { world, security, session, send, logIn, ask: () => session.admit(apiNamed("Metadata")) };
+}
+
+test.each([
+  [5_000, 5_000],
+  [Infinity, 60_000],
+])(
+  "with a bound of %p ms a session lasts %d ms, and goes on after another login",
+  async (max, lifetimeMs) => {
+    const { world, session, logIn, ask } = open(max);
+    expect(await logIn("ann")).toMatchObject({ lifetimeMs });
+    await world.run(lifetimeMs - 1);
+    ask();
+    await world.run(2);
+    expect(ask).toThrow("did not log in again");
+    expect(session.isOver).toBe(false);
+    await logIn("ann");
+    ask();
+  },
+);
+
+test("a connection keeps its principal and mechanism, and logs in again once a second", async () => {
+  const [other, changed, hasty] = [open(), open(), open()];
+  for (const one of [other, changed, hasty, hasty]) await one.logIn("ann");
+  const [round] = await Promise.all([other.logIn("admin"), other.world.run(200)]);
+  expect(round).toMatchObject({ code: "authentication_failed" });
+  expect(other.ask).toThrow("not logged in");
+  expect(changed.session.handshake("PLAIN", "wrapped")).toBe(34);
+  expect(hasty.session.handshake("OAUTHBEARER", "wrapped")).toBe(34);
+});
+
+test("a stranger has a short time to log in", async () => {
+  const { world, session } = open();
+  expect(session.isOver).toBe(false);
+  await world.run(limits.kafkaLoginMsMax + 1);
+  expect(session.isOver).toBe(true);
+});
+
+test("a failure is told after 100 ms", async () => {
+  const { world, session, send } = open();
+  session.handshake("PLAIN", "wrapped");
+  void send("\0ann\0rv_wrong");
+  await world.run(99);
+  expect(session.failure).toBeNull();
+  await world.run(2);
+  expect(session.failure?.code).toBe("authentication_failed");
+});
+
+test("of many passwords sent at once from one address, fifty are tried", async () => {
+  const plain = new Logins(open().security, Infinity).mechanisms.find(
+    ({ name }) => name === "PLAIN",
+  )!;
+  const steps = await Promise.all(
+    Array.from({ length: 500 }, async () => await plain.begin(Buffer.from("\0ann\0guess"), "::1")),
+  );
+  expect(
+    steps.filter((step) => "code" in step && step.code === "authentication_failed"),
+  ).toHaveLength(50);
+});
