@@ -4,6 +4,7 @@
 // Servers are processes of their own; the client is this process, so that latencies of 1,000 tailers hold the reading of
 // 1,000 sockets. The door's disk is in memory.
 
+import { doorConnectionsMax } from "../../src/sockets/connections-max.ts";
 import { startServer, type BenchServer } from "./bench-server.ts";
 import { usageOf } from "./process-usage.ts";
 import { openReport, quantile, type BenchRow } from "./report.ts";
@@ -15,7 +16,8 @@ const tailerCounts = report.smoke ? [0, 1, 5] : [0, 1, 100, 1_000];
 const eventsPerRun = report.smoke ? 100 : 100_000;
 /** Both servers in turn, so that both have the same machine; the medians are told. */
 const rounds = report.smoke ? 1 : 3;
-const waiterCount = report.smoke ? 20 : 10_000;
+/** At its limit of connections the door would close the writer's. */
+const waiterCount = report.smoke ? 20 : Math.min(10_000, doorConnectionsMax().http - 10);
 const value = "x".repeat(200);
 
 interface Kind {

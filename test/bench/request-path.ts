@@ -1,5 +1,5 @@
-// Counts the functions and files that one produce and one fetch over HTTP run through:
-// `bun test/bench/request-path.ts [CHECKOUT] [--list]`.
+// Counts the functions, the files and their lines that one produce, fetch, group poll and transaction over HTTP run through:
+// `bun test/bench/request-path.ts [CHECKOUT] [--only produce,fetch] [--list]`.
 //
 // A node runs under Deno's coverage with and without the requests, which come one after another. A function counts when it
 // was called about once a request or more; getters, callbacks and field initializers are functions too. Load changes nothing.
@@ -20,17 +20,26 @@ interface Coverage {
 }
 
 const here = join(import.meta.dirname, "..", "..");
-const options = { list: { type: "boolean" } } as const;
+const options = { list: { type: "boolean" }, only: { type: "string" } } as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const root = resolve(positionals[0] ?? here);
 const times = 150;
-const requests = {
-  produce: (url: string) => writeToEach(url, { name: "t", partitions: 1 }),
-  fetch: async (url: string) => void (await (await fetch(`${url}${pathOf("t")}?last=1`)).text()),
+/** Of the last poll: the next one commits its record. */
+let token: string | undefined;
+const all: Readonly<Record<string, (url: string) => Promise<unknown>>> = {
+  produce: (url) => writeToEach(url, { name: "t", partitions: 1 }),
+  fetch: async (url) => (await fetch(`${url}${pathOf("t")}?last=1`)).text(),
+  async poll(url) {
+    const body = { topics: ["t"], maxRecords: 1, waitMs: 10_000, token };
+    ({ token } = await post(`${url}/v1/groups/g/poll`, body));
+  },
+  transaction: (url) =>
+    post(`${url}/v1/transactions`, { records: ["a", "b"].map((topic) => ({ topic, value: "x" })) }),
 };
+const requests = Object.entries(all).filter(([name]) => values.only?.includes(name) ?? true);
 
 const without = await callsWith(() => Promise.resolve());
-for (const [name, request] of Object.entries(requests)) {
+for (const [name, request] of requests) {
   const functions = [...(await callsWith(request))]
     .filter(([key, calls]) => calls - (without.get(key) ?? 0) >= 0.9 * times)
     .map(([key]) => key.split("\t"));
@@ -38,8 +47,11 @@ for (const [name, request] of Object.entries(requests)) {
   const ofServer = functions.filter(([file]) =>
     /^(edge\/http\/|edge\/serve[.-]|src\/sockets\/)/.test(file),
   );
+  const lines = files
+    .keys()
+    .reduce((sum, file) => sum + readFileSync(join(root, file), "utf8").split("\n").length - 1, 0);
   console.log(
-    `${name}: ${functions.length} functions in ${files.size} files, ${ofServer.length} in the HTTP server`,
+    `${name}: ${functions.length} functions (${ofServer.length} of the HTTP server) in ${files.size} files of ${lines} lines`,
   );
   for (const file of values.list === true ? [...files.keys()].sort() : []) {
     const names = files.get(file)!.map(([, called]) => called || "=>");
@@ -47,8 +59,15 @@ for (const [name, request] of Object.entries(requests)) {
   }
 }
 
+async function post(url: string, body: object): Promise<{ readonly token?: string }> {
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
+  if (!response.ok) throw new Error(`Cannot post to ${url}: ${await response.text()}`);
+  return (await response.json()) as { readonly token?: string };
+}
+
 /** Calls of each function in the life of one node. */
-function callsWith(request: (url: string) => Promise<void>): Promise<Map<string, number>> {
+function callsWith(request: (url: string) => Promise<unknown>): Promise<Map<string, number>> {
   return inFolder(async (folder) => {
     const deno = join(here, "node_modules", "deno", "deno");
     await using node = await startNodeProcess({
@@ -56,7 +75,11 @@ function callsWith(request: (url: string) => Promise<void>): Promise<Map<string,
       command: [deno, "run", "-A", "--no-lock", join(root, "src", "main.ts")],
       env: { DENO_COVERAGE_DIR: join(folder, "coverage") },
     });
-    for (const first of Object.values(requests)) await first(node.url);
+    token = undefined;
+    await post(node.url + pathOf("t"), {
+      records: Array.from({ length: times }, () => ({ value: "x" })),
+    });
+    for (const [, first] of requests) await first(node.url);
     for (let i = 0; i < times; i++) await request(node.url);
     await node.stop();
     return callsIn(join(folder, "coverage"));
