@@ -32,12 +32,12 @@ export interface World {
 export function withWallClock(world: World, now: () => number): World {
   return {
     now,
-    monotonic: () => world.monotonic(),
-    uptime: () => world.uptime(),
-    random: () => world.random(),
-    randomBytes: (length) => world.randomBytes(length),
-    setTimer: (delayMs, fn) => world.setTimer(delayMs, fn),
-    defer: (fn) => world.defer(fn),
+    monotonic: world.monotonic.bind(world),
+    uptime: world.uptime.bind(world),
+    random: world.random.bind(world),
+    randomBytes: world.randomBytes.bind(world),
+    setTimer: world.setTimer.bind(world),
+    defer: world.defer.bind(world),
   };
 }
 

@@ -271,19 +271,18 @@ export class PartitionLog {
     const { here } = this;
     if (here === null) return this.#fetchLed(from);
     if (from.consistency === "local") return this.#fetchLocal(here, from);
-    if (here.isConfirmedLeader) return this.#fetchHere(here, from);
+    if (here.isConfirmedLeader)
+      return from.consistency === "linearizable"
+        ? this.#fetchLinearizable(here, from)
+        : here.fetch(from);
     const isHere = from.offset < readEnd(here.bounds(), from.isolation);
     return isHere ? this.#fetchCopy(from) : this.#fetchLed(from);
   }
 
-  #fetchHere(here: Partition, from: LogFetch): Read | Promise<Read> {
-    const read = here.fetch(from);
-    if (from.consistency !== "linearizable" || !(read instanceof Promise)) return read;
-    // The leader may have moved while the barrier was waited for.
-    const { nodeId } = this.#parts;
-    return read.then((late) =>
-      !late.ok && this.finder.hasMoved(nodeId, late) ? this.#fetchLed(from) : late,
-    );
+  /** The leader may move while the barrier is waited for. */
+  async #fetchLinearizable(here: Partition, from: LogFetch): Promise<Read> {
+    const read = await here.fetch(from);
+    return !read.ok && this.finder.hasMoved(this.#parts.nodeId, read) ? this.#fetchLed(from) : read;
   }
 
   /** Beyond this replica's log end may lie what it has not got yet: then nothing comes, and a wait goes on. */

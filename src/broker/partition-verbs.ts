@@ -238,7 +238,7 @@ interface FenceQuestion {
   readonly isExpected: boolean;
 }
 
-export type AppendQuestion = Omit<AppendRequest, "batch" | "expectedTerm" | "isOwn" | "marker"> & {
+export type AppendQuestion = Omit<AppendRequest, "batch" | "isOwn" | "marker"> & {
   readonly timeoutMs: number;
 };
 

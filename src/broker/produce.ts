@@ -43,8 +43,6 @@ const lateChecksPerTurn = 16;
 
 export class Producing {
   readonly #parts: ProducingParts;
-  readonly #world: World;
-  readonly #topics: Topics;
   readonly #timeouts: Timeouts;
   #underWay = 0;
   /** Of batches that had to wait, in this turn of the event loop. */
@@ -52,19 +50,12 @@ export class Producing {
   #idle: (() => void)[] = [];
   readonly counters: ProduceCounters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
 
-  readonly #shutdown: Shutdown;
-  readonly #large: LargeBatches;
   /** Of senders with a batch under check: settles when their last batch was handed over. */
   readonly #lines = new Map<object, Promise<void>>();
 
   constructor(parts: ProducingParts) {
-    const { world, topics, shutdown, large } = parts;
     this.#parts = parts;
-    this.#large = large;
-    this.#shutdown = shutdown;
-    this.#world = world;
-    this.#topics = topics;
-    this.#timeouts = new Timeouts(world);
+    this.#timeouts = new Timeouts(parts.world);
   }
 
   produce(request: ProduceRequest): Promise<readonly Produced[]> {
@@ -126,9 +117,9 @@ export class Producing {
 
   /** Batches that waited are checked in one chain of promises: now and then it lets other clients be served. */
   #pause(): Promise<void> | null {
-    if (this.#lateChecks === 0) this.#world.defer(() => (this.#lateChecks = 0));
+    if (this.#lateChecks === 0) this.#parts.world.defer(() => (this.#lateChecks = 0));
     if (++this.#lateChecks <= lateChecksPerTurn) return null;
-    return new Promise((resolve) => this.#world.defer(resolve));
+    return new Promise((resolve) => this.#parts.world.defer(resolve));
   }
 
   /** Hands the batch to its log: up to there without an await while this node leads, so what was checked still holds. */
@@ -138,8 +129,8 @@ export class Producing {
     const { topic: name, topicId, partition, conditions } = request.appends[at];
     const answer = (outcome: AppendOutcome): void => pending.settle(at, outcome);
     if ("ok" in batch) return answer(batch);
-    if (this.#shutdown.isOver) return answer(stopping());
-    const topic = this.#topics.byName(name);
+    if (this.#parts.shutdown.isOver) return answer(stopping());
+    const topic = this.#parts.topics.byName(name);
     if (topic === null || (topicId !== undefined && topicId !== topic.state.topicId))
       return answer(unknownTopic(name));
     const log = topic.log(partition);
@@ -170,13 +161,13 @@ export class Producing {
     { trusted, internal }: ProduceRequest,
     { topic: name, partition, batch }: PartitionAppend,
   ): Slice | Refusal | Promise<Slice | Refusal> {
-    const topic = this.#topics.byName(name);
+    const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     if (topic.isInternal && internal !== true) return ownRecords(name);
     if (!topic.has(partition)) return unknownPartition(name, partition);
-    const now = this.#world.now();
+    const now = this.#parts.world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);
-    const valid = this.#large.check(batch, rulesOf(topic, now));
+    const valid = this.#parts.large.check(batch, rulesOf(topic, now));
     return valid instanceof Promise
       ? valid.then((late) => this.#judge(batch, late) ?? this.#recoded(batch, topic))
       : (this.#judge(batch, valid) ?? this.#recoded(batch, topic));
@@ -188,7 +179,7 @@ export class Producing {
     if (codec === null) return batch;
     const bounded = (made: Slice | Refusal): Slice | Refusal =>
       "ok" in made ? made : (refuseSize(made.bytes.length, maxMessageBytes) ?? made);
-    const recoded = this.#large.recode(batch, codec);
+    const recoded = this.#parts.large.recode(batch, codec);
     return recoded instanceof Promise ? recoded.then(bounded) : bounded(recoded);
   }
 

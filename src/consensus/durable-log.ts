@@ -66,8 +66,8 @@ export class DurableLog {
   readonly configurations: Configurations;
   readonly feed: Applier;
   readonly starts: LogStarts;
-  readonly states: StateStore;
   readonly #parts: DurableLogParts;
+  #states: StateStore | null = null;
   /** What is durable, as of now. */
   readonly #stored: ReplicaState;
   /** Writes that the journal has not settled. */
@@ -96,16 +96,21 @@ export class DurableLog {
       onLogStart: (start, index) => this.starts.applied(start, index),
       alone: () => this.isSoleVoter,
     });
-    this.states = new StateStore({
+  }
+
+  /** Made when first needed: most logs are idle. */
+  get states(): StateStore {
+    const { context, number: replica, node } = this.#parts;
+    return (this.#states ??= new StateStore({
       context,
       replica,
       feed: this.feed,
       unsettled: () => (this.#stale ? this.settled() : null),
-      installs: () => (parts.node()?.core.log.unstable.snapshot ?? null) !== null,
+      installs: () => (node()?.core.log.unstable.snapshot ?? null) !== null,
       freeze: () => this.feed.snapshot(this.starts.current),
       write: (part) => this.write({ replica, state: part }),
       finish: (part) => this.#finishState(part),
-    });
+    }));
   }
 
   get lastIndex(): LogIndex {

@@ -63,7 +63,7 @@ export class HostedReplica implements Replica, LivenessListener {
   readonly #elections: ElectionTrigger;
   readonly #membership: Membership;
   readonly #waiters: LeadWaiters;
-  readonly #barriers: ReadBarriers;
+  #barriers: ReadBarriers | null = null;
   #role: Role;
   #ready = false;
   /** Why nothing works any more; null while something does. */
@@ -108,7 +108,6 @@ export class HostedReplica implements Replica, LivenessListener {
     });
     this.#membership = new Membership(context, this.logId);
     this.#waiters = new LeadWaiters(world, this.logId);
-    this.#barriers = new ReadBarriers(world, this.logId, () => context.changed(this));
     // A sole voter is the only leader there can be, also before it campaigned.
     this.#role = { leader: false, term: state.hardState.term, leaderId: this.#alone ? nodeId : 0 };
     this.#damage = this.#findDamage();
@@ -226,6 +225,7 @@ export class HostedReplica implements Replica, LivenessListener {
   readBarrier(timeoutMs: number): Promise<Done> {
     const hindrance = this.#ended ?? this.#damage?.fault;
     if (hindrance !== undefined) return Promise.resolve(refusalOf(hindrance));
+    this.#barriers ??= new ReadBarriers(this.#context.world, this.logId, () => this.wake());
     const passed = this.#barriers.wait(timeoutMs);
     this.#elections.use();
     void this.load();
@@ -356,7 +356,7 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#machine.onTurn?.();
     const { node } = this.#driver;
     if (node === null) return false;
-    this.#barriers.ask(() => {
+    this.#barriers?.ask(() => {
       const asked = this.#log.configurations.unknown ? null : node.readIndex();
       return asked?.ok === true ? asked.request : null;
     });
@@ -372,7 +372,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** A peer's packet of a state that is sent: a part, or (null) its word for the next one. */
   onState(mark: StateMark, part: Uint8Array | null): void {
-    if (part === null) this.#driver.sendings.wanted(mark);
+    if (part === null) this.#driver.sendings?.wanted(mark);
     else if (this.#takesPart) this.states.take(mark, part);
   }
 
@@ -383,7 +383,7 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#log.feed.stop(fault);
     this.#lose(this.#undecided(), fault);
     this.#waiters.failed(fault);
-    this.#barriers.failed(refusalOf(fault));
+    this.#barriers?.failed(refusalOf(fault));
   }
 
   /** Resolves when no write is under way. */
@@ -417,7 +417,7 @@ export class HostedReplica implements Replica, LivenessListener {
       onStarted: (node) => this.#elections.onStarted(node),
       onReady: (node, reads) => {
         this.#followRole(node);
-        for (const { request, index } of reads) this.#barriers.answered(request, index);
+        for (const { request, index } of reads) this.#barriers?.answered(request, index);
         if (reads.length > 0) this.#passBarriers();
       },
       onApplied: () => this.#onApplied(),
@@ -480,7 +480,7 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   #passBarriers(): void {
-    if (this.#log.feed.loaded) this.#barriers.applied(this.commitIndex);
+    if (this.#log.feed.loaded) this.#barriers?.applied(this.commitIndex);
   }
 
   #followRole(node: RawNode<Payload>): void {
@@ -574,7 +574,7 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** The core's start was put off until the writes of the former one settled. */
   #restartIfWanted(): void {
-    if (this.#waiters.any || this.#barriers.any) this.#elections.use();
+    if (this.#waiters.any || this.#barriers?.any === true) this.#elections.use();
     else if (this.#driver.startWanted) this.#driver.start();
   }
 
@@ -594,7 +594,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const { fault } = (this.#damage = damage);
     this.#lose(this.#undecided(), fault);
     this.#waiters.failed(fault);
-    this.#barriers.failed(refusalOf(fault));
+    this.#barriers?.failed(refusalOf(fault));
     this.#context.damaged({ logId: this.logId, identity: this.identity, fault });
   }
 }

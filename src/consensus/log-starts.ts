@@ -99,7 +99,7 @@ export class LogStarts {
   /** Brings the journal up to the newest applied start. Called after each apply; cost when there is nothing: O(1). */
   applyLogStart(): void {
     if (this.#cutting || !this.#behind()) {
-      if (!this.#cutting) this.#answer({ ok: true });
+      if (!this.#cutting && this.#waiters.length > 0) this.#answer({ ok: true });
       return;
     }
     this.#cutting = true;

@@ -32,7 +32,7 @@ interface Waiter {
 
 export class Membership {
   readonly #world: World;
-  readonly #canLead: (nodeId: number) => boolean;
+  readonly #liveness: ReplicaContext["liveness"];
   readonly #logId: string;
   readonly #lag = new MemberLag();
   readonly #damaged: ReplicaContext["damaged"];
@@ -56,7 +56,7 @@ export class Membership {
   ) {
     this.#world = world;
     this.#damaged = damaged;
-    this.#canLead = (nodeId) => liveness === null || liveness.canLead(nodeId);
+    this.#liveness = liveness;
     this.#logId = logId;
   }
 
@@ -107,7 +107,7 @@ export class Membership {
     node: RawNode<unknown>,
     lastIndex: number,
     nodes: NodeTable | null,
-    { finishedAt }: StateSendings,
+    sendings: StateSendings | null,
   ): readonly MemberProgress[] {
     const now = this.#world.monotonic();
     const { tracker, id: own } = node.core;
@@ -118,7 +118,7 @@ export class Membership {
         voter: !isLearner,
         matchIndex: logIndex(match),
         behindMs: id === own ? 0 : this.#lag.behindMs(id, match, { now, lastIndex }),
-        snapshotAgeMs: now - (finishedAt.get(id) ?? -Infinity),
+        snapshotAgeMs: now - (sendings?.finishedAt.get(id) ?? -Infinity),
         // A log at rest hears nothing of its members: their nodes do.
         active: id === own || (nodes?.active(nodeOf(id)) ?? recentActive),
         follows: state === "replicate",
@@ -147,7 +147,7 @@ export class Membership {
       const detail = `Cannot hand ${this.#logId} to node ${toNode}: it is no voter there`;
       return Promise.resolve(refuse("invalid_request", detail));
     }
-    if (!this.#canLead(toNode)) {
+    if (this.#liveness?.canLead(toNode) === false) {
       const detail = `Cannot hand ${this.#logId} to node ${toNode}: it is not heard, or its disk or its lanes are stuck`;
       return Promise.resolve(refuse("node_unreachable", detail));
     }

@@ -65,13 +65,13 @@ export interface DriverParts {
 
 export class RaftDriver {
   readonly #parts: DriverParts;
-  readonly #snapshots: SnapshotSource;
+  #snapshots: SnapshotSource | null = null;
   #run: { readonly node: RawNode<Payload>; readonly storage: ReplicaStorage } | null = null;
   /** Changes of configuration are being read before the core can start. */
   #starting = false;
   #startWanted = false;
-  /** States on their way to followers. */
-  readonly sendings: StateSendings;
+  /** States on their way to followers; null before the first. */
+  sendings: StateSendings | null = null;
   /** What the core is told in the next turn. */
   #later: ((node: RawNode<Payload>) => void)[] = [];
   /** What rests on the newest write under way; null: none is. */
@@ -79,15 +79,6 @@ export class RaftDriver {
 
   constructor(parts: DriverParts) {
     this.#parts = parts;
-    const { context, number, logId, log } = parts;
-    this.#snapshots = new SnapshotSource(context.journal, number, log);
-    this.sendings = new StateSendings({
-      context,
-      replica: number,
-      isSoleVoter: () => log.isSoleVoter,
-      logId,
-      onEnd: (to, outcome) => this.inTurn((node) => node.reportSnapshot(to, outcome)),
-    });
   }
 
   /** Null while cold. */
@@ -123,7 +114,7 @@ export class RaftDriver {
     this.#run?.storage.end();
     this.#run = null;
     this.#resting = null;
-    this.sendings.stop();
+    this.sendings?.stop();
     this.#later = [];
     this.#parts.log.fallBack();
   }
@@ -182,7 +173,7 @@ export class RaftDriver {
   }
 
   reportUnreachable(to: number): void {
-    this.sendings.broken(to);
+    this.sendings?.broken(to);
     this.inTurn((node) => node.reportUnreachable(to));
   }
 
@@ -241,8 +232,9 @@ export class RaftDriver {
   }
 
   #takeSnapshot(): Snapshot | "unavailable" {
-    const { snapshotsUnderWay } = this.#parts.context.counters;
-    return snapshotsUnderWay < snapshotsMax ? this.#snapshots.take() : "unavailable";
+    const { context, number, log } = this.#parts;
+    if (context.counters.snapshotsUnderWay >= snapshotsMax) return "unavailable";
+    return (this.#snapshots ??= new SnapshotSource(context.journal, number, log)).take();
   }
 
   #ownData({ type }: OwnEntry): Payload {
@@ -344,14 +336,23 @@ export class RaftDriver {
   #send(message: Message<Payload>): void {
     const { context, logId } = this.#parts;
     const { type, to } = message;
-    if (type === "MsgSnap") {
-      this.sendings.begin(message);
-      return;
-    }
+    if (type === "MsgSnap") return this.#sendState(message);
     const behind = type === "MsgApp" && this.#run?.storage.isBehind(to, this.#run.node) === true;
     if (type === "MsgApp" && message.index === 0) this.#sendInitialConfiguration(to, behind);
     const sent = context.sender.send(logId, message, behind);
     if (!sent && type === "MsgApp") this.reportUnreachable(to);
+  }
+
+  #sendState(message: Message<Payload>): void {
+    const { context, number, logId, log } = this.#parts;
+    this.sendings ??= new StateSendings({
+      context,
+      replica: number,
+      isSoleVoter: () => log.isSoleVoter,
+      logId,
+      onEnd: (to, outcome) => this.inTurn((node) => node.reportSnapshot(to, outcome)),
+    });
+    this.sendings.begin(message);
   }
 
   #sendInitialConfiguration(to: number, behind: boolean): void {

@@ -56,8 +56,6 @@ export interface AppendRequest {
   readonly isOwn?: boolean;
   /** acks=all is refused with not_enough_replicas while fewer voters are in sync. */
   readonly minInsyncReplicas?: number;
-  /** Leader epoch that the caller believes in; undefined: any. */
-  readonly expectedTerm?: number;
   /** What the first batch of a transaction needs. */
   readonly verification?: Verification;
   /** The batch is this marker, which Partition.endTransaction() has checked. */
@@ -162,8 +160,7 @@ export function decide(
   return (
     decideByKey(state, pending, candidate.key) ??
     decideBySequence(pending, candidate) ??
-    refuseFence(pending.fence, candidate.conditions?.fence) ??
-    refuseOffset(candidate.logEnd, candidate.conditions?.expectedOffset) ??
+    refuseConditions(pending, candidate) ??
     append
   );
 }
@@ -208,6 +205,16 @@ function refuseCount(current: number, known: number | undefined): Decision | nul
   if (known === undefined || known >= current) return null;
   const detail = `Cannot append: the topic has grown from ${known} to ${current} partitions; send the request again with the same Idempotency-Key. If a cluster recovery has lost those partitions, raise the count to ${current} again`;
   return { kind: "refused", refusal: refuse("stale_partition_count", detail) };
+}
+
+function refuseConditions(
+  pending: PendingState,
+  { conditions, logEnd }: Candidate,
+): Decision | null {
+  if (conditions === undefined) return null;
+  return (
+    refuseFence(pending.fence, conditions.fence) ?? refuseOffset(logEnd, conditions.expectedOffset)
+  );
 }
 
 function refuseFence(current: string | null, wanted: string | undefined): Decision | null {

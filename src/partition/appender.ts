@@ -24,6 +24,7 @@ import {
   type AppendOutcome,
   type AppendRequest,
   type Decision,
+  type KeyQuestion,
 } from "./append.ts";
 import { commandDraft, dataDraft, entryLength } from "./entry-draft.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -38,6 +39,7 @@ import {
 } from "./pending-state.ts";
 import type { ProducerState } from "./producers.ts";
 import { RefusedBatches } from "./refused-batches.ts";
+import { isInSync } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
 
 /** Proposed in one turn at most, so that one partition's copies do not hold up the others. */
@@ -50,10 +52,8 @@ export interface AppenderParts {
   readonly replica: Replica;
   readonly slabs: SlabPool;
   readonly state: PartitionState;
-  /** Goes into the hash of idempotency keys. */
-  readonly topicId: string;
-  /** Why acks=all is refused where so many voters must be in sync; null: they are. */
-  readonly refuseOutOfSync: (wanted: number) => Refusal | null;
+  /** replica.lag.time.max.ms. */
+  readonly lagMsMax: number;
 }
 
 export class Appender {
@@ -97,8 +97,6 @@ export class Appender {
   submit(request: AppendRequest, answer: (outcome: AppendOutcome) => void): void {
     const header = inspectOne(request.batch.bytes);
     if (!header.ok) return answer(header);
-    const stale = this.#refuseTerm(request.expectedTerm);
-    if (stale !== null) return answer(stale);
     const producer = header.producerId >= 0 ? header : null;
     const key = this.#keyOf(request);
     const { conditions, verification, marker } = request;
@@ -160,7 +158,8 @@ export class Appender {
   }
 
   /** The partition count by which the append of this key was placed, committed or under way; -1: there is none. */
-  countOfKey(keyHash: Uint8Array): number {
+  countOfKey(asked: KeyQuestion): number {
+    const keyHash = this.#hashOf(asked);
     const known = this.#pendingState.key(keyHash)?.key ?? this.#parts.state.keys.get(keyHash);
     return known?.partitionCount ?? -1;
   }
@@ -239,8 +238,16 @@ export class Appender {
   #refuseAppend(request: AppendRequest, { totalBytes }: BatchHeader): Refusal | null {
     const { acks, minInsyncReplicas = 1 } = request;
     const tooFew = acks === "all" && minInsyncReplicas > 1;
-    const refusal = tooFew ? this.#parts.refuseOutOfSync(minInsyncReplicas) : null;
+    const refusal = tooFew ? this.#refuseOutOfSync(minInsyncReplicas) : null;
     return refusal ?? this.#parts.replica.admit(request.isOwn === true ? 0 : totalBytes);
+  }
+
+  #refuseOutOfSync(wanted: number): Refusal | null {
+    const { replica, lagMsMax } = this.#parts;
+    const found = replica.progress().filter((one) => isInSync(one, lagMsMax)).length;
+    if (found >= wanted) return null;
+    const detail = `Cannot append with acks=all: min.insync.replicas wants ${wanted} replicas, ${found} in sync`;
+    return refuse("not_enough_replicas", detail);
   }
 
   #lingers(): boolean {
@@ -419,16 +426,13 @@ export class Appender {
   #keyOf(request: AppendRequest): PendingKey | null {
     const { idempotency } = request;
     if (idempotency === undefined) return null;
-    const { principal, key, bodyHash, partitionCount, knownCount } = idempotency;
-    const keyHash = keyHashOf({ principal, topic: this.#parts.topicId, key });
-    return { keyHash, bodyHash, partitionCount, knownCount };
+    const { bodyHash, partitionCount, knownCount } = idempotency;
+    return { keyHash: this.#hashOf(idempotency), bodyHash, partitionCount, knownCount };
   }
 
-  #refuseTerm(expected: number | undefined): Refusal | null {
-    const { term } = this.#parts.replica.role;
-    if (expected === undefined || expected === term) return null;
-    const detail = `Cannot append: leader epoch must be ${expected}, found ${term}`;
-    return refuse("not_leader_or_follower", detail);
+  #hashOf({ principal, key }: Pick<KeyQuestion, "principal" | "key">): Uint8Array {
+    const { logId } = this.#parts.replica;
+    return keyHashOf({ principal, key, topic: logId.slice(0, logId.lastIndexOf("/")) });
   }
 }
 
@@ -436,7 +440,7 @@ export class Appender {
 function inspectOne(bytes: Uint8Array): BatchHeader | Refusal {
   const header = inspectBatch(bytes);
   if (!header.ok || header.totalBytes === bytes.length) return header;
-  const detail = `Cannot append: one batch of ${bytes.length} bytes is wanted, it says ${header.totalBytes}`;
+  const detail = `Cannot append: the batch's length must be ${bytes.length} bytes, got ${header.totalBytes}`;
   return refuse("invalid_record", detail);
 }
 

@@ -23,7 +23,7 @@ import { entryKinds, type Journal, type LogEntry } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
-import { buildControlBatch, controlBatchBytes, isControlAt } from "../records/control-batch.ts";
+import { buildControlBatch, controlBatchBytes } from "../records/control-batch.ts";
 import type {
   AppendOutcome,
   AppendRequest,
@@ -35,7 +35,6 @@ import type {
 import { Appender } from "./appender.ts";
 import { CommittedReader, isLoaded, lastStableOffset } from "./committed-reader.ts";
 import { PartitionState } from "./partition-state.ts";
-import { keyHashOf } from "./idempotency.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { checkSequence, type KnownProducer } from "./producers.ts";
 import {
@@ -46,7 +45,7 @@ import {
   type SoughtRecord,
 } from "./reader.ts";
 import { partsOfBoth, sinkOfBoth, type RecordMachine } from "./record-machine.ts";
-import { isInSync, membersOf, type PartitionReport } from "./report.ts";
+import { membersOf, type PartitionReport } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
 import {
   hasEnded,
@@ -109,9 +108,10 @@ export class Partition {
   readonly logId: string;
   /** Offset at which its log ended when it was opened here. */
   readonly endWhenOpened: number;
+  /** Who leads, who takes part, how far they are; proposals go through the partition alone. */
+  readonly replica: Replica;
   readonly #journal: Journal;
   readonly #machine: PartitionMachine;
-  readonly #replica: Replica;
   readonly #appender: Appender;
   readonly #reader: Reader;
   readonly #committed: CommittedReader;
@@ -129,44 +129,29 @@ export class Partition {
     this.#journal = journal;
     this.#slabs = slabs;
     this.#machine = machine;
-    this.#replica = replica;
-    const topicId = logId.slice(0, logId.lastIndexOf("/"));
-    this.#appender = new Appender({
-      replica,
-      slabs,
-      state: machine.state,
-      topicId,
-      refuseOutOfSync: (wanted) => this.#refuseOutOfSync(wanted),
-    });
+    this.replica = replica;
     const { state } = machine;
-    const isHidden = (batch: Uint8Array) =>
-      isControlAt(batch, 0) || state.aborted.of(batch) !== null;
-    const reader = new Reader({ replica, journal, logEnd: () => this.#logEnd(), isHidden, large });
+    this.#appender = new Appender({ replica, slabs, state, lagMsMax });
+    const reader = new Reader({ replica, journal, logEnd: () => this.#logEnd(), state, large });
     this.#reader = reader;
     this.#committed = new CommittedReader({ replica, reader, state });
     machine.attach(this, this.#appender);
   }
 
-  /** Who leads, who takes part, how far they are; proposals go through the partition alone. */
-  get replica(): Replica {
-    return this.#replica;
-  }
-
   /** The replica's number in the journal. */
   get number(): LocalReplicaId {
-    return this.#replica.number;
+    return this.replica.number;
   }
 
   /** This node leads, or is the only one that can. */
   get leads(): boolean {
-    const { role, identity } = this.#replica;
+    const { role, identity } = this.replica;
     return role.leaderId === identity.nodeId;
   }
 
   /** It leads and has everything that was committed before; or it is the only voter, whose reads need no term. */
   get isConfirmedLeader(): boolean {
-    const { ready, members } = this.#replica;
-    return ready || (members.voters.length === 1 && this.leads);
+    return this.replica.ready || (this.replica.members.voters.length === 1 && this.leads);
   }
 
   /** Live batch bytes on this node. */
@@ -176,12 +161,12 @@ export class Partition {
 
   /** What the leader tells of its log. */
   report(): PartitionReport {
-    const { role, members, identity } = this.#replica;
+    const { role, members, identity } = this.replica;
     return {
       leader: identity.nodeId,
       term: role.term,
       joint: members.joint,
-      members: membersOf(this.#replica, this.#lagMsMax),
+      members: membersOf(this.replica, this.#lagMsMax),
       bounds: this.bounds(),
       bytes: this.bytes,
     };
@@ -189,11 +174,11 @@ export class Partition {
 
   /** Cost: one object. */
   bounds(): PartitionBounds {
-    const { highWatermark, logStart, confirmedTerm } = this.#replica;
+    const { highWatermark, logStart, confirmedTerm } = this.replica;
     return {
       logStartOffset: logStart.offset,
       highWatermark,
-      lastStableOffset: lastStableOffset(this.#replica, this.#machine.state),
+      lastStableOffset: lastStableOffset(this.replica, this.#machine.state),
       logEndOffset: this.#logEnd(),
       leaderEpoch: confirmedTerm,
     };
@@ -204,7 +189,7 @@ export class Partition {
     consistency?: ReadConsistency,
   ): PartitionBounds | Promise<PartitionBounds | Refusal> {
     if (consistency === "linearizable") return this.#behindBarrier(() => this.bounds());
-    return isLoaded(this.#replica) ? this.bounds() : this.#replica.load().then(() => this.bounds());
+    return isLoaded(this.replica) ? this.bounds() : this.replica.load().then(() => this.bounds());
   }
 
   /** What its records mean here, when it was opened with that. */
@@ -222,16 +207,16 @@ export class Partition {
   /** append() without a promise: answers once, perhaps within this call. */
   submit(request: AppendRequest, answer: (outcome: AppendOutcome) => void): void {
     if (request.stampTime === true) this.#stamp(request.batch.bytes);
-    if (this.#replica.ready) return this.#appender.submit(request, answer);
+    if (this.replica.ready) return this.#appender.submit(request, answer);
     // An election would wait for room on a full disk; who wants to append hears of it now.
-    const refusal = this.#replica.admit(0);
+    const refusal = this.replica.admit(0);
     if (refusal !== null) this.#appender.turnAway(request, refusal, answer);
     else void this.#appendWhenReady(request, answer);
   }
 
   /** This replica leads, and takes the producer's next batch without a verification. */
   isInTransaction(producerId: number, producerEpoch: number): boolean {
-    return this.#replica.ready && isOpenIn(this.#appender.producer(producerId), producerEpoch);
+    return this.replica.ready && isOpenIn(this.#appender.producer(producerId), producerEpoch);
   }
 
   /** Why a batch without a sequence would be refused now in this transaction; only while the replica is ready. */
@@ -245,15 +230,15 @@ export class Partition {
   /** Appends the marker, unless the log has it already; committed when it resolves. Refuses as refuseMarker() and
    *  append() do. */
   async endTransaction(marker: TransactionMarker): Promise<Done> {
-    const led = this.#replica.ready ? null : await this.warm();
+    const led = this.replica.ready ? null : await this.warm();
     if (led?.ok === false) return led;
-    if (!this.#replica.ready) return termEnded;
+    if (!this.replica.ready) return termEnded;
     const { producerId, serial } = marker;
     if (hasEnded(this.#machine.state.producers.get(producerId), serial)) return { ok: true };
     const refusal = refuseMarker(this.#appender.producer(producerId), marker);
     if (refusal !== null) return refusal;
     const batch = this.#slabs.allocate(controlBatchBytes);
-    buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.#replica.clock()) });
+    buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.replica.clock()) });
     const request = { batch, acks: "all", isOwn: true, marker } as const;
     const outcome = await (this.records?.appendMarker(request) ?? this.append(request));
     batch.release();
@@ -267,12 +252,11 @@ export class Partition {
     const { offset, consistency } = from;
     const reader = from.isolation === "uncommitted" ? this.#reader : this.#committed;
     if (consistency === "linearizable") return this.#behindBarrier(() => reader.fetch(from));
-    const { highWatermark, members } = this.#replica;
-    if (offset <= highWatermark) return reader.fetch(from);
+    if (offset <= this.replica.highWatermark) return reader.fetch(from);
     // Beyond the log end of a follower lies what it has not got yet.
     if (consistency === "local" && !this.leads) return nothing;
     // A leader that was deposed and does not know it may not say that an offset of its successor's is wrong.
-    const isDoubtful = members.voters.length > 1 && offset > this.#logEnd();
+    const isDoubtful = this.replica.members.voters.length > 1 && offset > this.#logEnd();
     return isDoubtful ? this.#behindBarrier(() => reader.fetch(from)) : reader.fetch(from);
   }
 
@@ -283,7 +267,7 @@ export class Partition {
 
   /** null: there is none. */
   async findRecord(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
-    if ("offset" in sought && !isLoaded(this.#replica)) await this.#replica.load();
+    if ("offset" in sought && !isLoaded(this.replica)) await this.replica.load();
     return await this.#reader.find(sought);
   }
 
@@ -291,27 +275,27 @@ export class Partition {
   async deleteRecords(
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal> {
-    const { highWatermark, logStart } = this.#replica;
+    const { highWatermark, logStart } = this.replica;
     const wanted = before === -1 ? highWatermark : before;
     if (wanted < 0 || wanted > highWatermark) {
       const detail = `Cannot delete records before ${before}: the high watermark is ${highWatermark}`;
       const members = { logStartOffset: logStart.offset, highWatermark };
       const refusal = refuse("offset_out_of_range", detail, { members });
-      return stands(this.#replica, refusal) ? refusal : await confirmed(this.#replica, refusal);
+      return stands(this.replica, refusal) ? refusal : await confirmed(this.replica, refusal);
     }
     const past = wanted <= logStart.offset;
-    const done = await (past ? this.#replica.advanceLogStart(logStart) : this.#startAt(wanted));
-    return done.ok ? { ok: true, logStartOffset: this.#replica.logStart.offset } : done;
+    const done = await (past ? this.replica.advanceLogStart(logStart) : this.#startAt(wanted));
+    return done.ok ? { ok: true, logStartOffset: this.replica.logStart.offset } : done;
   }
 
   /** Drops whole entries from the front by age and size, where that frees something. */
   async applyRetention(keep: Keep): Promise<Done> {
     try {
-      const endIndex = logIndex(this.#replica.commitIndex + 1);
-      const start = await this.#journal.retentionPoint(this.#replica.number, keep, endIndex);
+      const endIndex = logIndex(this.replica.commitIndex + 1);
+      const start = await this.#journal.retentionPoint(this.replica.number, keep, endIndex);
       if (start === null) return { ok: true };
-      await this.#replica.lead();
-      return await this.#replica.advanceLogStart(start);
+      await this.replica.lead();
+      return await this.replica.advanceLogStart(start);
     } catch (thrown) {
       return refusalOf(thrown);
     }
@@ -319,24 +303,16 @@ export class Partition {
 
   /** The fence token that is set, or null. Leads first, for the state answers. */
   async fence(): Promise<{ readonly ok: true; readonly token: string | null } | Refusal> {
-    try {
-      await this.#replica.lead();
-      return { ok: true, token: this.#machine.state.fence };
-    } catch (thrown) {
-      return refusalOf(thrown);
-    }
+    const led = await this.warm();
+    return led.ok ? { ok: true, token: this.#machine.state.fence } : led;
   }
 
   /** Who has written with a producer id and is remembered. Leads first, for the state answers. */
   async producers(): Promise<
     { readonly ok: true; readonly producers: readonly KnownProducer[] } | Refusal
   > {
-    try {
-      await this.#replica.lead();
-      return { ok: true, producers: this.#machine.state.producers.list() };
-    } catch (thrown) {
-      return refusalOf(thrown);
-    }
+    const led = await this.warm();
+    return led.ok ? { ok: true, producers: this.#machine.state.producers.list() } : led;
   }
 
   /** Sets (null: clears) the fence token, if the one set now is `expected` (undefined asks nothing). In order with
@@ -347,60 +323,48 @@ export class Partition {
       return Promise.resolve(refuse("invalid_request", detail));
     }
     return new Promise((answer) => {
-      const submit = (): void => this.#appender.submitFence({ token, answer, ...given(expected) });
-      if (this.#replica.ready) submit();
-      else void this.#whenReady(submit, answer);
+      const submit = (): void => this.#appender.submitFence({ token, answer, expected });
+      void this.#whenReady(submit, answer);
     });
   }
 
   /** The partition count by which the append of a key, committed or under way, was placed. -1: there is none, and none
    *  will be taken that was placed without knowing `knownCount`. Cost: one entry when that count is new here. */
-  async countOfKey({ principal, key, knownCount }: KeyQuestion): Promise<number | Refusal> {
+  async countOfKey(asked: KeyQuestion): Promise<number | Refusal> {
     const raised = await new Promise<Done>((answer) => {
-      const submit = (): void => this.#appender.raiseKnownCount(knownCount, answer);
-      if (this.#replica.ready) submit();
-      else void this.#whenReady(submit, answer);
+      const submit = (): void => this.#appender.raiseKnownCount(asked.knownCount, answer);
+      void this.#whenReady(submit, answer);
     });
-    if (!raised.ok) return raised;
-    const topic = this.logId.slice(0, this.logId.lastIndexOf("/"));
-    return this.#appender.countOfKey(keyHashOf({ principal, key, topic }));
+    return raised.ok ? this.#appender.countOfKey(asked) : raised;
   }
 
   /** Hands the leadership to the voter on that node; settles once it leads. */
   async transfer(toNode: number): Promise<Done> {
-    if (toNode === this.#replica.identity.nodeId && this.isConfirmedLeader) return { ok: true };
-    return await this.#replica.transferLeadership(toNode);
+    if (toNode === this.replica.identity.nodeId && this.isConfirmedLeader) return { ok: true };
+    return await this.replica.transferLeadership(toNode);
   }
 
   /** Becomes leader and restores the state ahead of the first append. */
   warm(): Promise<Done> {
-    return this.#replica.lead().then(() => ({ ok: true }) as const, refusalOf);
+    return this.replica.lead().then(() => ({ ok: true }) as const, refusalOf);
   }
 
   /** Its time, ms, is at least that of every entry and of every append stamped before: append times never run back
    *  though the clock does. */
   #stamp(batch: Uint8Array): void {
-    this.#appendTime = Math.max(this.#replica.clock(), this.#appendTime);
+    this.#appendTime = Math.max(this.replica.clock(), this.#appendTime);
     stampLogAppendTime(batch, 0, this.#appendTime);
   }
 
-  /** Only the leader knows who is in sync. */
-  #refuseOutOfSync(wanted: number): Refusal | null {
-    const found = this.#replica.progress().filter((one) => isInSync(one, this.#lagMsMax)).length;
-    if (found >= wanted) return null;
-    const detail = `Cannot append with acks=all: min.insync.replicas wants ${wanted} replicas, ${found} in sync`;
-    return refuse("not_enough_replicas", detail);
-  }
-
   async #behindBarrier<T>(read: () => T | Promise<T>): Promise<T | Refusal> {
-    const barrier = await this.#replica.readBarrier(barrierMs);
+    const barrier = await this.replica.readBarrier(barrierMs);
     return barrier.ok ? await read() : barrier;
   }
 
   async #startAt(before: number): Promise<Done> {
     try {
-      await this.#replica.lead();
-      return await this.#replica.advanceLogStart(await this.#reader.startAt(before));
+      await this.replica.lead();
+      return await this.replica.advanceLogStart(await this.#reader.startAt(before));
     } catch (thrown) {
       return refusalOf(thrown);
     }
@@ -409,12 +373,12 @@ export class Partition {
   /** Checks are made in the turn in which they are used: after the wait the replica may have lost its term again. */
   async #whenReady(submit: () => void, refused: (refusal: Refusal) => void): Promise<void> {
     try {
-      await this.#replica.lead();
+      if (!this.replica.ready) await this.replica.lead();
     } catch (thrown) {
       refused(refusalOf(thrown));
       return;
     }
-    if (this.#replica.ready) submit();
+    if (this.replica.ready) submit();
     else refused(termEnded);
   }
 
@@ -430,12 +394,12 @@ export class Partition {
   }
 
   #logEnd(): number {
-    return this.#replica.ready ? this.#appender.logEnd : this.#replica.nextOffset;
+    return this.replica.ready ? this.#appender.logEnd : this.replica.nextOffset;
   }
 }
 
 /** The half that the host sees. */
-export class PartitionMachine implements StateMachine {
+class PartitionMachine implements StateMachine {
   readonly state = new PartitionState();
   readonly records: RecordMachine | null;
   readonly #wakes = new Set<() => void>();
@@ -533,9 +497,4 @@ export class PartitionMachine implements StateMachine {
   #wake(): void {
     for (const wake of this.#wakes) wake();
   }
-}
-
-/** {expected}, or nothing when it was not given. */
-function given(expected: string | null | undefined): { expected?: string | null } {
-  return expected === undefined ? {} : { expected };
 }

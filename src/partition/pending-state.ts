@@ -60,21 +60,22 @@ const noAppends = new Map<string, PendingAppend>();
 export class PendingState {
   readonly #producers: ProposedState<number, ProducerState<PendingAppend>>;
   readonly #keys = new ProposedState(noAppends);
-  readonly #fence: ProposedState<"fence", string | null>;
-  readonly #knownCount: ProposedState<"count", number>;
+  readonly #state: PartitionState;
+  /** The newest pending command of each kind. */
+  #fence: { readonly token: string | null } | null = null;
+  #knownCount: { readonly count: number } | null = null;
 
   constructor(state: PartitionState) {
+    this.#state = state;
     this.#producers = new ProposedState<number, ProducerState<PendingAppend>>(state.producers);
-    this.#fence = new ProposedState({ get: () => state.fence });
-    this.#knownCount = new ProposedState({ get: () => state.knownCount });
   }
 
   get knownCount(): number {
-    return this.#knownCount.get("count") ?? 0;
+    return this.#knownCount?.count ?? this.#state.knownCount;
   }
 
   get fence(): string | null {
-    return this.#fence.get("fence") ?? null;
+    return this.#fence === null ? this.#state.fence : this.#fence.token;
   }
 
   producer(producerId: number): ProducerState<PendingAppend> | undefined {
@@ -86,8 +87,9 @@ export class PendingState {
   }
 
   add(pending: Pending, time: number): void {
-    if (pending.kind === "fence") return this.#fence.set("fence", pending.token, pending);
-    if (pending.kind === "knownCount") return this.#knownCount.set("count", pending.count, pending);
+    if (pending.kind === "fence") this.#fence = pending;
+    if (pending.kind === "knownCount") this.#knownCount = pending;
+    if (pending.kind !== "append") return;
     const { key, producer, baseOffset, maxTimestamp, marker } = pending;
     if (key !== null) this.#keys.set(hashText(key.keyHash), pending, pending);
     if (producer === null) return;
@@ -102,8 +104,9 @@ export class PendingState {
 
   /** Committed: the state holds it now. */
   remove(pending: Pending): void {
-    if (pending.kind === "fence") return this.#fence.applied("fence", pending);
-    if (pending.kind === "knownCount") return this.#knownCount.applied("count", pending);
+    if (pending === this.#fence) this.#fence = null;
+    if (pending === this.#knownCount) this.#knownCount = null;
+    if (pending.kind !== "append") return;
     const { key, producer } = pending;
     if (key !== null) this.#keys.applied(hashText(key.keyHash), pending);
     if (producer === null) return;
@@ -126,7 +129,6 @@ export class PendingState {
   clear(): void {
     this.#producers.clear();
     this.#keys.clear();
-    this.#fence.clear();
-    this.#knownCount.clear();
+    this.#fence = this.#knownCount = null;
   }
 }

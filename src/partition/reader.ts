@@ -13,6 +13,8 @@ import { limits } from "../limits.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
 import type { LargeBatches } from "./large-batches.ts";
+import type { PartitionState } from "./partition-state.ts";
+import { isControlAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import type { AbortedTransaction } from "./aborted-transactions.ts";
 
@@ -43,8 +45,7 @@ export interface ReaderParts {
   readonly journal: Journal;
   /** Log end, in-flight appends included. */
   readonly logEnd: () => number;
-  /** The batch is a marker, or known to be aborted. */
-  readonly isHidden: (batch: Uint8Array) => boolean;
+  readonly state: PartitionState;
   /** null: all is unpacked here. */
   readonly large: LargeBatches | null;
 }
@@ -174,7 +175,8 @@ export class Reader {
     if (entry.maxTimestamp < least.timestamp) return null;
     for (const batch of batchesIn(entry)) {
       const mayHide = least.timestamp === -Infinity && entry.baseOffset < least.offset + hiddenMax;
-      if (mayHide && this.#parts.isHidden(batch)) continue;
+      if (mayHide && (isControlAt(batch, 0) || this.#parts.state.aborted.of(batch) !== null))
+        continue;
       const found =
         maxTimestampAt(batch, 0) < least.timestamp ? null : await this.#scanBatch(batch, least);
       if (found !== null) return found;

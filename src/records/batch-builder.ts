@@ -16,13 +16,10 @@ import {
   attribute,
   batchHeaderBytes,
   bytesBeforeLength,
-  codecNumbers,
   field,
   magic,
   stampCrc,
-  type Codec,
 } from "./batch-layout.ts";
-import { compress } from "./compression.ts";
 
 /** Name (well-formed text) and value; a name may come more than once. */
 export type RecordHeader = readonly [name: string, value: Uint8Array | null];
@@ -49,6 +46,8 @@ export interface BatchProducer {
 export interface BatchOptions {
   readonly producer?: BatchProducer;
   readonly transactional?: boolean;
+  /** Its record is a marker (control-batch.ts). */
+  readonly control?: boolean;
 }
 
 /** Exact length of the uncompressed batch of these records. Cost: a walk over lengths, names included. */
@@ -62,60 +61,20 @@ export function buildBatch(
   records: readonly NewRecord[],
   options: BatchOptions = {},
 ): void {
-  writeBatch(target, records, { ...options, attributes: 0 });
-}
-
-/** buildBatch with attribute bits of the caller's: for control batches. */
-export function writeBatch(
-  target: Uint8Array,
-  records: readonly NewRecord[],
-  options: BatchOptions & { readonly attributes: number },
-): void {
   const end = writeRecords(target, batchHeaderBytes, records);
   assert(
     end === target.length,
-    () => `Cannot build batch: ${end} bytes are wanted, the target has ${target.length}`,
+    () => `Cannot build batch: the target must have ${end} bytes, got ${target.length}`,
   );
   writeHeader(target, records, options);
 }
 
 /** A batch of so many offsets without a record, as compaction leaves it, into the batchHeaderBytes of target. */
 export function writeEmptyBatch(target: Uint8Array, offsets: number): void {
-  writeHeader(target, [{ timestamp: -1, key: null, value: null, headers: [] }], { attributes: 0 });
+  writeHeader(target, [{ timestamp: -1, key: null, value: null, headers: [] }], {});
   putInt32(target, field.lastOffsetDelta, offsets - 1);
   putInt32(target, field.recordCount, 0);
   stampCrc(target, 0);
-}
-
-/** A batch whose records are compressed already, waiting for memory of its size. */
-export interface CompressedBatch {
-  readonly bytes: number;
-  /** Fills target, whose length is `bytes`. */
-  writeTo(target: Uint8Array): void;
-}
-
-/** Compresses the records into memory of its own. The result may be larger than uncompressed when they are few: Kafka's
- *  clients send it all the same. */
-export function compressBatch(
-  records: readonly NewRecord[],
-  codec: Codec,
-  options: BatchOptions = {},
-): CompressedBatch {
-  const plain = new Uint8Array(recordsBytes(records));
-  writeRecords(plain, 0, records);
-  const packed = compress(codec, plain);
-  const bytes = batchHeaderBytes + packed.length;
-  return {
-    bytes,
-    writeTo(target) {
-      assert(
-        target.length === bytes,
-        () => `Cannot build batch: ${bytes} bytes are wanted, the target has ${target.length}`,
-      );
-      target.set(packed, batchHeaderBytes);
-      writeHeader(target, records, { ...options, attributes: codecNumbers[codec] });
-    },
-  };
 }
 
 const noProducer: BatchProducer = { id: -1, epoch: -1, baseSequence: -1 };
@@ -124,7 +83,7 @@ const noProducer: BatchProducer = { id: -1, epoch: -1, baseSequence: -1 };
 function writeHeader(
   target: Uint8Array,
   records: readonly NewRecord[],
-  options: BatchOptions & { readonly attributes: number },
+  options: BatchOptions,
 ): void {
   const producer = options.producer ?? noProducer;
   const transactional = options.transactional === true ? attribute.transactional : 0;
@@ -132,7 +91,11 @@ function writeHeader(
   putInt32(target, field.length, target.length - bytesBeforeLength);
   putInt32(target, field.leaderEpoch, -1);
   target[field.magic] = magic;
-  putInt16(target, field.attributes, options.attributes | transactional);
+  putInt16(
+    target,
+    field.attributes,
+    (options.control === true ? attribute.control : 0) | transactional,
+  );
   putInt32(target, field.lastOffsetDelta, records.length - 1);
   putInt64(target, field.baseTimestamp, records[0].timestamp);
   putInt64(target, field.maxTimestamp, maxTimestamp(records));

@@ -115,7 +115,7 @@ export function checkBatch(bytes: Uint8Array, at = 0): BatchHeader | Refusal {
   const sum = batchCrc(bytes, at);
   return sum === stored
     ? readHeader(bytes, at)
-    : corrupt(`CRC ${hex(sum)} is wanted, it says ${hex(stored)}`);
+    : corrupt(`CRC must be ${hex(sum)}, got ${hex(stored)}`);
 }
 
 /** The batches that lie one behind the other in bytes, inspected one by one. A refusal is the last item: what follows
@@ -208,7 +208,7 @@ export function maxTimestampAt(bytes: Uint8Array, at: number): number {
 function refuseFrame(bytes: Uint8Array, at: number): Refusal | null {
   const left = bytes.length - at;
   if (at < 0 || left < batchHeaderBytes) {
-    return corrupt(`a header of ${batchHeaderBytes} bytes is wanted at ${at}, found ${left}`);
+    return corrupt(`the header at ${at} must have ${batchHeaderBytes} bytes, got ${left}`);
   }
   const version = bytes[at + field.magic];
   if (version < magic) {
@@ -217,7 +217,7 @@ function refuseFrame(bytes: Uint8Array, at: number): Refusal | null {
   if (version > magic) return corrupt(`magic must be ${magic}, got ${version}`);
   const total = batchBytesAt(bytes, at);
   if (total >= batchHeaderBytes && total <= left) return null;
-  return corrupt(`a length of ${batchHeaderBytes} to ${left} bytes is wanted, it says ${total}`);
+  return corrupt(`length must be ${batchHeaderBytes} to ${left} bytes, got ${total}`);
 }
 
 function readHeader(bytes: Uint8Array, at: number): BatchHeader | Refusal {
@@ -252,7 +252,7 @@ function refuseNumbers(header: BatchHeader): Refusal | null {
   if (!Number.isSafeInteger(end) || lastOffsetDelta < 0 || baseOffset < 0) {
     return invalid(`offsets ${baseOffset} + ${lastOffsetDelta} are out of range`);
   }
-  if (recordCount < 0) return invalid(`a count of records is wanted, it says ${recordCount}`);
+  if (recordCount < 0) return invalid(`count of records must be 0 or more, got ${recordCount}`);
   if (Number.isNaN(producerId)) return invalid("the producer id is beyond 2^53");
   if (Number.isNaN(header.baseTimestamp) || Number.isNaN(header.maxTimestamp)) {
     return refuse("invalid_timestamp", "Cannot read batch: a timestamp is beyond 2^53");

@@ -63,7 +63,7 @@ export function validateBatch(bytes: Uint8Array, rules: BatchRules): ValidBatch 
   const wrong = clientProblem(header, bytes.length);
   if (wrong !== null) return refuse("invalid_record", `Cannot append batch: ${wrong}`);
   if (header.timestampType === "LogAppendTime") {
-    const detail = "Cannot append batch: CreateTime is wanted, the producer has set LogAppendTime";
+    const detail = "Cannot append batch: its timestamp type must be CreateTime, got LogAppendTime";
     return refuse("invalid_timestamp", detail);
   }
   const cursor = openInspected(bytes, header, rules);
@@ -81,7 +81,7 @@ export function refuseSize(found: number, maxMessageBytes: number): Refusal | nu
 function clientProblem(header: BatchHeader, length: number): string | null {
   const { recordCount, lastOffsetDelta, producerId, baseSequence } = header;
   if (header.totalBytes !== length) {
-    return `one batch of ${length} bytes is wanted, the first one ends at ${header.totalBytes}`;
+    return `it must be one batch of ${length} bytes, got a first one of ${header.totalBytes}`;
   }
   if (header.baseOffset !== 0) return `base offset must be 0, got ${header.baseOffset}`;
   if (recordCount === 0) return "it must have at least one record, got none";

@@ -162,10 +162,13 @@ function refusalOfCodec(
 function tooLarge(bytesMax: number): Refusal {
   return refuse(
     "message_too_large",
-    `Cannot decompress records: at most ${bytesMax} bytes are wanted, there are more`,
+    `Cannot decompress records: they must have at most ${bytesMax} bytes, got more`,
   );
 }
 
 function broken(codec: Codec, found: string): Refusal {
-  return refuse("invalid_record", `Cannot decompress records: ${codec} data is wanted, ${found}`);
+  return refuse(
+    "invalid_record",
+    `Cannot decompress records: they must be ${codec} data, ${found}`,
+  );
 }

@@ -10,7 +10,7 @@
 import { assert } from "../assert.ts";
 import { int16At, int32At, putInt16, putInt32 } from "../bytes/big-endian.ts";
 import { Fault } from "../errors.ts";
-import { batchBytes, writeBatch, type NewRecord } from "./batch-builder.ts";
+import { batchBytes, buildBatch, type NewRecord } from "./batch-builder.ts";
 import { attribute, field } from "./batch-layout.ts";
 import { openRecords } from "./record-iterator.ts";
 
@@ -44,8 +44,9 @@ export function buildControlBatch(target: Uint8Array, marker: NewMarker): void {
     () =>
       `Cannot build marker: it must name a producer, got ${marker.producerId}:${marker.producerEpoch}`,
   );
-  writeBatch(target, [markerRecord(marker)], {
-    attributes: attribute.control | attribute.transactional,
+  buildBatch(target, [markerRecord(marker)], {
+    control: true,
+    transactional: true,
     producer: { id: marker.producerId, epoch: marker.producerEpoch, baseSequence: -1 },
   });
 }

@@ -4,12 +4,8 @@
 // several rounds on one thread; they say nothing across machines, so the copy of the same bytes stands beside them.
 
 import { crc32c } from "../../src/bytes/crc32c.ts";
-import {
-  batchBytes,
-  buildBatch,
-  compressBatch,
-  type NewRecord,
-} from "../../src/records/batch-builder.ts";
+import { batchBytes, buildBatch, type NewRecord } from "../../src/records/batch-builder.ts";
+import { compressBatch } from "../records/samples.ts";
 import { stampBatch, stampLogAppendTime } from "../../src/records/batch-layout.ts";
 import { validateBatch, type BatchRules } from "../../src/records/batch-validator.ts";
 import { openRecords } from "../../src/records/record-iterator.ts";
@@ -108,8 +104,8 @@ function benchBatch(title: string, list: readonly NewRecord[]): void {
 
 function benchCodec(codec: "gzip" | "zstd", list: readonly NewRecord[]): void {
   const bytes = batchBytes(list);
-  const target = shared(compressBatch(list, codec).bytes);
-  compressBatch(list, codec).writeTo(target);
+  const target = shared(compressBatch(list, codec).length);
+  target.set(compressBatch(list, codec));
   const title = `${codec}: ${list.length} records, ${bytes} bytes, ${target.length} compressed`;
   print(title, [
     ["compress and build (plain bytes)", bytes, () => void compressBatch(list, codec)],

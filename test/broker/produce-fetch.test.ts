@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
-import { compressBatch } from "../../src/records/batch-builder.ts";
+import { compressBatch } from "../records/samples.ts";
 import { baseOffsetAt, leaderEpochAt, recordCountAt } from "../../src/records/batch-layout.ts";
 import { limits } from "../../src/limits.ts";
 import { batchOf, valuesIn, valuesOf } from "./batches.ts";
@@ -185,9 +185,7 @@ test("compressed batches are stored and served as they came", async () => {
   for (const codec of ["gzip", "zstd"] as const) {
     const value = new TextEncoder().encode("v".repeat(1_000));
     const record = { key: null, value, headers: [], timestamp: now };
-    const packed = compressBatch([record, record], codec);
-    const bytes = new Uint8Array(packed.bytes);
-    packed.writeTo(bytes);
+    const bytes = compressBatch([record, record], codec);
     must((await broker.records.produce(produce("t", privateSlice(bytes))))[0]);
   }
   const [values] = valuesOf(await broker.records.fetch(fetchOf("t", at(0, 0))));

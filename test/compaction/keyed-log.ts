@@ -5,7 +5,7 @@ import { createSlabPool, privateSlice } from "../../src/bytes/slab-pool.ts";
 import { entryKinds, type CleaningPolicy, type Journal } from "../../src/journal/journal.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { localReplicaId, logIndex, offset, term } from "../../src/quantities.ts";
-import { compressBatch } from "../../src/records/batch-builder.ts";
+import { compressBatch } from "../records/samples.ts";
 import {
   maxTimestampAt,
   nextOffsetAt,
@@ -40,10 +40,7 @@ export function keyedBatch(
   }));
   const options =
     id === undefined ? {} : { transactional: true, producer: { id, epoch: 0, baseSequence: 0 } };
-  const packed = compressBatch(records, codec, options);
-  const bytes = new Uint8Array(packed.bytes);
-  packed.writeTo(bytes);
-  return bytes;
+  return compressBatch(records, codec, options);
 }
 
 export function markerBatch(producerId: number, type: MarkerType): Uint8Array {

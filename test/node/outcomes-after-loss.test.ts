@@ -3,8 +3,7 @@
 import { expect, test } from "bun:test";
 import { outcomesOf } from "../../src/broker/outcomes-after-loss.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
-import { batchBytes, writeBatch } from "../../src/records/batch-builder.ts";
-import { attribute } from "../../src/records/batch-layout.ts";
+import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import { buildControlBatch, controlBatchBytes } from "../../src/records/control-batch.ts";
 
 function batchOf(type: string, epoch: number): Uint8Array {
@@ -13,7 +12,7 @@ function batchOf(type: string, epoch: number): Uint8Array {
   const marker = { producerId: 7, producerEpoch: epoch, coordinatorEpoch: 1, timestamp: 0 };
   const producer = { id: 7, epoch, baseSequence: 0 };
   if (type === "commit" || type === "abort") buildControlBatch(bytes, { ...marker, type });
-  else writeBatch(bytes, records, { attributes: attribute.transactional, producer });
+  else buildBatch(bytes, records, { transactional: true, producer });
   return bytes;
 }
 

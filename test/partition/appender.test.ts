@@ -11,6 +11,7 @@ import { batchOf, slabs } from "./batches.ts";
 
 /** What the appender asks of its replica. */
 const stub = {
+  logId: "t/0",
   role: { leader: true, term: 1, leaderId: 1 },
   members: { voters: [1] },
   nextOffset: 0,
@@ -21,8 +22,8 @@ const stub = {
 };
 
 function appenderOver(replica: object): Appender {
-  const parts = { replica: replica as Replica, slabs, state: new PartitionState(), topicId: "t" };
-  const appender = new Appender({ ...parts, refuseOutOfSync: () => null });
+  const parts = { replica: replica as Replica, slabs, state: new PartitionState() };
+  const appender = new Appender({ ...parts, lagMsMax: 0 });
   appender.begin();
   return appender;
 }

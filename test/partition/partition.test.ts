@@ -193,14 +193,6 @@ describe("conditions", () => {
       "invalid_request",
     );
   });
-
-  test("expected term refuses another leader epoch", async () => {
-    const bench = new Bench();
-    expect(await bench.append({ values: ["a"] }, { expectedTerm: 1 })).toEqual(okAt(0));
-    expect(code(await bench.append({ values: ["a"] }, { expectedTerm: 2 }))).toBe(
-      "not_leader_or_follower",
-    );
-  });
 });
 
 describe("idempotent producers", () => {

@@ -2,7 +2,7 @@
 
 import { gzipSync } from "node:zlib";
 import { decodeUtf8 } from "../../src/bytes/unicode.ts";
-import { batchBytes, buildBatch, compressBatch } from "../../src/records/batch-builder.ts";
+import { batchBytes, buildBatch } from "../../src/records/batch-builder.ts";
 import {
   batchHeaderBytes,
   checkBatch,
@@ -12,7 +12,7 @@ import {
 } from "../../src/records/batch-layout.ts";
 import { validateBatch } from "../../src/records/batch-validator.ts";
 import { decompress } from "../../src/records/compression.ts";
-import { anyRules, ascii, plain, readAll, record } from "./samples.ts";
+import { anyRules, ascii, compressBatch, plain, readAll, record } from "./samples.ts";
 
 const records = [
   record({
@@ -29,9 +29,9 @@ const records = [
 /** A batch in shared memory, through every verb. */
 function throughAll(codec: Codec): unknown {
   const compressed = codec === "none" ? null : compressBatch(records, codec);
-  const shared = new Uint8Array(new SharedArrayBuffer(compressed?.bytes ?? batchBytes(records)));
+  const shared = new Uint8Array(new SharedArrayBuffer(compressed?.length ?? batchBytes(records)));
   if (compressed === null) buildBatch(shared, records);
-  else compressed.writeTo(shared);
+  else shared.set(compressed);
   const valid = validateBatch(shared, anyRules).ok;
   stampBatch(shared, 0, { baseOffset: 2 ** 40, leaderEpoch: 3 });
   const read = readAll(shared);
@@ -43,9 +43,7 @@ function throughAll(codec: Codec): unknown {
 /** A byte order mark and an "a" in shared memory: whole, cut, and without the mark. */
 const marked = new Uint8Array(new SharedArrayBuffer(4));
 marked.set([0xef, 0xbb, 0xbf, 0x61]);
-const packed = compressBatch(records, "zstd");
-const batch = new Uint8Array(packed.bytes);
-packed.writeTo(batch);
+const batch = compressBatch(records, "zstd");
 const frame = batch.subarray(batchHeaderBytes);
 const twice = decompress("zstd", Uint8Array.from([...frame, ...frame]), 1 << 20);
 const cut = decompress("zstd", frame.subarray(0, frame.length - 3), 1 << 20);

@@ -5,12 +5,12 @@ import * as fc from "fast-check";
 import {
   batchBytes,
   buildBatch,
-  compressBatch,
   type BatchOptions,
   type NewRecord,
 } from "../../src/records/batch-builder.ts";
 import type { Codec } from "../../src/records/batch-layout.ts";
 import type { BatchRules } from "../../src/records/batch-validator.ts";
+import { recodeBatch } from "../../src/records/recode.ts";
 import { openRecords, type ReadRecord } from "../../src/records/record-iterator.ts";
 
 export const ascii = (text: string) => new TextEncoder().encode(text);
@@ -38,15 +38,22 @@ export function batchOf(
   options: BatchOptions & { readonly codec?: Codec } = {},
 ): Uint8Array {
   const { codec = "none", ...rest } = options;
-  if (codec === "none") {
-    const target = sharedView(batchBytes(records));
-    buildBatch(target, records, rest);
-    return target;
-  }
-  const compressed = compressBatch(records, codec, rest);
-  const target = sharedView(compressed.bytes);
-  compressed.writeTo(target);
+  const batch = compressBatch(records, codec, rest);
+  const target = sharedView(batch.length);
+  target.set(batch);
   return target;
+}
+
+/** As a client sends it, in memory of its own. */
+export function compressBatch(
+  records: readonly NewRecord[],
+  to: Codec,
+  options: BatchOptions = {},
+): Uint8Array {
+  const built = new Uint8Array(batchBytes(records));
+  buildBatch(built, records, options);
+  if (to === "none") return built;
+  return recodeBatch(built, { from: "none", to, decodedBytesMax: Infinity }) as Uint8Array;
 }
 
 function sharedView(length: number): Uint8Array {
