@@ -1,5 +1,5 @@
 // Two checkouts beside each other, as real processes:
-// `bun test/bench/compare.ts OTHER_CHECKOUT [--rounds 3] [--only starts,idle,oneNode,follower]`.
+// `bun test/bench/compare.ts OTHER_CHECKOUT [--rounds 3] [--only starts,idle,loaded,oneNode,follower]`.
 //
 // Promise: under load both run at once and are used in turns of a fraction of a second, so that what else the machine does meets both
 // alike; each figure is the median of its samples. CPU time is the kernel's count for all nodes of a side together (Linux).
@@ -49,7 +49,7 @@ const turns = 5;
 await import("../../src/launcher/bundle.ts");
 const only = report.flag("only")?.split(",");
 for (let round = 0; round < Number(report.flag("rounds") ?? 3); round++)
-  for (const part of [starts, idle, oneNode, follower])
+  for (const part of [starts, idle, loaded, oneNode, follower])
     if (only?.includes(part.name) ?? true) await inFolder((data) => withSides(data, part));
 report.table(
   `Beside ${checkouts.other}`,
@@ -110,6 +110,16 @@ async function idle(sides: readonly Side[]): Promise<void> {
   );
 }
 
+/** Each side right behind its last post: a node that rests while the other works gives memory back. */
+async function loaded(sides: readonly Side[]): Promise<void> {
+  for (const side of sides) {
+    await using node = await side.start("1");
+    await createTopic(node.url, { name: "t", partitions: 1 });
+    await warm([[node]], post);
+    side.note("MB under load", usageOf(node.pid)!.rssMb);
+  }
+}
+
 async function usedPartitions(
   { url }: NodeProcess,
   name: string,
@@ -125,8 +135,6 @@ async function oneNode(sides: readonly Side[]): Promise<void> {
   for (const { url } of nodes) await createTopic(url, { name: "t", partitions: 1 });
   const clusters = nodes.map((node) => [node]);
   await warm(clusters, post);
-  // After the same number of posts: the cache of the log's end grows with each.
-  sides.forEach((side, at) => side.note("MB under load", usageOf(nodes[at].pid)!.rssMb));
   await warm([[echo]], echoed);
   for (let turn = 0; turn < turns; turn++) {
     const echoes = await cost([echo], echoed);
