@@ -5,12 +5,12 @@
 // Left to others: a budget. The tail cache evicts until `bytesInUse` is within it; what requests and flushes hold is
 // bounded by the journal's queue.
 //
-//   current   |a|b|c|....free....|      the only slab that is cut
+//   current   |a|b|c|....free....|      the slab that is cut, one for each use
 //   in use    |d|e|f|g|h|               full, at least one slice is held
 //   free      |..................|      at most `freeBytesMax` of them are kept, the others are let go
 
 import { assert } from "../assert.ts";
-import type { Slice, SlabPool } from "./slab.ts";
+import type { Slice, SlabPool, SliceUse } from "./slab.ts";
 
 export interface SlabPoolOptions {
   /** Bytes of a slab; a larger request gets a slab of its own. */
@@ -88,7 +88,7 @@ class Pool implements SlabPool {
   readonly #freeBytesMax: number;
   readonly #slabs = new Map<number, Slab>();
   readonly #free: Slab[] = [];
-  #current: Slab | null = null;
+  readonly #current: Record<SliceUse, Slab | null> = { request: null, cache: null };
   #nextNumber = 1;
   #bytesInUse = 0;
   #bytesAllocated = 0;
@@ -110,12 +110,12 @@ class Pool implements SlabPool {
     return this.#bytesAllocated;
   }
 
-  allocate(length: number): Slice {
+  allocate(length: number, use: SliceUse = "request"): Slice {
     assert(
       Number.isSafeInteger(length) && length >= 0,
       `Length must be a whole number, got ${length}`,
     );
-    const slab = length > this.#slabBytes ? this.#create(length) : this.#slabWithRoom(length);
+    const slab = length > this.#slabBytes ? this.#create(length) : this.#slabWithRoom(length, use);
     const start = slab.used;
     slab.used = Math.min(slab.buffer.byteLength, start + Math.ceil(length / alignment) * alignment);
     if (slab.live++ === 0) this.#bytesInUse += slab.buffer.byteLength;
@@ -137,14 +137,14 @@ class Pool implements SlabPool {
     if (--slab.live > 0) return;
     this.#bytesInUse -= slab.buffer.byteLength;
     slab.used = 0;
-    if (slab !== this.#current) this.#retire(slab);
+    if (slab !== this.#current.request && slab !== this.#current.cache) this.#retire(slab);
   }
 
-  #slabWithRoom(length: number): Slab {
-    const current = this.#current;
+  #slabWithRoom(length: number, use: SliceUse): Slab {
+    const current = this.#current[use];
     if (current !== null && current.room >= length) return current;
     const next = this.#free.pop() ?? this.#create(this.#slabBytes);
-    this.#current = next;
+    this.#current[use] = next;
     if (current !== null && current.live === 0) this.#retire(current);
     return next;
   }

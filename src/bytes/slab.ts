@@ -21,9 +21,13 @@ export interface Slice {
   release(): void;
 }
 
+/** Each use has slabs of its own: a copy that stays in the cache would keep the dead originals beside it in memory. */
+export type SliceUse = "request" | "cache";
+
 export interface SlabPool {
-  /** Room for `length` bytes, uninitialised, held once by the caller. Larger than a slab: a slab of its own. */
-  allocate(length: number): Slice;
+  /** Room for `length` bytes, uninitialised, held once by the caller. Larger than a slab: a slab of its own.
+   *  `use` is "request" when left out. */
+  allocate(length: number, use?: SliceUse): Slice;
   /** The shared memory of a slab, to be handed to a Worker once. */
   buffer(slab: number): SharedArrayBuffer;
   /** The pool still keeps this slab. Once it does not, the number is never used again. */

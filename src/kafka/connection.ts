@@ -12,6 +12,7 @@
 import type { Slice, SlabPool } from "../bytes/slab.ts";
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { int16At, int32At } from "../bytes/big-endian.ts";
+import { freeBytes } from "../bytes/free.ts";
 import { limits } from "../limits.ts";
 import type { ListedConnection } from "../sockets/connection-table.ts";
 import type { Crowd } from "../sockets/crowd.ts";
@@ -153,13 +154,14 @@ export class Connection implements ListedConnection {
     else this.drop();
   }
 
-  /** The socket brings bytes, which are its own again after the call. */
+  /** The socket brings bytes, which are freed within the call. */
   data(bytes: Uint8Array): void {
     let at = 0;
     while (at < bytes.length && !this.#isClosed) {
       if (this.#frame === null) at += this.#readStart(bytes.subarray(at));
       else at += this.#fill(this.#frame, bytes.subarray(at));
     }
+    freeBytes(bytes);
     if (this.#isClosed) return;
     const isWhole = this.#frame === null && this.#startBytes === 0;
     this.#silentAt = this.#parts.now() + (isWhole ? idleMs : stalledMs);

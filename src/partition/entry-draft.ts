@@ -70,7 +70,7 @@ export function dataDraft(
 
 function joined(appends: readonly PendingAppend[], slabs: SlabPool): Slice {
   const length = appends.reduce((sum, append) => sum + append.batch.bytes.length, 0);
-  const slice = slabs.allocate(length);
+  const slice = slabs.allocate(length, "cache");
   let at = 0;
   for (const { batch } of appends) {
     slice.bytes.set(batch.bytes, at);

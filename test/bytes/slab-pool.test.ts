@@ -103,3 +103,13 @@ test("a private slice counts its holders and has no slab", () => {
   slice.release();
   expect(() => slice.release()).toThrow("its last holder already did");
 });
+
+test("copies for the cache do not keep the memory of their originals", () => {
+  const slabs = pool();
+  for (let i = 0; i < 8; i++) {
+    const original = slabs.allocate(32);
+    slabs.allocate(32, "cache");
+    original.release();
+  }
+  expect(slabs.bytesInUse).toBe(8 * 32);
+});
