@@ -4,10 +4,15 @@
 // others: which fields there are (record-types.ts).
 
 import type { LogRecord } from "../coordinator/machine.ts";
-import { compileDecoder, compileEncoder, type Decode, type Encode } from "../schema/compiler.ts";
+import {
+  compileDecoder,
+  compileEncoder,
+  encodeVersioned,
+  type Decode,
+  type Encode,
+} from "../schema/compiler.ts";
 import type { Fields, Write } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
-import { WireWriter } from "../schema/wire-writer.ts";
 import { recordTypes, type GroupRecord, type RecordName } from "./record-types.ts";
 
 const nameOf = new Map(
@@ -19,8 +24,11 @@ const nameOf = new Map(
 export function encodeRecord({ type, key, value }: GroupRecord): LogRecord {
   const { numbers, version } = recordTypes[type];
   return {
-    key: written(numbers[0], codecOf(type, "key", 0).encode, key),
-    value: value === null ? null : written(version, codecOf(type, "value", version).encode, value),
+    key: encodeVersioned(numbers[0], codecOf(type, "key", 0).encode, key as Write<Fields>),
+    value:
+      value === null
+        ? null
+        : encodeVersioned(version, codecOf(type, "value", version).encode, value as Write<Fields>),
   };
 }
 
@@ -58,11 +66,4 @@ function codecOf(type: RecordName, part: "key" | "value", version: number): Code
   };
   codecs.set(name, made);
   return made;
-}
-
-function written(number: number, encode: Encode<Fields>, of: object): Uint8Array {
-  const writer = new WireWriter();
-  writer.int16(number);
-  encode(writer, of as Write<Fields>);
-  return writer.take()[0];
 }

@@ -279,3 +279,15 @@ function defaultOf(field: Field): unknown {
     Object.entries(field.of as Fields).map(([name, inner]) => [name, defaultOf(inner)]),
   );
 }
+
+/** A key or value of an internal topic's record: an int16, then the fields, none of which may be records. Owned. */
+export function encodeVersioned<F extends Fields>(
+  version: number,
+  encode: Encode<F>,
+  of: Write<F>,
+): Uint8Array {
+  const writer = new WireWriter();
+  writer.int16(version);
+  encode(writer, of);
+  return writer.take()[0];
+}

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import type { LogRecord } from "../coordinator/machine.ts";
-import { compileDecoder, compileEncoder, type Encode } from "../schema/compiler.ts";
+import { compileDecoder, compileEncoder, encodeVersioned } from "../schema/compiler.ts";
 import {
   array,
   bytes,
@@ -18,12 +18,9 @@ import {
   list,
   string,
   uuid,
-  type Fields,
   type Read,
-  type Write,
 } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
-import { WireWriter } from "../schema/wire-writer.ts";
 
 /** Each stands at Kafka's number for it. */
 const statuses = [
@@ -95,11 +92,11 @@ const encodeValue = compileEncoder(valueFields, valueFormat);
 const decodeValue = compileDecoder(valueFields, valueFormat);
 
 export function encodeRecord({ transactionalId, state }: TransactionRecord): LogRecord {
-  const key = written(keyFormat.version, encodeKey, { transactionalId });
+  const key = encodeVersioned(keyFormat.version, encodeKey, { transactionalId });
   if (state === null) return { key, value: null };
   const receipts = state.receipts === "" ? undefined : Buffer.from(state.receipts);
   const fields = { ...state, status: statuses.indexOf(state.status), receipts };
-  return { key, value: written(valueFormat.version, encodeValue, fields) };
+  return { key, value: encodeVersioned(valueFormat.version, encodeValue, fields) };
 }
 
 /** null: of a type or version that this program does not know. Throws WireFault for bytes that are no such record. */
@@ -114,11 +111,4 @@ export function decodeRecord({ key, value }: LogRecord): TransactionRecord | nul
   const [topics, receipts] = [fields.topics ?? [], Buffer.from(fields.receipts).toString()];
   const state = { ...fields, status: statuses[fields.status], topics, receipts };
   return { transactionalId, state };
-}
-
-function written<F extends Fields>(version: number, encode: Encode<F>, of: Write<F>): Uint8Array {
-  const writer = new WireWriter();
-  writer.int16(version);
-  encode(writer, of);
-  return writer.take()[0];
 }
