@@ -82,7 +82,7 @@ describe("batchBytes() and buildBatch()", () => {
     const records = [record()];
     for (const off of [-1, 1]) {
       const target = new Uint8Array(batchBytes(records) + off);
-      expect(() => buildBatch(target, records)).toThrow("bytes are wanted");
+      expect(() => buildBatch(target, records)).toThrow("the target must have");
     }
   });
 
