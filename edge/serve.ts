@@ -22,6 +22,8 @@ export interface ServeOptions {
   readonly port: number;
   /** Left out: plain text. */
   readonly tls?: ServerTls | undefined;
+  /** IP addresses and networks of proxies (http/forwarded.ts). */
+  readonly proxies?: readonly string[] | undefined;
   /** Half of the process's descriptors unless given. */
   readonly connectionsMax?: number;
 }
@@ -40,15 +42,21 @@ export async function serve({
   host,
   port,
   tls,
+  proxies = [],
   world = systemWorld,
   connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
+  const direct: Door["answer"] = (request) => door.answer(request);
+  const answer =
+    proxies.length === 0
+      ? direct
+      : (await import("./http/forwarded.ts")).behindProxies(proxies, direct);
   const server = new HttpServer({
     listen: await bind({ hostname: host, port, allowHalfOpen: true, tls }, world),
     world,
     connectionsMax,
     heldBytesMax: limits.heldBytesMax,
-    answer: (request) => door.answer(request),
+    answer,
   });
   let stopping: Promise<void> | null = null;
   const stop = (graceMs: number): Promise<void> => {

@@ -10,6 +10,7 @@ import { accessOptions } from "./access-options.ts";
 import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
 import { userOptions } from "./user-options.ts";
+import { tlsOptions } from "./tls-options.ts";
 
 export interface Option {
   /** Without the dashes. */
@@ -26,7 +27,7 @@ export interface Option {
   readonly choices?: readonly string[];
   /** What a text, or each place of a list, must look like. */
   readonly form?: "address" | "addressOrOff" | "url";
-  /** Never shown, and worth a warning where others can see it: on a command line. */
+  /** Never shown, and refused as a flag, which others can see. Its name with "-file" is an option too. */
   readonly secret?: true;
   /** A list whose places hold names: a nearer layer adds to the ones below instead of taking their place. */
   readonly layered?: true;
@@ -82,21 +83,14 @@ export const optionTable = {
     unit: "HOST:PORT",
     why: "One address for Kafka's clients in front of all nodes: a load balancer, tunnel or NAT; any node then serves all",
   },
-  insecure: {
-    flag: "insecure",
-    env: "RIVULET_INSECURE",
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Allow an address beyond this machine: whoever reaches it may read, write and delete",
-  },
+  ...tlsOptions,
   hosts: {
     flag: "host",
     env: "RIVULET_HOST",
     kind: "list",
     default: null,
     unit: "NAME",
-    why: "A Host header to accept, e.g. behind a reverse proxy; may be given more than once",
+    why: "A name or address of this node: accepted as Host, and put into the certificate of --secure; may be given more than once",
   },
   corsOrigins: {
     flag: "cors-origin",
@@ -157,7 +151,7 @@ export const optionTable = {
     default: null,
     secret: true,
     unit: "TEXT",
-    why: "The secret that all nodes share, 16 characters or more; prefer --cluster-secret-file",
+    why: "The secret that lets a node join, 16 characters or more",
   },
   clusterSecretFile: {
     flag: "cluster-secret-file",
@@ -546,6 +540,8 @@ type ChoiceOf<O extends Option> = O extends { choices: readonly (infer Choice)[]
 export type Options = { readonly [Name in OptionName]: ValueOf<(typeof optionTable)[Name]> } & {
   /** What commands send as Bearer. It has no flag (cli/credential.ts). */
   readonly token?: string;
+  /** What commands send by, where an authority is trusted (cli/target.ts). */
+  readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 };
 
 /** A flag as it stood on the command line; true for a flag without a value. */

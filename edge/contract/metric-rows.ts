@@ -18,6 +18,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_auth_stale: gauge("1 while this node is cut off, and may not know of a revocation"),
   rivulet_audit_events_total: counter("Events written to the audit log"),
   rivulet_audit_events_lost_total: counter("Audit events that found the queue full"),
+  rivulet_tls_certificate_expires_seconds: gauge(
+    "Time left of the certificate of this node that ends first; only with TLS",
+  ),
   rivulet_http_requests_total: counter("Answers by route and status"),
   rivulet_http_request_seconds: histogram(
     "Time from the request's head to the answer's head, by route; long polls include their wait",

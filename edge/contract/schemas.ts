@@ -467,6 +467,14 @@ export const shapes = {
       description: "What somebody should look after though the node works, such as a wrong clock",
     },
   }),
+  PeerPort: answer({
+    clusterId: text,
+    nodes: { type: "array", items: answer({ peer: { type: ["string", "null"] } }) },
+  }),
+  Invitation: answer({
+    invitation: text,
+    expiresAt: { type: "integer", description: "Ms since the Unix epoch" },
+  }),
   Root: answer({ rivulet: text, console: text, docs: text, openapi: text }),
   Live: answer({ live: { type: "boolean" } }),
   ...userShapes,

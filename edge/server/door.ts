@@ -24,6 +24,7 @@ import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
 import { authenticate } from "./authenticate.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
+import { joiningRoutes } from "./joining.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Encoders } from "./content-encoding.ts";
 import { ResponseHeaders } from "./response-headers.ts";
@@ -87,6 +88,7 @@ export const routes: readonly Route[] = [
   ...nodeRoutes,
   ...clusterRoutes,
   ...accessRoutes,
+  ...joiningRoutes,
   ...producerRoutes,
   ...groupRoutes,
   ...transactionRoutes,

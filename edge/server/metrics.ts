@@ -76,6 +76,7 @@ export function metricsPage(services: Services): string {
     rivulet_http_waiting: waiters.taken,
     rivulet_ready: broker.status().ready ? 1 : 0,
     ...services.security.metrics(),
+    ...tlsValues(services),
   };
   const lines = new Map<string, string[]>();
   for (const [name, line] of metrics.routeLines()) appendLine(lines, name, line);
@@ -89,6 +90,12 @@ export function metricsPage(services: Services): string {
     return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${samples.join("\n")}\n`;
   });
   return blocks.join("");
+}
+
+function tlsValues({ options: { tls }, world }: Services): Readonly<Record<string, number>> {
+  if (tls === undefined) return {};
+  const seconds = Math.floor((tls.expiresAt() - world.now()) / 1_000);
+  return { rivulet_tls_certificate_expires_seconds: seconds };
 }
 
 /** Sample lines of the replicas on this node, one a log, and one a log and member. */

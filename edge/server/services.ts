@@ -8,6 +8,7 @@ import type { TurnBudget } from "../http/turn-budget.ts";
 import type { Encoders } from "./content-encoding.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { Deadlines } from "./deadlines.ts";
+import type { DoorTls } from "./joining.ts";
 import type { DoorMetrics } from "./metrics.ts";
 import type { Route } from "./route.ts";
 import type { LiveFeeds } from "./live-feed.ts";
@@ -35,6 +36,10 @@ export interface DoorOptions {
   readonly hosts: readonly string[];
   /** Origins that may call from a web page, exactly as browsers send them; none by default. */
   readonly corsOrigins: readonly string[];
+  /** Left out: no port of the node has TLS. */
+  readonly tls?: DoorTls | undefined;
+  /** "host:port" of its peer port; left out: it has none. */
+  readonly peer?: string | undefined;
   /** How long an append may take before the answer is request_timed_out, ms. */
   readonly requestTimeoutMs: number;
   /** Left out: auth is off. */

@@ -83,6 +83,12 @@ function parseRest(
   if (help) return { kind: "help", about: command };
   const unknown = flags.find(({ flag }) => optionOf(command, flag) === null);
   if (unknown !== undefined) return unknownFlag(command, unknown.flag);
+  const secret = flags.map(({ flag }) => optionOf(command, flag)).find((one) => one?.secret);
+  if (secret)
+    return wrong(
+      `Every user of this machine can read a flag. Give it by --${secret.flag}-file FILE or ${secret.env}`,
+      command.name,
+    );
   const count = countFault(command, positionals);
   if (count !== null) return wrong(count, command.name);
   const read = readOptions(command.options, { flags, ...below });

@@ -51,10 +51,10 @@ async function run(parsed: Parsed, terminal: Terminal): Promise<number> {
     case "run": {
       const command = await parsed.command.load();
       const { options, origins, positionals } = parsed;
-      const token = parsed.command.options.includes("url")
-        ? (await import("./credential.ts")).credentialOf(options, terminal.env)
-        : undefined;
-      return command({ options: { ...options, token }, origins, positionals, terminal });
+      const call = { options, origins, positionals, terminal };
+      const asksNode = parsed.command.options.includes("url") && parsed.command.name !== "config";
+      if (!asksNode) return command(call);
+      return command({ ...call, options: await (await import("./target.ts")).withTarget(call) });
     }
     default:
       return unreachable(parsed);

@@ -26,17 +26,17 @@ export interface Ask {
 }
 
 /** Whom a command asks, and with which credential. */
-export type Target = Pick<Options, "url" | "token">;
+export type Target = Pick<Options, "url" | "token" | "fetch">;
 
 export class Client {
   readonly #base: string;
   readonly #nodes: Nodes;
 
   /** `url` is the node's address, or those of several, parted by commas. Throws Failure when it is none. */
-  constructor({ url, token }: Target) {
+  constructor({ url, token, fetch }: Target) {
     const urls = urlsOf(url);
     this.#base = urls.join(", ");
-    this.#nodes = connect(urls, { token });
+    this.#nodes = connect(urls, { token, fetch });
   }
 
   /** An answer with its JSON read. */
@@ -107,10 +107,15 @@ function parseJson(text: string): unknown {
   }
 }
 
+const httpsHint =
+  "Is it running, and is its certificate trusted? Name its authority by --ca or RIVULET_CA: a file, or the fingerprint that it printed.\n" +
+  "--url must have a name that is in its certificate (rivulet start --host NAME)";
+
 export function unreachable(base: string, fault: unknown): Unreachable {
   const cause = fault instanceof RivuletError ? (fault.cause ?? fault) : fault;
   const why = cause instanceof Error ? cause.message : String(cause);
-  const hint =
-    "Is it running? Start one with: rivulet start. Another place: --url URL or RIVULET_URL";
+  const hint = base.startsWith("https:")
+    ? httpsHint
+    : "Is it running? Start one with: rivulet start. Another place: --url URL or RIVULET_URL (https://... with --secure)";
   return new Unreachable(`No answer from ${base} (${why}).\n${hint}`, { cause: fault });
 }

@@ -115,6 +115,11 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
       `Node ${nodeId} runs alone. Start it with a peer port first, on the same folder:\n` +
         "  rivulet start --peer 127.0.0.1:7490    (the same --data and --http as now)",
     );
+  if (options.url.startsWith("https:"))
+    throw new Failure(
+      "With --secure a node joins by invitation: rivulet cluster invite\n" +
+        `Otherwise start it with the --auth, TLS and secret options of the others, and --join ${options.url}`,
+    );
   const command = startCommand(nodes, options.url);
   if (options.json) await terminal.out(`${JSON.stringify({ command })}\n`);
   else {

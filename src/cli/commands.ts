@@ -4,6 +4,7 @@
 
 import { peerOptionNames, type OptionName, type Options, type Origins } from "../options.ts";
 import { accessCommands } from "./access-commands.ts";
+import { tlsOptionNames } from "../tls-options.ts";
 import type { Terminal } from "./terminal.ts";
 import { userCommands } from "./user-commands.ts";
 
@@ -48,7 +49,7 @@ const rows: readonly Command[] = [
       "kafka",
       "kafkaAdvertise",
       "kafkaGateway",
-      "insecure",
+      ...tlsOptionNames,
       ...peerOptionNames,
       "hosts",
       "corsOrigins",
@@ -64,6 +65,7 @@ const rows: readonly Command[] = [
     examples: [
       ["rivulet start", "on 127.0.0.1:7480, data in ./rivulet-data"],
       ["rivulet start --data /var/lib/rivulet --http 127.0.0.1:9000", "elsewhere"],
+      ["rivulet start --http 0.0.0.0:7480 --secure", "for other machines, with keys and TLS"],
       ["rivulet start --config num.partitions=3", "new topics get three partitions"],
       ["rivulet start --peer 127.0.0.1:7490", "the first node of a cluster"],
       [
@@ -104,7 +106,7 @@ const rows: readonly Command[] = [
       "kafka",
       "kafkaAdvertise",
       "kafkaGateway",
-      "insecure",
+      ...tlsOptionNames,
       ...peerOptionNames,
       "hosts",
       "corsOrigins",
@@ -389,6 +391,28 @@ const rows: readonly Command[] = [
     load: async () => (await import("./cluster.ts")).clusterAdd,
   },
   {
+    name: "cluster invite",
+    positionals: [],
+    summary: "Print the line with which a node joins a secure cluster",
+    about:
+      "Prints a peer port, the fingerprint of the cluster's authority and a secret, as one line. Give it to the new node by\n" +
+      "RIVULET_INVITE or --invite-file. It ends after an hour, and as soon as a node is removed.",
+    options: ["url", "configFile", "json"],
+    examples: [["rivulet cluster invite", "on a member's machine"]],
+    load: async () => (await import("./cluster-invite.ts")).clusterInvite,
+  },
+  {
+    name: "cluster ca",
+    positionals: [],
+    summary: "Print the certificate authority of a secure cluster",
+    about:
+      "Prints the certificate that curl, browsers and Kafka's clients must trust. It needs no key. On another machine,\n" +
+      "give the fingerprint that the node printed at its start: --ca sha256:HEX.",
+    options: ["url", "configFile", "json"],
+    examples: [["rivulet cluster ca > ca.pem", "for curl --cacert ca.pem"]],
+    load: async () => (await import("./cluster-invite.ts")).clusterCa,
+  },
+  {
     name: "cluster remove",
     positionals: ["NODE"],
     summary: "Remove a node for good",
@@ -470,6 +494,6 @@ const rows: readonly Command[] = [
 /** Whatever asks a node takes a credential too, or finds one in the node's data folder. */
 export const commands: readonly Command[] = rows.map((row) =>
   row.options.includes("url")
-    ? { ...row, options: [...new Set([...row.options, "tokenFile", "data"] as const)] }
+    ? { ...row, options: [...new Set([...row.options, "tokenFile", "ca", "data"] as const)] }
     : row,
 );

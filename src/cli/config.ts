@@ -8,8 +8,11 @@ import { brokerSettings, parseBrokerSettings } from "../cluster/broker-settings.
 import { optionTable, type Option, type OptionName } from "../options.ts";
 import { commands, type Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
+import { tableLines } from "./format.ts";
 import { nameValues } from "./name-value.ts";
 import { peerOptions } from "./peer-options.ts";
+import { protectionOf, safeDefaults, type Protection } from "./safe-defaults.ts";
+import { filesOf } from "./start-tls.ts";
 
 interface Row {
   readonly name: string;
@@ -20,13 +23,16 @@ interface Row {
 
 export async function config(call: Invocation): Promise<number> {
   const { options, terminal } = call;
-  peerOptions(options);
+  const protection = protectionOf(call);
+  peerOptions(call, protection);
+  filesOf(options);
   const settings = nameValues(options.config, "--config");
   const checked = parseBrokerSettings(settings);
   if (!checked.ok) throw new Failure(checked.detail);
   const values = optionNames.map((name) => optionRow(call, name));
   const broker = settingRows(call, settings);
-  await terminal.out(options.json ? asJson(call, values, broker) : asToml(values, broker));
+  if (options.json) await terminal.out(asJson(call, values, broker));
+  else await terminal.out(asToml(values, broker) + defaultsText(protection));
   return 0;
 }
 
@@ -69,7 +75,7 @@ function asJson({ options }: Invocation, values: readonly Row[], broker: readonl
   const byName = (rows: readonly Row[]) =>
     Object.fromEntries(rows.map(({ name, value, from }) => [name, { value, from }]));
   const configFile = options.configFile === null ? null : resolve(options.configFile);
-  const told = { configFile, options: byName(values), config: byName(broker) };
+  const told = { configFile, options: byName(values), config: byName(broker), safeDefaults };
   return `${JSON.stringify(told)}\n`;
 }
 
@@ -83,6 +89,17 @@ function asToml(values: readonly Row[], broker: readonly Row[]): string {
   const line = ([text, from]: readonly [string, string]) =>
     from === "" ? `\n${text}` : `${text.padEnd(width)}  # ${from}`;
   return `${lines.map(line).join("\n")}\n`;
+}
+
+/** The table of safe defaults as a comment, with the row of each door. */
+function defaultsText({ doors }: Protection): string {
+  const rows = safeDefaults.map((row) => {
+    const here = doors.filter((door) => door.row === row).map(({ given }) => given);
+    const starts = row.needs === null ? "yes" : `only with ${row.needs}`;
+    return [row.bind, row.auth, row.tls, starts, here.join(", ")];
+  });
+  const lines = tableLines([["bind", "auth", "TLS", "starts", "this node"], ...rows]);
+  return `\n${lines.map((line) => `# ${line}\n`).join("")}`;
 }
 
 /** TOML has no word for nothing: what is not set, and what is not shown, is a comment. */

@@ -35,6 +35,7 @@ export async function consume(call: Invocation): Promise<number> {
   const { signal } = leaving;
   const client = connect(urls, {
     token: call.options.token,
+    fetch: call.options.fetch,
     signal,
     // Without a wait: another node is asked.
     onRetry: (error, delayMs) => void (delayMs > 0 && told.failed(error)),

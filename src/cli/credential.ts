@@ -28,11 +28,19 @@ function readTokenFile(file: string): string {
   }
 }
 
-function localKeyOf({ data, url }: Options): string | undefined {
-  const [, own = ""] = /"url":"([^"]+)"/.exec(readIfThere(join(data, "lock.json")) ?? "") ?? [];
-  return own !== "" && originOf(own) === originOf(url)
-    ? readIfThere(localKeyFile(data))
-    : undefined;
+function localKeyOf(options: Options): string | undefined {
+  return holdsFolder(options) ? readIfThere(localKeyFile(options.data)) : undefined;
+}
+
+/** Whether --url is the node that runs on --data. */
+export function holdsFolder({ data, url }: Options): boolean {
+  const own = urlOfFolder(data);
+  return own !== "" && originOf(own) === originOf(url);
+}
+
+/** Of the node that runs on the folder; "": none does. */
+export function urlOfFolder(data: string): string {
+  return /"url":"([^"]+)"/.exec(readIfThere(join(data, "lock.json")) ?? "")?.[1] ?? "";
 }
 
 function originOf(url: string): string {

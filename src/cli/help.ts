@@ -61,6 +61,7 @@ function usage(command: Command): string {
 
 function optionHelp(name: OptionName): string {
   const option: Option = optionTable[name];
+  if (option.secret === true) return `  ${option.env}=${option.unit}\n      ${option.why}`;
   const flag = option.unit === "" ? `--${option.flag}` : `--${option.flag} ${option.unit}`;
   const facts = [
     option.default === null || option.kind === "flag" ? "" : `default ${option.default}`,

@@ -9,15 +9,10 @@ import { Failure, WrongUsage } from "./failure.ts";
 
 /** null: nowhere. Throws WrongUsage. */
 export function kafkaOptions({ options, origins }: Invocation): KafkaOptions | null {
-  const { kafka, kafkaAdvertise, kafkaGateway, insecure } = options;
+  const { kafka, kafkaAdvertise, kafkaGateway } = options;
   if (kafka === "off") return null;
   const listen = parseAddress(kafka);
   assert(listen !== null, () => `--kafka was read as an address, got "${kafka}"`);
-  if (!listen.loopback && !insecure)
-    throw new WrongUsage(
-      `--kafka ${kafka} can be reached from beyond this machine, and whoever reaches it could read, write and delete everything.\n` +
-        `If the network is yours alone: rivulet start --kafka ${kafka} --insecure`,
-    );
   if (kafkaAdvertise !== null && kafkaGateway !== null)
     throw new WrongUsage(
       "--kafka-advertise names this node alone and --kafka-gateway all of them: clients can be told one of both",

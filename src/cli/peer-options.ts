@@ -2,20 +2,24 @@
 //
 // Promise: a peer port that others can reach is never open to whoever finds it; an option that would do nothing is
 // refused; files are read once, and nothing is listened on. Left to others: joining (node/join.ts), the port itself
-// (src/transport).
+// (src/transport), its certificates (start-tls.ts).
 
-import { readFileSync } from "node:fs";
 import { parseAddress, type Address } from "../address.ts";
 import { optionTable, peerOptionNames, type Options } from "../options.ts";
 import type { PeerOptions } from "../node/peering.ts";
+import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
+import { secretOption } from "./secret-option.ts";
 
 /** A shorter secret could be guessed from one frame that was overheard. */
 const secretCharsMin = 16;
-const fileBytesMax = 1_000_000;
 
 /** null: the node is alone. Throws WrongUsage. */
-export function peerOptions(options: Options): PeerOptions | null {
+export function peerOptions(
+  call: Invocation,
+  { isSecure }: { readonly isSecure: boolean },
+): PeerOptions | null {
+  const { options } = call;
   if (options.peer === null) {
     const lone = peerOptionNames.find((name) =>
       Array.isArray(options[name]) ? options[name].length > 0 : options[name] !== null,
@@ -33,9 +37,9 @@ export function peerOptions(options: Options): PeerOptions | null {
       "--peer needs a port of its own, not 0: the other nodes remember it over restarts",
     );
   if (options.durability === "os") throw forgetful();
-  const secret = secretOf(options);
-  const tls = tlsOf(options);
-  if (!peer.loopback && secret === null && tls === null) throw openToAll(options.peer);
+  const secret = secretOf(call);
+  const hasTls = hasTlsFiles(options) || isSecure;
+  if (!peer.loopback && secret === null && !hasTls) throw openToAll(options.peer);
   return {
     listen: peer,
     join: options.join,
@@ -43,7 +47,7 @@ export function peerOptions(options: Options): PeerOptions | null {
     advertiseHttp: options.advertiseHttp,
     region: regionOf(options),
     secret,
-    tls,
+    tls: null,
   };
 }
 
@@ -57,7 +61,8 @@ function forgetful(): WrongUsage {
 function openToAll(peer: string): WrongUsage {
   return new WrongUsage(
     `--peer ${peer} can be reached from beyond this machine, and whoever reaches it could become a member of the cluster.\n` +
-      "Give every node the same secret:  --cluster-secret-file FILE (for example: openssl rand -hex 32 > FILE)\n" +
+      "Use keys, TLS and invitations:    --secure\n" +
+      "or give every node one secret:    --cluster-secret-file FILE (for example: openssl rand -hex 32 > FILE)\n" +
       "or certificates of one authority: --peer-tls-cert FILE --peer-tls-key FILE --peer-tls-ca FILE",
   );
 }
@@ -93,42 +98,19 @@ function regionOf({ region }: Options): string | null {
   );
 }
 
-function secretOf({ clusterSecret, clusterSecretFile }: Options): string | null {
-  if (clusterSecret !== null && clusterSecretFile !== null)
-    throw new WrongUsage(
-      "--cluster-secret and --cluster-secret-file are both given; one is enough",
-    );
-  const secret =
-    clusterSecretFile === null
-      ? clusterSecret
-      : readText("--cluster-secret-file", clusterSecretFile).trim();
+function secretOf(call: Invocation): string | null {
+  const secret = secretOption(call, "clusterSecret");
   if (secret === null || secret.length >= secretCharsMin) return secret;
   throw new WrongUsage(
     `The cluster's secret must have ${secretCharsMin} characters or more, it has ${secret.length}`,
   );
 }
 
-function tlsOf({ peerTlsCert, peerTlsKey, peerTlsCa }: Options): PeerOptions["tls"] {
-  if (peerTlsCert === null && peerTlsKey === null && peerTlsCa === null) return null;
+function hasTlsFiles({ peerTlsCert, peerTlsKey, peerTlsCa }: Options): boolean {
+  if (peerTlsCert === null && peerTlsKey === null && peerTlsCa === null) return false;
   if (peerTlsCert === null || peerTlsKey === null || peerTlsCa === null)
     throw new WrongUsage(
       "TLS between nodes needs all three: --peer-tls-cert, --peer-tls-key and --peer-tls-ca",
     );
-  return {
-    cert: readText("--peer-tls-cert", peerTlsCert),
-    key: readText("--peer-tls-key", peerTlsKey),
-    ca: readText("--peer-tls-ca", peerTlsCa),
-  };
-}
-
-function readText(flag: string, file: string): string {
-  try {
-    const text = readFileSync(file, "utf8");
-    if (text.length <= fileBytesMax) return text;
-    throw new WrongUsage(`${flag} ${file} has ${text.length} characters, at most ${fileBytesMax}`);
-  } catch (fault) {
-    if (fault instanceof WrongUsage) throw fault;
-    const why = fault instanceof Error && "code" in fault ? String(fault.code) : String(fault);
-    throw new WrongUsage(`Cannot read ${flag} ${file}: ${why}`);
-  }
+  return true;
 }

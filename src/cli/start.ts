@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { assert } from "../assert.ts";
 import { parseAddress, type Address } from "../address.ts";
 import { createLog, type Log } from "../node/logs.ts";
-import { startNode, type RunningNode } from "../node/node.ts";
+import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import { watchMemory } from "../node/memory-watch.ts";
 import type { FolderHeld } from "../node/storage.ts";
 import type { KafkaOptions } from "../node/kafka-options.ts";
@@ -19,16 +19,20 @@ import { nearestName } from "../cluster/nearest-name.ts";
 import { version } from "../version.ts";
 import { systemWorld } from "../world.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure, WrongUsage } from "./failure.ts";
+import { Failure } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
 import { kafkaOptions, kafkaPortTaken } from "./kafka-options.ts";
 import { peerOptions } from "./peer-options.ts";
+import { protectionOf, type Protection } from "./safe-defaults.ts";
+import type { startTls, StartTls } from "./start-tls.ts";
 
 export async function start(call: Invocation): Promise<number> {
   const { options, terminal } = call;
+  const protection = protectionOf(call);
+  const { isSecure, auth } = protection;
   const address = addressOf(call);
   const kafka = kafkaOptions(call);
-  const peer = peerOptions(options);
+  const peer = peerOptions(call, protection);
   const settings = nameValues(options.config, "--config");
   const format = options.logFormat === "auto" ? autoFormat(call) : options.logFormat;
   const log = createLog({
@@ -39,9 +43,10 @@ export async function start(call: Invocation): Promise<number> {
   });
   warnOfUnknownVariables(terminal.env, log);
   warnOfUnreadFile(options.configFile, log);
-  warnOfShownSecret(call, log);
-  const wish = stopWish(systemWorld, log);
-  const context: StartContext = { address, kafka, peer, settings, log };
+  const { reload, ...secured } = await tlsOf(call, { isSecure, peer, log });
+  warnOfOpenPorts(protection, secured.peer, log);
+  const wish = stopWish(systemWorld, log, reload);
+  const context: StartContext = { address, kafka, settings, log, auth, ...secured };
   using _ = watchMemory(systemWorld);
   let lost: Fault | null = null;
   for (;;) {
@@ -83,13 +88,6 @@ function autoFormat({ terminal }: Invocation): "pretty" | "json" {
 function addressOf({ options }: Invocation): Address {
   const address = parseAddress(options.http);
   assert(address !== null, () => `--http was read as an address, got "${options.http}"`);
-  if (!address.loopback && !options.insecure) {
-    const why = "whoever reaches it could read, write and delete everything";
-    throw new WrongUsage(
-      `${options.http} can be reached from beyond this machine, and ${why}.\n` +
-        `If the network is yours alone: rivulet start --http ${options.http} --insecure`,
-    );
-  }
   return address;
 }
 
@@ -113,15 +111,31 @@ function warnOfUnreadFile(configFile: string | null, log: Log): void {
   log.write("warn", "There is a rivulet.toml here, and it is not read", { use });
 }
 
-/** Every user of the machine can read its processes' command lines. */
-function warnOfShownSecret({ origins }: Invocation, log: Log): void {
-  const flag = `--${optionTable.clusterSecret.flag}`;
-  if (origins.get("clusterSecret")?.some(({ origin }) => origin === flag) !== true) return;
-  const use = `--${optionTable.clusterSecretFile.flag} FILE`;
-  log.write("warn", "The cluster's secret can be read in the list of processes", { use });
+/** A start without TLS loads none of its code. */
+async function tlsOf(call: Invocation, given: Parameters<typeof startTls>[1]): Promise<StartTls> {
+  const { tlsCert, peerTlsCert, ca } = call.options;
+  if (!given.isSecure && (tlsCert ?? peerTlsCert ?? ca) === null) return { peer: given.peer };
+  return await (await import("./start-tls.ts")).startTls(call, given);
 }
 
-interface StartContext {
+/** Now and every hour. */
+function warnOfOpenPorts(protection: Protection, peer: PeerOptions | null, log: Log): void {
+  const open = protection.doors
+    .filter(({ row }) => row.needs === "--insecure")
+    .map(({ given }) => given);
+  if (open.length > 0)
+    log.write("warn", "Insecure: whoever reaches this node may read, write and delete everything", {
+      open,
+      use: "--secure",
+    });
+  if (protection.auth !== undefined && peer?.tls === null && !peer.listen.loopback)
+    log.write("warn", "The nodes talk to each other in plain text", {
+      use: "--secure or --peer-tls-cert",
+    });
+  systemWorld.setTimer(3_600_000, () => warnOfOpenPorts(protection, peer, log));
+}
+
+interface StartContext extends Pick<NodeOptions, "auth" | "tls" | "clusterTls"> {
   readonly peer: PeerOptions | null;
   readonly address: Address;
   readonly kafka: KafkaOptions | null;
@@ -131,13 +145,23 @@ interface StartContext {
 
 async function startOrExplain(
   call: Invocation,
-  { address, kafka, peer, settings, log, lost }: StartContext & { readonly lost: Fault | null },
+  {
+    address,
+    kafka,
+    peer,
+    settings,
+    log,
+    lost,
+    ...secured
+  }: StartContext & { readonly lost: Fault | null },
 ): Promise<RunningNode> {
   const { data, corsOrigins, durability, acceptLoss } = call.options;
   const hosts = call.options.hosts.map((name) => name.toLowerCase());
   try {
     const storage = { dir: data };
     const given = {
+      ...secured,
+      proxies: call.options.behindProxy,
       storage,
       http: address,
       kafka,
@@ -210,10 +234,12 @@ async function portTaken(address: Address, fault: unknown): Promise<Failure | nu
 
 /** What a person needs next, or one JSON object for a program that waits for it. */
 async function tellReady(
-  { options, terminal }: Invocation,
+  call: Invocation,
   node: RunningNode,
   peer: PeerOptions | null,
 ): Promise<void> {
+  const { options, terminal } = call;
+  const { mode } = node.security;
   const data = resolve(options.data);
   const { durability } = options;
   const { url, kafka } = node;
@@ -248,25 +274,43 @@ async function tellReady(
       `  Data        ${data}`,
       ...(configFile === null ? [] : [`  Config      ${configFile}`]),
       `  Durability  ${durability} (${meaning})`,
+      `  Access      ${accessWords[mode]}`,
       ...(peer === null ? [] : clusterLines(node, peer)),
       "",
-      "Write a record:",
-      `  curl ${url}/v1/topics/greetings/records -H 'content-type: text/plain' -d 'hello'`,
-      "Watch the topic live, in another terminal:",
-      `  curl -N '${url}/v1/topics/greetings/tail?from=earliest'`,
+      ...(mode === "off"
+        ? openSteps(url)
+        : await (await import("./first-steps.ts")).firstSteps(call, node)),
       "",
       "",
     ].join("\n"),
   );
 }
 
+const accessWords = {
+  off: "whoever reaches it may do everything",
+  observe: "whoever reaches it may do everything; the audit log says what ACLs would refuse",
+  on: "User:admin and local.key may do everything, others what an ACL allows",
+} as const;
+
+function openSteps(url: string): readonly string[] {
+  return [
+    "Write a record:",
+    `  curl ${url}/v1/topics/greetings/records -H 'content-type: text/plain' -d 'hello'`,
+    "Watch the topic live, in another terminal:",
+    `  curl -N '${url}/v1/topics/greetings/tail?from=earliest'`,
+  ];
+}
+
 /** Where this node stands among the others, and how to add one. */
-function clusterLines({ broker, url }: RunningNode, { listen }: PeerOptions): readonly string[] {
+function clusterLines(
+  { broker, url, tls }: RunningNode,
+  { listen }: PeerOptions,
+): readonly string[] {
   const { nodeId, clusterId } = broker.status();
   return [
     `  Node        ${nodeId} of cluster ${clusterId}`,
     `  Peers       ${listen.host}:${listen.port}`,
-    `  Add a node  rivulet cluster add --url ${url}`,
+    ...(tls?.authority ? [] : [`  Add a node  rivulet cluster add --url ${url}`]),
   ];
 }
 

@@ -43,14 +43,14 @@ class Watcher {
   readonly #terminal: Terminal;
   readonly #world: World;
   readonly #first: string;
-  readonly #token: string | undefined;
+  readonly #access: Omit<Target, "url">;
   /** Who is asked, by URL; and which node answered there last. */
   readonly #asked = new Map<string, number | null>();
   #over = false;
 
-  constructor({ url, token }: Target, terminal: Terminal, world: World) {
+  constructor({ url, token, fetch }: Target, terminal: Terminal, world: World) {
     this.#first = url;
-    this.#token = token;
+    this.#access = { token, fetch };
     this.#terminal = terminal;
     this.#world = world;
   }
@@ -78,7 +78,7 @@ class Watcher {
   }
 
   #client(url: string, patienceMs: number): ClusterClient {
-    return new ClusterClient({ url, token: this.#token }, { world: this.#world, patienceMs });
+    return new ClusterClient({ url, ...this.#access }, { world: this.#world, patienceMs });
   }
 
   /** Asks a node again and again. */

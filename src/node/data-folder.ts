@@ -4,6 +4,7 @@
 //   DIR/identity.json        format version, node id, cluster id, ..., their CRC-32C; written before anything else, and
 //                            again when the cluster has its id and when the node becomes one of several
 //   DIR/node.key             the node's private key (key-file.ts)
+//   DIR/tls/                 the certificates of --secure (cluster-tls.ts)
 //   DIR/level.json           in which level the cluster works (known-level.ts)
 //   DIR/join.json            the request id of a join under way (joining.ts)
 //   DIR/peers.json           where the other nodes were last (known-peers.ts); may be deleted
@@ -87,6 +88,7 @@ export const journalFolder = (dir: string): string => join(dir, "journal");
 export const readModelFile = (dir: string): string => join(dir, "state.db");
 /** There from an accepted loss until its transactions are ended (accept-loss.ts). */
 export const lossFile = (dir: string): string => join(dir, "accepted-loss.json");
+export const authorityFile = (dir: string): string => join(dir, "tls", "ca.pem");
 export const identityFile = (dir: string): string => join(dir, "identity.json");
 
 /** The folder's identity; writes a new one where there is none. Throws Fault storage_failed for a newer format or a

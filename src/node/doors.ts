@@ -2,6 +2,7 @@
 
 import type { Served } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
+import type { DoorTls } from "../../edge/server/joining.ts";
 import type { DoorLogLine } from "../../edge/server/services.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
@@ -15,8 +16,10 @@ import type { Parts } from "./node.ts";
 type DoorParts = Parts & { readonly security: Security };
 
 export async function openDoors(parts: DoorParts, broker: LocalBroker) {
-  const { door, served } = await openDoor(parts, broker);
-  return { door, served, kafka: await openKafka(parts, broker, served) };
+  const hasTls = (parts.options.tls ?? parts.options.peer?.tls ?? null) !== null;
+  const tls = hasTls ? (await import("./door-tls.ts")).doorTls(parts, broker) : undefined;
+  const { door, served } = await openDoor(parts, broker, tls);
+  return { door, served, tls, kafka: await openKafka(parts, broker, served) };
 }
 
 export function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
@@ -26,27 +29,39 @@ export function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
 async function openDoor(
   { options, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
+  told: DoorTls | undefined,
 ): Promise<{ readonly door: Door; readonly served: Served }> {
   const [{ createDoor }, { serve }] = await Promise.all([
     import("../../edge/server/door.ts"),
     import("../../edge/serve.ts"),
   ]);
-  const { http, tls, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
+  const { http, tls, proxies, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
   const advertised = options.peer?.advertiseHttp ?? null;
+  const peer = options.peer?.advertisePeer ?? options.peer?.listen;
+  const own = [http, peer ?? http].map(({ host }) => host.toLowerCase());
   const door = createDoor({
     broker,
     slabs,
     world,
     options: {
-      hosts: [...hosts, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
+      hosts: [...hosts, ...own, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
       corsOrigins,
       security,
+      tls: told,
+      peer: peer && addressText(peer),
       log: log === silentLog ? null : (line) => logAnswer(log, line),
       logsAll: log.level === "debug",
     },
   });
   const connectionsMax = doorConnectionsMax(options.settings).http;
-  const served = await serveHere({ door, host: http.host, port: http.port, tls, connectionsMax });
+  const served = await serveHere({
+    door,
+    host: http.host,
+    port: http.port,
+    tls,
+    proxies,
+    connectionsMax,
+  });
   return { door, served };
 }
 

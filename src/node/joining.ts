@@ -53,6 +53,17 @@ export async function findMembers(joining: Joining): Promise<readonly PeerPlace[
   });
 }
 
+/** The authority (PEM) of a cluster that runs with --secure, from the first URL that tells it. Rejects with Fault. */
+export async function findAuthority(joining: Joining): Promise<string> {
+  const { urls, fetch } = joining;
+  if (urls.some((url) => !url.startsWith("https://")))
+    throw new Fault("invalid_config", "With --secure, --join must be an https URL");
+  await findMembers(joining);
+  const response = await connect(urls, { fetch }).fetch("/v1/ca.pem");
+  if (response.ok) return await response.text();
+  throw new Fault("invalid_config", "Cannot join with --secure: that cluster runs without it");
+}
+
 /** Id of a cluster that answers at one of the URLs and is not this one; null: none does now. Never rejects. */
 export async function otherCluster(joining: Joining, clusterId: string): Promise<string | null> {
   for (const url of joining.urls) {
@@ -85,7 +96,10 @@ export async function askMembers(
 }
 
 /** Again and again while it fails retryably, for joinPatienceMs at most. */
-async function withPatience<T>({ world, log, urls }: Joining, work: () => Promise<T>): Promise<T> {
+export async function withPatience<T>(
+  { world, log, urls }: Joining,
+  work: () => Promise<T>,
+): Promise<T> {
   const began = world.monotonic();
   let toldAt = -Infinity;
   for (;;) {
@@ -136,7 +150,10 @@ async function askForCluster(
   const headers = { accept: "application/json", "rivulet-consistency": "local" };
   try {
     const node = connect(url, fetch === undefined ? {} : { fetch });
-    const response = await node.fetch("/v1/cluster", { headers, signal });
+    let response = await node.fetch("/v1/cluster", { headers, signal });
+    // A node that wants credentials tells a stranger only its own peer port.
+    if (response.status === 401 || response.status === 403)
+      response = await node.fetch("/v1/cluster/join", { headers, signal });
     const told: unknown = await response.json().catch(() => null);
     signal.throwIfAborted();
     return { ...(told as object | null), status: response.status };
@@ -167,10 +184,11 @@ export function forgetRequest(dir: string): void {
 
 /** What a person reads beside a refusal's own words. */
 export function joinAdvice(fault: Fault): string {
+  if (fault.members["invitation"] === true) return "";
   if (fault.code === "peer_authentication_failed")
     return "\nGive this node the --cluster-secret-file, or certificates of the authority, of the others.";
   return codes[fault.code].retryable
-    ? "\nDoes a majority of the cluster run (rivulet cluster status --url URL), and do its nodes use --peer-tls-*?" +
+    ? "\nDoes a majority of the cluster run (rivulet cluster status --url URL), and do its nodes use --secure or --peer-tls-*?" +
         "\nIf its majority is lost for good: rivulet cluster recover --url URL, then this command again."
     : "";
 }

@@ -84,14 +84,17 @@ export async function placesToJoin(
   { world, log, peer, lost }: MembershipNeeds,
 ): Promise<readonly PeerPlace[] | null> {
   if (peer === null) return null;
+  const joining = { world, log, urls: peer.join, fetch: peer.fetch };
   const { identity, peers } = peek(storage);
   const isSettled = identity !== null && isMember(identity) && !isFounder(identity);
   if (isSettled && lost === null) {
-    await checkJoin({ world, log, urls: peer.join }, identity, peers.length);
+    await checkJoin(joining, identity, peers.length);
     return null;
   }
+  const invited = peer.invitation?.peer;
+  if (invited !== undefined) return [{ host: invited.host, port: invited.port }, ...peers];
   if (peers.length > 0) return peers;
-  return peer.join.length === 0 ? null : await findMembers({ world, log, urls: peer.join });
+  return peer.join.length === 0 ? null : await findMembers(joining);
 }
 
 /** A member passes --join over. But whoever is alone in its cluster and names another one believes that it joins that:

@@ -6,6 +6,7 @@
 //   lock      one node a folder; the second one is told who the first is
 //   identity  a folder of a newer format is refused before a byte of it is read or changed; a newcomer is let in now,
 //             and remembers it before anybody hears of it
+//   tls       with --secure: its certificate, which a newcomer can ask for only as a member
 //   journal   recovery, then its first frame: what it saw is on the disk before anybody builds on it
 //   host      the Raft replicas that the journal holds; they replay on first use
 //   peers     the peer port: from now on the others are heard, without whom a member cannot find its leader
@@ -21,6 +22,7 @@
 import process from "node:process";
 import type { Served, ServeOptions } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
+import type { DoorTls } from "../../edge/server/joining.ts";
 import type { Address } from "../address.ts";
 import { assert } from "../assert.ts";
 import type { PeerAccess } from "../broker/create-broker.ts";
@@ -41,6 +43,7 @@ import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
+import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
 import {
@@ -59,6 +62,7 @@ import { advertisedKafka, type KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
+import { readPeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
@@ -86,6 +90,10 @@ export interface NodeOptions {
   readonly auth?: AuthOptions;
   /** Of both doors; left out: plain text. */
   readonly tls?: ServerTls;
+  /** The certificates of --secure, which the node opens and closes; `tls` and `peer.tls` say where they are used. */
+  readonly clusterTls?: ClusterTls;
+  /** IP addresses and networks of proxies whose word on a caller counts. */
+  readonly proxies?: readonly string[];
   readonly corsOrigins?: readonly string[];
   /** Names for which the door answers, beside those that nobody else can have. */
   readonly hosts?: readonly string[];
@@ -108,6 +116,8 @@ export interface RunningNode {
   readonly kafka: string | null;
   readonly broker: LocalBroker;
   readonly security: Security;
+  /** undefined: no port has TLS. */
+  readonly tls: DoorTls | undefined;
   /** Who the node is: what a store in memory needs again at its next start. */
   readonly identity: Identity;
   /** From the call of startNode() until the port was bound, ms. */
@@ -181,6 +191,7 @@ async function startOnce(
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
     membership = { ...settled, identity: known };
     const parts: Parts = { options, world, log, slabs, levels, opened, membership, key, order };
+    await openCertificates(parts, network);
     const core = await openCore(parts, network);
     // From here on clients are served: by the time that the nodes agree on.
     const timed = { ...parts, world: withWallClock(world, () => core.host.clock.wall()) };
@@ -194,7 +205,7 @@ async function startOnce(
     await finishLoss(parts, broker);
     const { openSecurity } = await import("./security.ts");
     const security = await openSecurity(timed, broker, core.peers?.calls ?? null);
-    const { door, served, kafka } = await openDoors({ ...timed, security }, broker);
+    const { door, served, kafka, tls } = await openDoors({ ...timed, security }, broker);
     opened.lock?.announce({ pid: process.pid, url: served.url, startedAt: world.now() });
     const startMs = world.monotonic() - began;
     const ends = {
@@ -209,9 +220,10 @@ async function startOnce(
     };
     const identity = withClusterId(membership.identity, clusterIdOf(broker));
     const ended = core.peers?.ended ?? new Promise<never>(() => undefined);
-    const running = { broker, security, identity, startMs, ended };
+    const running = { broker, security, tls, identity, startMs, ended };
     return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
   } catch (fault) {
+    options.clusterTls?.close();
     await begun.broker?.close().catch(() => undefined);
     await begun.peers?.close().catch(() => undefined);
     await closeStore(opened.store).catch(() => undefined);
@@ -228,6 +240,17 @@ async function keyOf(options: NodeOptions, { dir }: Opened): Promise<NodeKey | n
   return (await import("./key-file.ts")).openNodeKey(dir, options.log ?? silentLog);
 }
 
+async function openCertificates(
+  { options, opened: { dir }, membership, key }: Parts,
+  network: PeerNetwork | null,
+): Promise<void> {
+  await options.clusterTls?.open({
+    nodeId: membership.identity.nodeId,
+    peers: () => (dir === null ? [] : readPeers(dir)),
+    ask: async (peer, question) => await network?.join(peer, question, key),
+  });
+}
+
 const loadLoss = () => import("./accept-loss.ts");
 
 /** Also without the option: the start that had it may have crashed. */
@@ -236,8 +259,9 @@ async function finishLoss({ opened: { dir }, log }: Parts, broker: LocalBroker):
   await (await loadLoss()).finishLoss(dir, broker, log);
 }
 
-function placeIn({ peer = null, http, durability = "full" }: NodeOptions) {
-  return { peer, http: peer === null ? null : httpOf(peer, http), durability };
+function placeIn(options: NodeOptions) {
+  const { peer = null, durability = "full" } = options;
+  return { peer, http: peer === null ? null : httpOf(peer, options), durability };
 }
 
 /** A member's damage is mended from the others. */
@@ -275,8 +299,9 @@ async function networkOf(
   return peer === null ? null : await processNetwork(peer, shared);
 }
 
-function httpOf(peer: PeerOptions, http: Address): string | null {
-  return advertisedHttp(peer, http, (peer.advertisePeer ?? peer.listen).host);
+function httpOf(peer: PeerOptions, { http, tls }: NodeOptions): string | null {
+  const scheme = tls === undefined ? "http" : "https";
+  return advertisedHttp(peer, { ...http, scheme }, (peer.advertisePeer ?? peer.listen).host);
 }
 
 /** Remembers who the node is. One that began a cluster stays free to join another until it is sure of its own. */
@@ -411,12 +436,12 @@ async function openPeers(
   { options, levels, key, opened: { dir }, world, log, membership: { identity } }: Parts,
   network: PeerNetwork,
 ): Promise<PeerSide> {
-  const { peer = null, version } = options;
+  const { peer = null, version, clusterTls: tls } = options;
   const { nodeId, clusterId } = identity;
   assert(peer !== null && clusterId !== null, "A member has a peer port and a cluster");
   const program = { version, levels: levels.range, key: key?.publicKey ?? null };
   const news = { moved: { nodeId, clusterId, ...program, ...placeOf(peer, options) } };
-  return await PeerSide.create({ world, log, identity, levels, network, key, news, dir });
+  return await PeerSide.create({ world, log, identity, levels, network, key, tls, news, dir });
 }
 
 /** What the node's row in the cluster says; a node that is alone tells its key at most. */
@@ -428,11 +453,12 @@ function toldOf({ options, key, membership: { identity } }: Parts) {
   return { told, ...(identity.clusterId === null ? {} : { clusterId: identity.clusterId }) };
 }
 
-function placeOf(peer: PeerOptions, { http, kafka = null }: NodeOptions) {
+function placeOf(peer: PeerOptions, options: NodeOptions) {
+  const { kafka = null } = options;
   const { listen, advertisePeer, region } = peer;
   const { host, port } = advertisePeer ?? listen;
   const kafkaAt = kafka === null ? null : advertisedKafka(kafka, host);
-  return { http: httpOf(peer, http), peer: { host, port }, region, kafka: kafkaAt };
+  return { http: httpOf(peer, options), peer: { host, port }, region, kafka: kafkaAt };
 }
 
 /** The replica of the controller's log is created once: by joining, or, with no voter but itself, by the first node. */
@@ -520,6 +546,7 @@ interface Ends extends Parts {
 
 async function stopAll(ends: Ends, graceMs: number): Promise<void> {
   const { served, kafka, door, broker, host, peers, opened, world, log } = ends;
+  ends.options.clusterTls?.close();
   if (peers !== null) {
     const { handed, kept } = await handOver(host, world, Math.min(graceMs, handOverMsMax));
     if (handed + kept > 0) log.write("info", "Handed over what this node led", { handed, kept });

@@ -7,6 +7,7 @@
 // words, and is not ready any more. Left to others: what packets mean (host, calls), who is a member (cluster/).
 
 import type { NodeKey } from "../node-key.ts";
+import type { CertificateRequest } from "../tls/x509.ts";
 import { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
@@ -19,6 +20,8 @@ import { PeerList } from "../cluster/peer-list.ts";
 import { Fault, refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
+import { AuthorityHandover } from "./authority-handover.ts";
+import type { ClusterTls } from "./cluster-tls.ts";
 import { isFounder, isMember, nameOfCluster, recoveryIn, type Identity } from "./data-folder.ts";
 import { Founding } from "./founding.ts";
 import { writePeers } from "./known-peers.ts";
@@ -38,6 +41,8 @@ export interface PeerSideNeeds {
   readonly levels: Levels;
   readonly network: PeerNetwork;
   readonly key: NodeKey | null;
+  /** Left out: the node runs without --secure. */
+  readonly tls?: ClusterTls | undefined;
   /** Where this node is reached. */
   readonly news: AddressChange;
   /** null: nothing is remembered on disk. */
@@ -102,6 +107,8 @@ export class PeerSide {
   readonly #members = new MemberKeys();
   /** Peers that are being told this node's key. */
   readonly #telling = new Set<number>();
+  readonly #tls: ClusterTls | undefined;
+  #handover: AuthorityHandover | null = null;
   #closed = false;
   #owner: Owner | null = null;
   #peers: PeerList | null = null;
@@ -120,7 +127,7 @@ export class PeerSide {
   }
 
   private constructor(
-    { world, log, identity, levels, network, key, news, dir }: PeerSideNeeds,
+    { world, log, identity, levels, network, key, tls, news, dir }: PeerSideNeeds,
     createCalls: typeof import("../transport/rpc-channel.ts").createCalls,
   ) {
     const { nodeId, clusterId } = identity;
@@ -130,6 +137,7 @@ export class PeerSide {
     this.#network = network;
     this.#news = news;
     this.#key = key;
+    this.#tls = tls;
     this.#log = log;
     this.#nodeId = nodeId;
     this.#dir = dir;
@@ -140,7 +148,11 @@ export class PeerSide {
       key,
       members: this.#members,
       onJoin: (request, asker) => this.#onJoin(request, asker),
-      onUnknown: (from) => this.#onSender(from),
+      onUnknown: (from) => this.#onUnknown(from),
+      checkInvitation: (secret) =>
+        this.#owner === null || tls === undefined
+          ? starting
+          : tls.checkInvitation(this.#owner.state(), secret),
       admit: (other) => this.#admit(other),
       onRefused: (peerId, why) => this.#onRefused(peerId, why),
       onStranger: (from, cluster, asker) => this.#onStranger(from, cluster, asker),
@@ -212,6 +224,12 @@ export class PeerSide {
     this.end({ why: new Fault("policy_violation", detail), next: "stop" });
   }
 
+  /** A removed node keeps its certificate of --secure, and must not be able to stop a member with it. */
+  #onUnknown(from: number): void {
+    if (this.#tls === undefined || this.#owner?.state().removedNodes.size === 0)
+      this.#onSender(from);
+  }
+
   #hasForgotten(nodeId: number): boolean {
     if (this.#owner === null || nodeId === 0 || (this.#identity.recovery ?? 0) > 0) return false;
     const { nodes, removedNodes } = this.#owner.state();
@@ -253,8 +271,19 @@ export class PeerSide {
   /** The cluster's metadata is known, and who takes in new nodes. */
   follow(owner: Owner): void {
     this.#owner = owner;
+    const [world, nodeId, tls] = [this.#world, this.#nodeId, this.#tls];
+    if (tls !== undefined)
+      this.#handover = new AuthorityHandover({
+        world,
+        nodeId,
+        tls,
+        calls: this.calls,
+        state: () => owner.state(),
+      });
     owner.onChange((change) => {
       if (change.kind === "level") this.#stepAside(owner.misfit());
+      if (change.kind === "controllerVoters" || change.kind === "nodeChanged")
+        this.#handover?.changed();
     });
     const set = (peers: readonly Peer[]): void => this.#setPeers(peers);
     this.#peers = new PeerList({
@@ -312,6 +341,7 @@ export class PeerSide {
   async close(): Promise<void> {
     this.#closed = true;
     this.founding?.close();
+    this.#handover?.close();
     this.#peers?.close();
     this.calls.close();
     await this.transport.close();
@@ -354,6 +384,11 @@ export class PeerSide {
   /** A member may ask by its key; everybody else needs what lets a node join. */
   async #onJoin(request: unknown, asker: Asker): Promise<unknown> {
     const member = this.#memberOf(asker);
+    const { certify } = (request ?? {}) as { readonly certify?: CertificateRequest };
+    if (certify !== undefined)
+      return member === null || this.#tls === undefined
+        ? noCertificate
+        : await this.#tls.certify({ ...certify, nodeId: member });
     const isKnown = isAddressChange(request) ? member === request.moved.nodeId : member !== null;
     if (!isKnown && asker.unproven !== null) return asker.unproven;
     const owner = this.#owner;
@@ -390,6 +425,8 @@ export class PeerSide {
 
 const removedReason = (nodeId: number): string =>
   `node ${nodeId} was removed from its cluster: stop it; to join anew, start it with an empty data folder and --join`;
+
+const noCertificate = refuse("peer_authentication_failed", "Only a member gets a certificate");
 
 const starting = refuse(
   "not_leader_or_follower",

@@ -1,10 +1,12 @@
 // What a node needs to be one of several: where it listens for the others, how it is reached, whom it joins, and the
 // network on which they meet: HTTP/2 between processes, or one in memory for tests (PeerNetwork is that seam).
 
+import type { Fetch } from "../../edge/client/client.ts";
 import type { Address } from "../address.ts";
 import { Fault, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { NodeKey } from "../node-key.ts";
+import type { Invitation } from "../tls/invitation.ts";
 import type { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker, PeerTls } from "../transport/peer-auth.ts";
 import type { Transport } from "../transport/transport.ts";
@@ -27,6 +29,10 @@ export interface PeerOptions {
   readonly secret: string | null;
   /** PEM texts; null: cleartext. */
   readonly tls: PeerTls | null;
+  /** With --secure: the one that this node was given, or null. Left out: the cluster knows no invitations. */
+  readonly invitation?: Invitation | null;
+  /** For the URLs of `join`; left out: the runtime's. */
+  readonly fetch?: Fetch;
 }
 
 /** How nodes meet. */
@@ -50,6 +56,8 @@ export interface PeerSelf {
   readonly members: MemberKeys;
   /** Answers a node that wants to become a member. */
   readonly onJoin: (request: unknown, asker: Asker) => Promise<unknown>;
+  /** Why the secret of an invitation lets nobody join; null: it does. */
+  readonly checkInvitation: (secret: string) => Refusal | null;
   /** Why that node may not connect; null: it may. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A peer refuses this node for a reason that lasts; what it says is not proven. */
@@ -63,7 +71,7 @@ export interface PeerSelf {
 /** Nodes in processes of their own. Throws Fault invalid_config for a peer port that must not be opened so, or
  *  certificates that are none: before anybody is asked anything. */
 export async function processNetwork(
-  { listen, secret, tls }: PeerOptions,
+  { listen, secret, tls, invitation }: PeerOptions,
   { world, log }: { readonly world: World; readonly log: Log },
 ): Promise<PeerNetwork> {
   const [{ createHttp2Transport }, { askToJoin }, { peerBindRefusal }] = await Promise.all([
@@ -74,13 +82,21 @@ export async function processNetwork(
   const { host, port, loopback } = listen;
   const refused = peerBindRefusal({ host, loopback, secret, tls });
   if (refused !== null) throw new Fault(refused.code, refused.detail);
+  const invitations = invitation === undefined ? undefined : { own: invitation?.secret ?? "" };
   const common = { world, log, listen: { host, port }, secret, tls };
   return {
-    transport: ({ identity: { nodeId, clusterId }, ...self }) =>
-      createHttp2Transport({ ...common, nodeId, clusterId, ...self }),
+    transport: ({ identity: { nodeId, clusterId }, checkInvitation: check, ...self }) =>
+      createHttp2Transport({
+        ...common,
+        nodeId,
+        clusterId,
+        ...self,
+        invitations: invitations && { ...invitations, check },
+      }),
     // They try again each 2 s at the latest (defaultPace), and connect.
     callMsMax: 2_500,
-    join: (address, request, key) => askToJoin({ world, address, secret, tls, key, request }),
+    join: (address, request, key) =>
+      askToJoin({ world, address, secret, tls, key, invitations, request }),
   };
 }
 
@@ -91,11 +107,16 @@ const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::
  *  elsewhere. */
 export function advertisedHttp(
   { advertiseHttp, listen }: Pick<PeerOptions, "advertiseHttp" | "listen">,
-  http: { readonly host: string; readonly port: number; readonly loopback: boolean },
+  http: {
+    readonly host: string;
+    readonly port: number;
+    readonly loopback: boolean;
+    readonly scheme?: string;
+  },
   peerHost: string,
 ): string | null {
   if (advertiseHttp !== null) return advertiseHttp.replace(/\/+$/, "");
   if (http.loopback && !listen.loopback) return null;
   const host = isWildcard(http.host) ? peerHost : http.host;
-  return `http://${host.includes(":") ? `[${host}]` : host}:${http.port}`;
+  return `${http.scheme ?? "http"}://${host.includes(":") ? `[${host}]` : host}:${http.port}`;
 }

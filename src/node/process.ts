@@ -1,6 +1,7 @@
 // A node as a process: what ends it, and how.
 //
 //   SIGTERM, SIGINT, SIGHUP        stop in order: answer, flush
+//   SIGHUP, with TLS files         read them again instead
 //   the launcher's pipe ends       the same: the launcher is dead
 //   a second signal, 1 s later     leave at once; what was acknowledged is on the disk, the next start recovers
 //   an error that nobody caught    log it and leave at once: a node in an unknown state must not go on writing
@@ -24,7 +25,7 @@ export interface StopWish {
 }
 
 /** Resolves at the first wish to stop; from then on a later one ends the process at once. */
-export function stopWish(world: World, log: Log): Promise<StopWish> {
+export function stopWish(world: World, log: Log, reload?: () => void): Promise<StopWish> {
   return new Promise((resolve) => {
     let first: number | null = null;
     const wish = (why: string, code: number): void => {
@@ -38,7 +39,7 @@ export function stopWish(world: World, log: Log): Promise<StopWish> {
       }
     };
     for (const [name, number] of Object.entries(signals))
-      process.on(name, () => wish(name, 128 + number));
+      process.on(name, name === "SIGHUP" && reload ? reload : () => wish(name, 128 + number));
     watchLauncher(() => wish("the launcher is gone", 1));
     dieOfTheUnexpected(log);
   });

@@ -122,14 +122,20 @@ export function seedOf(transcript: Uint8Array, lane: string): number {
 }
 
 /** A proof as the value of one header. */
-export function encodeProof({ mac, signature, node = new Uint8Array(0) }: Proof): string {
-  return [mac, signature, node].map((part) => Buffer.from(part).toString("base64")).join(",");
+export function encodeProof({
+  mac,
+  signature,
+  node = new Uint8Array(0),
+  invitation = "",
+}: Proof): string {
+  const parts = [mac, signature, node].map((part) => Buffer.from(part).toString("base64"));
+  return [...parts, invitation].join(",");
 }
 
 export function decodeProof(text: string): Proof {
-  const parts = text.split(",", 3);
+  const parts = text.split(",", 4);
   const [mac, signature, node] = [0, 1, 2].map((at) => Buffer.from(parts[at] ?? "", "base64"));
-  return { mac, signature, node };
+  return { mac, signature, node, invitation: parts[3] ?? "" };
 }
 
 function listIn(bytes: Uint8Array): readonly unknown[] {

@@ -110,6 +110,7 @@ class Http2Transport implements Transport {
       ...who,
       auth,
       log,
+      authority: options.invitations === undefined ? null : (tls?.ca ?? null),
       admit: options.admit ?? (() => null),
       onStranger: options.onStranger ?? (() => undefined),
       onUnknown: options.onUnknown ?? (() => undefined),

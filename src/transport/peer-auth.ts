@@ -37,6 +37,9 @@ export interface PeerAuthOptions {
   readonly key?: NodeKey | null;
   /** Left out: new ones. */
   readonly members?: MemberKeys;
+  /** Given where the cluster issues its own certificates. A removed node keeps its one, so a certificate lets nobody
+   *  join: that takes the secret or an invitation. `own`: the secret of this node's invitation, or "". */
+  readonly invitations?: { readonly own: string; check?(secret: string): Refusal | null };
 }
 
 export const secretCharsMin = 16;
@@ -47,6 +50,8 @@ export interface Proof {
   readonly signature: Uint8Array;
   /** The node's public key (32 bytes), then its signature. */
   readonly node?: Uint8Array;
+  /** Only with a wish to join, over TLS to a node of the known authority. */
+  readonly invitation?: string;
 }
 
 export interface Shown {
@@ -60,7 +65,7 @@ export interface Shown {
 export interface Asker {
   /** The node key that it holds; null: it showed none. */
   readonly key: string | null;
-  /** What is wrong with its secret or certificate; null: nothing. */
+  /** Why what it showed would not let it join; null: it would. */
   readonly unproven: Refusal | null;
 }
 
@@ -71,19 +76,21 @@ export class PeerAuth {
   readonly #secret: string | null;
   readonly #tls: PeerTls | null;
   readonly #nodeKey: NodeKey | null;
+  readonly #invitations: PeerAuthOptions["invitations"];
   readonly #now: () => number;
   /** The certificate's key as it was last read. */
   #parsed: { readonly pem: string; readonly key: KeyObject } | null = null;
 
   /** `now`: wall clock, ms. */
   constructor(
-    { secret = null, tls = null, key = null, members }: PeerAuthOptions,
+    { secret = null, tls = null, key = null, members, invitations }: PeerAuthOptions,
     now: () => number,
   ) {
     this.members = members ?? new MemberKeys();
     this.#secret = secret;
     this.#tls = tls;
     this.#nodeKey = key;
+    this.#invitations = invitations;
     this.#now = now;
   }
 
@@ -94,7 +101,12 @@ export class PeerAuth {
 
   prove(label: string, transcript: Uint8Array): Proof {
     const message = messageOf(label, transcript);
-    const shared = { mac: this.#mac(message), signature: this.#signed(message) };
+    const own = this.#invitations?.own;
+    // Any stranger gets the callee's proof, and could guess the secret from it at home.
+    const mac = own !== undefined && label === "callee" ? new Uint8Array(0) : this.#mac(message);
+    const invited =
+      own !== undefined && label.startsWith("caller join ") ? { invitation: own } : {};
+    const shared = { mac, signature: this.#signed(message), ...invited };
     if (this.#nodeKey === null) return shared;
     const { publicKey, privateKey } = this.#nodeKey;
     const parts = [Buffer.from(publicKey, "base64url"), sign(null, message, privateKey)];
@@ -113,14 +125,17 @@ export class PeerAuth {
   }
 
   askerOf(shown: Shown): Asker {
-    return { key: keyIn(shown), unproven: this.check(shown) };
+    const key = keyIn(shown);
+    if (this.#invitations?.check === undefined) return { key, unproven: this.check(shown) };
+    if (this.#hasSecret(shown)) return { key, unproven: null };
+    return { key, unproven: this.#invitations.check(shown.proof.invitation ?? "") };
   }
 
   /** Null when the shared proof holds in every way that this side uses. */
   check(shown: Shown): Refusal | null {
     const { proof, certificate } = shown;
     const message = messageOf(shown.label, shown.transcript);
-    if (this.#secret !== null && !equal(proof.mac, this.#mac(message)))
+    if (this.#secret !== null && this.#invitations === undefined && !this.#hasSecret(shown))
       return unproven("it must show the cluster's secret, got none or another");
     if (this.#tls === null) return null;
     const chain = this.#trustedChain(certificate);
@@ -128,6 +143,10 @@ export class PeerAuth {
     return verified(message, chain.publicKey, proof.signature)
       ? null
       : unproven("the certificate is not its own: its signature does not verify");
+  }
+
+  #hasSecret({ label, transcript, proof }: Shown): boolean {
+    return this.#secret !== null && equal(proof.mac, this.#mac(messageOf(label, transcript)));
   }
 
   #signed(message: Uint8Array): Uint8Array {

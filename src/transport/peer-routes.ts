@@ -1,6 +1,6 @@
 // The routes of the peer port: hello, lanes, batches, join. One function from request to answer.
 //
-// Promise: nothing but a hello is answered to a stranger; no lane is opened without the proof that fits its session,
+// Promise: nothing but a hello and the authority's certificate is answered to a stranger; no lane is opened without the proof that fits its session,
 // nor twice in one session; of several processes of one node the newest is believed, and the former stay out. Refusals
 // have stable codes. Left to others: sockets (peer-server.ts), what packets and join requests mean.
 
@@ -40,6 +40,8 @@ export interface PeerRoutesOptions {
   readonly bootId: string;
   readonly levels: Levels;
   readonly auth: PeerAuth;
+  /** PEM, for a node that knows only its fingerprint; null: there is none to tell. */
+  readonly authority: string | null;
   readonly log: PeerLog;
   /** Whether a node may connect; null: yes. */
   readonly admit: (nodeId: number) => Refusal | null;
@@ -127,6 +129,9 @@ export class PeerRoutes {
   async answer(request: PeerRequest): Promise<PeerAnswer> {
     const { method, path } = request;
     if (this.#closed) return problem(refuse("shutting_down", "The node is stopping"));
+    const { authority } = this.#options;
+    if (method === "GET" && path === "/v1/ca.pem" && authority !== null)
+      return octets(Buffer.from(authority));
     if (method !== "POST" || !path.startsWith("/peer/v1/"))
       return problem(refuse("not_found", `There is no ${method} ${path} on a peer port`));
     const [route = "", name = ""] = path.slice("/peer/v1/".length).split("/");

@@ -18,7 +18,7 @@ export function peerBindRefusal({ host, loopback, secret, tls }: PeerBind): Refu
       "invalid_config",
       `${what}: the cluster secret must have at least ${secretCharsMin} characters, got ${secret?.length ?? 0}`,
     );
-  if (tls !== undefined && tls !== null) {
+  if (tls !== undefined && tls !== null && tls.cert !== "") {
     const wrong = tlsFault(tls);
     if (wrong !== null) return refuse("invalid_config", `${what}: ${wrong}`);
   }

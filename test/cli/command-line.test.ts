@@ -106,7 +106,7 @@ test("a start beyond loopback is refused without --insecure", async () => {
   expect(code).toBe(2);
 });
 
-for (const [line, words] of [
+for (const [line, words, secret = ""] of [
   ["--http nowhere", '--http must be HOST:PORT, such as 127.0.0.1:7480, got "nowhere"'],
   ["--peer 7490", "--peer must be HOST:PORT"],
   ["--peer 127.0.0.1:1 --join 127.0.0.1:7480", "--join must be a URL such as http://"],
@@ -114,10 +114,10 @@ for (const [line, words] of [
   ["--peer 127.0.0.1:1 --durability os", "--durability os is for a node that runs alone"],
   ["--join http://127.0.0.1:1", "--join needs --peer HOST:PORT"],
   ["--region eu", "--region needs --peer"],
-  ["--cluster-secret x", "--cluster-secret needs --peer"],
+  ["--kafka off", "--cluster-secret needs --peer", "x"],
   ["--peer 0.0.0.0:7490 --advertise-peer a:1", "--cluster-secret-file FILE"],
-  ["--peer 10.0.0.1:7490 --cluster-secret short", "16 characters or more, it has 5"],
-  [`--peer 0.0.0.0:1 --cluster-secret ${"s".repeat(16)}`, "Name it: --advertise-peer HOST:PORT"],
+  ["--peer 10.0.0.1:7490", "16 characters or more, it has 5", "short"],
+  ["--peer 0.0.0.0:1", "Name it: --advertise-peer HOST:PORT", "s".repeat(16)],
   ["--peer 127.0.0.1:1 --advertise-peer 0.0.0.0:1", "must be an address that other nodes can"],
   ["--peer 127.0.0.1:1 --advertise-peer a:0", "must be an address that other nodes can"],
   ["--peer 127.0.0.1:1 --region a/b", '--region must have 1 to 64 letters, digits, ".", "_"'],
@@ -126,13 +126,12 @@ for (const [line, words] of [
     "--peer 127.0.0.1:1 --cluster-secret-file /nowhere",
     "Cannot read --cluster-secret-file /nowhere: ENOENT",
   ],
-  [
-    `--peer 127.0.0.1:1 --cluster-secret ${"s".repeat(16)} --cluster-secret-file x`,
-    "one is enough",
-  ],
+  ["--peer 127.0.0.1:1 --cluster-secret-file x", "one is enough", "s".repeat(16)],
 ] as const)
   test(`start ${line} is a wrong command line`, async () => {
-    const { code, err, out } = await runLine(`start ${line}`);
+    const { code, err, out } = await runLine(`start ${line}`, {
+      env: { RIVULET_CLUSTER_SECRET: secret },
+    });
     expect(err).toContain(words);
     expect({ code, out }).toEqual({ code: 2, out: "" });
   });

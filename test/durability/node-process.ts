@@ -102,7 +102,7 @@ async function untilReady(
   const deadline = performance.now() + readyMsMax;
   while (!life.gone && performance.now() < deadline) {
     // Not any URL: a node that joins tells of others before it tells its own. A bench's server says nothing else.
-    const url = /(?:\bURL +|"url":"|^)(http:\/\/127\.0\.0\.1:\d+)/.exec(output())?.[1];
+    const url = /(?:\bURL +|"url":"|^)(https?:\/\/127\.0\.0\.1:\d+)/.exec(output())?.[1];
     if (url !== undefined && (await answers(url + path))) return url;
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
@@ -112,7 +112,7 @@ async function untilReady(
 
 async function answers(url: string): Promise<boolean> {
   try {
-    const response = await fetch(url);
+    const response = await fetch(url, { tls: { rejectUnauthorized: false } });
     await response.arrayBuffer();
     return response.status === 200;
   } catch {

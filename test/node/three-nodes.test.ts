@@ -253,7 +253,8 @@ describe.concurrent("a node that was alone", () => {
 describe.concurrent("what must not join does not", () => {
   test("a node with another secret, of another cluster, at a wrong address, without its peer port", async () => {
     await using cluster = new ClusterProcesses();
-    const secret = ["--cluster-secret", "0123456789abcdef"];
+    await Bun.write(cluster.folder("secret"), "0123456789abcdef");
+    const secret = ["--cluster-secret-file", cluster.folder("secret")];
     const first = await cluster.add(...secret);
     const start = (data: string, ...args: readonly string[]) =>
       run("start", "--data", cluster.folder(data), "--http", "127.0.0.1:0", ...args);

@@ -11,10 +11,10 @@ import { aclOf, startSecureNode } from "./secure-node.ts";
 
 /** The ids of the routes that need each right. */
 const decisions: Readonly<Record<string, string>> = {
-  public: "getRoot isLive isReady getLimits getOpenApi getDocs whoAmI",
+  public: "getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
   "describe cluster": "getMetrics getCluster getRecovery listApiKeys listAcls listUsers",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
-    addAcls removeAcls setAuthMode setUser removeUser`,
+    addAcls removeAcls setAuthMode createInvitation setUser removeUser`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
   "read topic": "readRecords readPartitionRecords tailTopic",

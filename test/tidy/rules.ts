@@ -52,6 +52,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/security": ["src/cluster", "src/transactions", "src/transport", "src/bytes", "."],
   "src/sockets": ["."],
+  "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
   "src/schema": ["src/bytes", "."],
   "src/kafka": [
     "src/security",
@@ -86,6 +87,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "edge/client",
     "edge/server",
     "src/kafka",
+    "src/tls",
     "src/sockets",
     "src/broker",
     "src/cluster",
@@ -100,6 +102,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/security",
     "src/bytes",
     "src/demo",
+    "src/tls",
     "src/node",
     "src/cluster",
     "src/journal",

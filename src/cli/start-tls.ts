@@ -1,0 +1,161 @@
+// From the options of `rivulet start` to the certificates of its ports. Loaded only where there is TLS.
+//
+// Promise: nothing is written; a node that joins knows the cluster's authority before it says anything secret.
+
+import { hostname, networkInterfaces } from "node:os";
+import { addressText, parseAddress } from "../address.ts";
+import { ClusterTls } from "../node/cluster-tls.ts";
+import { authorityFile, readOrNull } from "../node/data-folder.ts";
+import { findAuthority, withPatience, type Joining } from "../node/joining.ts";
+import type { Log } from "../node/logs.ts";
+import type { NodeOptions } from "../node/node.ts";
+import type { PeerOptions } from "../node/peering.ts";
+import type { Options } from "../options.ts";
+import { CertificateFiles } from "../tls/certificate-files.ts";
+import { fingerprintOf } from "../tls/certificate.ts";
+import { parseInvitation, type Invitation } from "../tls/invitation.ts";
+import { fetchAuthority, fetchTrusting } from "../tls/trust.ts";
+import { systemWorld as world } from "../world.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, WrongUsage } from "./failure.ts";
+import { secretOption } from "./secret-option.ts";
+
+export interface StartTls extends Pick<NodeOptions, "tls" | "clusterTls"> {
+  readonly peer: PeerOptions | null;
+  /** Reads the operator's files again; left out: there are none. */
+  readonly reload?: () => void;
+}
+
+interface Given {
+  readonly isSecure: boolean;
+  readonly peer: PeerOptions | null;
+  readonly log: Log;
+}
+
+/** Throws WrongUsage, Failure, and Fault for files that cannot be used or a cluster that does not answer. */
+export async function startTls(
+  call: Invocation,
+  { isSecure, peer, log }: Given,
+): Promise<StartTls> {
+  const { options } = call;
+  const { data: dir, ca, join: urls } = options;
+  const invitation = invitationOf(call);
+  const fetch = ca === null || urls.length === 0 ? undefined : fetchTrusting(ca);
+  const authority = isSecure
+    ? await authorityOf(dir, invitation, { world, log, urls, fetch })
+    : null;
+  const clusterTls = isSecure
+    ? new ClusterTls({ world, log, dir, names: namesOf(options), ca: authority })
+    : undefined;
+  const { doors, peers } = filesOf(options, clusterTls);
+  if (peer?.secret === null && sharesAuthority(doors, peers))
+    throw new WrongUsage(
+      "--client-ca and --peer-tls-ca have an authority in common, so every client could join as a node. Add --cluster-secret-file",
+    );
+  const files = [doors, peers].filter((one) => one !== null);
+  for (const one of files) one.watch(world, log);
+  const invited = isSecure ? { invitation } : {};
+  return {
+    clusterTls,
+    tls: doors ?? clusterTls,
+    peer: peer && { ...peer, ...invited, fetch, tls: peers ?? clusterTls ?? null },
+    reload: files.length === 0 ? undefined : () => files.forEach((one) => one.reload(log)),
+  };
+}
+
+/** The operator's own files. Throws Fault invalid_config. */
+export function filesOf(options: Options, clusterTls?: ClusterTls) {
+  const doors = { cert: options.tlsCert, key: options.tlsKey, clientCa: options.clientCa };
+  const peers = { cert: options.peerTlsCert, key: options.peerTlsKey, ca: options.peerTlsCa };
+  return {
+    doors: (doors.cert ?? doors.clientCa) === null ? null : new CertificateFiles(doors, clusterTls),
+    peers: peers.cert === null ? null : new CertificateFiles(peers),
+  };
+}
+
+function sharesAuthority(doors: CertificateFiles | null, peers: CertificateFiles | null): boolean {
+  const [clients, nodes] = [doors?.clientCa, peers?.ca].map((pem = "") =>
+    (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
+      fingerprintOf,
+    ),
+  );
+  return clients.some((one) => nodes.includes(one));
+}
+
+function invitationOf(call: Invocation): Invitation | null {
+  const text = secretOption(call, "invite");
+  if (text === null) return null;
+  const invitation = parseInvitation(text);
+  if (invitation === null)
+    throw new WrongUsage(
+      "The invitation must be HOST:PORT/sha256:HEX/SECRET, as `rivulet cluster invite` prints it",
+    );
+  if (call.options.peer === null)
+    throw new WrongUsage(
+      "An invitation needs --peer HOST:PORT: the other nodes must reach this one",
+    );
+  return invitation;
+}
+
+/** null: the node makes one. */
+async function authorityOf(
+  dir: string,
+  invitation: Invitation | null,
+  joining: Joining,
+): Promise<string | null> {
+  const own = readOrNull(authorityFile(dir));
+  if (own !== null) {
+    const fingerprint = fingerprintIn(dir, own);
+    if (invitation === null || invitation.fingerprint === fingerprint) return own;
+    throw new Failure(
+      `Cannot join: ${dir} belongs to another cluster than the invitation. Start with an empty folder`,
+    );
+  }
+  if (invitation === null) return joining.urls.length === 0 ? null : await findAuthority(joining);
+  const origin = `https://${addressText(invitation.peer)}`;
+  return await withPatience({ ...joining, urls: [origin] }, () =>
+    fetchAuthority(origin, invitation.fingerprint),
+  );
+}
+
+function fingerprintIn(dir: string, pem: string): string {
+  try {
+    return fingerprintOf(pem);
+  } catch (cause) {
+    throw new Failure(`${authorityFile(dir)} is damaged: copy it from another node or a client`, {
+      cause,
+    });
+  }
+}
+
+const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
+
+/** Every name under which a client or a peer may call this node. */
+function namesOf(options: Options): readonly string[] {
+  const { http, kafka, kafkaAdvertise, kafkaGateway, peer, advertisePeer, advertiseHttp } = options;
+  const given = [http, kafka, kafkaAdvertise, kafkaGateway, peer, advertisePeer].flatMap(
+    (text) => parseAddress(text ?? "")?.host ?? [],
+  );
+  const advertised = advertiseHttp === null ? [] : [new URL(advertiseHttp).hostname];
+  const machine = given.some(isWildcard) ? [hostname(), ...machineAddresses()] : [];
+  const all = [
+    ...options.hosts,
+    ...advertised,
+    ...given,
+    ...machine,
+    "localhost",
+    "127.0.0.1",
+    "::1",
+  ];
+  const names = all.map((name) => name.toLowerCase().replace(/^\[(.*)\]$/, "$1"));
+  return [...new Set(names)].filter((name) => !isWildcard(name));
+}
+
+/** Those that another machine may reach, IPv4 first. */
+export function machineAddresses(): readonly string[] {
+  return Object.values(networkInterfaces())
+    .flatMap((addresses) => addresses ?? [])
+    .filter(({ internal, address }) => !internal && !address.startsWith("fe80:"))
+    .sort((a, b) => a.family.localeCompare(b.family))
+    .map(({ address }) => address);
+}

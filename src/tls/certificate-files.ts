@@ -1,0 +1,130 @@
+// A port's certificate, key and authorities from the operator's files, read again while the node runs.
+//
+// Promise: what cannot be used never replaces what works, and is logged once. The files are polled and compared by
+// content: certbot and Kubernetes replace links, of which a file watcher tells nothing.
+
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
+import { Fault } from "../errors.ts";
+import { contextOf, type ServerTls } from "../sockets/tls.ts";
+import type { PeerTls } from "../transport/peer-auth.ts";
+import type { PeerLog } from "../transport/peer-log.ts";
+import type { World } from "../world.ts";
+import { pairFault, validityOf } from "./certificate.ts";
+
+type Part = "cert" | "key" | "ca" | "clientCa";
+type Texts = Partial<Record<Part, string>>;
+/** Left out or null: there is no such file. */
+export type CertificatePaths = Readonly<Partial<Record<Part, string | null>>>;
+
+const pollMs = 2_000;
+const dayMs = 86_400_000;
+const warningDays = 14;
+
+export class CertificateFiles implements PeerTls {
+  readonly #paths: CertificatePaths;
+  readonly #fallback: ServerTls | null;
+  readonly #listeners: (() => void)[] = [];
+  #texts: Texts;
+  /** Why the last reload failed. */
+  #refused: string | null = null;
+  #warnedAt = -Infinity;
+
+  /** `fallback` gives certificate and key where no file does. Throws Fault invalid_config. */
+  constructor(paths: CertificatePaths, fallback: ServerTls | null = null) {
+    this.#paths = paths;
+    this.#fallback = fallback;
+    this.#texts = this.#checked(this.#read());
+  }
+
+  get cert(): string {
+    return this.#texts.cert ?? this.#fallback?.cert ?? "";
+  }
+  get key(): string {
+    return this.#texts.key ?? this.#fallback?.key ?? "";
+  }
+  get ca(): string {
+    return this.#texts.ca ?? "";
+  }
+  get clientCa(): string | undefined {
+    return this.#texts.clientCa;
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+    this.#fallback?.onChange?.(listener);
+  }
+
+  /** For the life of the process. */
+  watch(world: World, log: PeerLog): void {
+    this.reload(log);
+    this.#warnOfExpiry(world.now(), log);
+    world.setTimer(pollMs, () => this.watch(world, log));
+  }
+
+  /** Never throws. */
+  reload(log: PeerLog): void {
+    try {
+      const texts = this.#read();
+      if (JSON.stringify(texts) !== JSON.stringify(this.#texts)) {
+        this.#texts = this.#checked(texts);
+        for (const listener of this.#listeners) listener();
+        log.write("info", "New TLS files are in use", { files: this.#names });
+      }
+      this.#refused = null;
+    } catch (fault) {
+      const why = (fault as Error).message;
+      if (why !== this.#refused) log.write("warn", "The old TLS files stay in use", { why });
+      this.#refused = why;
+    }
+  }
+
+  #warnOfExpiry(now: number, log: PeerLog): void {
+    if (this.#texts.cert === undefined || now - this.#warnedAt < dayMs) return;
+    this.#warnedAt = now;
+    const daysLeft = Math.floor((validityOf(this.cert).to - now) / dayMs);
+    if (daysLeft < warningDays)
+      log.write("warn", "The certificate must be renewed", { file: this.#paths.cert, daysLeft });
+  }
+
+  get #names(): string {
+    return Object.values(this.#paths).filter(Boolean).join(", ");
+  }
+
+  #read(): Texts {
+    const given = Object.entries(this.#paths).filter(([, path]) => path !== null);
+    return Object.fromEntries(given.map(([part, path]) => [part, readPem(path!)]));
+  }
+
+  #checked(texts: Texts): Texts {
+    const why = faultIn(texts);
+    if (why === null) return texts;
+    throw new Fault("invalid_config", `Cannot use ${this.#names}: ${why}`);
+  }
+}
+
+function faultIn({ cert, key = "", ca, clientCa }: Texts): string | null {
+  const misfit = cert === undefined ? null : pairFault({ cert, key });
+  if (misfit !== null) return misfit;
+  try {
+    for (const pem of [ca, clientCa]) if (pem !== undefined) void new X509Certificate(pem);
+    if (cert !== undefined) createSecureContext(contextOf({ cert, key, clientCa }));
+    return null;
+  } catch (fault) {
+    return `a certificate cannot be read (${(fault as Error).message})`;
+  }
+}
+
+/** Throws Fault invalid_config. */
+export function readPem(path: string): string {
+  // Somebody gave the text in place of the path: it must not be repeated.
+  if (path.includes("-----BEGIN"))
+    throw new Fault("invalid_config", "A path is wanted, got PEM text");
+  try {
+    return readFileSync(path, "utf8");
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    throw new Fault("invalid_config", `Cannot read ${path}: ${code}`, { cause });
+  }
+}

@@ -1,0 +1,37 @@
+// What is read from a certificate in PEM. Of several in one text the first counts.
+
+import { createHash, X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { keyFits } from "../transport/peer-auth.ts";
+
+/** "sha256:" and 64 hexadecimal digits. Throws for a text that is no certificate, as all here do but pairFault(). */
+export function fingerprintOf(pem: string): string {
+  return `sha256:${createHash("sha256").update(new X509Certificate(pem).raw).digest("hex")}`;
+}
+
+/** Ms since the Unix epoch. */
+export function validityOf(pem: string): { readonly from: number; readonly to: number } {
+  const { validFrom, validTo } = new X509Certificate(pem);
+  return { from: Date.parse(validFrom), to: Date.parse(validTo) };
+}
+
+/** Whether it is valid for each of these host names and IP addresses. */
+export function hasNames(pem: string, names: readonly string[]): boolean {
+  const cert = new X509Certificate(pem);
+  return names.every((name) => (isIP(name) === 0 ? cert.checkHost(name) : cert.checkIP(name)));
+}
+
+/** Why the two cannot be used together; null: they can. `issuer`: who must have signed it. Never quotes the key. */
+export function pairFault(
+  pair: { readonly cert: string; readonly key: string },
+  issuer?: string,
+): string | null {
+  try {
+    if (!keyFits(pair)) return "the key does not belong to the certificate";
+    if (issuer === undefined) return null;
+    const isIssued = new X509Certificate(pair.cert).verify(new X509Certificate(issuer).publicKey);
+    return isIssued ? null : "the certificate is of another authority";
+  } catch {
+    return "certificate and key must be PEM, and the key must have no passphrase";
+  }
+}

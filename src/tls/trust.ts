@@ -1,0 +1,72 @@
+// Trusting an authority that the system does not know: by its file, or by its fingerprint.
+//
+// Promise: the only request that goes out unverified asks for the authority's certificate and carries no credential.
+
+import { X509Certificate } from "node:crypto";
+import { get } from "node:https";
+import type { Fetch } from "../../edge/client/client.ts";
+import { Fault } from "../errors.ts";
+import { readPem } from "./certificate-files.ts";
+import { fingerprintOf } from "./certificate.ts";
+
+const answerCharsMax = 16_384;
+const silenceMsMax = 10_000;
+
+/** A fetch that trusts only `authority`: a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a missing file. */
+export function fetchTrusting(authority: string): Fetch {
+  let trust = authority.startsWith("sha256:") ? null : fetchOptions(readPem(authority));
+  return async (url, init) => {
+    const { protocol, origin } = new URL(url);
+    if (protocol === "https:") trust ??= fetchOptions(await fetchAuthority(origin, authority));
+    return await fetch(url, { ...init, ...trust });
+  };
+}
+
+function fetchOptions(ca: string): object {
+  const { Deno } = globalThis as { Deno?: { createHttpClient(options: object): unknown } };
+  return Deno === undefined
+    ? { tls: { ca } }
+    : { client: Deno.createHttpClient({ caCerts: [ca] }) };
+}
+
+/** The cluster's authority as PEM, from an HTTP door or a peer port. Rejects with Fault node_unreachable, and with
+ *  invalid_config when it has another fingerprint. */
+export async function fetchAuthority(origin: string, fingerprint: string): Promise<string> {
+  const text = await getUnverified(`${origin}/v1/ca.pem`).catch((cause: Error) => {
+    throw new Fault("node_unreachable", `No answer from ${origin} (${cause.message})`, { cause });
+  });
+  const pem = firstCertificate(text);
+  const found = pem === null ? "no certificate" : fingerprintOf(pem);
+  if (pem !== null && digitsOf(found) === digitsOf(fingerprint)) return pem;
+  const detail = `Cannot trust ${origin}: its authority must be ${fingerprint}, got ${found}`;
+  throw new Fault("invalid_config", detail);
+}
+
+/** openssl prints capitals and colons. */
+const digitsOf = (fingerprint: string): string => fingerprint.replaceAll(":", "").toLowerCase();
+
+/** Encoded anew: the fingerprint does not cover a second certificate behind it. */
+function firstCertificate(text: string): string | null {
+  try {
+    return new X509Certificate(new X509Certificate(text).raw).toString();
+  } catch {
+    return null;
+  }
+}
+
+function getUnverified(url: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const options = { rejectUnauthorized: false, agent: false, timeout: silenceMsMax };
+    const request = get(url, options, (response) => {
+      let text = "";
+      response.on("data", (part: Buffer) => {
+        text += part.toString("latin1");
+        if (text.length > answerCharsMax) request.destroy(new Error("the answer is too long"));
+      });
+      response.on("end", () => resolve(text));
+      response.on("error", reject);
+    });
+    request.on("timeout", () => request.destroy(new Error("it is silent")));
+    request.on("error", reject);
+  });
+}

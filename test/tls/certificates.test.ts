@@ -1,0 +1,138 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { NodeState } from "../../src/cluster/node-registry.ts";
+import { newNodeKey } from "../../src/node-key.ts";
+import { AuthorityHandover } from "../../src/node/authority-handover.ts";
+import { ClusterTls } from "../../src/node/cluster-tls.ts";
+import { silentLog as log } from "../../src/node/logs.ts";
+import { fingerprintOf, hasNames, validityOf } from "../../src/tls/certificate.ts";
+import { invitationRefusal, invitationSecret } from "../../src/tls/invitation.ts";
+import { fetchAuthority } from "../../src/tls/trust.ts";
+import type { CallHandler, Calls } from "../../src/transport/calls.ts";
+import { systemWorld, type World } from "../../src/world.ts";
+import { until } from "../node/cluster-processes.ts";
+import { tlsOf } from "../transport/certificates.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "rivulet-certificates-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const dayMs = 86_400_000;
+
+/** Its clock is set by hand, and fire() runs every timer that waits. */
+function handWorld() {
+  const timers = new Set<() => void>();
+  const clock = { now: Date.UTC(2030, 0) };
+  const world: World = {
+    ...systemWorld,
+    now: () => clock.now,
+    setTimer(_, fn) {
+      timers.add(fn);
+      return { cancel: () => void timers.delete(fn) };
+    },
+  };
+  /** Resolves when each has set its next one. */
+  async function fire(): Promise<void> {
+    const due = [...timers];
+    timers.clear();
+    for (const fn of due) fn();
+    await until("the next timers", async () => timers.size === due.length);
+  }
+  return { world, clock, fire };
+}
+
+test("certificates are renewed after 60 days, also when the voter was away, and for a new name", async () => {
+  const { world, clock, fire } = handWorld();
+  const needs = { world, log, names: ["a.example", "10.0.0.1", "::1"] };
+  const alone = { nodeId: 1, peers: () => [], ask: async () => null };
+  const voter = new ClusterTls({ ...needs, dir: join(folder, "1"), ca: null });
+  await voter.open(alone);
+  const other = new ClusterTls({ ...needs, dir: join(folder, "2"), ca: voter.ca });
+  let isAway = false;
+  await other.open({
+    nodeId: 2,
+    peers: () => [{ nodeId: 1, host: "h", port: 1 }],
+    ask: (_, { certify }) => (isAway ? Promise.reject(new Error("away")) : voter.certify(certify)),
+  });
+  const daysLeftAfter = async (days: number) => {
+    clock.now += days * dayMs;
+    await fire();
+    return [voter, other].map(({ cert }) => (validityOf(cert).to - clock.now) / dayMs);
+  };
+  expect(await daysLeftAfter(59)).toEqual([31, 31]);
+  isAway = true;
+  expect(await daysLeftAfter(2)).toEqual([90, 29]);
+  isAway = false;
+  expect(await daysLeftAfter(40)).toEqual([50, 90]);
+  expect(other.authorityKey).toBeNull();
+  const renamed = new ClusterTls({
+    world,
+    log,
+    names: ["b.example"],
+    dir: join(folder, "1"),
+    ca: voter.ca,
+  });
+  await renamed.open(alone);
+  expect([voter, renamed].map(({ cert }) => hasNames(cert, ["b.example"]))).toEqual([false, true]);
+}, 60_000);
+
+test("the authority's key is deleted only when a node that knows itself a voter has it", async () => {
+  const { world, fire } = handWorld();
+  const handlers = new Map<number, CallHandler>();
+  const body = new Uint8Array(0);
+  const nodes = [1, 2].map((nodeId) => {
+    const state = { controllerVoters: [3 - nodeId] };
+    const tls = {
+      authorityKey: "key" as string | null,
+      keepAuthorityKey: () => true,
+      dropAuthorityKey: (): void => void (tls.authorityKey = null),
+    };
+    const { signal } = new AbortController();
+    const calls: Calls = {
+      serve: (_, handler) => void handlers.set(nodeId, handler),
+      call: async ({ to, head }) => ({
+        ...(await handlers.get(to)!({ from: nodeId, head, body, signal })),
+        body,
+      }),
+    };
+    return {
+      state,
+      tls,
+      handover: new AuthorityHandover({ world, nodeId, calls, tls, state: () => state }),
+    };
+  });
+  await fire();
+  expect(nodes.map(({ tls }) => tls.authorityKey)).toEqual(["key", "key"]);
+  nodes[1].state.controllerVoters = [2];
+  await fire();
+  expect(nodes.map(({ tls }) => tls.authorityKey)).toEqual([null, "key"]);
+});
+
+test("an invitation ends by time and by a removal, and cannot be changed", () => {
+  const key = newNodeKey();
+  const nodes = new Map([[1, { key: key.publicKey } as NodeState]]);
+  const state = { clusterId: "c", nodes, removedNodes: new Map<number, NodeState>() };
+  const secret = invitationSecret(state, { nodeId: 1, key }, 1_000);
+  expect(invitationRefusal(state, secret, 999)).toBeNull();
+  expect([
+    invitationRefusal(state, secret, 1_000),
+    invitationRefusal(state, secret.replace(".1000.", ".9000."), 0),
+    invitationRefusal(state, "", 0),
+    invitationRefusal(state, invitationSecret(state, { nodeId: 1, key: newNodeKey() }, 1_000), 0),
+    invitationRefusal({ ...state, clusterId: "d" }, secret, 0),
+    invitationRefusal({ ...state, removedNodes: nodes }, secret, 0),
+  ]).not.toContain(null);
+});
+
+test("a second authority behind the one with the fingerprint is not trusted", async () => {
+  const [real, forged] = [tlsOf("cluster"), tlsOf("other")];
+  const server = createServer({ cert: forged.cert, key: forged.key }, (_, response) =>
+    response.end(real.ca + forged.ca),
+  );
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await fetchAuthority(origin, fingerprintOf(real.ca))).toBe(real.ca);
+  server.close();
+}, 30_000);

@@ -1,0 +1,91 @@
+import { expect, test } from "bun:test";
+import { connect as connectTcp, type Socket } from "node:net";
+import { connect } from "node:tls";
+import { behindProxies } from "../../edge/http/forwarded.ts";
+import type { HttpAnswer, HttpRequest } from "../../edge/http/message.ts";
+import { bind } from "../../src/sockets/listen.ts";
+import { handshakeLimits } from "../../src/sockets/tls.ts";
+import { systemWorld } from "../../src/world.ts";
+import { until } from "../node/cluster-processes.ts";
+import { tlsOf } from "../transport/certificates.ts";
+
+/** A port that tells each caller its subject. Its clock stands still. */
+async function port() {
+  const timers = new Set<() => void>();
+  const setTimer = (_: number, fn: () => void) => {
+    timers.add(fn);
+    return { cancel: () => void timers.delete(fn) };
+  };
+  const clock = { ms: 0 };
+  const tls = { ...tlsOf("server"), clientCa: tlsOf("clients").ca };
+  const place = { hostname: "127.0.0.1", port: 0, allowHalfOpen: false, tls };
+  const listen = await bind(place, { ...systemWorld, setTimer, monotonic: () => clock.ms });
+  const sockets = listen({
+    open: (wire) => ({
+      data() {
+        wire.write(String(wire.secured?.subject));
+        wire.end();
+      },
+      drain: () => undefined,
+    }),
+    closed: () => undefined,
+  });
+  const at = { host: "127.0.0.1", port: sockets.port };
+  const ask = (options = {}) => {
+    const socket = connect({ ...at, ...options, ca: tls.ca }, () => socket.write("?"));
+    return heardOn(socket);
+  };
+  return { at, ask, timers, clock, [Symbol.dispose]: () => sockets.stop() };
+}
+
+function heardOn(socket: Socket): Promise<string> {
+  let heard = "";
+  socket.on("data", (part) => (heard += String(part))).on("error", () => undefined);
+  return new Promise((resolve) => socket.on("close", () => resolve(heard)));
+}
+
+test("only a certificate of the clients' authority gives a subject", async () => {
+  using server = await port();
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
+    expect(await server.ask({ ...tlsOf("clients"), maxVersion })).toBe("CN=node");
+    expect(await server.ask({ ...tlsOf("server"), maxVersion })).toBe("null");
+    expect(await server.ask({ maxVersion })).toBe("null");
+  }
+  expect(server.timers.size).toBe(0);
+}, 30_000);
+
+test("a handshake that stands still is ended", async () => {
+  using server = await port();
+  const closed = heardOn(connectTcp(server.at));
+  await until("its timer", async () => server.timers.size === 1);
+  for (const fire of server.timers) fire();
+  expect(await closed).toBe("");
+}, 30_000);
+
+test("an address begins only so many handshakes a second", async () => {
+  using server = await port();
+  for (let i = 0; i < handshakeLimits.perSecondMax; i += 1)
+    await heardOn(connectTcp(server.at).end("nonsense"));
+  expect(await server.ask()).toBe("");
+  server.clock.ms += 1_000;
+  expect(await server.ask()).toBe("null");
+}, 60_000);
+
+for (const [address, headers, seen] of [
+  ["9.9.9.9", { forwarded: "for=1.1.1.1;proto=https" }, "9.9.9.9 plain"],
+  ["10.0.0.5", {}, "10.0.0.5 tls"],
+  ["::ffff:10.0.0.5", { forwarded: 'for=6.6.6.6, For="[2001:db8::1]:80"' }, "2001:db8::1 tls"],
+  ["10.0.0.5", { "x-forwarded-for": "6.6.6.6, 1.1.1.1, 10.0.0.6" }, "1.1.1.1 tls"],
+  ["10.0.0.5", { forwarded: "for=_hidden;proto=http" }, "unknown plain"],
+  ["10.0.0.5", { forwarded: "for=6.6.6.6", "x-forwarded-for": "1.1.1.1" }, "different callers"],
+] as const)
+  test(`behind a proxy, ${address} with ${JSON.stringify(headers)} is ${seen}`, () => {
+    const answer = behindProxies(["10.0.0.0/24"], (request) => ({
+      status: 200,
+      headers: {},
+      body: `${request.address} ${request.secured ? "tls" : "plain"}`,
+    }));
+    expect((answer({ address, headers } as unknown as HttpRequest) as HttpAnswer).body).toContain(
+      seen,
+    );
+  });
