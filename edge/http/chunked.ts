@@ -6,8 +6,8 @@
 // passed over. Bytes are given out as views of what came in.
 
 const lineBytesMax = 4_096;
-/** Size lines and line ends that one call reads: about a millisecond. */
-const framingBytesMax = 8_192;
+/** Size lines and line ends that one call reads: under half a millisecond. */
+const framingBytesMax = 4_096;
 
 type Stage = "size" | "data" | "data end" | "trailers" | "over";
 
@@ -38,7 +38,7 @@ export class ChunkedDecoder {
       const end = bytes.indexOf(0x0a, at);
       const stop = end < 0 ? bytes.length : end + 1;
       if (this.#line.length + stop - at > lineBytesMax) return -1;
-      this.#line += String.fromCharCode(...bytes.subarray(at, stop));
+      for (let i = at; i < stop; i++) this.#line += String.fromCharCode(bytes[i]);
       framingBytes += stop - at;
       at = stop;
       if (end < 0) break;

@@ -16,8 +16,10 @@ export const costs = {
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
-  /** Of the records that a long poll has got, as they are stored. */
-  polledByte: 1 / 2_048,
+  /** Of the records that a short page is made of, as they are stored. */
+  pageByte: 1 / 2_048,
+  /** A thousand records may take 8 KB, and a millisecond to become text. */
+  pageRecord: 1 / 8,
   /** Of a head or of an answer. */
   byte: 1 / 4_096,
   /** As many small chunks as are read in one call (chunked.ts). */

@@ -119,7 +119,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax),
     pageTurns: new Turns(limits.pagedBytesMax),
-    pollBudget: new TurnBudget((work) => world.defer(work)),
+    pageBudget: new TurnBudget((work) => world.defer(work)),
     encoders: new Encoders(),
     steps: new Steps(world),
     waiters: new Crowd(limits.waitersMax),

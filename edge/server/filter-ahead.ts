@@ -8,8 +8,8 @@ import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
 import type { Services } from "./services.ts";
 
-/** Stored bytes, times the filter's passes, that are looked through in one go. */
-export const scanBytes = 1_048_576;
+/** Stored bytes, times the filter's passes, that are looked through in one go: 15 ms where all are short headers. */
+export const scanBytes = 262_144;
 const stepMs = 2;
 /** A record's text has at least its frame, and of its value as much as a preview shows. */
 const [frameBytes, shownBytesMin] = [48, 131_072];

@@ -21,6 +21,9 @@ export class JsonFault extends Error {
 /** Levels of [] and {} that a body may have. */
 export const depthMax = 256;
 
+/** Of a body that becomes plain values, which is done in one go. No route has use for as many; 50,000 members took 150 ms. */
+const [membersMax, itemsMax] = [1_000, 100_000];
+
 /** A value goes on behind the reader's bound. */
 export class TooLong extends Error {
   override readonly name = "TooLong";
@@ -34,7 +37,13 @@ const openBracket = 0x5b;
 const closeBracket = 0x5d;
 // oxlint-disable-next-line no-control-regex
 const unplain = /[\\\u0000-\u001f]/;
-const escape = /["\\/bfnrt]|u[\da-fA-F]{4}/y;
+/** By character code: 1 for those that are one of these. */
+const tableOf = (characters: string): Uint8Array =>
+  Uint8Array.from({ length: 128 }, (_, unit) =>
+    Number(characters.includes(String.fromCharCode(unit))),
+  );
+const shortEscapes = tableOf('"\\/bfnrt');
+const hexDigits = tableOf("0123456789abcdefABCDEF");
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 
 export type JsonKind = "text" | "object" | "list" | "number" | "null" | "boolean";
@@ -132,7 +141,7 @@ export class JsonReader {
   }
 
   /** Passes over a value of any kind, of `rawMax` characters at most, and returns its text, without the white space
-   *  around it. Cost: up to 40 ns a character, where each is a value. */
+   *  around it. Cost: about 10 ns a character, where each is a value. */
   raw(): string {
     this.#peek();
     const start = this.at;
@@ -160,10 +169,10 @@ export class JsonReader {
     throw new JsonFault({ line, column }, `wanted ${wanted}, found ${what}`);
   }
 
-  /** The next character that is no white space, not eaten; NaN at the end. */
+  /** The next character that is no white space, not eaten; 0 at the end. */
   #peek(): number {
     for (;;) {
-      const unit = this.text.charCodeAt(this.at);
+      const unit = unitAt(this.text, this.at);
       if (unit !== 0x20 && unit !== 0x0a && unit !== 0x0d && unit !== 0x09) return unit;
       if (++this.at > this.bound) throw new TooLong();
     }
@@ -205,56 +214,55 @@ export class JsonReader {
 
   /** Characters behind the backslash at `at` that belong to the escape. */
   #escape(at: number): number {
-    escape.lastIndex = at + 1;
-    if (escape.test(this.text)) return escape.lastIndex - at - 1;
+    const unit = unitAt(this.text, at + 1);
+    if (shortEscapes[unit] === 1) return 1;
+    let digits = 0;
+    while (digits < 4 && hexDigits[unitAt(this.text, at + 2 + digits)] === 1) digits++;
+    if (unit === 0x75 && digits === 4) return 5;
     this.at = at;
     return this.fail("a string whose escapes are JSON's");
   }
 
-  /** A value of any kind, without recursion: `ends` is the stack of what is open. */
+  /** A value of any kind, without recursion. */
   #skip(): void {
-    const open: ("object" | "list")[] = [];
-    let first = true;
+    /** The bracket that ends what is open, 0 for nothing; and those of what is around it. */
+    let end = 0;
+    const outer: number[] = [];
     for (;;) {
-      const kind = open.at(-1);
-      if (kind === undefined || this.more(kind, first)) {
-        if (kind === "object") {
-          this.#skipString();
-          this.#take(0x3a, '":"');
-        }
-        first = this.#skipToken(open);
-      } else {
-        open.pop();
-        first = false;
+      if (end === closeBrace) {
+        this.#skipString();
+        this.#take(0x3a, '":"');
       }
-      if (open.length === 0) return;
+      const unit = this.#peek();
+      if (this.at > this.bound) throw new TooLong();
+      if (unit === openBrace || unit === openBracket) {
+        if (outer.push(end) > depthMax) this.fail(`at most ${depthMax} levels`);
+        end = unit === openBrace ? closeBrace : closeBracket;
+        this.at++;
+        if (this.#peek() !== end) continue;
+      } else this.#skipScalar(unit);
+      for (; end !== 0 && this.#peek() === end; this.at++) end = outer.pop()!;
+      if (end === 0) return;
+      this.#take(0x2c, end === closeBrace ? '"," or "}"' : '"," or "]"');
     }
   }
 
-  /** True when the token opened an object or a list. */
-  #skipToken(open: ("object" | "list")[]): boolean {
-    const kind = this.kind();
-    if (kind === "object" || kind === "list") {
-      if (open.length >= depthMax) this.fail(`at most ${depthMax} levels`);
-      this.open(kind);
-      open.push(kind);
-      return true;
-    }
-    if (this.at > this.bound) throw new TooLong();
-    if (kind === "text") this.#skipString();
-    else if (kind === "number") this.#skipNumber();
-    else this.scalar(kind);
-    return false;
+  #skipScalar(first: number): void {
+    if (first === quote) this.#skipString();
+    else if (first === 0x6e) this.literal("null");
+    else if (first === 0x74) this.literal("true");
+    else if (first === 0x66) this.literal("false");
+    else this.#skipNumber();
   }
 
   /** Most are short whole numbers, and lists of them are the dearest text there is. */
   #skipNumber(): void {
     const { text, at } = this;
-    const first = text.charCodeAt(at);
+    const first = unitAt(text, at);
     if (!(first >= 0x30 && first <= 0x39)) return this.#skipAnyNumber();
     let end = at + 1;
-    let unit = text.charCodeAt(end);
-    if (first !== 0x30) while (unit >= 0x30 && unit <= 0x39) unit = text.charCodeAt(++end);
+    let unit = unitAt(text, end);
+    if (first !== 0x30) while (unit >= 0x30 && unit <= 0x39) unit = unitAt(text, ++end);
     // "." or the "e" of an exponent
     if (unit === 0x2e || (unit | 0x20) === 0x65) this.#skipAnyNumber();
     else this.at = end;
@@ -283,6 +291,11 @@ export class JsonReader {
     this.literal(truth ? "true" : "false");
     return truth;
   }
+}
+
+/** 0 behind the end. One charCodeAt() out of bounds makes JavaScriptCore compile that place as a call from then on. */
+function unitAt(text: string, at: number): number {
+  return at < text.length ? text.charCodeAt(at) : 0;
 }
 
 /** A whole small body as plain values, or JsonFault: no name twice, at most `depthMax` levels. Objects have no prototype
@@ -321,7 +334,8 @@ function readValue(reader: JsonReader, depth: number): unknown {
 
 function readObject(reader: JsonReader, depth: number): unknown {
   const object = Object.create(null) as Record<string, unknown>;
-  for (let first = true; reader.more("object", first); first = false) {
+  for (let count = 0; reader.more("object", count === 0); count++) {
+    if (count === membersMax) reader.fail(`at most ${membersMax} members`);
     const name = reader.name();
     if (Object.hasOwn(object, name)) reader.fail(`"${name.slice(0, 80)}" once`);
     object[name] = readValue(reader, depth + 1);
@@ -332,6 +346,7 @@ function readObject(reader: JsonReader, depth: number): unknown {
 function readList(reader: JsonReader, depth: number): unknown {
   const list: unknown[] = [];
   for (let first = true; reader.more("list", first); first = false) {
+    if (list.length === itemsMax) reader.fail(`at most ${itemsMax} items`);
     list.push(readValue(reader, depth + 1));
   }
   return list;

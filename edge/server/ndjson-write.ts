@@ -258,7 +258,7 @@ class LineWriter {
   }
 
   async #append(view: TopicView, placed: Placed): Promise<readonly Outcome[]> {
-    const { broker, slabs, options } = this.#call.services;
+    const { broker, slabs, steps, options } = this.#call.services;
     const conditions = this.#conditions;
     const built = this.#producer === undefined ? {} : { producer: this.#producer };
     const appends = placed.appends.map(({ partition, records }): PartitionAppend => {
@@ -269,12 +269,17 @@ class LineWriter {
       return conditions === null ? append : { ...append, conditions };
     });
     try {
-      const outcomes = await broker.records.produce({
-        acks: this.#plan.acks,
-        timeoutMs: options.requestTimeoutMs,
+      const outcomes = await steps.overPartitions(
+        this.#call.context.request.address,
         appends,
-        trusted: true,
-      });
+        (some) =>
+          broker.records.produce({
+            acks: this.#plan.acks,
+            timeoutMs: options.requestTimeoutMs,
+            appends: some,
+            trusted: true,
+          }),
+      );
       this.#goOn(outcomes);
       return outcomes;
     } finally {

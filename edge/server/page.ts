@@ -14,6 +14,7 @@ import {
 } from "../../src/broker/broker.ts";
 import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { recordCountAt } from "../../src/records/batch-layout.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { costs } from "../http/turn-budget.ts";
 import type { Position } from "./cursor.ts";
@@ -102,8 +103,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
       readers.push(new RecordReader(part, rotated[i].offset));
     }
     const { address } = context.request;
-    if (request.waitMs > 0 && context.turn === null)
-      await services.pollBudget.take(address, 1 + storedBytes(fetched) * costs.polledByte);
+    if (context.turn === null) await services.pageBudget.take(address, costOf(fetched, request));
     const filter =
       request.filter &&
       (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));
@@ -118,6 +118,18 @@ export async function readPage(services: Services, request: PageRequest): Promis
   } finally {
     fetched.release();
   }
+}
+
+/** In the units of turn-budget.ts. A filter may look at every record. */
+function costOf({ partitions }: FetchResponse, { maxRecords, filter }: PageRoom): number {
+  let [bytes, records] = [0, 0];
+  for (const part of partitions)
+    for (const batch of part.ok ? part.batches : []) {
+      bytes += batch.length;
+      records += recordCountAt(batch, 0);
+    }
+  if (filter === null) records = Math.min(records, maxRecords);
+  return 1 + bytes * costs.pageByte + records * costs.pageRecord;
 }
 
 /** What `use` makes of one fetch from one position, without a wait; the bytes are borrowed. Other requests have their turn

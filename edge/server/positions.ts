@@ -191,7 +191,10 @@ async function offsetsAt(
     return invalid(`timestamp must be ms or RFC 3339, got "${text.slice(0, 80)}"`);
   const at = { timestamp };
   const wanted = chosen.map(({ partition }) => ({ topic: view.name, partition, at }));
-  const found = await services.broker.records.listOffsets(wanted, { consistency, isolation });
+  // All who search one topic share a place in the round.
+  const found = await services.steps.overPartitions(view.name, wanted, (some) =>
+    services.broker.records.listOffsets(some, { consistency, isolation }),
+  );
   const positions: Position[] = [];
   for (const [i, place] of found.entries()) {
     if (!place.ok) return place;

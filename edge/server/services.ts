@@ -63,8 +63,8 @@ export interface Services {
   readonly turns: Turns;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
-  /** For the small pages of long polls: one write may wake thousands. */
-  readonly pollBudget: TurnBudget;
+  /** Of pages too short for a turn of their own: one write can wake a thousand long polls. */
+  readonly pageBudget: TurnBudget;
   readonly encoders: Encoders;
   readonly steps: Steps;
   /** Long polls and tails. One that makes room answers with what there is; a tail's reader comes back. */

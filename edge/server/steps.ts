@@ -21,6 +21,8 @@ const patienceTurns = 8;
 const longStepMs = 12;
 const pauseMsMin = 5;
 const pauseMsMax = 25;
+/** One that must be woken first takes a tenth of a millisecond. */
+const partitionsPerStep = 64;
 
 export class Steps {
   readonly #world: World;
@@ -41,6 +43,20 @@ export class Steps {
       this.#isRunning = true;
       this.#waiting.add(address, resolve);
     });
+  }
+
+  /** What `ask` answers for all of these partitions, in order. Many are asked a few in each step, and no step waits for the answers
+   *  of those before. */
+  overPartitions<Asked, Answer>(
+    address: string,
+    all: readonly Asked[],
+    ask: (some: readonly Asked[]) => Promise<readonly Answer[]>,
+  ): Promise<readonly Answer[]> {
+    if (all.length <= partitionsPerStep) return ask(all);
+    const answers: Promise<readonly Answer[]>[] = [];
+    for (let at = 0; at < all.length; at += partitionsPerStep)
+      answers.push(this.next(address).then(() => ask(all.slice(at, at + partitionsPerStep))));
+    return Promise.all(answers).then((parts) => parts.flat());
   }
 
   readonly #go = (): void => {

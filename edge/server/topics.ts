@@ -348,7 +348,11 @@ async function listOffsets(call: RouteContext<typeof offsetsFields>): Promise<Ht
   const at: OffsetSpec = timestamp === null ? (text as "earliest" | "latest") : { timestamp };
   const { name: topic, partitions } = view;
   const wanted = Array.from({ length: partitions }, (_, partition) => ({ topic, partition, at }));
-  const found = await broker.records.listOffsets(wanted, consistencyOf(call));
+  const found = await call.services.steps.overPartitions(
+    call.context.request.address,
+    wanted,
+    (some) => broker.records.listOffsets(some, consistencyOf(call)),
+  );
   const items: unknown[] = [];
   const seen: SeenOffset[] = [];
   for (const place of found) {

@@ -274,10 +274,15 @@ async function writeBody(
   const request = requestOf(call, tried, { placed, bytes });
   if ("ok" in request) return call.refuse(request);
   try {
-    const outcomes = await call.services.broker.records.produce(request);
+    const { broker, steps } = call.services;
+    const outcomes = await steps.overPartitions(
+      call.context.request.address,
+      request.appends,
+      (appends) =>
+        broker.records.produce(appends === request.appends ? request : { ...request, appends }),
+    );
     if (outcomes.every(isWithoutTopic)) return worstOf(outcomes);
-    if (outcomes.every(isStale) && (await call.services.broker.cluster.catchUp()).ok)
-      return worstOf(outcomes);
+    if (outcomes.every(isStale) && (await broker.cluster.catchUp()).ok) return worstOf(outcomes);
     if (isLong && input.records.length > shortAnswerRecordsMax) await call.step();
     return answerOutcomes(call, tried, { placed, outcomes });
   } finally {

@@ -6,6 +6,7 @@ import {
   JsonFault,
   JsonReader,
   parseStrictJson,
+  TooLong,
 } from "../../edge/server/json-reader.ts";
 
 const parse = (text: string): unknown => {
@@ -94,4 +95,19 @@ test("raw() gives a value's text digit for digit", () => {
 
 test("a fault names line and column", () => {
   expect(() => parseStrictJson('{\n  "a": x')).toThrow("line 2, column 8");
+});
+
+test("raw() keeps its bound in a value of nothing but brackets", () => {
+  const reader = new JsonReader(`[${"[],".repeat(100)}{}]`);
+  reader.rawMax = 100;
+  expect(() => reader.raw()).toThrow(TooLong);
+});
+
+test("parseStrictJson() bounds the members of an object and the items of a list", () => {
+  const zeros = (length: number): number[] => Array.from({ length }, () => 0);
+  const object = (length: number): string =>
+    JSON.stringify(Object.fromEntries(zeros(length).entries()));
+  expect(parse(object(1_000))).not.toBe("fault");
+  expect(() => parseStrictJson(object(1_001))).toThrow("at most 1000 members");
+  expect(() => parseStrictJson(JSON.stringify(zeros(100_001)))).toThrow("at most 100000 items");
 });

@@ -31,3 +31,19 @@ test("a step waits while others are busy, but not for ever", async () => {
 test("a long step is followed by a pause", async () => {
   expect((await doneIn(20, ["a", "a"])).replaceAll("|", "")).toBe("a0 pause a1");
 });
+
+test("many partitions are asked a few in each step, without a wait for answers, which come in order", async () => {
+  const steps = new Steps(systemWorld);
+  const all = Array.from({ length: 150 }, (_, i) => i);
+  const done: unknown[] = [];
+  const allAsked = Promise.withResolvers<void>();
+  const answers = steps.overPartitions("a", all, async (some) => {
+    done.push(some.length);
+    if (some.includes(149)) allAsked.resolve();
+    await allAsked.promise;
+    return some;
+  });
+  void steps.next("b").then(() => done.push("b"));
+  expect(await answers).toEqual(all);
+  expect(done).toEqual([64, "b", 64, 22]);
+});
