@@ -48,7 +48,8 @@ export function* partsToStore(
   for (let number = 0; ; number += 1) {
     yield { number, last: next.done === true, bytes };
     if (next.done === true) return;
-    bytes = next.value;
+    // A view would take the whole state along to the Worker that writes it.
+    bytes = new Uint8Array(next.value);
     next = parts.next();
   }
 }

@@ -15,11 +15,13 @@ const busyBytes = 250e6;
 
 const stages = [
   // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
-  { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6 },
+  { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
   // What was allocated since the last collection: a millisecond, after the wait for a collection that is under way.
-  { part: "young", aboveBytes: 420e6, growthBytes: 8e6 },
+  { part: "young", aboveBytes: 420e6, growthBytes: 8e6, restMs: 0 },
   // 30 to 100 ms in which this thread does nothing else.
-  { part: "all", aboveBytes: 440e6, growthBytes: 40e6 },
+  { part: "all", aboveBytes: 440e6, growthBytes: 40e6, restMs: 0 },
+  // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes.
+  { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000 },
 ] as const;
 
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */
@@ -50,14 +52,18 @@ export function watchMemory(world: World, memory: Memory = ownMemory): Disposabl
   let timer: Timer | null = null;
   /** For each stage: the bytes after it last ran, or what they have fallen to since. */
   const floors = stages.map(() => 0);
+  const ranAt = stages.map(() => world.monotonic());
   const look = (): void => {
     let bytes = memory.bytes();
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
-      ({ aboveBytes, growthBytes }, i) => bytes > Math.max(aboveBytes, floors[i] + growthBytes),
+      ({ aboveBytes, growthBytes, restMs }, i) =>
+        world.monotonic() >= ranAt[i] + restMs &&
+        bytes > Math.max(aboveBytes, floors[i] + growthBytes),
     );
     if (due >= 0) {
       memory.collect(stages[due].part);
+      ranAt[due] = world.monotonic();
       floors[due] = bytes = memory.bytes();
     }
     timer = world.setTimer(lookMs(bytes), look);

@@ -4,11 +4,12 @@
 // time is the entry's own. The snapshot is canonical: equal states give equal bytes. Bounded by limits.ts.
 // Left to others: positions (high watermark and log start are the replica's), proposals in flight (pending-state.ts).
 
-import { pack } from "msgpackr/pack";
 import { unpack } from "msgpackr/unpack";
 
 import { assert } from "../assert.ts";
 import { int64At } from "../bytes/big-endian.ts";
+import { freeBytes } from "../bytes/free.ts";
+import { packApart } from "../bytes/pack-apart.ts";
 import { logStartOf } from "../consensus/payload.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "../journal/journal.ts";
@@ -103,8 +104,17 @@ export class PartitionState {
       producerBatches: bytesOf(producers.batches),
     };
     const transactions = this.#savedTransactions();
-    if (transactions === undefined) return pack(state);
-    return pack({ ...state, v: snapshotVersions.withTransactions, transactions });
+    const columns = [...Object.values(state), ...Object.values(transactions ?? {})].filter(
+      (one) => one instanceof Uint8Array,
+    );
+    const bytes = packApart(
+      transactions === undefined
+        ? state
+        : { ...state, v: snapshotVersions.withTransactions, transactions },
+      columns.reduce((sum, { length }) => sum + length, 0),
+    );
+    [state.keyHashes, state.keyNumbers].forEach(freeBytes);
+    return bytes;
   }
 
   /** Becomes what the snapshot says, whatever it was before. Throws storage_damaged for a snapshot of a newer version.

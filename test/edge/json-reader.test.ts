@@ -103,10 +103,11 @@ test("raw() keeps its bound in a value of nothing but brackets", () => {
   expect(() => reader.raw()).toThrow(TooLong);
 });
 
+const zeros = (length: number): number[] => Array.from({ length }, () => 0);
+const object = (length: number): string =>
+  JSON.stringify(Object.fromEntries(zeros(length).entries()));
+
 test("parseStrictJson() bounds the members of an object and the items of a list", () => {
-  const zeros = (length: number): number[] => Array.from({ length }, () => 0);
-  const object = (length: number): string =>
-    JSON.stringify(Object.fromEntries(zeros(length).entries()));
   expect(parse(object(1_000))).not.toBe("fault");
   expect(() => parseStrictJson(object(1_001))).toThrow("at most 1000 members");
   expect(() => parseStrictJson(JSON.stringify(zeros(100_001)))).toThrow("at most 100000 items");

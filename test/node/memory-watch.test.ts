@@ -34,3 +34,19 @@ test("the thread waits for a collection only when the process has grown too far"
   world.advance(5_000);
   expect(collected).toHaveLength(7);
 });
+
+test("what grows slowly is collected whole, once a minute at the most", () => {
+  const world = new StillWorld();
+  let bytes = 260e6;
+  const seconds: number[] = [];
+  let second = 0;
+  using _ = watchMemory(world, {
+    bytes: () => bytes,
+    collect: (part) => void (part === "all" && seconds.push(second)),
+  });
+  for (second = 1; second <= 300; second += 1) {
+    if (second < 125) bytes += 1e6;
+    world.advance(1_000);
+  }
+  expect(seconds).toEqual([60, 120]);
+});

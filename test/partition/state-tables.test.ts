@@ -231,6 +231,17 @@ describe("KeyTable", () => {
 });
 
 describe("PartitionState", () => {
+  test("a large snapshot shares its memory with nothing that is packed later", () => {
+    const state = new PartitionState();
+    for (let n = 0; n < 10_000; n += 1) state.keys.apply(receipt(n), n);
+    const snapshot = state.snapshot();
+    expect(snapshot.buffer.byteLength).toBeLessThan(1.1 * snapshot.length);
+    expect(new PartitionState().snapshot().buffer.byteLength).toBeLessThan(10_000);
+    const copy = new PartitionState();
+    copy.restore(snapshot);
+    expect(copy.keys.columns()).toEqual(state.keys.columns());
+  });
+
   const producers = fc.record({
     id: fc.integer({ min: 0, max: 3 }),
     count: fc.integer({ min: 1, max: 3 }),
