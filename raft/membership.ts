@@ -47,13 +47,14 @@ export function switchTo<P>(core: Core<P>, changed: Changed): ConfState {
 export function appliedTo<P>(core: Core<P>, index: number, bytes: number): void {
   const applied = Math.max(index, core.log.applied);
   core.log.appliedTo(applied, bytes);
-  const { autoLeave } = core.tracker.configuration;
-  if (autoLeave && core.role === "leader" && applied >= core.pendingConfIndex) leaveJoint(core);
+  leaveJointIfDue(core);
 }
 
-/** May be refused while the leadership is being handed over: tried again with every entry applied, or by the next
- *  leader. An entry without bytes is never refused for its size. */
-function leaveJoint<P>(core: Core<P>): void {
+/** May be refused while the leadership is being handed over: tried again with every entry applied and every tick,
+ *  or by the next leader. An entry without bytes is never refused for its size. */
+export function leaveJointIfDue<P>(core: Core<P>): void {
+  const { autoLeave } = core.tracker.configuration;
+  if (!autoLeave || core.role !== "leader" || core.log.applied < core.pendingConfIndex) return;
   const index = core.log.lastIndex() + 1;
   const data = core.settings.ownData({ index, term: core.term, type: "confChange" });
   propose(core, [{ type: "confChange", data, change: leaveJointChange, bytes: 0 }]);

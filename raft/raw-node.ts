@@ -8,7 +8,7 @@ import { bug } from "./bug.ts";
 import { leaveJointChange } from "./confchange.ts";
 import { Core } from "./core.ts";
 import { becomeFollower, tickElection, tickLeader } from "./election.ts";
-import { applyConfChange } from "./membership.ts";
+import { applyConfChange, leaveJointIfDue } from "./membership.ts";
 import { isStorageThread, messageTypes } from "./message.ts";
 import { propose } from "./proposals.ts";
 import { forwardReadIndex, handleReadIndex } from "./reads.ts";
@@ -64,6 +64,7 @@ export class RawNode<P> {
   tick(): void {
     if (this.core.role === "leader") tickLeader(this.core);
     else if (tickElection(this.core)) this.campaign();
+    leaveJointIfDue(this.core);
   }
 
   /** Starts an election now. No effect on a leader, a learner, or while a snapshot or a change is being applied. */
@@ -174,6 +175,8 @@ export class RawNode<P> {
   /** Hands the leadership to a voter; a follower passes the wish on. Given up after an election timeout. */
   transferLeader(to: NodeId): void {
     step(this.core, { ...this.core.draft("MsgTransferLeader", this.core.id), from: to });
+    // One to itself calls off the transfer that was under way.
+    leaveJointIfDue(this.core);
   }
 
   /** A follower stops believing in its leader, so that it grants pre-votes and votes at once. */

@@ -28,6 +28,7 @@ import {
   refuseOlderMetadata,
   serveMetadataEnd,
   type StartingNode,
+  type Withhold,
 } from "../cluster/older-metadata.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
@@ -99,6 +100,7 @@ export interface PeerAccess {
   readonly initialMembers?: InitialMembers;
   /** Connects with these nodes: for a node that has lost its metadata, and with it who joined. */
   readonly connect?: (peers: readonly Peer[]) => void;
+  readonly withhold?: Withhold;
   /** How often the cluster was recovered; left out: never. */
   readonly recovery?: number;
   /** Takes what this node has to do for a recovery: it starts anew by it. Left out: it cannot be recovered. */
@@ -182,7 +184,7 @@ async function openMetadata(
 ) {
   const { world, journal, nodeId, calls } = starting;
   if (access !== null) {
-    await refuseOlderMetadata(starting);
+    await refuseOlderMetadata(starting, access.withhold);
     serveMetadataEnd(calls, journal);
     serveCopies(starting, host);
   }

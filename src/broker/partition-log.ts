@@ -109,6 +109,8 @@ export class PartitionLog {
   /** The replica here was opened; null: it was dropped. */
   host(partition: Partition | null): void {
     this.#stopHearing?.();
+    // A read that is under way must not take the log for empty, and end early.
+    if (partition === null && this.here !== null) this.#leaderBounds = this.bounds();
     this.finder.here = partition;
     this.#stopHearing = partition?.onAdvance(() => this.#hear()) ?? null;
     this.#follow();

@@ -2,7 +2,10 @@
 // copy, the other node knows of topics that it would forget: so it asks first.
 //
 //   sole voter    log ends at 20 --"what is committed?"--> learner    31: the start is refused, and says how to go on
-//                                                                     20, or nobody answers for 5 s: it leads
+//                                                                     20: it leads
+//                                                                     no answer for 5 s: it leads, but not that learner
+//
+// A learner that answers later is compared then, before a replica here speaks to it: it would follow, and lose what it has.
 //
 // Promise: nothing is changed here; one packet a learner. Left to others: going on with what the learner has (recovery.ts).
 
@@ -10,6 +13,7 @@ import { decodeConfiguration } from "../consensus/configuration.ts";
 import { nodeOf } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
+import { logIndex } from "../quantities.ts";
 import type { CallRequest, Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import { controllerLogId } from "./controller.ts";
@@ -17,7 +21,7 @@ import { controllerLogId } from "./controller.ts";
 const verb = "metadata-end";
 /** As long as other replicas wait for the memory of peers (consensus/liveness/disk-memory.ts). */
 const askMsMax = 1_000;
-/** Nothing catches a late answer here, so this outlasts the 2 s that a peer may wait before it connects again. */
+/** Writes that are taken before a late answer may be lost, so this outlasts the 2 s that a peer may wait before it connects again. */
 const learnerMsMax = 5_000;
 const pauseMs = 50;
 
@@ -28,34 +32,74 @@ export interface StartingNode {
   readonly calls: Calls;
 }
 
+/** Keeps this node's replicas and that node's apart until `compare` resolves with true; ends this node when it rejects. */
+export type Withhold = (nodeId: number, compare: () => Promise<boolean>) => void;
+
+interface MetadataEnd {
+  readonly commit: number;
+  /** Of that entry; left out by older programs. */
+  readonly stamp?: string | null;
+}
+
 const endIn = (journal: Journal) =>
   [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
 
 /** Tells others what is committed here. */
 export function serveMetadataEnd(calls: Calls, journal: Journal): void {
-  calls.serve(verb, () => {
+  calls.serve(verb, async () => {
     const commit = endIn(journal)?.hardState.commit ?? 0;
-    return Promise.resolve({ head: { commit } });
+    return { head: { commit, stamp: await stampAt(journal, commit) } };
   });
 }
 
 /** Before the controller is opened. Rejects with Fault policy_violation where a learner has committed entries that are
- *  not here. */
-export async function refuseOlderMetadata(of: StartingNode): Promise<void> {
+ *  not here. `withhold` gets the learners that have not answered. */
+export async function refuseOlderMetadata(of: StartingNode, withhold?: Withhold): Promise<void> {
   const own = endIn(of.journal);
   if (own === undefined || own.configuration === null) return;
   const { voters, learners } = decodeConfiguration(own.configuration).state;
   if (voters.length !== 1 || nodeOf(voters[0]) !== of.nodeId) return;
   const until = of.world.monotonic() + learnerMsMax;
-  for (const to of learners.map(nodeOf)) {
-    const told = await askAtStart<{ readonly commit: number }>(of, { to, verb, head: null }, until);
-    const commit = told?.commit ?? 0;
-    if (commit <= own.lastIndex) continue;
-    const detail =
-      `Cannot start: the metadata here ends at entry ${own.lastIndex}, and node ${to} has ${commit}. Did this folder come back from an ` +
-      `older copy? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
-      `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again`;
-    throw new Fault("policy_violation", detail, { members: { nodeId: to } });
+  const ask = async (to: number): Promise<void> => {
+    if (!(await compareWith(of, to, until))) withhold?.(to, () => compareWith(of, to));
+  };
+  await Promise.all(learners.map(nodeOf).map(ask));
+}
+
+/** Whether the node has answered. */
+async function compareWith(of: StartingNode, to: number, until?: number): Promise<boolean> {
+  const told = await askAtStart<MetadataEnd>(of, { to, verb, head: null }, until);
+  if (told === null) return false;
+  const { commit, stamp = null } = told;
+  const own = await stampAt(of.journal, commit);
+  const { lastIndex } = endIn(of.journal)!;
+  if (commit <= lastIndex && (own === null || stamp === null || own === stamp)) return true;
+  const has = commit > lastIndex ? commit : `another entry ${commit}`;
+  const detail =
+    `Cannot use this folder: the metadata here ends at entry ${lastIndex}, and node ${to} has ${has}. Did it come back from an ` +
+    `older copy? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
+    `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again`;
+  throw new Fault("policy_violation", detail, { members: { nodeId: to } });
+}
+
+/** Term and time of the metadata's entry: a restored voter uses terms a second time. Null: it cannot be read here. */
+async function stampAt(journal: Journal, index: number): Promise<string | null> {
+  const log = endIn(journal);
+  if (log === undefined || index < log.logStart.index || index > log.lastIndex) return null;
+  const range = { from: { index: logIndex(index) }, endIndex: logIndex(index + 1) };
+  try {
+    const page = await journal.read({
+      replica: log.replica,
+      ...range,
+      maxBytes: 1,
+      dataOnly: false,
+    });
+    const entry = page.entries.at(0);
+    page.release();
+    return entry === undefined ? null : `${entry.term} ${entry.time}`;
+  } catch (fault) {
+    if (fault instanceof Fault) return null;
+    throw fault;
   }
 }
 

@@ -7,7 +7,7 @@
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
-import { fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
+import { fillUpToState, forgetPartitionCount, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { World } from "../world.ts";
@@ -43,6 +43,7 @@ export async function obeyOrder(
     const records = logId !== controllerLogId;
     await fillUpToState(node.journal, logId, node.world.now());
     await makeSoleVoter(node.journal, { logId, replica, records });
+    if (records && othersStay !== true) await forgetPartitionCount(node.journal, logId);
   }
 }
 

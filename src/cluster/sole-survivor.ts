@@ -8,14 +8,16 @@
 // passes over. Promise: durable when it resolves; done twice it only jumps twice. Left to others: whether it may be
 // done at all.
 
-import { type HardState, type Journal } from "../journal/journal.ts";
+import { encodeCommand } from "../partition/entry-meta.ts";
+import { entryKinds, type HardState, type Journal } from "../journal/journal.ts";
 import { logIndex, term, type LocalReplicaId } from "../quantities.ts";
 import { encodeConfiguration, nobody, soleVoter } from "../consensus/configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import { emptyEntry } from "../journal/lost-entries.ts";
 
-/** Far more than a cluster that lost its majority can have answered unseen. */
-export const offsetsPassedOver = 1_000_000;
+/** How far the lost copies had come is lost with them, and the one that is left may be days behind. So this is nearly all that
+ *  one batch can span. */
+export const offsetsPassedOver = 2_000_000_000;
 const noopsPerWriteMax = 1_000;
 
 /** The replica takes no part any more: together with others that were left behind it could elect a second leader. What
@@ -47,6 +49,19 @@ export async function makeSoleVoter(
   const jump = { index, term: at, baseOffset: nextOffset, offsetCount: offsetsPassedOver };
   const entries = records ? [emptyEntry({ ...jump, time: lastTime })] : [];
   await journal.enqueue({ replica, entries, hardState, configuration });
+}
+
+/** After makeSoleVoter(). The metadata may have lost a growth of the topic that the partition knows of, which would refuse
+ *  keyed writes for ever (broker/idempotent-placement.ts). The next one tells it the count again. */
+export async function forgetPartitionCount(journal: Journal, logId: string): Promise<void> {
+  const log = [...journal.replicas()].findLast((state) => state.logId === logId)!;
+  const place = { index: logIndex(log.lastIndex + 1), term: log.lastTerm, time: log.lastTime };
+  const entry = {
+    ...emptyEntry({ ...place, baseOffset: log.nextOffset, offsetCount: 0 }),
+    kind: entryKinds.command,
+    meta: encodeCommand({ kind: "knownCount", count: 0 }),
+  };
+  await journal.enqueue({ replica: log.replica, entries: [entry] });
 }
 
 /** A leader's state arrives ahead of the entries that it covers. If those are lost, no-ops take their indexes: the state

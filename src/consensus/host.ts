@@ -37,7 +37,7 @@ import { committedIn } from "./committed-index.ts";
 import { damageOf, lostTail } from "./replica-faults.ts";
 import { Recollection } from "./recollection.ts";
 import type { ReplicaContext, ReplicaCounters, Scheduled } from "./replica-context.ts";
-import type { InPacket, Lane, Transport } from "../transport/transport.ts";
+import type { InPacket, Lane } from "../transport/transport.ts";
 import type {
   InitialMembers,
   DamagedReplica,
@@ -83,7 +83,7 @@ export interface HostOptions {
   /** Incarnation of replicas created here; a replica's identity is (node id, incarnation). Default 1. */
   readonly incarnation?: number;
   /** How the other nodes are reached; left out: this node is alone. The owner opens it and passes its events on. */
-  readonly transport?: Transport;
+  readonly transport?: PacketWay;
   /** Where batches that peers send are kept; wanted with a transport. */
   readonly slabs?: SlabPool;
   /** A peer speaks of a log that is not open here. The owner opens or creates it if the cluster's metadata gives that

@@ -426,8 +426,8 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
   }
 }
 
-function brokerFiles({ dir }: Opened, identity: Identity) {
-  if (dir === null) return {};
+function brokerFiles({ dir, lock }: Opened, identity: Identity) {
+  if (dir === null || lock === null) return {};
   const copy = isMember(identity) ? {} : { beforeMetadataCut: writeMetadataCopy.bind(null, dir) };
   return { readModelPath: readModelFile(dir), ...copy };
 }
@@ -477,6 +477,7 @@ function seatOf(
     calls,
     reachable,
     connect: (others) => transport.setPeers(others),
+    withhold: (other, compare) => void peers.withhold(other, compare),
     disconnectReason: () => peers.disconnectReason,
     metrics: () => peers.metrics(),
     doubt: () => peers.founding?.doubt() ?? Promise.resolve(null),

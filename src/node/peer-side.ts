@@ -115,6 +115,9 @@ export class PeerSide {
   #removed = false;
   /** Why peers refuse this node, by peer; of those that it has not reached since. */
   readonly #refusals = new Map<number, Fault>();
+  /** Nodes to which the replicas here do not speak yet. */
+  readonly #withheld = new Set<number>();
+  #host: ReplicaHost | null = null;
   #known = "";
   /** The highest node id that has sent a packet; 0: none. */
   #newestSender = 0;
@@ -182,6 +185,7 @@ export class PeerSide {
 
   /** Opens the peer port; from now on packets come in. */
   async open(host: ReplicaHost, peers: readonly Peer[]): Promise<void> {
+    this.#host = host;
     const heard = (nodeId: number): void => void this.#refusals.delete(nodeId);
     await this.transport.open(
       new PeerEventRouter(this.calls, host, heard, (from) => this.#onSender(from)),
@@ -199,6 +203,18 @@ export class PeerSide {
 
   end(ending: Ending): void {
     this.#ended.resolve(ending);
+  }
+
+  /** See Withhold in cluster/older-metadata.ts. Never rejects. */
+  async withhold(nodeId: number, compare: () => Promise<boolean>): Promise<void> {
+    this.#withheld.add(nodeId);
+    try {
+      while (!(await compare())) if (this.#closed || this.#admit(nodeId) !== null) return;
+      this.#withheld.delete(nodeId);
+      if (!this.#closed) this.#host!.onUp(nodeId);
+    } catch (why) {
+      this.end({ why: why as Fault, next: "stop" });
+    }
   }
 
   /** The members that went on without this node call it by the cluster's new name. */
@@ -301,9 +317,14 @@ export class PeerSide {
   }
 
   /** What the host is made with beside its own. */
-  get forHost(): Pick<HostOptions, "onWanted" | "onReach"> & { readonly transport: Transport } {
+  get forHost(): Pick<HostOptions, "onWanted" | "onReach" | "transport"> {
+    const send: Transport["send"] = (to, lane, packet) => {
+      if (!this.#withheld.has(to)) return this.transport.send(to, lane, packet);
+      packet.release?.();
+      return false;
+    };
     return {
-      transport: this.transport,
+      transport: { send, links: () => this.transport.links() },
       onWanted: (logId, incarnation) => this.#owner?.wanted(logId, incarnation),
       onReach: (nodeId, reached) => this.calls.onReach(nodeId, reached),
     };

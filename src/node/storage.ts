@@ -14,9 +14,9 @@ import { journalFolder, newcomer, readIdentity, type Identity } from "./data-fol
 import { readPeers } from "./known-peers.ts";
 
 /** The data folder; or a store in memory, and who the node and its peers were when it last ran on it. `through`: for tests, what
- *  stands between the journal and the folder. */
+ *  stands between the journal and the folder. `journal`: for simulations, which keep only the small files in the folder, unlocked. */
 export type Storage =
-  | { readonly dir: string; readonly through?: (store: Store) => Store }
+  | { readonly dir: string; readonly through?: (store: Store) => Store; readonly journal?: Store }
   | { readonly memory: Store; readonly identity?: Identity; readonly peers?: readonly Peer[] };
 
 /** Another node has the folder. */
@@ -66,7 +66,8 @@ export async function openStorage(
     const { memory, identity = newcomer, peers = [] } = storage;
     return { store: memory, lock: null, identity, peers, dir: null };
   }
-  const { dir, through = (same) => same } = storage;
+  const { dir, through = (same) => same, journal } = storage;
+  if (journal !== undefined) return { store: journal, lock: null, ...who(dir), dir };
   // First of all: its Workers come up while this thread loads libSQL for the lock (-7 to -20 ms).
   const { folderStore } = await import("../journal/folder-store.ts");
   const store = through(folderStore({ dir: journalFolder(dir), slabs }));

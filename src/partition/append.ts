@@ -203,7 +203,7 @@ function decideBySequence(
 
 function refuseCount(current: number, known: number | undefined): Decision | null {
   if (known === undefined || known >= current) return null;
-  const detail = `Cannot append: the topic has grown from ${known} to ${current} partitions; send the request again with the same Idempotency-Key. If a cluster recovery has lost those partitions, raise the count to ${current} again`;
+  const detail = `Cannot append: the topic has grown from ${known} to ${current} partitions; send the request again with the same Idempotency-Key`;
   return { kind: "refused", refusal: refuse("stale_partition_count", detail) };
 }
 

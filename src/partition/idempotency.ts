@@ -112,6 +112,15 @@ export class KeyTable {
     if (this.#capacity > 2 * capacityFor(this.size)) this.#resize();
   }
 
+  /** Forgets the keys of records from this offset on. Cost: O(forgotten). */
+  forgetFrom(offset: number): void {
+    for (; this.size > 0; this.#tail -= 1) {
+      const slot = (this.#tail - 1) % this.#capacity;
+      if (this.#numbers[slot * numbersPerSlot] < offset) return;
+      this.#newest[this.#bucketOf(this.#hashes, slot * 2 * hashBytes)] = this.#earlier[slot];
+    }
+  }
+
   /** Columns in order of age, owned by the caller. */
   columns(): { readonly hashes: Uint8Array; readonly numbers: Float64Array } {
     const hashes = new Uint8Array(this.size * 2 * hashBytes);

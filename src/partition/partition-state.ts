@@ -81,6 +81,7 @@ export class PartitionState {
   apply(entry: LogEntry): void {
     assert(entry.time >= this.#time, () => `Entry time ran back: ${this.#time} to ${entry.time}`);
     this.#time = entry.time;
+    if (this.#appliedEnd === 0) this.#forgetFrom(entry.baseOffset);
     this.keys.expire(entry.time);
     this.producers.expire(entry.time);
     if (entry.kind === entryKinds.command) this.#applyCommand(entry);
@@ -156,6 +157,13 @@ export class PartitionState {
       const [producerId, firstOffset, markerOffset] = numbers.subarray(at, at + 3);
       this.#aborted.add({ producerId, firstOffset, markerOffset });
     }
+  }
+
+  /** A leader's state arrives ahead of the records that it covers. If a recovery went on without those, the first entry after
+   *  it begins at their offsets, and their retries must be written instead of being called duplicates. */
+  #forgetFrom(offset: number): void {
+    this.keys.forgetFrom(offset);
+    this.producers.forgetFrom(offset);
   }
 
   #applyCommand(entry: LogEntry): void {

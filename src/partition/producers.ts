@@ -221,6 +221,16 @@ export class ProducerTable {
     }
   }
 
+  /** Forgets the batches from this offset on, and a producer of which nothing else is known. Cost: O(producers). */
+  forgetFrom(offset: number): void {
+    for (const [producerId, state] of this.#states) {
+      const batches = state.batches.filter(({ baseOffset }) => baseOffset < offset);
+      if (batches.length === state.batches.length) continue;
+      if (batches.length === 0 && state.transaction === undefined) this.#states.delete(producerId);
+      else this.#states.set(producerId, { ...state, batches });
+    }
+  }
+
   /** Columns, for a snapshot: five numbers a producer, four a batch. */
   columns(): { readonly producers: Float64Array; readonly batches: Float64Array } {
     const producers: number[] = [];

@@ -81,7 +81,7 @@ test("a partition with a majority is written while the metadata has none", async
   expect(await cluster.until(send(cluster, 2))).toBe("ok");
 });
 
-test("after a recovery that lost a growth, keyed writes go on once the partitions are added again", async () => {
+test("after a recovery that lost a growth, keyed writes go on", async () => {
   const cluster = await clusterOf(3);
   const node = cluster.node(3);
   // Node 3 follows the partition, and hears nothing more of the metadata.
@@ -94,14 +94,5 @@ test("after a recovery that lost a growth, keyed writes go on once the partition
   must(await cluster.until(node.broker.cluster.recover(node.broker.controller.state.clusterId!)));
   node.crash();
   await cluster.until(node.start(), 60_000);
-  expect(await cluster.until(send(cluster, 3))).toBe("stale_partition_count");
-  const { controller } = node.broker;
-  const { topicId } = controller.state.topic("t")!;
-  const assignments = [[{ nodeId: 3, incarnation: 1 }]];
-  must(
-    await cluster.until(
-      controller.submit({ kind: "addPartitions", topicId, first: 1, assignments }),
-    ),
-  );
   expect(await cluster.until(send(cluster, 3))).toBe("ok");
 });

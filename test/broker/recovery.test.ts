@@ -4,6 +4,7 @@
 import { expect, test } from "bun:test";
 
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -108,7 +109,7 @@ test("a topic that the asked survivor has not heard of goes on too", async () =>
   expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual(["a"]);
 });
 
-test("a survivor that has a leader's state, and not yet the entries up to it, takes writes", async () => {
+test("a survivor that has a leader's state, and not yet the entries up to it, takes writes and the retries of lost ones", async () => {
   const cluster = await BrokerCluster.of(3);
   const node = cluster.node(3);
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
@@ -118,6 +119,24 @@ test("a survivor that has a leader's state, and not yet the entries up to it, ta
   must(await cluster.until(cluster.append(1, "t", ["cut"])));
   await cluster.until(cluster.leaderOf("t")!.cutLogs("t"));
   await cluster.world.run(2_000);
+  const sendKeyed = async (nodeId: number) => {
+    const idempotency = {
+      principal: "",
+      key: "k",
+      bodyHash: new Uint8Array(16),
+      partitionCount: 1,
+    };
+    const appends = [{ topic: "t", partition: 0, batch: batchOf("keyed") }];
+    const request = {
+      acks: "all",
+      timeoutMs: 5_000,
+      trusted: false,
+      appends,
+      idempotency,
+    } as const;
+    return (await cluster.until(cluster.broker(nodeId).records.produce(request)))[0];
+  };
+  must(await sendKeyed(1));
   for (let n = 0; n < 10; n += 1) must(await cluster.until(cluster.append(1, "t", ["lost"])));
   node.diskMs.append = 20;
   await cluster.until(node.start());
@@ -139,6 +158,7 @@ test("a survivor that has a leader's state, and not yet the entries up to it, ta
   await cluster.until(node.start(), 60_000);
   const next = await cluster.until(cluster.append(3, "t", ["b"]));
   expect(next).toMatchObject({ ok: true, baseOffset: 2 + offsetsPassedOver });
+  expect(await sendKeyed(3)).toMatchObject({ duplicate: false, baseOffset: 3 + offsetsPassedOver });
 });
 
 test("a damaged folder is not given up while it has the only copy of a partition that is to move", async () => {

@@ -329,7 +329,8 @@ function logOf(steps: readonly Step[]): LogEntry[] {
     slices.reduce((at, s) => (bytes.set(s.bytes, at), at + s.bytes.length), 0);
     const meta = encodeDataMeta(
       {
-        receipts: Array.from({ length: one.keys }, (_, k) => ({
+        // A key belongs to a record.
+        receipts: Array.from({ length: slices.length === 0 ? 0 : one.keys }, (_, k) => ({
           keyHash: new Uint8Array(16).fill(i * 5 + k),
           bodyHash: new Uint8Array(16),
           baseOffset: first,
@@ -345,3 +346,13 @@ function logOf(steps: readonly Step[]): LogEntry[] {
     return { ...columns, kind: entryKinds.data, offsetCount, meta, batch: { ...joined, bytes } };
   });
 }
+
+test("a producer's batches that a recovery has lost are no duplicates", () => {
+  const table = new ProducerTable();
+  for (const n of [5, 6]) table.apply(batch(n), { baseOffset: 100 + n, maxTimestamp: 1, time: 1 });
+  const verdicts = () => [5, 6].map((n) => verdict(table.get(7), batch(n)));
+  table.forgetFrom(106);
+  expect(verdicts()).toEqual([105, "append"]);
+  table.forgetFrom(105);
+  expect(verdicts()).toEqual(["append", "append"]);
+});

@@ -495,3 +495,20 @@ test("entries that do not follow one another, and sizes that are no sizes, are a
 test("misuse that would corrupt is a RaftBug: advance() beside asynchronous writes", () => {
   expect(() => nodeOn(storageOf(three)).advance()).toThrow(RaftBug);
 });
+
+test("a leader leaves a joint configuration once a transfer has failed, though nothing is written", () => {
+  const storage = storageOf(three);
+  const node = leaderOf(storage, { checkQuorum: false });
+  const acknowledge = (): void => {
+    drive(node, storage);
+    node.step(from(2, "MsgAppResp", { term: 2, index: storage.lastIndex() }));
+    drive(node, storage);
+  };
+  node.proposeConfChange({ transition: "implicit", steps: [{ type: "remove", id: 3 }] });
+  node.transferLeader(3);
+  acknowledge();
+  expect(node.core.tracker.configuration.autoLeave).toBe(true);
+  for (let tick = 0; tick < node.core.settings.electionTicks; tick += 1) node.tick();
+  acknowledge();
+  expect(node.core.tracker.configuration.autoLeave).toBe(false);
+});

@@ -8,6 +8,7 @@
 import { atomicMutants } from "./atomic-mutants.ts";
 import type { FaultKind, Scenario } from "./cluster/scenario.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
+import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
@@ -24,6 +25,8 @@ export interface Mutant {
   readonly faults?: readonly FaultKind[];
   /** The scenarios in which it does harm: other seeds are passed over, and not counted. */
   readonly where?: (scenario: Scenario) => boolean;
+  /** It meets the seeds of whole nodes (controller/simulation.ts), drawn from these episodes. */
+  readonly episodes?: readonly Episode[];
   /** The test that must fail with it: for harm that takes one exact course of events, which seeds seldom draw. */
   readonly test?: string;
 }
@@ -224,9 +227,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     id: "joint configuration is never left",
     file: membership,
-    find: 'if (autoLeave && core.role === "leader" && applied >= core.pendingConfIndex) leaveJoint(core);',
-    replace:
-      'if (autoLeave && core.role === "leader" && applied < core.pendingConfIndex) leaveJoint(core);',
+    find: "core.log.applied < core.pendingConfIndex) return;",
+    replace: "core.log.applied >= core.pendingConfIndex) return;",
   },
   {
     id: "snapshot older than the commit is installed",

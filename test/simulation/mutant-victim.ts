@@ -11,16 +11,18 @@ import { mutants } from "./mutant-list.ts";
 import { Violation } from "./cluster/violation.ts";
 
 export interface Verdict {
-  readonly killer: "raft" | "cluster" | "test" | "nobody";
+  readonly killer: "raft" | "cluster" | "controller" | "test" | "nobody";
   /** Of that simulator, the failing one included. */
   readonly seeds: number;
   readonly by: string;
 }
 
 const events = 2_000;
+/** Within the CPU time that a victim has: one that uses it up counts as killed. */
+const controllerSeedsMax = 60;
 /** Many short lives under light load find more than a few long ones. */
 const life = { loadMs: 5_000, restMsMax: 100 };
-const { faults, where } = mutants.find(({ id }) => id === process.env["MUTANT"]) ?? {};
+const { faults, where, episodes } = mutants.find(({ id }) => id === process.env["MUTANT"]) ?? {};
 const [raftSeeds, clusterSeeds] = process.argv.slice(2).map(Number);
 let escaped: unknown = null;
 process.on("unhandledRejection", (error) => (escaped ??= error));
@@ -59,6 +61,18 @@ async function clusterVerdict(): Promise<Verdict | null> {
   return null;
 }
 
+async function controllerVerdict(): Promise<Verdict | null> {
+  const { simulateController } = await import("./controller/simulation.ts");
+  for (let seed = 1; seed <= Math.min(clusterSeeds, controllerSeedsMax); seed += 1) {
+    try {
+      simulateController({ seed, episodes });
+    } catch (error) {
+      return { killer: "controller", seeds: seed, by: nameOf(error) };
+    }
+  }
+  return null;
+}
+
 /** The invariant's name, or the beginning of what was said. */
 function nameOf(error: unknown): string {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
@@ -66,7 +80,7 @@ function nameOf(error: unknown): string {
   return String(cause).replaceAll(/\d+/g, "N").slice(0, 60);
 }
 
-const verdict: Verdict = raftVerdict() ??
-  (await clusterVerdict()) ?? { killer: "nobody", seeds: 0, by: "" };
+const found = episodes === undefined ? (raftVerdict() ?? clusterVerdict()) : controllerVerdict();
+const verdict: Verdict = (await found) ?? { killer: "nobody", seeds: 0, by: "" };
 console.log(JSON.stringify(verdict));
 process.exit(0);

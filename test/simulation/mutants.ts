@@ -22,11 +22,11 @@ const { values } = parseArgs({
 const victimSeconds = 200;
 const here = new URL("./", import.meta.url).pathname;
 
-/** One that names both faults and a test meets the seeds first. */
+/** One that names a test, and faults or episodes, meets the seeds first. */
 async function judge(mutant: Mutant): Promise<Verdict> {
-  const { id, test, faults } = mutant;
+  const { id, test, faults, episodes } = mutant;
   if (test === undefined) return await judgeBySeeds(mutant);
-  const verdict = faults === undefined ? null : await judgeBySeeds(mutant);
+  const verdict = (faults ?? episodes) === undefined ? null : await judgeBySeeds(mutant);
   return verdict === null || verdict.killer === "nobody" ? await judgeByTest(id, test) : verdict;
 }
 
@@ -73,7 +73,7 @@ const texts = values.only.split(",");
 const named = mutants.filter(({ id }) => texts.some((text) => id.includes(text)));
 const chosen = named.slice(Number(values.skip));
 const survivors: string[] = [];
-const worst = { raft: 0, cluster: 0, test: 0, nobody: 0 };
+const worst = { raft: 0, cluster: 0, controller: 0, test: 0, nobody: 0 };
 console.log("mutant | file | killed by | seeds needed\n--- | --- | --- | ---");
 const queue = [...chosen];
 async function work(): Promise<void> {
@@ -88,7 +88,7 @@ async function work(): Promise<void> {
 }
 await Promise.all(Array.from({ length: Number(values.jobs) }, work));
 console.log(
-  `${chosen.length} mutants, ${chosen.length - survivors.length} killed, at most ${worst.raft} seeds of the core's simulator, ${worst.cluster} of the cluster's`,
+  `${chosen.length} mutants, ${chosen.length - survivors.length} killed, at most ${worst.raft} seeds of the core's simulator, ${worst.cluster} of the cluster's, ${worst.controller} of the controller's`,
 );
 for (const id of survivors) console.log(`survives: ${id}`);
 process.exit(survivors.length > 0 ? 1 : 0);

@@ -1,5 +1,5 @@
-// Mutants of what a whole node does about its clock, its disk and its cluster: each is killed by a test of its own, for
-// the simulators begin with nodes whose folders are whole.
+// Mutants of what a whole node does about its clock, its disk and its cluster: each is killed by a test of its own, or
+// by seeds of whole nodes.
 
 import type { Mutant } from "./mutant-list.ts";
 
@@ -24,5 +24,26 @@ export const nodeMutants: readonly Mutant[] = [
     find: "if (peers !== null) await refuseEmpty(journal, identity);",
     replace: "if (peers === null) await refuseEmpty(journal, identity);",
     test: "test/node/lost-files.test.ts",
+  },
+  {
+    id: "a sole voter of the metadata leads a member that it has not compared with",
+    file: "src/node/peer-side.ts",
+    find: "this.#withheld.add(nodeId);",
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "the retry of a record that a recovery lost is a duplicate",
+    file: "src/partition/partition-state.ts",
+    find: "this.#forgetFrom(entry.baseOffset)",
+    replace: "void entry",
+    test: "test/broker/recovery.test.ts",
+  },
+  {
+    id: "a failed transfer leaves an idle log joint",
+    file: "raft/raw-node.ts",
+    find: "this.campaign();\n    leaveJointIfDue(this.core);",
+    replace: "this.campaign();",
+    test: "test/raft/raw-node.test.ts",
   },
 ];

@@ -98,6 +98,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "nobody remembers what a disk had",
+    episodes: ["restore"],
     file: "src/consensus/liveness/disk-memory.ts",
     find: "    if (durable > this.#options.reach().found) {",
     replace: "    if (durable < 0) {",
@@ -112,6 +113,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a later incarnation of itself is not heard of",
+    episodes: ["loseMajority"],
     file: "src/cluster/controller.ts",
     find: "    if (incarnation > this.replica.identity.incarnation)",
     replace: "    if (incarnation < 0)",
@@ -148,6 +150,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a lost race is told before the winner's change is here",
+    episodes: ["join"],
     file: "src/cluster/controller-route.ts",
     find: "if (!told.ok && !(told.index > 0)) return told;",
     replace: "if (!told.ok) return told;",
@@ -155,6 +158,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a session is not waited for",
+    episodes: ["partition"],
     file: "src/broker/sessions.ts",
     find: "return log === null || hasHere(log, offset)",
     replace: "return log === null || offset >= 0",
@@ -414,6 +418,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a first node from before the others joined goes on alone",
+    episodes: ["restore"],
     file: "src/node/peer-side.ts",
     find: "nodes.size === 1 &&",
     replace: "nodes.size === 0 &&",
@@ -470,6 +475,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a first node without its disk forms a second cluster",
+    episodes: ["loseDisk"],
     file: "src/node/founding.ts",
     find: "!this.#needs.isAlone()",
     replace: "this.#needs.isAlone()",

@@ -38,6 +38,13 @@ export class Stream {
   pick<T>(of: readonly T[]): T {
     return of[this.below(of.length)];
   }
+
+  /** So many of them, or all, in any order. */
+  some<T>(of: readonly T[], count: number): T[] {
+    const left = [...of];
+    const length = Math.min(count, of.length);
+    return Array.from({ length }, () => left.splice(this.below(left.length), 1)[0]);
+  }
 }
 
 function hashOf(text: string): number {

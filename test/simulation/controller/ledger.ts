@@ -1,0 +1,105 @@
+// What clients were promised, and which of those promises the simulation itself has broken.
+//
+// When folders are destroyed, all disks are read before and after. A record is excused only if a voter of its log had it before
+// and none has it after.
+
+import { logIdOf } from "../../../src/cluster/initial-members.ts";
+import { copyOf } from "../../../src/cluster/peer-copies.ts";
+import { votersOf } from "../../../src/cluster/replica-verdict.ts";
+import { Violation } from "../cluster/violation.ts";
+import type { Machine } from "./machine.ts";
+import type { Site } from "./site.ts";
+
+export interface Place {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+}
+
+export interface Receipt extends Place {
+  /** Also its idempotency key. */
+  readonly value: string;
+  readonly offset: number;
+  readonly sentAt: number;
+}
+
+interface Loss {
+  readonly logId: string;
+  readonly at: number;
+  readonly fromOffset: number;
+}
+
+export class Ledger {
+  readonly receipts: Receipt[] = [];
+  /** Names of topics that somebody tried to delete. */
+  readonly deleted = new Set<string>();
+  /** By log id: records before it were to be deleted. */
+  readonly logStarts = new Map<string, number>();
+  /** Logs that have lost their quorum, or were moved, since all was well: only these may need `cluster recover`. */
+  readonly atRisk = new Set<string>();
+  readonly #site: Site;
+  readonly #losses: Loss[] = [];
+
+  constructor(site: Site) {
+    this.#site = site;
+  }
+
+  isExcused(receipt: Receipt): boolean {
+    const { topic, offset, sentAt } = receipt;
+    const isHit = ({ logId, at, fromOffset }: Loss): boolean =>
+      logId === logIdOf(receipt) && sentAt <= at && offset >= fromOffset;
+    const isCut = offset < (this.logStarts.get(logIdOf(receipt)) ?? 0);
+    return isCut || this.deleted.has(topic) || this.#losses.some(isHit);
+  }
+
+  /** Kills the victims, and notes what `destroy` takes from them. Left out: all that they have is given up.
+   *  What was sent after `at` is not excused. */
+  lose(victims: readonly Machine[], destroy?: () => void, at = this.#site.time.now): void {
+    for (const victim of victims) victim.kill();
+    const others = this.#site.machines.filter((one) => !victims.includes(one)).flatMap(copiesOn);
+    const before = [...others, ...victims.flatMap(copiesOn)];
+    destroy?.();
+    const restored = destroy === undefined ? [] : victims.flatMap(copiesOn);
+    for (const [logId, copies] of Map.groupBy(before, (copy) => copy.logId)) {
+      const [newest] = copies.toSorted((a, b) => b.configuration.index - a.configuration.index);
+      const voters = votersOf(newest.configuration.state);
+      const voting = copies.filter(({ raftId }) => voters.includes(raftId));
+      const left = voting.filter((copy) => others.includes(copy));
+      if (left.length * 2 <= voters.length) this.atRisk.add(logId);
+      const isSame = (copy: (typeof copies)[number]): boolean =>
+        copy.logId === logId && copy.raftId === voters[0] && copy.recovery === newest.recovery;
+      const fromOffset = endOf(voters.length === 1 ? [...left, ...restored.filter(isSame)] : left);
+      if (fromOffset >= endOf(voting)) continue;
+      this.#site.trace(`${logId} is lost from offset ${fromOffset}`);
+      this.#losses.push({ logId, at, fromOffset });
+    }
+  }
+
+  /** `records`: values by offset, all of the partition. */
+  check(place: Place, records: ReadonlyMap<number, string>, receipts = this.receipts): void {
+    const name = `${place.topic}-${place.partition}`;
+    if (new Set(records.values()).size < records.size)
+      throw new Violation("written once", `${name} has ${[...records.values()].join()}`);
+    for (const receipt of receipts) {
+      const { value, offset } = receipt;
+      if (logIdOf(receipt) !== logIdOf(place) || this.isExcused(receipt)) continue;
+      if (records.get(offset) === value) continue;
+      const detail = `${name} must have ${value} at ${offset}, has ${records.get(offset)}`;
+      throw new Violation("acknowledged records", detail);
+    }
+  }
+}
+
+function copiesOn(machine: Machine) {
+  const stored = machine.replicas().filter(({ configuration }) => configuration !== null);
+  return stored.map((state) => {
+    const { logId, nextOffset } = state;
+    return { ...copyOf(state, machine.nodeId), logId, nextOffset, recovery: machine.recovery };
+  });
+}
+
+/** Next offset of the copy that would win an election. */
+function endOf(copies: ReturnType<typeof copiesOn>): number {
+  const sorted = copies.toSorted((a, b) => a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex);
+  return sorted.at(-1)?.nextOffset ?? 0;
+}

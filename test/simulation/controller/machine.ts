@@ -1,0 +1,202 @@
+// A machine that runs a node by the real startNode(), in virtual time. The folder's small files (identity, peers, recovery order)
+// are real; the journal is on a simulated disk, which goes when the node sets its journal folder aside.
+//
+// Like `rivulet start` it starts the node again when that asks for it. Left to others: a node that stops (operator.ts).
+
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import type { LocalBroker } from "../../../src/broker/local-broker.ts";
+import { createSlabPool } from "../../../src/bytes/slab-pool.ts";
+import { Fault } from "../../../src/errors.ts";
+import type { ReplicaState } from "../../../src/journal/journal.ts";
+import { openJournal } from "../../../src/journal/open-journal.ts";
+import { journalFolder, readIdentity } from "../../../src/node/data-folder.ts";
+import { writePeers } from "../../../src/node/known-peers.ts";
+import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
+import { startNode, type NodeOptions, type RunningNode } from "../../../src/node/node.ts";
+import { SimulatedStore } from "../../journal/simulated-store.ts";
+import { Stream } from "../../world/random.ts";
+import { ProcessWorld } from "../../world/virtual-time.ts";
+import { VirtualWorld } from "../../world/virtual-world.ts";
+import type { Site } from "./site.ts";
+
+export interface FolderCopy {
+  readonly store: SimulatedStore;
+  readonly files: ReadonlyMap<string, Uint8Array>;
+}
+
+export class Machine {
+  readonly port: number;
+  /** Null while it is down or starting. */
+  broker: LocalBroker | null = null;
+  /** Why it has stopped by itself. */
+  failure: Fault | null = null;
+  /** Of its last process that had one. */
+  nodeId = 0;
+  /** When its folder was last replaced, ms. */
+  replacedAt = 0;
+  readonly copies: FolderCopy[] = [];
+  readonly #site: Site;
+  readonly #dir: string;
+  readonly #random: Stream;
+  #store: SimulatedStore;
+  #world: ProcessWorld | null = null;
+  #isInspected = false;
+
+  constructor(site: Site, port: number) {
+    this.port = port;
+    this.#site = site;
+    this.#dir = join(site.dir, String(port));
+    this.#random = new Stream(site.seed, `machine ${port}`);
+    this.#store = this.#emptyStore();
+    mkdirSync(this.#dir);
+  }
+
+  get isOn(): boolean {
+    return this.#world !== null;
+  }
+
+  /** Recoveries of the cluster that its folder knows of. */
+  get recovery(): number {
+    return readIdentity(this.#dir)?.recovery ?? 0;
+  }
+
+  start(lost: Fault | null = null): void {
+    if (this.isOn) return;
+    const world = new ProcessWorld(this.#site.time, this.#random);
+    this.#world = world;
+    this.failure = null;
+    this.#say("starts");
+    // A backup may catch it joining, in quarantine, or with a recovery half done.
+    world.setTimer(this.#random.below(this.#random.pick([50, 500])), () => this.backUp());
+    this.#live(world, lost).catch((fault: unknown) => {
+      if (!(fault instanceof Fault)) return this.#site.fail(fault);
+      if (!world.alive) return;
+      this.#say(`stops: ${fault.message}`);
+      this.kill();
+      this.failure = fault;
+    });
+  }
+
+  /** A power cut. */
+  kill(): void {
+    if (this.#world === null) return;
+    this.#say("is down");
+    this.#world.kill();
+    this.#world = null;
+    this.broker = null;
+    this.nodeId = readIdentity(this.#dir)?.nodeId ?? this.nodeId;
+    this.#site.network.kill(this.nodeId);
+    this.#store = this.#store.crash("power");
+  }
+
+  /** As a snapshot of its volume. */
+  backUp(): void {
+    const names = readdirSync(this.#dir, { withFileTypes: true }).filter((one) => one.isFile());
+    const files = new Map(names.map(({ name }) => [name, readFileSync(join(this.#dir, name))]));
+    this.#say(`is backed up as #${this.copies.length}`);
+    this.copies.push({ store: this.#currentStore().copy(), files });
+  }
+
+  /** Kills it. Null: an empty folder. */
+  replaceFolder(copy: FolderCopy | null): void {
+    this.kill();
+    this.#say(copy === null ? "gets an empty folder" : `gets #${this.copies.indexOf(copy)} back`);
+    this.replacedAt = this.#site.time.now;
+    rmSync(this.#dir, { recursive: true });
+    mkdirSync(this.#dir);
+    if (copy === null) return;
+    for (const [name, bytes] of copy.files) writeFileSync(join(this.#dir, name), bytes);
+    this.#mount(copy.store.copy());
+  }
+
+  /** Stands for --join, which finds the same addresses over HTTP. */
+  pointAtOthers(): void {
+    const others = this.#site.machines.filter((other) => other !== this);
+    writePeers(
+      this.#dir,
+      others.map(({ nodeId, port }) => ({ nodeId, host: "memory", port })),
+    );
+  }
+
+  /** What is on its disk now, read from a copy. Takes no time. */
+  replicas(): readonly ReplicaState[] {
+    if (!existsSync(journalFolder(this.#dir))) return [];
+    const world = new VirtualWorld();
+    const found: ReplicaState[] = [];
+    world.advance(0);
+    this.#isInspected = true;
+    void openJournal({ world, store: this.#store.copy(), slabs: createSlabPool() }).then(
+      (journal) => found.push(...journal.replicas()),
+    );
+    world.advance(10);
+    this.#isInspected = false;
+    return found;
+  }
+
+  async #live(world: ProcessWorld, lost: Fault | null): Promise<void> {
+    const node = (await startNode(this.#options(world), lost)) as RunningNode;
+    if (!world.alive) return;
+    this.broker = node.broker;
+    this.nodeId = node.identity.nodeId;
+    this.#say(`serves as node ${this.nodeId}`);
+    const { why, next } = await node.ended;
+    if (next === "stop") throw why;
+    this.broker = null;
+    // Answers that are under way leave first.
+    world.setTimer(20, () => {
+      this.kill();
+      this.start(next === "renew" ? why : null);
+    });
+  }
+
+  #options(world: ProcessWorld): NodeOptions {
+    const { network } = this.#site;
+    const { port } = this;
+    const current = () => this.#currentStore();
+    const memory = {
+      get disk() {
+        return current().disk;
+      },
+      get segments() {
+        return current().segments;
+      },
+    };
+    return {
+      world,
+      version: "0.1.0",
+      storage: { dir: this.#dir, journal: memory },
+      http: { host: "memory", port, loopback: true },
+      peer: new MemoryMeeting(network).place(port),
+      network: network.forProcess(port, world),
+      serve: () => Promise.resolve({ url: "", port, stop: () => Promise.resolve() }),
+      log: {
+        level: "info",
+        write: (level, message) => level !== "debug" && this.#say(`logs: ${message}`),
+      },
+    };
+  }
+
+  #currentStore(): SimulatedStore {
+    if (!existsSync(journalFolder(this.#dir))) this.#mount(this.#emptyStore());
+    return this.#store;
+  }
+
+  #mount(store: SimulatedStore): void {
+    mkdirSync(join(journalFolder(this.#dir), "simulated"), { recursive: true });
+    this.#store = store;
+  }
+
+  #emptyStore(): SimulatedStore {
+    const random = () => this.#random.next();
+    const msMax = this.#random.pick([2, 2, 10, 40]);
+    const delay = () =>
+      this.#isInspected ? Promise.resolve() : this.#site.time.sleep(random() * msMax);
+    return new SimulatedStore({ random, delay });
+  }
+
+  #say(what: string): void {
+    this.#site.trace(`m${this.port} ${what.replaceAll(this.#dir, "DIR")}`);
+  }
+}

@@ -1,0 +1,50 @@
+// The network in memory, with the handshake of the real one: nodes of different clusters, or of different recoveries of one,
+// do not connect, and neither does a node that was removed.
+
+import { Fault } from "../../../src/errors.ts";
+import type { PeerNetwork, PeerSelf } from "../../../src/node/peering.ts";
+import { MemoryNetwork } from "../../../src/transport/memory-network.ts";
+import type { ProcessWorld } from "../../world/virtual-time.ts";
+
+interface Listener {
+  readonly self: PeerSelf;
+  readonly world: ProcessWorld;
+  readonly port: number;
+}
+
+const joinMsMax = 15_000;
+
+export class Network extends MemoryNetwork {
+  /** By node id. */
+  readonly #listeners = new Map<number, Listener>();
+
+  /** What the process at that port is started with. */
+  forProcess(port: number, world: ProcessWorld): PeerNetwork {
+    return {
+      callMsMax: 500,
+      transport: (self) => {
+        this.#listeners.set(self.identity.nodeId, { self, world, port });
+        return this.transport(self.identity.nodeId);
+      },
+      join: (place, request) => this.#join(world, place.port, request),
+    };
+  }
+
+  override canConnect(from: number, to: number): boolean {
+    if (!super.canConnect(from, to)) return false;
+    const { clusterId } = this.#listeners.get(from)!.self.identity;
+    const { self, world } = this.#listeners.get(to)!;
+    if (clusterId === self.identity.clusterId) return self.admit(from) === null;
+    world.act(() => self.onStranger(from, clusterId));
+    return false;
+  }
+
+  #join(asker: ProcessWorld, port: number, request: unknown): Promise<unknown> {
+    const to = [...this.#listeners.values()].find((one) => one.port === port && one.world.alive);
+    return new Promise((resolve, reject) => {
+      const fail = () => reject(new Fault("node_unreachable", `No answer from port ${port}`));
+      asker.setTimer(to === undefined ? 1 : joinMsMax, fail);
+      void to?.self.onJoin(request).then((answer) => asker.act(() => resolve(answer)));
+    });
+  }
+}

@@ -1,0 +1,162 @@
+// Whole nodes with their controller, from the founding of a cluster on. A seed is a row of episodes:
+//
+//   clients work, folders are backed up --> a fault, under load --> the operator heals --> every promise is checked
+//
+// Promise: one seed, one course of events. Faults stay within the limits that docs/cluster.md names. Left to others: Raft's
+// own invariants, bad disks and clocks (../cluster).
+
+import { Stream } from "../../world/random.ts";
+import { Violation } from "../cluster/violation.ts";
+import { Clients } from "./clients.ts";
+import { Ledger } from "./ledger.ts";
+import { describe, heal, recover, type Scene } from "./operator.ts";
+import { Site } from "./site.ts";
+
+const episodesPerSeed = 4;
+const nodesMax = 5;
+
+const episodes = { kill, partition, join, remove, restore, loseDisk, loseMajority };
+export type Episode = keyof typeof episodes;
+const destructive: readonly Episode[] = ["restore", "restore", "loseDisk", "loseMajority"];
+const mix = [...(Object.keys(episodes) as Episode[]), ...destructive];
+
+export interface ControllerOptions {
+  readonly seed: number;
+  /** Drawn from; left out: all. */
+  readonly episodes?: readonly Episode[] | undefined;
+  readonly onTrace?: ((line: string) => void) | undefined;
+}
+
+/** Throws Violation, or what a node threw. */
+export function simulateController({ seed, episodes: drawn = mix, onTrace }: ControllerOptions) {
+  using site = new Site(seed, onTrace);
+  const ledger = new Ledger(site);
+  const scene = { site, ledger, clients: new Clients(site, ledger) };
+  const random = new Stream(seed, "episodes");
+  try {
+    for (let nodes = random.pick([2, 3, 3, 3, 4, 5]); nodes > 0; nodes -= 1) join(scene, random);
+    heal(scene, { mayRecover: false });
+    for (let left = episodesPerSeed; left > 0; left -= 1) {
+      const name = random.pick(drawn);
+      work(scene, random);
+      site.trace(`EPISODE ${name}`);
+      scene.clients.pauseMs = 200;
+      episodes[name](scene, random);
+      heal(scene, { mayRecover: destructive.includes(name) });
+    }
+  } finally {
+    if (onTrace !== undefined) describe(site);
+  }
+  const excused = ledger.receipts.filter((one) => ledger.isExcused(one)).length;
+  return { hash: site.hash, acknowledged: ledger.receipts.length, excused };
+}
+
+function work({ site, clients }: Scene, random: Stream): void {
+  clients.pauseMs = 60;
+  site.run(random.below(600));
+  for (const machine of site.machines) if (machine.broker !== null) machine.backUp();
+  // Peers hear once a heartbeat how far a disk has come.
+  site.run(random.between(600, 1_000));
+}
+
+/** Within a few flushes, an election, or a timeout. */
+const someMs = (random: Stream): number => random.below(random.pick([50, 1_000, 4_000]));
+
+function kill({ site }: Scene, random: Stream): void {
+  for (let turns = random.between(2, 8); turns > 0; turns -= 1) {
+    const machine = random.pick(site.machines);
+    if (machine.isOn) machine.kill();
+    else machine.start();
+    site.run(someMs(random));
+  }
+}
+
+function partition({ site }: Scene, random: Stream): void {
+  const nodes = site.machines.map(({ nodeId }) => nodeId);
+  const apart = random.some(nodes, random.between(1, 2));
+  const others = nodes.filter((nodeId) => !apart.includes(nodeId));
+  site.trace(`${apart.join()} cut off`);
+  for (const nodeId of apart) site.network.isolate(nodeId, others);
+  site.run(2 * someMs(random));
+}
+
+function join(scene: Scene, random: Stream): void {
+  const { site } = scene;
+  if (site.machines.length === nodesMax) return;
+  const machine = site.add();
+  site.waitFor(() => machine.broker !== null, 30_000);
+  if (random.chance(0.5)) work(scene, random);
+}
+
+/** The node may be down for a while meanwhile. */
+function remove({ site, clients }: Scene, random: Stream): void {
+  if (site.machines.length < 3) return;
+  const [leaving, { broker }] = random.some(site.machines, 2);
+  site.trace(`node ${leaving.nodeId} is to be removed`);
+  if (random.chance(0.5)) site.time.after(random.below(200), () => leaving.kill());
+  if (site.await(broker!.cluster.removeNode(leaving.nodeId))?.ok !== true) return site.run(200);
+  clients.pauseMs = null;
+  site.run(200);
+  leaving.start();
+  if (!site.waitFor(() => broker!.controller.state.removedNodes.has(leaving.nodeId), 90_000))
+    throw new Violation("liveness", `node ${leaving.nodeId} is never removed`);
+  leaving.kill();
+  site.machines = site.machines.filter((one) => one !== leaving);
+}
+
+/** Another node may be behind, or down, as long as a third can warn the restored one, which may crash while it starts. */
+function restore(scene: Scene, random: Stream): void {
+  const { site, ledger } = scene;
+  const [victim, other] = random.some(site.machines, 2);
+  const copy = random.pick(victim.copies.slice(-random.pick([3, Infinity])));
+  if (site.machines.length > 2 && random.chance(0.5)) {
+    other.kill();
+    site.run(someMs(random));
+  }
+  ledger.lose([victim], () => victim.replaceFolder(copy));
+  if (random.chance(0.5)) other.start();
+  site.run(someMs(random));
+  victim.start();
+  if (random.chance(0.4)) {
+    site.run(random.below(random.pick([100, 500])));
+    victim.kill();
+    victim.start();
+  }
+  site.run(1_000 + someMs(random));
+  if (random.chance(0.3)) kill(scene, random);
+}
+
+/** The machine is started by its usual command, which for the first one has no --join. */
+function loseDisk(scene: Scene, random: Stream): void {
+  const { site, ledger } = scene;
+  const victim = random.pick(site.machines);
+  ledger.lose([victim], () => victim.replaceFolder(null));
+  if (victim.port !== 1) victim.pointAtOthers();
+  site.run(someMs(random));
+  victim.start();
+  site.run(1_000 + someMs(random));
+  if (random.chance(0.3)) kill(scene, random);
+}
+
+/** Those that were given up come back afterwards, with their folders or without. */
+function loseMajority(scene: Scene, random: Stream): void {
+  const { site } = scene;
+  const { length } = site.machines;
+  const victims = random.some(site.machines, random.between(Math.ceil(length / 2), length - 1));
+  if (random.chance(0.5)) partition(scene, random);
+  for (const victim of victims) victim.kill();
+  site.network.heal();
+  site.run(6_000);
+  if (site.brokers.some(({ controller }) => controller.reachesLeader) || !recover(scene)) return;
+  site.run(someMs(random));
+  if (random.chance(0.4)) {
+    const survivor = random.pick(site.machines.filter(({ isOn }) => isOn));
+    survivor.kill();
+    survivor.start();
+  }
+  site.run(1_000);
+  for (const victim of victims.filter(() => random.chance(0.5))) {
+    victim.replaceFolder(null);
+    victim.pointAtOthers();
+  }
+}
