@@ -16,7 +16,7 @@ import { placeOf } from "../cluster/initial-members.ts";
 import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
-import { Controller, type BeforeCut } from "../cluster/controller.ts";
+import { Controller, type BeforeCut, type ControllerAccess } from "../cluster/controller.ts";
 import { registerNode } from "../cluster/register-node.ts";
 import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
@@ -87,7 +87,7 @@ export interface BrokerOptions {
 }
 
 /** What makes this node one of several. */
-export interface PeerAccess {
+export interface PeerAccess extends Pick<ControllerAccess, "peerIds" | "wantedIncarnation"> {
   readonly calls: Calls;
   /** Whether packets reach the node now. */
   readonly reachable: (nodeId: number) => boolean;
@@ -184,7 +184,7 @@ async function openMetadata(
 ) {
   const { world, journal, nodeId, calls } = starting;
   if (access !== null) {
-    await refuseOlderMetadata(starting, access.withhold);
+    await refuseOlderMetadata(starting, access);
     serveMetadataEnd(calls, journal);
     serveCopies(starting, host);
   }

@@ -62,6 +62,10 @@ export interface ControllerAccess extends ClusterAccess {
   readonly initialMembers?: InitialMembers;
   /** Connects with these nodes: a replica that begins anew may have missed who joined. */
   readonly connect?: (peers: readonly Peer[]) => void;
+  /** The latest incarnation of the replica here that a peer has spoken to since the start. */
+  readonly wantedIncarnation?: () => number;
+  /** The nodes that this one connects with; its metadata may not name them yet. */
+  readonly peerIds?: () => readonly number[];
   /** Why a cluster that was just formed takes neither topics nor members; null: it does. Left out: likewise. */
   readonly doubt?: () => Promise<Refusal | null>;
 }
@@ -129,7 +133,7 @@ export class Controller implements StateMachine {
         await controller.#catchUp(access, access?.initialMembers === undefined ? "known" : "new");
     }
     // It may have been met on the way: a start of the journal reads heads alone.
-    if (replica.damaged && access !== null) {
+    if (access !== null && controller.#isUseless) {
       await controller.#beginAnew(await controller.#replaced(access));
       const arrived = await controller.#arrive();
       if (!arrived.ok)
@@ -305,12 +309,18 @@ export class Controller implements StateMachine {
     this.#passed();
   }
 
+  /** At a start: the replica is damaged, or leaders speak to its successor alone. */
+  get #isUseless(): boolean {
+    const { damaged, identity } = this.replica;
+    return damaged || (this.#access?.wantedIncarnation?.() ?? 0) > identity.incarnation;
+  }
+
   #openRoute(access: ControllerAccess): void {
     this.#access = access;
     this.#route = new ControllerRoute(access, {
       levels: this.#levels,
       replica: () => this.replica,
-      nodes: () => this.#state.nodes.keys(),
+      nodes: () => [...this.#state.nodes.keys(), ...(access.peerIds?.() ?? [])],
       propose: (command) => this.#submitHere(command),
       applied: (told, timeoutMs) => this.#appliedHere({ told, timeoutMs, access }),
     });
@@ -367,10 +377,13 @@ export class Controller implements StateMachine {
   }
 
   /** The leader may be a node that joined while this one was away. */
-  async #learnPeers({ calls, nodeId, reachable, connect }: ControllerAccess): Promise<void> {
+  async #learnPeers(access: ControllerAccess): Promise<void> {
+    const { calls, nodeId, reachable, connect, peerIds } = access;
     const { voters, learners } = this.replica.members;
     const others = [...voters, ...learners].map((member) => member.nodeId);
-    const to = others.find((other) => other !== nodeId && reachable(other));
+    const to = [...others, ...(peerIds?.() ?? [])].find(
+      (other) => other !== nodeId && reachable(other),
+    );
     const peers = to === undefined ? [] : await askForPeers(calls, to);
     if (peers.length > 0) connect?.(peers);
   }
@@ -378,9 +391,9 @@ export class Controller implements StateMachine {
   /** The incarnation that the others give to this node's replica instead of its damaged one. Rejects with
    *  storage_damaged when nobody does. */
   async #replaced(access: ControllerAccess): Promise<number> {
-    const { identity, members, lastIndex } = this.replica;
+    const { identity, members, lastIndex, damaged } = this.replica;
     // One that stood aside for a recovery (sole-survivor.ts) has forgotten nothing.
-    const quarantined = members.voters.length > 0 || lastIndex === 0;
+    const quarantined = damaged || members.voters.length > 0 || lastIndex === 0;
     let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
@@ -410,7 +423,7 @@ export class Controller implements StateMachine {
     const barrier = await this.replica.readBarrier(waitMs);
     this.#hasCaughtUp = barrier.ok;
     if (!barrier.ok) await this.#recollect(world);
-    if (this.replica.damaged) return;
+    if (this.#isUseless) return;
     // Metadata that names an earlier replica of this node is older than the node: it would make partitions' replicas
     // anew that have voted, and lost it.
     const { incarnation } = this.replica.identity;

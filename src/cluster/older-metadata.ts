@@ -47,23 +47,34 @@ const endIn = (journal: Journal) =>
 /** Tells others what is committed here. */
 export function serveMetadataEnd(calls: Calls, journal: Journal): void {
   calls.serve(verb, async () => {
-    const commit = endIn(journal)?.hardState.commit ?? 0;
+    const { configuration = null, hardState } = endIn(journal) ?? {};
+    // A replica that stands aside for a recovery has been given up.
+    const counts =
+      configuration !== null && decodeConfiguration(configuration).state.voters.length > 0;
+    const commit = counts ? hardState!.commit : 0;
     return { head: { commit, stamp: await stampAt(journal, commit) } };
   });
 }
 
 /** Before the controller is opened. Rejects with Fault policy_violation where a learner has committed entries that are
  *  not here. `withhold` gets the learners that have not answered. */
-export async function refuseOlderMetadata(of: StartingNode, withhold?: Withhold): Promise<void> {
+export async function refuseOlderMetadata(
+  of: StartingNode,
+  {
+    withhold,
+    peerIds,
+  }: { readonly withhold?: Withhold; readonly peerIds?: () => readonly number[] },
+): Promise<void> {
   const own = endIn(of.journal);
   if (own === undefined || own.configuration === null) return;
   const { voters, learners } = decodeConfiguration(own.configuration).state;
   if (voters.length !== 1 || nodeOf(voters[0]) !== of.nodeId) return;
-  const until = of.world.monotonic() + learnerMsMax;
+  // Without learners it is just recovered, or a copy from that moment: most of its peers are expected to be dead.
+  const until = of.world.monotonic() + (learners.length > 0 ? learnerMsMax : askMsMax);
   const ask = async (to: number): Promise<void> => {
     if (!(await compareWith(of, to, until))) withhold?.(to, () => compareWith(of, to));
   };
-  await Promise.all(learners.map(nodeOf).map(ask));
+  await Promise.all([...new Set([...learners.map(nodeOf), ...(peerIds?.() ?? [])])].map(ask));
 }
 
 /** Whether the node has answered. */

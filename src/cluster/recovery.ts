@@ -7,7 +7,7 @@
 // A person asks for it, with the cluster's id: what was answered and lies on lost nodes alone is gone. The cluster goes
 // on under a raised recovery number, which is part of its name between nodes: a node that returns without it is not let
 // in before it has begun anew. While the controller has a leader only partitions can be lost, by damage or with removed
-// nodes (lost-majority.ts): the best copy of each becomes its only voter, and all else stays as it is. Promise: refused
+// nodes (lost-majority.ts): the best copy of each becomes its only voter, and its others are replaced. Promise: refused
 // where nothing is lost for good. Left to others: carrying out an order.
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
@@ -22,6 +22,7 @@ import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
 import { hasLostVote } from "./quarantine.ts";
 import type { RecoveryOrder } from "./recovery-order.ts";
+import { isSame } from "./topic-state.ts";
 
 const askMs = 5_000;
 const verbs = { copies: "recovery-copies", order: "recovery-order" } as const;
@@ -105,6 +106,7 @@ export class Recovery {
     const { nodeId, calls, onOrder } = this.#parts;
     const orders = ordersOf(plan, recovery);
     try {
+      if (plan.controller === null) await this.#replaceOthers(plan);
       for (const [to, order] of orders)
         if (to !== nodeId)
           await calls.call({ to, verb: verbs.order, head: order, timeoutMs: askMs });
@@ -114,6 +116,21 @@ export class Recovery {
     const own = orders.get(nodeId);
     if (own !== undefined) onOrder(own);
     return plan;
+  }
+
+  /** Entries tell changes of voters, not their outcome: a copy that followed the new sole voter would apply them to the voters
+   *  that it knows, and could find itself the only one. */
+  async #replaceOthers({ partitions }: RecoveryPlan): Promise<void> {
+    const { controller } = this.#parts;
+    for (const { logId, best } of partitions) {
+      const place = placeOf(logId)!;
+      const assigned = controller.state.topicById(place.topicId)?.assignments[place.partition];
+      for (const replica of assigned ?? []) {
+        if (best === null || isSame(replica, best.replica)) continue;
+        const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
+        if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
+      }
+    }
   }
 
   async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly recovery: number } | Refusal> {

@@ -104,8 +104,8 @@ export class Recollection {
     if (configuration === null) return false;
     const { voters, votersOutgoing } = decodeConfiguration(configuration).state;
     const votes = [...voters, ...votersOutgoing].includes(raftIdOf({ nodeId, incarnation }));
-    // The metadata's learners too: the node checks its replicas of partitions when this one is replaced.
-    if (!votes) return logId === controllerLogId && voters.length > 0;
+    // The metadata's replica even if it knew no voters yet: the node checks its replicas of partitions when this one is replaced.
+    if (!votes) return logId === controllerLogId;
     return votersOutgoing.length > 0 || voters.length >= 3;
   }
 }

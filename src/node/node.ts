@@ -34,6 +34,7 @@ import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
 import { endOrder, obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
+import { createSuccessor } from "../consensus/successor-replica.ts";
 import { Fault } from "../errors.ts";
 import { closeStore } from "../journal/store.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -50,6 +51,7 @@ import {
   becomeMember,
   withClusterId,
   confirmCluster,
+  isFounder,
   isMember,
   lossFile,
   readModelFile,
@@ -364,6 +366,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     orderObeyed(dir, order);
   }
   if (peers !== null) await refuseEmpty(journal, identity);
+  if (peers !== null) await resumeJoin(journal, membership);
   const ways = peers === null ? {} : peers.forHost;
   const keep = opened.dir === null ? {} : { keep: setAsideIn(opened.dir) };
   const host = createReplicaHost({
@@ -477,6 +480,8 @@ function seatOf(
     calls,
     reachable,
     connect: (others) => transport.setPeers(others),
+    peerIds: () => transport.links().map(({ nodeId }) => nodeId),
+    wantedIncarnation: () => peers.wantedIncarnation,
     withhold: (other, compare) => void peers.withhold(other, compare),
     disconnectReason: () => peers.disconnectReason,
     metrics: () => peers.metrics(),
@@ -502,6 +507,14 @@ async function refuseEmpty(journal: Journal, { unborn, nodeId }: Identity): Prom
   await journal.close();
   const detail = `Cannot start node ${nodeId}: its journal is gone. Start it with --join URL, and it takes everything from the others`;
   throw new Fault("storage_damaged", detail);
+}
+
+/** A join that broke off looks like a copy that was made during it, whose replica has voted since. Peers can tell them apart,
+ *  but their warning concerns only what the host finds on the disk (consensus/recollection.ts). */
+async function resumeJoin(journal: Journal, { identity, joined }: Membership): Promise<void> {
+  if (joined || isFounder(identity) || [...journal.replicas()].length > 0) return;
+  const incarnation = identity.controllerIncarnation;
+  await createSuccessor(journal, { logId: "controller", incarnation });
 }
 
 /** Damage that stops no start must not go unsaid. */

@@ -13,6 +13,7 @@ import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
 import type { InPacket, Lane, Peer, Transport, TransportEvents } from "../transport/transport.ts";
 import type { HostOptions } from "../consensus/host.ts";
+import { controllerLogId } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { renamed } from "../broker/metrics.ts";
@@ -95,6 +96,8 @@ export class PeerSide {
   readonly calls: RpcChannel;
   /** Once open; null: the cluster was there before this start. */
   founding: Founding | null = null;
+  /** The latest incarnation of the metadata's replica here that a peer has spoken to in vain. */
+  wantedIncarnation = 0;
   readonly #identity: Identity;
   readonly #ended = Promise.withResolvers<Ending>();
   readonly #log: Log;
@@ -325,7 +328,11 @@ export class PeerSide {
     };
     return {
       transport: { send, links: () => this.transport.links() },
-      onWanted: (logId, incarnation) => this.#owner?.wanted(logId, incarnation),
+      onWanted: (logId, incarnation) => {
+        if (logId === controllerLogId)
+          this.wantedIncarnation = Math.max(this.wantedIncarnation, incarnation);
+        this.#owner?.wanted(logId, incarnation);
+      },
       onReach: (nodeId, reached) => this.calls.onReach(nodeId, reached),
     };
   }

@@ -391,7 +391,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
     id: "a learner of the metadata overlooks that its disk has forgotten",
     file: "src/consensus/recollection.ts",
-    find: "logId === controllerLogId && voters.length > 0",
+    find: "logId === controllerLogId",
     replace: "false",
     test: "test/broker/restored-folders.test.ts",
   },

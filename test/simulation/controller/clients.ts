@@ -45,7 +45,13 @@ export class Clients {
     const told = outcome.ok ? outcome.baseOffset : outcome.code;
     this.#say(broker, `writes ${value} to ${place.topic}-${place.partition}: ${told}`);
     if (!outcome.ok) return outcome;
-    const receipt = { ...place, value, offset: outcome.baseOffset, sentAt };
+    const receipt = {
+      ...place,
+      value,
+      offset: outcome.baseOffset,
+      term: outcome.leaderEpoch,
+      sentAt,
+    };
     this.#ledger.receipts.push(receipt);
     return receipt;
   }
@@ -59,6 +65,7 @@ export class Clients {
     const records = typeof how === "object" ? null : await read(broker, receipt, how ?? "local");
     if (records === null || records.get(offset) === value || this.#ledger.isExcused(receipt))
       return records;
+    if (records.has(offset) && this.#ledger.isReused(receipt)) return null;
     throw new Violation("read your writes", `node ${broker.status().nodeId} lacks ${value}`);
   }
 
@@ -118,7 +125,7 @@ export class Clients {
 
   async #move(broker: LocalBroker, place: Place): Promise<void> {
     const { topic, partition } = place;
-    this.#ledger.atRisk.add(logIdOf(place));
+    this.#ledger.sturdy.delete(logIdOf(place));
     const nodes = this.#someNodes(broker);
     this.#say(broker, `moves ${topic}-${partition} to ${nodes.join()}`);
     await broker.cluster.reassign([{ topic, partition, nodes }]);

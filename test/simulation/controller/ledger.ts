@@ -20,13 +20,18 @@ export interface Receipt extends Place {
   /** Also its idempotency key. */
   readonly value: string;
   readonly offset: number;
+  readonly term: number;
   readonly sentAt: number;
 }
 
 interface Loss {
   readonly logId: string;
   readonly at: number;
-  readonly fromOffset: number;
+  /** Next offset before the loss. */
+  readonly end: number;
+  /** Of the best copy that is left. */
+  readonly nextOffset: number;
+  readonly lastTerm: number;
 }
 
 export class Ledger {
@@ -35,8 +40,8 @@ export class Ledger {
   readonly deleted = new Set<string>();
   /** By log id: records before it were to be deleted. */
   readonly logStarts = new Map<string, number>();
-  /** Logs that have lost their quorum, or were moved, since all was well: only these may need `cluster recover`. */
-  readonly atRisk = new Set<string>();
+  /** Logs that were well, and have neither lost their quorum nor been moved since: they must not need `cluster recover`. */
+  readonly sturdy = new Set<string>();
   readonly #site: Site;
   readonly #losses: Loss[] = [];
 
@@ -45,11 +50,19 @@ export class Ledger {
   }
 
   isExcused(receipt: Receipt): boolean {
-    const { topic, offset, sentAt } = receipt;
-    const isHit = ({ logId, at, fromOffset }: Loss): boolean =>
-      logId === logIdOf(receipt) && sentAt <= at && offset >= fromOffset;
+    const { topic, offset, term, sentAt } = receipt;
+    const isHit = ({ logId, at, nextOffset, lastTerm }: Loss): boolean =>
+      logId === logIdOf(receipt) && sentAt <= at && (offset >= nextOffset || term > lastTerm);
     const isCut = offset < (this.logStarts.get(logIdOf(receipt)) ?? 0);
     return isCut || this.deleted.has(topic) || this.#losses.some(isHit);
+  }
+
+  /** A destroyed record had its offset, which a learner shows until it is replaced (docs/cluster.md). */
+  isReused(receipt: Receipt): boolean {
+    const { offset } = receipt;
+    return this.#losses.some(
+      (loss) => loss.logId === logIdOf(receipt) && loss.nextOffset <= offset && offset < loss.end,
+    );
   }
 
   /** Kills the victims, and notes what `destroy` takes from them. Left out: all that they have is given up.
@@ -65,13 +78,15 @@ export class Ledger {
       const voters = votersOf(newest.configuration.state);
       const voting = copies.filter(({ raftId }) => voters.includes(raftId));
       const left = voting.filter((copy) => others.includes(copy));
-      if (left.length * 2 <= voters.length) this.atRisk.add(logId);
+      if (left.length * 2 <= voters.length) this.sturdy.delete(logId);
       const isSame = (copy: (typeof copies)[number]): boolean =>
         copy.logId === logId && copy.raftId === voters[0] && copy.recovery === newest.recovery;
-      const fromOffset = endOf(voters.length === 1 ? [...left, ...restored.filter(isSame)] : left);
-      if (fromOffset >= endOf(voting)) continue;
-      this.#site.trace(`${logId} is lost from offset ${fromOffset}`);
-      this.#losses.push({ logId, at, fromOffset });
+      const { nextOffset, lastTerm } = endOf(
+        voters.length === 1 ? [...left, ...restored.filter(isSame)] : left,
+      );
+      if (nextOffset >= endOf(voting).nextOffset && lastTerm >= endOf(voting).lastTerm) continue;
+      this.#site.trace(`${logId} is lost from offset ${nextOffset}`);
+      this.#losses.push({ logId, at, end: endOf(voting).nextOffset, nextOffset, lastTerm });
     }
   }
 
@@ -98,8 +113,8 @@ function copiesOn(machine: Machine) {
   });
 }
 
-/** Next offset of the copy that would win an election. */
-function endOf(copies: ReturnType<typeof copiesOn>): number {
+/** Of the copy that would win an election. */
+function endOf(copies: ReturnType<typeof copiesOn>) {
   const sorted = copies.toSorted((a, b) => a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex);
-  return sorted.at(-1)?.nextOffset ?? 0;
+  return sorted.at(-1) ?? { nextOffset: 0, lastTerm: 0 };
 }

@@ -189,7 +189,7 @@ export class Machine {
   }
 
   #emptyStore(): SimulatedStore {
-    const random = () => this.#random.next();
+    const random = () => (this.#isInspected ? 0 : this.#random.next());
     const msMax = this.#random.pick([2, 2, 10, 40]);
     const delay = () =>
       this.#isInspected ? Promise.resolve() : this.#site.time.sleep(random() * msMax);

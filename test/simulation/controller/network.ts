@@ -12,6 +12,7 @@ interface Listener {
   readonly port: number;
 }
 
+const proven = { key: null, unproven: null };
 const joinMsMax = 15_000;
 
 export class Network extends MemoryNetwork {
@@ -35,7 +36,7 @@ export class Network extends MemoryNetwork {
     const { clusterId } = this.#listeners.get(from)!.self.identity;
     const { self, world } = this.#listeners.get(to)!;
     if (clusterId === self.identity.clusterId) return self.admit(from) === null;
-    world.act(() => self.onStranger(from, clusterId));
+    world.act(() => self.onStranger(from, clusterId, proven));
     return false;
   }
 
@@ -44,7 +45,7 @@ export class Network extends MemoryNetwork {
     return new Promise((resolve, reject) => {
       const fail = () => reject(new Fault("node_unreachable", `No answer from port ${port}`));
       asker.setTimer(to === undefined ? 1 : joinMsMax, fail);
-      void to?.self.onJoin(request).then((answer) => asker.act(() => resolve(answer)));
+      void to?.self.onJoin(request, proven).then((answer) => asker.act(() => resolve(answer)));
     });
   }
 }

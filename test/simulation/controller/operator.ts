@@ -36,7 +36,11 @@ export function heal(scene: Scene, { mayRecover }: { readonly mayRecover: boolea
     for (const machine of site.machines) restart(scene, machine);
     site.waitFor(() => troubleOf(site) === null, roundMs);
     trouble = troubleOf(site) ?? audit(scene) ?? troubleOf(site);
-    if (trouble === null) return scene.ledger.atRisk.clear();
+    if (trouble === null) {
+      const logIds = [controllerLogId, ...placesAt(site.brokers[0]).map(logIdOf)];
+      for (const logId of logIds) scene.ledger.sturdy.add(logId);
+      return;
+    }
     site.trace(trouble);
     if (mayRecover) recover(scene);
   }
@@ -53,9 +57,10 @@ export function recover({ site, ledger }: Scene): boolean {
   const rows = plan.controller === null ? plan.partitions : [plan.controller];
   const absent = site.machines.filter(({ nodeId }) => !plan.survivors.includes(nodeId));
   if (plan.controller !== null) ledger.lose(absent);
-  const needless = rows.find(({ logId }) => !ledger.atRisk.has(logId));
-  if (needless !== undefined && !ledger.atRisk.has(controllerLogId))
+  const needless = rows.find(({ logId }) => ledger.sturdy.has(logId));
+  if (needless !== undefined && ledger.sturdy.has(controllerLogId))
     throw new Violation("self-healing", `${needless.logId} has its quorum, and needs a recovery`);
+  describe(site);
   const done = site.await(broker.cluster.recover(plan.clusterId));
   const kept = plan.partitions.map(
     ({ topic, partition, best }) => `${topic}-${partition} on ${best && named([best.replica])}`,
@@ -105,12 +110,15 @@ async function auditPartition({ site, ledger, clients }: Scene, place: Place) {
   const earlier = [...ledger.receipts];
   const receipt = await clients.write(site.brokers[0], place);
   if ("ok" in receipt) return receipt.detail;
+  const logStart = ledger.logStarts.get(logIdOf(place)) ?? 0;
   const views = new Set<string>();
   for (const broker of site.brokers) {
     const records = await clients.readAfter(broker, receipt);
     if (records === null) return `${place.topic}-${place.partition} cannot be read everywhere`;
     ledger.check(place, records, earlier);
-    views.add([...records].filter(([offset]) => offset <= receipt.offset).join(" "));
+    views.add(
+      [...records].filter(([offset]) => offset >= logStart && offset <= receipt.offset).join(" "),
+    );
   }
   if (views.size > 1) throw new Violation("equal replicas", [...views].join(" | "));
   return null;
@@ -118,17 +126,19 @@ async function auditPartition({ site, ledger, clients }: Scene, place: Place) {
 
 /** Traces what the metadata wants and what the disks hold. */
 export function describe(site: Site): void {
+  const { onTrace } = site;
+  if (onTrace === undefined) return;
   const state = site.brokers.at(0)?.controller.state;
   for (const place of site.brokers.slice(0, 1).flatMap(placesAt)) {
     const { assignments, moves } = state!.topic(place.topic)!;
     const { removing = [], settled = true } = moves.get(place.partition) ?? {};
     const wanted = `on ${named(assignments[place.partition])} leaving ${named(removing)}`;
-    site.trace(`${logIdOf(place)} = ${place.topic} ${wanted} ${settled ? "" : "MOVING"}`);
+    onTrace(`- ${logIdOf(place)} = ${place.topic} ${wanted} ${settled ? "" : "MOVING"}`);
   }
   for (const machine of site.machines)
     for (const { logId, incarnation, configuration, ...log } of machine.replicas().map(factsOf)) {
       const [replica, facts] = [`${machine.nodeId}.${incarnation}`, JSON.stringify(log)];
-      site.trace(`${logId} @ ${replica} ${configuration} ${facts}`);
+      onTrace(`- ${logId} @ ${replica} ${configuration} ${facts}`);
     }
 }
 

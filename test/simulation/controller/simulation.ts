@@ -45,7 +45,7 @@ export function simulateController({ seed, episodes: drawn = mix, onTrace }: Con
       heal(scene, { mayRecover: destructive.includes(name) });
     }
   } finally {
-    if (onTrace !== undefined) describe(site);
+    describe(site);
   }
   const excused = ledger.receipts.filter((one) => ledger.isExcused(one)).length;
   return { hash: site.hash, acknowledged: ledger.receipts.length, excused };

@@ -21,13 +21,13 @@ export class Site implements Disposable {
   readonly dir = mkdtempSync(join(scratch, "rivulet-site-"));
   /** Without those that were removed. */
   machines: readonly Machine[] = [];
-  readonly #onTrace: ((line: string) => void) | undefined;
+  readonly onTrace: ((line: string) => void) | undefined;
   readonly #hash = createHash("sha256");
   #ports = 0;
 
   constructor(seed: number, onTrace?: (line: string) => void) {
     this.seed = seed;
-    this.#onTrace = onTrace;
+    this.onTrace = onTrace;
     const world = new ProcessWorld(this.time, new Stream(seed, "network"));
     this.network = new Network(world, { delay: { minMs: 0.1, maxMs: 3 } });
   }
@@ -54,7 +54,7 @@ export class Site implements Disposable {
   trace(what: string): void {
     const line = `${this.time.now.toFixed(1)} ${what}`;
     this.#hash.update(line);
-    this.#onTrace?.(line);
+    this.onTrace?.(line);
   }
 
   /** Ends the run from within a promise. */
