@@ -23,8 +23,9 @@ import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
-import { Quarantine } from "../cluster/quarantine.ts";
+import { hasLostVote, Quarantine } from "../cluster/quarantine.ts";
 import {
+  metadataIn,
   refuseOlderMetadata,
   serveMetadataEnd,
   type StartingNode,
@@ -182,13 +183,13 @@ async function openMetadata(
   { host, options }: Needs,
   access: PeerAccess | null,
 ) {
-  const { world, journal, nodeId, calls } = starting;
+  const { journal, nodeId, calls } = starting;
   if (access !== null) {
     await refuseOlderMetadata(starting, access);
     serveMetadataEnd(calls, journal);
     serveCopies(starting, host);
   }
-  const { listen, controller } = await openController({ world, nodeId, host, access, options });
+  const { listen, controller } = await openController({ ...starting, host, access, options });
   const quarantine = access && (await Quarantine.open({ ...starting, host, controller }));
   const assignments = new Assignments(() => controller.state, nodeId, quarantine);
   return { listen, controller, assignments, quarantine };
@@ -205,6 +206,7 @@ type Listen = (listener: (change: Change) => void) => void;
 /** The controller tells of changes from the first replayed command on; topics exist when the replay is over. */
 async function openController(of: {
   readonly world: World;
+  readonly journal: Journal;
   readonly nodeId: number;
   readonly host: ReplicaHost;
   readonly access: PeerAccess | null;
@@ -216,7 +218,8 @@ async function openController(of: {
   const tell = (change: Change): void => {
     for (const listener of listeners) listener(change);
   };
-  const place = access === null ? null : { world, nodeId, ...access };
+  const isWarned = (): boolean => hasLostVote(metadataIn(of.journal) ?? null);
+  const place = access === null ? null : { world, nodeId, isWarned, ...access };
   const controller = await Controller.open(host, tell, place, of.options.beforeMetadataCut);
   return { controller, listen };
 }

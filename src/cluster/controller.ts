@@ -64,6 +64,8 @@ export interface ControllerAccess extends ClusterAccess {
   readonly connect?: (peers: readonly Peer[]) => void;
   /** The latest incarnation of the replica here that a peer has spoken to since the start. */
   readonly wantedIncarnation?: () => number;
+  /** A peer remembers that the disk had more than the replica here. */
+  readonly isWarned?: () => boolean;
   /** The nodes that this one connects with; its metadata may not name them yet. */
   readonly peerIds?: () => readonly number[];
   /** Why a cluster that was just formed takes neither topics nor members; null: it does. Left out: likewise. */
@@ -391,9 +393,10 @@ export class Controller implements StateMachine {
   /** The incarnation that the others give to this node's replica instead of its damaged one. Rejects with
    *  storage_damaged when nobody does. */
   async #replaced(access: ControllerAccess): Promise<number> {
-    const { identity, members, lastIndex, damaged } = this.replica;
-    // One that stood aside for a recovery (sole-survivor.ts) has forgotten nothing.
-    const quarantined = damaged || members.voters.length > 0 || lastIndex === 0;
+    const { identity, members, lastIndex } = this.replica;
+    // One that only stood aside for a recovery (sole-survivor.ts) has forgotten nothing.
+    const quarantined =
+      members.voters.length > 0 || lastIndex === 0 || access.isWarned?.() === true;
     let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {

@@ -41,13 +41,14 @@ interface MetadataEnd {
   readonly stamp?: string | null;
 }
 
-const endIn = (journal: Journal) =>
+/** The metadata's replica on this disk. */
+export const metadataIn = (journal: Journal) =>
   [...journal.replicas()].findLast(({ logId }) => logId === controllerLogId);
 
 /** Tells others what is committed here. */
 export function serveMetadataEnd(calls: Calls, journal: Journal): void {
   calls.serve(verb, async () => {
-    const { configuration = null, hardState } = endIn(journal) ?? {};
+    const { configuration = null, hardState } = metadataIn(journal) ?? {};
     // A replica that stands aside for a recovery has been given up.
     const counts =
       configuration !== null && decodeConfiguration(configuration).state.voters.length > 0;
@@ -65,7 +66,7 @@ export async function refuseOlderMetadata(
     peerIds,
   }: { readonly withhold?: Withhold; readonly peerIds?: () => readonly number[] },
 ): Promise<void> {
-  const own = endIn(of.journal);
+  const own = metadataIn(of.journal);
   if (own === undefined || own.configuration === null) return;
   const { voters, learners } = decodeConfiguration(own.configuration).state;
   if (voters.length !== 1 || nodeOf(voters[0]) !== of.nodeId) return;
@@ -83,7 +84,7 @@ async function compareWith(of: StartingNode, to: number, until?: number): Promis
   if (told === null) return false;
   const { commit, stamp = null } = told;
   const own = await stampAt(of.journal, commit);
-  const { lastIndex } = endIn(of.journal)!;
+  const { lastIndex } = metadataIn(of.journal)!;
   if (commit <= lastIndex && (own === null || stamp === null || own === stamp)) return true;
   const has = commit > lastIndex ? commit : `another entry ${commit}`;
   const detail =
@@ -95,7 +96,7 @@ async function compareWith(of: StartingNode, to: number, until?: number): Promis
 
 /** Term and time of the metadata's entry: a restored voter uses terms a second time. Null: it cannot be read here. */
 async function stampAt(journal: Journal, index: number): Promise<string | null> {
-  const log = endIn(journal);
+  const log = metadataIn(journal);
   if (log === undefined || index < log.logStart.index || index > log.lastIndex) return null;
   const range = { from: { index: logIndex(index) }, endIndex: logIndex(index + 1) };
   try {

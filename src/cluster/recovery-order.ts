@@ -7,7 +7,7 @@
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
-import { fillUpToState, forgetPartitionCount, makeSoleVoter, standAside } from "./sole-survivor.ts";
+import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { World } from "../world.ts";
@@ -29,10 +29,11 @@ export interface RecoveryOrder {
   readonly obeyed?: true;
 }
 
-/** The host is not open yet. */
+/** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
   node: { readonly world: World; readonly journal: Journal; readonly nodeId: number },
+  metadataLost: Uint8Array,
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
@@ -43,7 +44,7 @@ export async function obeyOrder(
     const records = logId !== controllerLogId;
     await fillUpToState(node.journal, logId, node.world.now());
     await makeSoleVoter(node.journal, { logId, replica, records });
-    if (records && othersStay !== true) await forgetPartitionCount(node.journal, logId);
+    if (records && othersStay !== true) await appendCommand(node.journal, logId, metadataLost);
   }
 }
 

@@ -8,7 +8,6 @@
 // passes over. Promise: durable when it resolves; done twice it only jumps twice. Left to others: whether it may be
 // done at all.
 
-import { encodeCommand } from "../partition/entry-meta.ts";
 import { entryKinds, type HardState, type Journal } from "../journal/journal.ts";
 import { logIndex, term, type LocalReplicaId } from "../quantities.ts";
 import { encodeConfiguration, nobody, soleVoter } from "../consensus/configuration.ts";
@@ -51,15 +50,18 @@ export async function makeSoleVoter(
   await journal.enqueue({ replica, entries, hardState, configuration });
 }
 
-/** After makeSoleVoter(). The metadata may have lost a growth of the topic that the partition knows of, which would refuse
- *  keyed writes for ever (broker/idempotent-placement.ts). The next one tells it the count again. */
-export async function forgetPartitionCount(journal: Journal, logId: string): Promise<void> {
+/** After makeSoleVoter(): an entry for the state machine. */
+export async function appendCommand(
+  journal: Journal,
+  logId: string,
+  meta: Uint8Array,
+): Promise<void> {
   const log = [...journal.replicas()].findLast((state) => state.logId === logId)!;
   const place = { index: logIndex(log.lastIndex + 1), term: log.lastTerm, time: log.lastTime };
   const entry = {
     ...emptyEntry({ ...place, baseOffset: log.nextOffset, offsetCount: 0 }),
     kind: entryKinds.command,
-    meta: encodeCommand({ kind: "knownCount", count: 0 }),
+    meta,
   };
   await journal.enqueue({ replica: log.replica, entries: [entry] });
 }

@@ -189,6 +189,7 @@ export function joinAdvice(fault: Fault): string {
     return "\nGive this node the --cluster-secret-file, or certificates of the authority, of the others.";
   return codes[fault.code].retryable
     ? "\nDoes a majority of the cluster run (rivulet cluster status --url URL), and do its nodes use --secure or --peer-tls-*?" +
-        "\nIf its majority is lost for good: rivulet cluster recover --url URL, then this command again."
+        "\nIf its majority is lost for good: rivulet cluster recover --url URL, then this command again." +
+        "\nIf the nodes in this folder's peers.json are gone: delete that file, and give --join URL."
     : "";
 }

@@ -43,6 +43,7 @@ import type { AuthOptions } from "../security/auth-mode.ts";
 import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
+import { forgetKnownCount } from "../partition/entry-meta.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
@@ -224,7 +225,8 @@ async function startOnce(
     const ended = core.peers?.ended ?? new Promise<never>(() => undefined);
     const running = { broker, security, tls, identity, startMs, ended };
     return { ...reachedAt(served, kafka), ...running, ...endsOf(ends) };
-  } catch (fault) {
+  } catch (thrown) {
+    const fault = begun.peers?.leftBehind ?? thrown;
     options.clusterTls?.close();
     await begun.broker?.close().catch(() => undefined);
     await begun.peers?.close().catch(() => undefined);
@@ -266,13 +268,15 @@ function placeIn(options: NodeOptions) {
   return { peer, http: peer === null ? null : httpOf(peer, options), durability };
 }
 
-/** A member's damage is mended from the others. */
+/** A member that is damaged, or was left behind by a recovery, takes everything from the others. */
 function isRenewable(
   fault: unknown,
   membership: Membership | null,
   { peer = null, storage }: NodeOptions,
 ): fault is Fault {
-  if (!(fault instanceof Fault) || fault.code !== "storage_damaged") return false;
+  if (!(fault instanceof Fault)) return false;
+  if (fault.code === "wrong_cluster") return fault.members.recovery !== undefined;
+  if (fault.code !== "storage_damaged") return false;
   if (membership === null || !isMember(membership.identity) || !("dir" in storage)) return false;
   return membership.peers.length > 0 || (peer !== null && peer.join.length > 0);
 }
@@ -362,7 +366,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   tellDamage(journal, log);
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
-    await obeyOrder(order, { world, journal, nodeId });
+    await obeyOrder(order, { world, journal, nodeId }, forgetKnownCount());
     orderObeyed(dir, order);
   }
   if (peers !== null) await refuseEmpty(journal, identity);

@@ -98,6 +98,8 @@ export class PeerSide {
   founding: Founding | null = null;
   /** The latest incarnation of the metadata's replica here that a peer has spoken to in vain. */
   wantedIncarnation = 0;
+  /** Set once it is known that the cluster was recovered without this node. */
+  leftBehind: Fault | null = null;
   readonly #identity: Identity;
   readonly #ended = Promise.withResolvers<Ending>();
   readonly #log: Log;
@@ -228,6 +230,7 @@ export class PeerSide {
     if (recovery <= (this.#identity.recovery ?? 0)) return;
     const detail = `The cluster went on without this node (node ${from} says so): what it alone has is set aside`;
     const why = new Fault("wrong_cluster", detail, { members: { recovery } });
+    this.leftBehind = why;
     this.end({ why, next: "renew" });
   }
 
@@ -264,6 +267,7 @@ export class PeerSide {
   /** Before clients are served. A first node that starts again and knows no other has nobody to ask whether its folder is
    *  current, so it gives members the time to call. Rejects with Fault policy_violation when one does. */
   async listenForMembers(): Promise<void> {
+    if (this.leftBehind !== null) throw this.leftBehind;
     // It called while this node waited for the members that it knows (cluster/older-metadata.ts).
     if (this.#hasForgotten(this.#newestSender)) {
       this.#onSender(this.#newestSender);

@@ -7,6 +7,7 @@ import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recov
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import type { HostOptions } from "../../src/consensus/host.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
+import { forgetKnownCount } from "../../src/partition/entry-meta.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
@@ -57,7 +58,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   protected override async beforeHost(
     parts: Pick<Process, "world" | "journal" | "slabs">,
   ): Promise<void> {
-    if (this.order !== null) await obeyOrder(this.order, { ...parts, nodeId: this.nodeId });
+    if (this.order !== null)
+      await obeyOrder(this.order, { ...parts, nodeId: this.nodeId }, forgetKnownCount());
   }
 
   protected async boot(process: Process): Promise<LocalBroker> {

@@ -70,12 +70,12 @@ export function recover({ site, ledger }: Scene): boolean {
   return done?.ok === true;
 }
 
-/** A node that refuses its folder is started empty, with --join. */
+/** A node that refuses its folder is started empty; one that has stopped for any reason, with --join. */
 function restart({ ledger }: Scene, machine: Machine): void {
   if (machine.failure?.code === "policy_violation") {
     ledger.lose([machine], () => machine.replaceFolder(null), machine.replacedAt);
-    machine.pointAtOthers();
   }
+  if (machine.failure !== null) machine.pointAtOthers();
   machine.start();
 }
 
