@@ -71,8 +71,6 @@ interface Goal {
   readonly oneANode: boolean;
 }
 
-const nobody = { leader: false, leaderId: 0 } as const;
-
 interface Moving {
   readonly topic: TopicState;
   readonly partition: number;
@@ -359,9 +357,9 @@ export class Reconciler {
   async #wakeWhenDue(logId: string): Promise<void> {
     const { host, logs, nodeId, world } = this.#parts;
     const moving = this.#moving(logId);
-    const { leader, leaderId } = host.replica(logId)?.role ?? nobody;
-    // A replica that was alone says itself before it leads: it does so on first use, and that is not now.
-    const known = leader || (leaderId !== 0 && leaderId !== this.#parts.nodeId);
+    const leaderId = host.replica(logId)?.role.leaderId ?? 0;
+    // A replica that was alone names itself, and may even lead, but gets ready only on first use.
+    const known = leaderId !== 0 && leaderId !== nodeId;
     if (moving === null || moving.move.settled || known) {
       this.#leaderless.delete(logId);
       return;

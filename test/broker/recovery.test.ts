@@ -190,3 +190,39 @@ test("the first of three nodes, restored from when it decided alone, is told to 
   first.store = copy;
   expect(await cluster.until(first.start().catch(String))).toContain("--join URL");
 });
+
+test("a sole voter that has only committed its tail since a crash can be moved", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [{ broker }, , node] = cluster.nodes;
+  const { topicId } = must(
+    await cluster.until(broker.topics.create({ name: "t", replicas: [[3]] })),
+  );
+  must(await cluster.until(cluster.append(3, "t", ["a"])));
+  node.crash();
+  await cluster.until(node.start());
+  node.broker.wanted(`${topicId}/0`, 1);
+  await cluster.world.run(1_000);
+  await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes: [3, 1] }]));
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+});
+
+test("all replicas of a recovered partition know the same voters", async () => {
+  const cluster = await BrokerCluster.of(5);
+  const { broker } = cluster.node(1);
+  const created = broker.topics.create({ name: "t", replicas: [[2, 3, 4, 5]] });
+  const logId = `${must(await cluster.until(created)).topicId}/0`;
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  const restart = async (nodes: typeof cluster.nodes): Promise<void> => {
+    for (const node of nodes) node.crash();
+    await cluster.until(Promise.all(nodes.map((node) => node.start())));
+    await cluster.world.run(10_000);
+  };
+  for (const node of cluster.nodes.slice(3)) await cluster.until(node.loseVote(logId));
+  await restart(cluster.nodes.slice(3));
+  must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
+  await restart(cluster.nodes.filter(({ order }) => order !== null));
+  const [voters] = broker.controller.state.topic("t")!.assignments;
+  for (const { host } of cluster.nodes.slice(1))
+    expect(new Set(host.replica(logId)!.members.voters)).toEqual(new Set(voters));
+});

@@ -46,4 +46,18 @@ export const nodeMutants: readonly Mutant[] = [
     replace: "this.campaign();",
     test: "test/raft/raw-node.test.ts",
   },
+  {
+    id: "a sole voter that only committed its tail is never moved",
+    file: "src/cluster/reconciler.ts",
+    find: "const known = leaderId",
+    replace: "const known = host.replica(logId)?.role.leader === true || leaderId",
+    test: "test/broker/recovery.test.ts",
+  },
+  {
+    id: "the other copies of a recovered partition keep their voters",
+    file: "src/cluster/recovery.ts",
+    find: "await this.#replaceOthers(plan);",
+    replace: "void plan;",
+    test: "test/broker/recovery.test.ts",
+  },
 ];
