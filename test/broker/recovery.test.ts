@@ -197,7 +197,7 @@ test("a sole voter that has only committed its tail since a crash can be moved",
   const { topicId } = must(
     await cluster.until(broker.topics.create({ name: "t", replicas: [[3]] })),
   );
-  must(await cluster.until(cluster.append(3, "t", ["a"])));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
   node.crash();
   await cluster.until(node.start());
   node.broker.wanted(`${topicId}/0`, 1);

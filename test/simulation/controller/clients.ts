@@ -101,7 +101,13 @@ export class Clients {
     const name = `t${(this.#names += 1)}`;
     const replicas = [this.#someNodes(broker)];
     this.#say(broker, `creates ${name} on ${replicas.join()}`);
-    await broker.topics.create({ name, replicas });
+    const through = async ({ topics }: LocalBroker): Promise<void> => {
+      const made = await topics.create({ name, replicas });
+      if (!("ok" in made) || made.code !== "topic_already_exists") return;
+      if (topics.named(name) === null && !this.#ledger.deleted.has(name))
+        throw new Violation("first writes", `${name} exists, and the node that says so lacks it`);
+    };
+    await Promise.all(this.#site.brokers.map(through));
   }
 
   async #writeFirst(): Promise<void> {
