@@ -14,11 +14,15 @@
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { KeyQuestion } from "../partition/append.ts";
+import { encodeCommand } from "../partition/entry-meta.ts";
 import type { World } from "../world.ts";
 import type { KeyedPlacement } from "./broker.ts";
 import { verbs } from "./partition-verbs.ts";
 import type { Topic, Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
+
+/** For a recovery, which may have lost a growth of the topic: the partition would refuse keyed appends for ever. */
+export const forgetKnownCount = (): Uint8Array => encodeCommand({ kind: "knownCount", count: 0 });
 
 export class IdempotentPlacement {
   readonly #world: World;

@@ -43,7 +43,6 @@ import type { AuthOptions } from "../security/auth-mode.ts";
 import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
-import { forgetKnownCount } from "../partition/entry-meta.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
@@ -366,6 +365,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   tellDamage(journal, log);
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
+    const { forgetKnownCount } = await import("../broker/idempotent-placement.ts");
     await obeyOrder(order, { world, journal, nodeId }, forgetKnownCount());
     orderObeyed(dir, order);
   }

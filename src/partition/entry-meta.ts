@@ -66,9 +66,6 @@ export function encodeCommand(command: PartitionCommand): Uint8Array {
   return pack([command.kind, command.kind === "fence" ? command.token : command.count]);
 }
 
-/** For a recovery, which may have lost a growth of the topic: the partition would refuse keyed appends for ever. */
-export const forgetKnownCount = (): Uint8Array => encodeCommand({ kind: "knownCount", count: 0 });
-
 export function decodeCommand(entry: LogEntry): PartitionCommand {
   const values: unknown = entry.meta === null ? null : unpack(entry.meta);
   const [kind, value]: readonly unknown[] = Array.isArray(values) ? values : [];

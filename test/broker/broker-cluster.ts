@@ -7,7 +7,7 @@ import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recov
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import type { HostOptions } from "../../src/consensus/host.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
-import { forgetKnownCount } from "../../src/partition/entry-meta.ts";
+import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
