@@ -31,6 +31,7 @@ import {
   type ReadOptions,
 } from "./reading.ts";
 import type { ConsumeOptions } from "./tail-follower.ts";
+import type { TokenSource } from "./tokens.ts";
 import { segment, Transport } from "./transport.ts";
 import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk } from "./writing.ts";
 
@@ -68,10 +69,12 @@ export type {
   TopicStats,
   Written,
 } from "./stats.ts";
+export { mintToken, renewing } from "./tokens.ts";
+export type { Right, TokenOptions, TokenSource } from "./tokens.ts";
 
 export interface ConnectOptions {
-  /** Sent as `Authorization: Bearer`; a function is asked for each attempt. */
-  readonly token?: string | (() => string | Promise<string>);
+  /** An API key or a token, sent as `Authorization: Bearer`. A function is asked for each attempt: see renewing(). */
+  readonly token?: string | TokenSource;
   /** Instead of the platform's. */
   readonly fetch?: Fetch;
   /** Sent with every request. */

@@ -33,6 +33,14 @@ export const defaultEnvironment: Environment = {
   defer: (fn) => queueMicrotask(fn),
 };
 
+/** ms since the Unix epoch. */
+export const wallClock = (): number => Date.now();
+
+export async function signEd25519(pkcs8: Uint8Array, data: Uint8Array): Promise<Uint8Array> {
+  const key = await crypto.subtle.importKey("pkcs8", pkcs8.slice(), "Ed25519", false, ["sign"]);
+  return new Uint8Array(await crypto.subtle.sign("Ed25519", key, data.slice()));
+}
+
 /** Bun sends even requests to this very machine to the proxy that HTTP_PROXY names; curl, Go and Node do not. */
 export function directly(url: string, init: RequestInit): RequestInit {
   const isHere = /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?=[:/]|$)/i.test(url);

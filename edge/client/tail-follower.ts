@@ -207,11 +207,12 @@ export class TailFollower {
 }
 
 function passes({ data }: ServerEvent): boolean {
-  const problem: unknown = JSON.parse(data);
-  return isProblem(problem) && problem.retryable;
+  return problemError(JSON.parse(data)).retryable;
 }
 
 function problemError(problem: unknown): RivuletError {
-  if (isProblem(problem)) return errorOfProblem(problem);
+  // The token has ended under the tail: the next connection finds out whether there is another.
+  if (isProblem(problem))
+    return errorOfProblem({ ...problem, retryable: problem.retryable || problem.status === 401 });
   return new RivuletError("The tail sent a problem that is none", { code: "bad_answer" });
 }

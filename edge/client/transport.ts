@@ -14,10 +14,12 @@ import { afterUnknown, errorOfAnswer, RivuletError } from "./errors.ts";
 import { Leaders } from "./leaders.ts";
 import { Sessions } from "./sessions.ts";
 import { retryDelay, type Failure } from "./retry.ts";
+import { fetchAtLeader } from "./redirect.ts";
+import type { TokenSource } from "./tokens.ts";
 
 export interface TransportOptions {
   readonly urls: readonly string[];
-  readonly token: string | (() => string | Promise<string>) | undefined;
+  readonly token: string | TokenSource | undefined;
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
   /** Time for one attempt, ms, beside what the node was asked to wait. */
@@ -183,24 +185,39 @@ export class Transport {
     return new Attempt(this.environment, this.linked(ask.signal), msMax);
   }
 
+  /** After a 401 nothing was done: it is sent once more if there is another token. */
   async #fetch(ask: Ask, url: string, signal: AbortSignal | undefined): Promise<Response> {
     if (isAborted(signal)) throw signal?.reason;
     const { token } = this.#options;
+    if (typeof token !== "function") return await this.#send(ask, url, { signal, bearer: token });
+    const bearer = await token();
+    const response = await this.#send(ask, url, { signal, bearer });
+    const renewed = response.status === 401 ? await token(bearer) : bearer;
+    if (renewed === bearer) return response;
+    await response.body?.cancel();
+    return await this.#send(ask, url, { signal, bearer: renewed });
+  }
+
+  async #send(
+    ask: Ask,
+    url: string,
+    { signal, bearer }: { signal: AbortSignal | undefined; bearer: string | undefined },
+  ): Promise<Response> {
     const headers: Record<string, string> = {
       ...this.#sessions.headers(ask.path),
       ...this.#options.headers,
       ...ask.headers,
     };
-    const bearer = typeof token === "function" ? await token() : token;
     if (bearer !== undefined) headers["authorization"] = `Bearer ${bearer}`;
     const query = ask.query === undefined || ask.query.size === 0 ? "" : `?${ask.query}`;
-    const init: RequestInit = { method: ask.method, headers, signal: signal ?? null };
+    const init: RequestInit = { method: ask.method, signal: signal ?? null };
     if (ask.body !== undefined) init.body = ask.body as BodyInit;
-    const response = await this.environment
-      .fetch(url + ask.path + query, init)
-      .catch((thrown: unknown) => {
-        throw unsendable(headers) ?? thrown;
-      });
+    const response = await fetchAtLeader(this.environment.fetch, url + ask.path + query, {
+      ...init,
+      headers,
+    }).catch((thrown: unknown) => {
+      throw unsendable(headers) ?? thrown;
+    });
     this.#sessions.heard(ask, response);
     return response;
   }
@@ -211,10 +228,11 @@ function unsendable(headers: Readonly<Record<string, string>>): RivuletError | n
   for (const [name, value] of Object.entries(headers)) {
     try {
       new Headers().set(name, value);
-    } catch (cause) {
+    } catch {
+      // The platform's error is left out: it quotes the value.
       const option = name === "authorization" ? "token" : `headers: "${name}"`;
       const message = `Cannot send ${option}: a header holds no such characters`;
-      return new RivuletError(message, { code: "invalid_option", cause });
+      return new RivuletError(message, { code: "invalid_option" });
     }
   }
   return null;

@@ -58,7 +58,22 @@ async function failure(promise: Promise<unknown>): Promise<unknown> {
   throw new Error("it succeeded");
 }
 
+const latin1 = (text: string) => Uint8Array.from(text, (one) => one.charCodeAt(0));
+
 const checks: Readonly<Record<string, Check>> = {
+  async "mints a token that its public key verifies"({ module }) {
+    const pair = await crypto.subtle.generateKey("Ed25519", true, ["sign", "verify"]);
+    const der = new Uint8Array(await crypto.subtle.exportKey("pkcs8", pair.privateKey));
+    const pem = `-----BEGIN PRIVATE KEY-----\n${btoa(String.fromCharCode(...der))}\n-----END PRIVATE KEY-----\n`;
+    const may = [{ do: "read", topic: "orders" }] as const;
+    const token = await module.mintToken(pem, { issuer: "i", audience: "a", subject: "s", may });
+    const [head, claims, signature] = token.split(".");
+    const raw = latin1(atob(signature.replaceAll("-", "+").replaceAll("_", "/")));
+    same(
+      await crypto.subtle.verify("Ed25519", pair.publicKey, raw, latin1(`${head}.${claims}`)),
+      true,
+    );
+  },
   async "text, JSON, bytes and tombstones come back as written"({ module, url, topic }) {
     const client = module.connect(url);
     const bytes = Uint8Array.of(0, 200, 255);

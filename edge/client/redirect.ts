@@ -1,0 +1,24 @@
+// Follows the 307 by which a node answers `Rivulet-Forward: false`. fetch would drop Authorization on the way.
+//
+// Promise: the credential goes only to the leader that a node names, and never from https to http. Otherwise, and in
+// browsers, which hide a redirect's target, the first node is asked to carry the request.
+
+import { headerNames } from "../contract/names.ts";
+import type { Fetch } from "./environment.ts";
+
+export async function fetchAtLeader(
+  fetch: Fetch,
+  url: string,
+  init: Omit<RequestInit, "headers"> & { readonly headers: Record<string, string> },
+): Promise<Response> {
+  const name = Object.keys(init.headers).find((one) => one.toLowerCase() === headerNames.forward);
+  if (name === undefined) return await fetch(url, init);
+  const first = await fetch(url, { ...init, redirect: "manual" });
+  if (first.status !== 307 && first.type !== "opaqueredirect") return first;
+  await first.body?.cancel();
+  const location = first.headers.get("location") ?? "";
+  const scheme = url.startsWith("https:") ? /^https:/ : /^https?:/;
+  const isSafe = first.headers.has(headerNames.leader) && scheme.test(location);
+  const headers = { ...init.headers, [name]: "true" };
+  return await fetch(isSafe ? location : url, { ...init, headers, redirect: "manual" });
+}
