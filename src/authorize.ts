@@ -34,7 +34,12 @@ export type ResourceType = (typeof resourceTypes)[number];
 
 export type Resource =
   | { readonly type: "cluster" }
-  | { readonly type: Exclude<ResourceType, "cluster">; readonly name: string }
+  | {
+      readonly type: Exclude<ResourceType, "cluster">;
+      readonly name: string;
+      /** Of a topic: who asks will hold the caller to the keys of its token. */
+      readonly byKey?: true;
+    }
   /** What anybody who reaches the port may see: liveness, limits, the door's own description. */
   | { readonly type: "public" };
 
@@ -48,7 +53,23 @@ export interface Right {
   readonly topicPrefix?: string;
   readonly key?: string;
   readonly keyPrefix?: string;
+  readonly group?: string;
+  readonly groupPrefix?: string;
+  readonly transactionalId?: string;
+  readonly transactionalIdPrefix?: string;
 }
+
+/** What a token, a session or a ticket was made from, and ends with. */
+export type Origin =
+  | { readonly kind: "api_key" | "local_key"; readonly id: string }
+  | {
+      readonly kind: "signing_key" | "provider";
+      readonly id: string;
+      readonly issuer: string;
+      readonly subject: string;
+      /** Ms since the Unix epoch. */
+      readonly issuedAt: number;
+    };
 
 /** What a key, a token, a password or a certificate has proved. */
 export interface Credential {
@@ -66,6 +87,7 @@ export interface Credential {
   readonly expiresAt: number;
   /** By what this node knows now. Asked twice a second for each open stream, so it must be cheap. */
   readonly isRevoked: () => boolean;
+  readonly origin?: Origin;
 }
 
 export interface Caller extends Credential {

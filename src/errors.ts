@@ -123,6 +123,7 @@ export const codes = {
   idempotency_key_reused: row(-1, 422, false, "Idempotency-Key was used with another body"),
   header_fields_too_large: row(-1, 431, false, "Header fields too large"),
   uri_too_long: row(-1, 414, false, "URL too long"),
+  identity_provider_unavailable: row(-1, 503, true, "The OIDC provider cannot be used"),
   origin_not_allowed: row(-1, 403, false, "Origin not allowed"),
   receipts_not_read: row(-1, 408, false, "Receipts were not read"),
   too_many_idempotency_keys: row(-1, 503, true, "No room for another Idempotency-Key"),

@@ -98,7 +98,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "ORIGIN",
-    why: "An origin whose web pages may call this node; may be given more than once",
+    why: "An origin whose web pages may call this node ('*': any, to read public topics); may be given more than once",
   },
   peer: {
     flag: "peer",

@@ -10,6 +10,7 @@ import { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./
 import { groupShapes, type GroupBodies } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
 import { statsShapes } from "./stats-schemas.ts";
+import { tokenShapes, type TokenBodies } from "./token-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
 import { userShapes, type UserBodies } from "./user-schemas.ts";
 
@@ -481,6 +482,7 @@ export const shapes = {
   ...groupShapes,
   ...statsShapes,
   ...accessShapes,
+  ...tokenShapes,
   ...transactionShapes,
   TransactionRecord: {
     ...recordWritten,
@@ -500,7 +502,7 @@ interface TopicFields {
 }
 
 /** What a body is once its shape was checked. */
-export interface BodyTypes extends AccessBodies, GroupBodies, UserBodies {
+export interface BodyTypes extends AccessBodies, GroupBodies, TokenBodies, UserBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };

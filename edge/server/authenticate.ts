@@ -6,6 +6,10 @@
 import { anonymous, callerOf, type Caller } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { Authenticated } from "../../src/security/security.ts";
+import type { TokenUse } from "../../src/security/tokens.ts";
+import { cookieOf } from "./cookies.ts";
+import { isOwnPage } from "./gate.ts";
+import type { Route } from "./route.ts";
 import { traceparentOf, type RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
 
@@ -13,6 +17,7 @@ import type { Services } from "./services.ts";
 export function authenticate(
   services: Services,
   context: RequestContext,
+  route: Route,
 ): Refusal | null | Promise<Refusal | null> {
   const request = { id: context.requestId, traceparent: traceparentOf(context) };
   const admit = (found: Authenticated): Refusal | null => {
@@ -20,21 +25,34 @@ export function authenticate(
     context.caller = callerOf("ok" in found ? anonymous : found, context.request.address, request);
     return null;
   };
-  const found = credentialOf(services, context, request);
+  const found = credentialOf(services, context, { route, request });
   return found instanceof Promise ? found.then(admit) : admit(found);
 }
 
 function credentialOf(
-  { security }: Services,
+  services: Services,
   context: RequestContext,
-  request: Caller["request"],
+  { route, request }: { route: Route; request: Caller["request"] },
 ): Authenticated | Promise<Authenticated> {
   const { authorization } = context.headers;
-  if (authorization === undefined) return anonymous;
+  const check = (text: string, use: TokenUse) =>
+    services.security.authenticate(text, context.request.address, request, use);
+  if (authorization === undefined) {
+    const ticket =
+      "ticket" in route.query ? new URLSearchParams(context.search).get("ticket") : null;
+    if (ticket !== null) return check(ticket, "ticket");
+    const cookie = isOwnPage(context) ? cookieOf({ services, context }, "session") : undefined;
+    const session = cookie === undefined ? anonymous : check(cookie, "session");
+    return session instanceof Promise ? session.then(orLoggedOut) : orLoggedOut(session);
+  }
   if (!/^bearer /i.test(authorization)) return notBearer;
   const text = authorization.slice("bearer ".length).trimStart();
-  return security.authenticate(text, context.request.address, request);
+  return check(text, "bearer");
 }
+
+/** A browser sends its cookie unasked: one that has ended must not keep it from the login. */
+const orLoggedOut = (session: Authenticated): Authenticated =>
+  "ok" in session && session.code === "authentication_failed" ? anonymous : session;
 
 const notBearer = refuse(
   "authentication_failed",

@@ -36,6 +36,9 @@ import { answerOptions, refusedAtGate } from "./gate.ts";
 import { groupRoutes } from "./groups.ts";
 import { DoorMetrics } from "./metrics.ts";
 import { histogramRoute } from "./histogram.ts";
+import { issuerRoutes } from "./issuers.ts";
+import { loginRoutes } from "./login.ts";
+import { oidcLoginRoutes } from "./oidc-login.ts";
 import { nodeRoutes } from "./node-routes.ts";
 import { problemResponse } from "./problem.ts";
 import { producerRoutes } from "./producers.ts";
@@ -95,6 +98,9 @@ export const routes: readonly Route[] = [
   ...statsRoutes,
   ...userRoutes,
   ...quotaRoutes,
+  ...issuerRoutes,
+  ...loginRoutes,
+  ...oidcLoginRoutes,
   ...withTopicIds([
     ...writeRoutes,
     ...readRoutes,
@@ -186,7 +192,7 @@ function answerCaller(services: Services, context: RequestContext, route: Route)
     refused === null
       ? answerRouted(services, context, route)
       : finish(services, context, { id: route.id, startedAt: 0 }, { refused });
-  const refused = authenticate(services, context);
+  const refused = authenticate(services, context, route);
   return refused instanceof Promise ? refused.then(answer) : answer(refused);
 }
 

@@ -9,12 +9,13 @@
 // Why our own: Hono's middleware for the gate and the headers was measured at 10 us a request.
 
 import type { HttpAnswer } from "../http/message.ts";
+import { anonymous, callerOf } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { respond } from "./response-headers.ts";
 import type { Services } from "./services.ts";
 import { clipped } from "./validate.ts";
-import type { RequestContext } from "./request-context.ts";
+import { reachedAt, type RequestContext } from "./request-context.ts";
 
 /** null: the request may go on. */
 export function refusedAtGate(services: Services, context: RequestContext): Refusal | null {
@@ -50,21 +51,39 @@ function foreignHost({ options }: Services, { headers }: RequestContext): Refusa
 
 function foreignOrigin(services: Services, context: RequestContext): Refusal | null {
   const { origin } = context.headers;
-  if (origin === undefined || isOwnPage(context, origin)) return null;
-  if (services.options.corsOrigins.includes(origin)) {
-    context.ownHeaders["access-control-allow-origin"] = origin;
+  if (origin === undefined || isOwnPage(context)) return null;
+  const { corsOrigins } = services.options;
+  const isListed = origin !== "*" && corsOrigins.includes(origin);
+  // Never Allow-Credentials: the cookie is for this node's own pages.
+  if (isListed || (corsOrigins.includes("*") && isPublicRead(services, context))) {
+    context.ownHeaders["access-control-allow-origin"] = isListed ? origin : "*";
     context.ownHeaders["access-control-expose-headers"] = "*, Authorization";
     return null;
   }
-  const detail = `Origin ${clipped(origin)} may not call this node; list it with --cors-origin`;
+  const detail = `Origin ${clipped(origin)} may not call this node; list it with --cors-origin ('*' is only for reading, without a credential, what an ACL gives User:ANONYMOUS)`;
   return refuse("origin_not_allowed", detail);
+}
+
+/** Records of a topic that an ACL opens to strangers, asked for as a stranger. */
+function isPublicRead(
+  { security }: Services,
+  { request, path, search, headers }: RequestContext,
+): boolean {
+  const name = /^\/v1\/topics\/([\w.-]+)\/(?:tail|(?:partitions\/\d+\/)?records)$/.exec(path)?.[1];
+  const method =
+    request.method === "OPTIONS" ? headers["access-control-request-method"] : request.method;
+  if (security.mode !== "on" || name === undefined || (method !== "GET" && method !== "HEAD"))
+    return false;
+  if (headers["authorization"] !== undefined || new URLSearchParams(search).has("ticket"))
+    return false;
+  return security.allows(callerOf(anonymous, request.address), "read", { type: "topic", name });
 }
 
 /** A page that came from this node, by a name that it answers for. Browsers say so themselves, but not over plain HTTP
  *  beyond this machine. */
-function isOwnPage({ headers }: RequestContext, origin: string): boolean {
-  const site = headers["sec-fetch-site"];
-  return site === undefined ? origin === `http://${headers["host"]}` : site === "same-origin";
+export function isOwnPage(context: RequestContext): boolean {
+  const { origin, "sec-fetch-site": site } = context.headers;
+  return site === undefined ? origin === reachedAt(context) : site === "same-origin";
 }
 
 /** The answer to OPTIONS: the methods of the path, and what a listed origin may send. */

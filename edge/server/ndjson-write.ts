@@ -217,7 +217,7 @@ class LineWriter {
       const lines = await this.#lines.next(room);
       ({ turn } = lines);
       if (turn !== null) await this.#call.step();
-      const batch = this.#placeable(lines, view);
+      const batch = this.#placeable(this.#permitted(lines), view);
       if (batch.records.length === 0) return this.#told(batch, []);
       const placed = placeRecords(this.#call, view, batch.records);
       if (!placed.ok) return this.#ending(placed, { line: batch.lines[0], receipts: "" });
@@ -237,6 +237,12 @@ class LineWriter {
     return this.#ending(refusal, { line: this.#lines.line + 1, receipts: "" });
   }
 
+  /** Ends before the first record that the caller's token does not cover. */
+  #permitted(batch: LineBatch): LineBatch {
+    const foreign = this.#call.keys?.refusedRecord(this.#call, batch.records);
+    return foreign ? cutBefore(batch, foreign.index, { ...foreign.refusal, members: {} }) : batch;
+  }
+
   /** Ends before the first record whose partition is not there; keyless records stay together. */
   #placeable(batch: LineBatch, view: TopicView): LineBatch {
     const { services, partition } = this.#call;
@@ -248,13 +254,11 @@ class LineWriter {
     const fault = checkRecords(this.#call, view, batch.records)[0];
     if (fault === undefined) return batch;
     const { index = 0, code, detail } = fault;
-    return {
-      records: batch.records.slice(0, index),
-      lines: batch.lines.slice(0, index),
-      follows: invalidRecords(`Cannot place the record: ${detail}`, [{ code, detail }]),
-      line: batch.lines[index],
-      turn: batch.turn,
-    };
+    return cutBefore(
+      batch,
+      index,
+      invalidRecords(`Cannot place the record: ${detail}`, [{ code, detail }]),
+    );
   }
 
   async #append(view: TopicView, placed: Placed): Promise<readonly Outcome[]> {
@@ -378,4 +382,18 @@ function failureOf(outcomes: readonly PlaceOutcome[], failed: number): Refusal {
   const refusal = outcomes[failed].of as Refusal;
   const more = outcomes.slice(failed).some(({ of }) => of.ok);
   return more ? { ...refusal, sideEffects: "unknown" } : refusal;
+}
+
+function cutBefore(
+  { records, lines, turn }: LineBatch,
+  index: number,
+  follows: Refusal,
+): LineBatch {
+  return {
+    records: records.slice(0, index),
+    lines: lines.slice(0, index),
+    follows,
+    line: lines[index],
+    turn,
+  };
 }

@@ -240,7 +240,8 @@ export class ReadAnswer {
   }
 
   #end(): string {
-    const rest = `"cursor":"${this.cursor}","partitions":[${this.#parts.map(partText).join(",")}]}\n`;
+    const parts = this.#call.keys === null ? this.#parts : [];
+    const rest = `"cursor":"${this.cursor}","partitions":[${parts.map(partText).join(",")}]}\n`;
     return this.#request.form === "object"
       ? `],${rest}`
       : `{"done":true,"count":${this.#count},${rest}`;

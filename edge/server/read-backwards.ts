@@ -71,8 +71,14 @@ export async function readBackwards(
   const cursor = cursors.write(
     readers.map((one) => ({ partition: one.partition, offset: one.position })),
   );
-  const parts = readers.map(({ position: nextOffset, logStartOffset }, i) =>
-    partText({ ...bounds[i], logStartOffset, nextOffset, end: readEnd(bounds[i], call.isolation) }),
+  const parts = (call.keys === null ? readers : []).map(
+    ({ position: nextOffset, logStartOffset }, i) =>
+      partText({
+        ...bounds[i],
+        logStartOffset,
+        nextOffset,
+        end: readEnd(bounds[i], call.isolation),
+      }),
   );
   const more = readers.some(({ hasMore }) => hasMore);
   return call.text(

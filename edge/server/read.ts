@@ -97,6 +97,7 @@ export const readRoutes: readonly Route[] = [
     summary: "Read records of all partitions, or of those named",
     action: "read",
     resource: "topic",
+    byKey: true,
     query: pageFields,
     headers: {},
     redirects: true,
@@ -124,7 +125,7 @@ function handleRead(call: ReadCall): Answering {
   if (view === null) return call.refuse(unknownTopic(call));
   const conflict = conflictIn(call);
   if (conflict !== null) return call.refuse(conflict);
-  const filter = filterOf(query);
+  const filter = filterOf(call);
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const partitions = askedPartitions(call.partition, query.partition);
   const otherwise = "earliest";

@@ -13,6 +13,7 @@ import { cutUtf8, decodeUtf8, encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { parseWhere, type WhereRecord } from "../contract/where.ts";
+import type { KeyScope } from "./key-scope.ts";
 import type { Fields, Parsed } from "./route.ts";
 
 export const filterFields = {
@@ -47,7 +48,7 @@ export interface RecordFilter {
   /** What it asks for, the same for the same wishes. */
   readonly text: string;
   /** Told in cursors: positions that were reached over passed records are for this filter alone. */
-  readonly sum: number;
+  readonly sum: number | undefined;
   /** How many times it may read a record, at least 1: who scans takes that much less at a time. */
   readonly passes: number;
   /** Whether the record that the cursor stands on is wanted. */
@@ -56,8 +57,19 @@ export interface RecordFilter {
   checks(cursor: RecordCursor, partition: number): readonly (() => boolean)[];
 }
 
-/** null: every record is wanted. */
-export function filterOf(query: Parsed<typeof filterFields>): RecordFilter | Refusal | null {
+/** What the query asks for, among the keys that the caller may read. null: every record is wanted. */
+export function filterOf({
+  query,
+  keys,
+}: {
+  readonly query: Parsed<typeof filterFields>;
+  readonly keys: KeyScope | null;
+}): RecordFilter | Refusal | null {
+  const own = filterOfQuery(query);
+  return keys === null || (own !== null && "ok" in own) ? own : keys.narrow(own);
+}
+
+function filterOfQuery(query: Parsed<typeof filterFields>): RecordFilter | Refusal | null {
   const { key, keyPrefix, header = [] } = query;
   const where = query.where?.trim() ? parseWhere(query.where) : null;
   if (where?.ok === false) return refuse("invalid_request", where.detail);
@@ -167,7 +179,7 @@ function headersMatch(cursor: RecordCursor, wanted: readonly WantedHeader[]): bo
   );
 }
 
-function beginsWith(bytes: Uint8Array, start: Uint8Array): boolean {
+export function beginsWith(bytes: Uint8Array, start: Uint8Array): boolean {
   for (let i = 0; i < start.length; i++) if (bytes[i] !== start[i]) return false;
   return true;
 }

@@ -29,7 +29,7 @@ export class ResponseHeaders {
     const { version, node, term } = this.#status;
     const headers: Record<string, string> = {
       "cache-control": "no-cache",
-      vary: "Origin, Authorization, Accept, Accept-Encoding",
+      vary: "Origin, Authorization, Cookie, Accept, Accept-Encoding",
       "x-content-type-options": "nosniff",
       [headerNames.version]: version,
       [headerNames.node]: node,

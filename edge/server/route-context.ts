@@ -24,6 +24,7 @@ import { readBody } from "./body.ts";
 import { asUtf8 } from "./charset.ts";
 import { parseHeaders, parseQuery, type Values } from "./query-and-headers.ts";
 import { JsonFault, parseStrictJson } from "./json-reader.ts";
+import { KeyScope } from "./key-scope.ts";
 import { problemResponse } from "./problem.ts";
 import type { Fields, Parsed, Route } from "./route.ts";
 import type { Services } from "./services.ts";
@@ -68,6 +69,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   readonly transactionalId: string;
   /** Of a key or a user. */
   readonly name: string;
+  /** The keys that the caller is held to; null: all. */
+  readonly keys: KeyScope | null;
   /** How fresh a read must be; undefined: as the leader has it. */
   consistency: ReadConsistency | undefined;
   /** What the caller has seen of the topic, by the session that it brought. */
@@ -90,6 +93,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.node = parts.path.node;
     this.transactionalId = parts.path.transactionalId;
     this.name = parts.path.name;
+    this.keys = KeyScope.of(this);
     const header = this.header as { readonly [headerNames.consistency]?: ReadConsistency };
     this.consistency = header[headerNames.consistency];
   }
@@ -291,7 +295,7 @@ function openCall(
   });
   if (route.resource === "named_in_body" || route.of !== undefined)
     return forbiddenAny(call) ?? call;
-  return call.forbidden(route.action, resourceOf(route.resource, call)) ?? call;
+  return call.forbidden(route.action, resourceOf(route.resource, call)) ?? call.keys?.refusedRequest(call) ?? call;
 }
 
 /** Of a route whose path names no resource. A stranger without any such right is asked to log in, before a body is read
@@ -322,11 +326,11 @@ const authorizationCodes = {
 
 function resourceOf(
   type: Exclude<Route["resource"], "named_in_body">,
-  { topic, group, transactionalId }: PathValues,
+  { topic, group, transactionalId, route }: PathValues & { readonly route: Route },
 ): Resource {
   switch (type) {
     case "topic":
-      return { type: "topic", name: topic };
+      return { type: "topic", name: topic, byKey: route.byKey };
     case "group":
       return { type: "group", name: group };
     case "transactional_id":

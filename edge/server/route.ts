@@ -60,6 +60,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   /** Where the path names none of them. "each": the handler shows only those that the caller has the right on. "any": the
    *  right on one of them is enough. */
   readonly of?: "each" | "any";
+  /** A token for some keys of the topic may call it: the handler keeps to `call.keys`. */
+  readonly byKey?: true;
   /** What it asks for is a leader's to do: a caller may want to be sent there (forwarding.ts). */
   readonly redirects?: true;
   readonly query: Q;

@@ -34,12 +34,14 @@ export interface DoorLogLine {
 export interface DoorOptions {
   /** Names beside those that nobody else can have, in lower case and without port, for which the node answers. */
   readonly hosts: readonly string[];
-  /** Origins that may call from a web page, exactly as browsers send them; none by default. */
+  /** Origins that may call from a web page, exactly as browsers send them; "*": any, for public topics. */
   readonly corsOrigins: readonly string[];
   /** Left out: no port of the node has TLS. */
   readonly tls?: DoorTls | undefined;
   /** "host:port" of its peer port; left out: it has none. */
   readonly peer?: string | undefined;
+  /** Its port is bound beyond loopback. */
+  readonly isExposed?: boolean;
   /** How long an append may take before the answer is request_timed_out, ms. */
   readonly requestTimeoutMs: number;
   /** Left out: auth is off. */

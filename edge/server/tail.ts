@@ -34,6 +34,9 @@ const lastEventIdField = {
 
 const tailFields = {
   ...readFields,
+  ticket: {
+    schema: { type: "string", description: "From POST /v1/tickets, in place of Authorization" },
+  },
   lastEventId: lastEventIdField,
   "Last-Event-ID": lastEventIdField,
 } as const satisfies Fields;
@@ -48,6 +51,7 @@ export const tailRoutes: readonly Route[] = [
     summary: "Follow a topic live (server-sent events)",
     action: "read",
     resource: "topic",
+    byKey: true,
     query: tailFields,
     headers: tailHeaders,
     answers: {
@@ -70,7 +74,7 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   if (view === null) {
     return lastEventId === undefined ? call.refuse(unknownTopic(call)) : gone(call);
   }
-  const filter = filterOf(call.query);
+  const filter = filterOf(call);
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const resumed = lastEventId === undefined || lastEventId === "" ? null : lastEventId;
   const start = await resolveStart(services, {

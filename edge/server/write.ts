@@ -165,6 +165,7 @@ export const writeRoutes: readonly Route[] = [
     summary: "Write records; keys choose the partition",
     action: "write",
     resource: "topic",
+    byKey: true,
     query: writeQuery,
     headers: writeHeaders,
     redirects: true,
@@ -193,6 +194,7 @@ export const writeRoutes: readonly Route[] = [
     summary: "Write any body as one record, or each of its lines, with the sender's headers",
     action: "write",
     resource: "topic",
+    byKey: true,
     query: webhookQuery,
     takesAnyQuery: true,
     headers: { [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey] },
@@ -261,6 +263,8 @@ async function writeBody(
   const parsed = parse(call, bytes);
   const input = parsed instanceof Promise ? await parsed : parsed;
   if (!input.ok) return call.refuse(input);
+  const foreign = call.keys?.refusedRecord(call, input.records);
+  if (foreign) return call.refuse(foreign.refusal);
   const isLong = bytes.length >= stepBytesMin;
   if (isLong) await call.step();
   const found = call.services.broker.topics.forWrite(call.topic);

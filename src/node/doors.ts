@@ -46,6 +46,7 @@ async function openDoor(
     options: {
       hosts: [...hosts, ...own, ...[advertised ?? [], corsOrigins].flat().map(hostnameOf)],
       corsOrigins,
+      isExposed: !http.loopback,
       security,
       tls: told,
       peer: peer && addressText(peer),

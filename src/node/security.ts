@@ -5,12 +5,14 @@
 import { Buffer } from "node:buffer";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { Fault } from "../errors.ts";
+import { newNodeKey, type NodeKey } from "../node-key.ts";
 import { AuditQueue } from "../security/audit-queue.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "../security/auth-mode.ts";
 import { Freshness } from "../security/freshness.ts";
 import { theNode } from "../security/principals.ts";
 import { Security } from "../security/security.ts";
 import { clusterStore } from "../security/store.ts";
+import { Tokens, type TokenParts } from "../security/tokens.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import { writeLocalKey } from "./local-key.ts";
@@ -20,13 +22,15 @@ export interface SecurityNeeds {
   readonly world: World;
   readonly log: Log;
   readonly options: { readonly auth?: AuthOptions };
+  /** null: it is alone, and began without auth. */
+  readonly key: NodeKey | null;
   /** null: the store is in memory. */
   readonly opened: { readonly dir: string | null };
 }
 
 /** `calls`: null for a node that is alone. Throws Fault policy_violation. */
 export async function openSecurity(
-  { world, log, options: { auth = { mode: "off" } }, opened: { dir } }: SecurityNeeds,
+  { world, log, options: { auth = { mode: "off" } }, opened: { dir }, key }: SecurityNeeds,
   broker: LocalBroker,
   calls: Calls | null,
 ): Promise<Security> {
@@ -38,6 +42,7 @@ export async function openSecurity(
   if (isWeaker(auth.mode, security.clusterMode)) throw tooWeak(security.clusterMode);
   onceAuthBegins(security, () => {
     if (dir !== null) writeLocalKey(dir, security.localKey, log);
+    security.tokens = new Tokens(security, tokenPartsOf(broker, key ?? newNodeKey()));
     if (calls === null) return;
     security.freshness = new Freshness({
       world,
@@ -54,6 +59,18 @@ export async function openSecurity(
   // Among others it needs a leader, which may not be there yet.
   if (controller.alone) await committed;
   return security;
+}
+
+function tokenPartsOf(broker: LocalBroker, key: NodeKey): TokenParts {
+  const { controller } = broker;
+  const { nodeId, clusterId } = broker.status();
+  return {
+    nodeId,
+    key,
+    clusterId: () => controller.state.clusterId ?? clusterId,
+    publicKeyOf: (id) => (id === nodeId ? key.publicKey : (controller.state.nodes.get(id)?.key ?? null)),
+    clientSecretOf: (name) => process.env[`RIVULET_OIDC_SECRET_${name.toUpperCase().replaceAll("-", "_")}`] || undefined,
+  };
 }
 
 /** Now, or when another node makes it the cluster's. */

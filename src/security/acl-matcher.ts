@@ -35,7 +35,7 @@ const answersMax = 100_000;
 const cachedNameCharsMax = 255;
 
 /** An ALLOW of one of these allows the action too. A DENY implies nothing. */
-const impliedBy: Partial<Record<Action, readonly Acl["operation"][]>> = {
+export const impliedBy: Partial<Record<Action, readonly Acl["operation"][]>> = {
   describe: ["read", "write", "delete", "alter"],
   describe_configs: ["alter_configs"],
 };

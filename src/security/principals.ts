@@ -34,3 +34,8 @@ export function userNameFault(name: string): string | null {
     return "a user's name must have no control characters, and no space at either end";
   return null;
 }
+
+/** Whether an issuer may call somebody so. */
+export function isSubject(name: unknown): name is string {
+  return typeof name === "string" && name.length <= nameCharsMax && /^\P{C}+$/u.test(name);
+}

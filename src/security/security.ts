@@ -23,6 +23,7 @@ import { quotaTable } from "./quota-table.ts";
 import { Quotas } from "./quotas.ts";
 import { covers } from "./rights.ts";
 import { memoryStore, type Changed, type SecurityStore } from "./store.ts";
+import type { Tokens, TokenUse } from "./tokens.ts";
 import { Watches } from "./watches.ts";
 
 export interface SecurityParts {
@@ -44,9 +45,8 @@ export class Security {
   readonly quotas: Quotas;
   /** The API key of User:local, at this node until it stops. */
   readonly localKey: string;
-  /** Checks a bearer text that is no API key. It asks `failures` before costly work, and never rejects. */
-  checkToken: (text: string, host: string) => Authenticated | Promise<Authenticated> = () =>
-    wrongCredential;
+  /** null: auth is off. */
+  tokens: Tokens | null = null;
   /** null: the node is alone, or auth is off. */
   freshness: Freshness | null = null;
 
@@ -125,15 +125,23 @@ export class Security {
     text: string,
     host: string,
     request?: Caller["request"],
+    use: TokenUse = "bearer",
   ): Authenticated | Promise<Authenticated> {
-    const isKey = text.startsWith(apiKeyPrefix);
+    const isKey = use === "bearer" && text.startsWith(apiKeyPrefix);
     const noted = (outcome: Authenticated): Authenticated => {
       if ("ok" in outcome && outcome.code === "authentication_failed")
         this.loginFailed({ host, mechanism: isKey ? "api_key" : "token", request });
       return outcome;
     };
-    const checked = isKey ? this.#checkKey(text, host) : this.checkToken(text, host);
+    const checked = isKey
+      ? this.#checkKey(text, host)
+      : this.checkToken(text, host, use);
     return checked instanceof Promise ? checked.then(noted) : noted(checked);
+  }
+
+  /** What is no API key. Failures are not counted here. */
+  checkToken(text: string, host: string, use: TokenUse): Authenticated | Promise<Authenticated> {
+    return this.tokens?.check(text, host, use) ?? wrongCredential;
   }
 
   loggedIn(caller: Caller): void {

@@ -7,17 +7,20 @@ import { resourceTypes, type Action, type ResourceType } from "../../src/authori
 import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
-import { aclOf, startSecureNode } from "./secure-node.ts";
+import { aclOf } from "./secure-node.ts";
+import { startShop } from "./shop.ts";
 
 /** The ids of the routes that need each right. */
 const decisions: Readonly<Record<string, string>> = {
-  public: "getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
-  "describe cluster": "getMetrics getCluster getRecovery listApiKeys listAcls listUsers",
+  login: "logIn finishOidcLogin",
+  public: "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
+  "describe cluster": "getMetrics getCluster getRecovery listSigningKeys getJwks listProviders listApiKeys listAcls listUsers",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
+    addSigningKey removeSigningKey revokeSubject addProvider removeProvider
     addAcls removeAcls setAuthMode createInvitation setUser removeUser`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
-  "read topic": "readRecords readPartitionRecords tailTopic",
+  "read topic": "readRecords readPartitionRecords tailTopic createTicket",
   "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",
   "create topic": "createTopic ensureTopic",
   "alter topic": "addPartitions setFence clearFence",
@@ -33,7 +36,7 @@ const decisions: Readonly<Record<string, string>> = {
   "write transactional_id": "raiseTransactionFence",
 };
 
-const node = await startSecureNode();
+const node = await startShop();
 afterAll(() => node.stop());
 const { security } = node;
 const { topics } = node.node.broker;
@@ -44,6 +47,12 @@ if (!expired.ok || !revoked.ok) throw new Error("No key was made");
 await revokeApiKey(security, theNode, revoked.id);
 const wrong = `${node.admin.slice(0, -1)}x`;
 const nobody = await node.keyOf("nobody");
+await node.ask(node.admin, "POST /v1/keys", { name: "admin", publicKey: node.publicKey });
+const may = ["read", "write"].map((action) => ({ do: action, topic: "t", keyPrefix: "k" }));
+/** Of a super user, so that only its rows hold it back. */
+const narrowed = await node.tokenOf("k", { iss: "admin", may });
+// The matrix's webhook has no key; key-scope.test.ts has the rest.
+const takeNarrowed = ["readRecords", "tailTopic", "writeRecords", "createTicket"];
 // All these failures come from one address.
 security.failures.count = () => undefined;
 
@@ -66,6 +75,7 @@ async function usersOf(id: string, action: Action, type: ResourceType) {
 }
 
 const bodies: Readonly<Record<string, object>> = {
+  createTicket: { topic: "t" },
   createTopic: { name: "t" },
   commitTransaction: { records: [{ topic: "t", value: "" }] },
 };
@@ -99,6 +109,7 @@ for (const route of routes)
     if (decision === undefined) throw new Error(`Write down which right ${id} needs`);
     for (const key of [wrong, "no.such.token", expired.key, revoked.key])
       expect(await outcomeOf(route, key)).toBe(401);
+    if (decision === "login") return expect(await outcomeOf(route, null)).toBe(401);
     if (decision === "public") return expect(await outcomeOf(route, null)).toBe("in");
     const [action, type, each] = decision.split(" ");
     const { only, but } = await usersOf(route.id, action as Action, type as ResourceType);
@@ -108,11 +119,13 @@ for (const route of routes)
       none: await outcomeOf(route, null),
       nobody: await outcomeOf(route, nobody),
       denied: await outcomeOf(route, but),
+      narrowed: await outcomeOf(route, narrowed),
       allowed: await outcomeOf(route, only),
     }).toEqual({
       none: isById ? 404 : 401,
       nobody: isById ? 404 : refused,
       denied: isById && action === "describe" ? 404 : refused,
+      narrowed: takeNarrowed.includes(id) ? "in" : isById && !route.byKey ? 404 : refused,
       allowed: "in",
     });
   }, 30_000);

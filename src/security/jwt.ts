@@ -1,0 +1,87 @@
+// Signature and registered claims of a JWT (RFC 7519, RFC 8725), by jose, which is loaded with the first token.
+//
+// Promise: keys and algorithms are the caller's, never the token's; only a token with a right signature is told what is
+// wrong with it; a token ends at its `exp` by this node's clock.
+
+import type { JWK, JWTPayload, JWTVerifyGetKey } from "jose";
+import { refuse, type Refusal } from "../errors.ts";
+import { tokenTimes } from "../token-times.ts";
+
+export interface Verified {
+  readonly ok: true;
+  readonly claims: JWTPayload;
+  /** Ms since the Unix epoch. */
+  readonly issuedAt: number;
+  readonly expiresAt: number;
+}
+
+interface Wanted {
+  /** The `x` of an Ed25519 key, or a provider's keys. */
+  readonly key: string | JWTVerifyGetKey;
+  readonly issuer: string;
+  readonly audience: string;
+  readonly ttlMsMax: number;
+  readonly now: number;
+}
+
+export const wrongToken = refuse(
+  "authentication_failed",
+  "The credential is unknown, wrong, expired or revoked",
+);
+export const badToken = (why: string): Refusal =>
+  refuse("authentication_failed", `The token is refused: ${why}`);
+
+const edwards = ["EdDSA", "Ed25519"];
+const asymmetric = [
+  ...edwards,
+  ...["RS", "PS", "ES"].flatMap((kind) => [256, 384, 512].map((bits) => `${kind}${bits}`)),
+];
+
+export const jwkOf = (x: string): JWK => ({ kty: "OKP", crv: "Ed25519", x });
+
+/** What finds the key; not verified. Empty for what is no JWT. */
+export async function peekJwt(
+  text: string,
+): Promise<{ readonly issuer?: string; readonly keyId?: unknown }> {
+  const { decodeJwt, decodeProtectedHeader } = await import("jose");
+  try {
+    const { iss } = decodeJwt(text);
+    return typeof iss === "string" ? { issuer: iss, keyId: decodeProtectedHeader(text).kid } : {};
+  } catch {
+    return {};
+  }
+}
+
+/** `wrongToken` itself where the signature is not the key's. Never rejects. */
+export async function verifyJwt(
+  text: string,
+  { key, issuer, audience, ttlMsMax, now }: Wanted,
+): Promise<Verified | Refusal> {
+  const { jwtVerify, errors } = await import("jose");
+  try {
+    const { payload: claims } = await jwtVerify(
+      text,
+      typeof key === "string" ? () => jwkOf(key) : key,
+      {
+        algorithms: typeof key === "string" ? edwards : asymmetric,
+        issuer,
+        audience,
+        requiredClaims: ["iat", "exp"],
+        clockTolerance: tokenTimes.skewMs / 1_000,
+        currentDate: new Date(now),
+      },
+    );
+    const [issuedAt, expiresAt] = [claims.iat! * 1_000, claims.exp! * 1_000];
+    if (expiresAt <= now) return expired;
+    if (issuedAt > now + tokenTimes.skewMs) return badToken("its iat is in the future");
+    if (expiresAt - issuedAt > ttlMsMax)
+      return badToken(`from iat to exp it may live ${ttlMsMax / 1_000} s`);
+    return { ok: true, claims, issuedAt, expiresAt };
+  } catch (thrown) {
+    if (thrown instanceof errors.JWTExpired) return expired;
+    if (!(thrown instanceof errors.JWTClaimValidationFailed)) return wrongToken;
+    return badToken(thrown.claim === "aud" ? `its aud must be ${audience}` : thrown.message);
+  }
+}
+
+const expired = badToken("it has expired");

@@ -1,0 +1,125 @@
+// This node as a client of one OpenID provider: discovery, its keys, and the exchange of a code (OpenID Connect Core 1.0,
+// RFC 7636).
+//
+// Promise: the provider is asked for its keys at most once in 30 s, whatever strangers send; while it is away the last keys
+// are used; each request is bounded in time and size, goes by https (or to loopback) and follows no redirect.
+
+import { Buffer } from "node:buffer";
+import type { JSONWebKeySet, JWTVerifyGetKey } from "jose";
+import { refuse, type Refusal } from "../errors.ts";
+import type { World } from "../world.ts";
+
+const refreshMsMin = 30_000;
+/** A key that the provider has withdrawn verifies nothing after this. */
+const freshMs = 600_000;
+const requestMsMax = 5_000;
+const answerBytesMax = 262_144;
+
+export interface Discovered {
+  readonly ok: true;
+  /** null: the provider serves machines only. */
+  readonly authorizationUrl: string | null;
+  readonly tokenUrl: string | null;
+  readonly keyIds: ReadonlySet<unknown>;
+  readonly keys: JWTVerifyGetKey;
+}
+
+type Json = Readonly<Record<string, unknown>>;
+
+export class OidcClient {
+  readonly #issuer: string;
+  readonly #world: World;
+  #known: Discovered | null = null;
+  #knownAt = -Infinity;
+  #asked: Promise<Discovered | Refusal> | null = null;
+  #askedAt = -Infinity;
+
+  constructor(issuer: string, world: World) {
+    this.#issuer = issuer;
+    this.#world = world;
+  }
+
+  /** Asks again where what it knows is old, or lacks the key. Never rejects. */
+  async discover(keyId?: unknown): Promise<Discovered | Refusal> {
+    const now = this.#world.monotonic();
+    const known = now - this.#knownAt < freshMs ? this.#known : null;
+    if (known !== null && (keyId === undefined || known.keyIds.has(keyId))) return known;
+    if (this.#asked === null || now - this.#askedAt >= refreshMsMin) {
+      this.#askedAt = now;
+      this.#asked = this.#refresh().catch((thrown: unknown) => this.#known ?? this.#failed(thrown));
+    }
+    return await this.#asked;
+  }
+
+  /** The ID token for an authorization code, not verified yet. `secret` undefined: a public client. Never rejects. */
+  async exchange(
+    form: { client_id: string } & Record<string, string>,
+    secret: string | undefined,
+  ): Promise<string | Refusal> {
+    const found = await this.discover();
+    if (!found.ok) return found;
+    const body = new URLSearchParams({ grant_type: "authorization_code", ...form });
+    const basic = btoa([form.client_id, secret ?? ""].map(encodeURIComponent).join(":"));
+    const headers = secret === undefined ? {} : { authorization: `Basic ${basic}` };
+    return await this.#json(found.tokenUrl, { method: "POST", body, headers }).then(
+      (answer) => String(answer["id_token"]),
+      (thrown: unknown) => this.#failed(thrown),
+    );
+  }
+
+  async #refresh(): Promise<Discovered> {
+    const about = await this.#json(
+      `${this.#issuer.replace(/\/$/, "")}/.well-known/openid-configuration`,
+    );
+    if (about["issuer"] !== this.#issuer)
+      throw new Error("its configuration names another issuer (a slash at the end counts)");
+    const set = (await this.#json(safeUrl(about["jwks_uri"]))) as unknown as JSONWebKeySet;
+    this.#known = {
+      ok: true,
+      authorizationUrl: safeUrl(about["authorization_endpoint"]),
+      tokenUrl: safeUrl(about["token_endpoint"]),
+      keys: (await import("jose")).createLocalJWKSet(set),
+      keyIds: new Set(set.keys.map(({ kid }) => kid)),
+    };
+    this.#knownAt = this.#world.monotonic();
+    return this.#known;
+  }
+
+  async #json(url: string | null, init: RequestInit = {}): Promise<Json> {
+    if (url === null) throw new Error("its configuration lacks an https endpoint");
+    const over = new AbortController();
+    const timer = this.#world.setTimer(requestMsMax, () => over.abort());
+    try {
+      const answer = await fetch(url, { ...init, redirect: "manual", signal: over.signal });
+      if (answer.status !== 200 || answer.body === null)
+        throw new Error(`${url} answered ${answer.status}`);
+      const chunks: Uint8Array[] = [];
+      let bytes = 0;
+      for await (const chunk of answer.body) {
+        if ((bytes += chunk.length) > answerBytesMax) throw new Error(`${url} answered too much`);
+        chunks.push(chunk);
+      }
+      return Object(JSON.parse(Buffer.concat(chunks).toString())) as Json;
+    } finally {
+      timer.cancel();
+      over.abort();
+    }
+  }
+
+  #failed(thrown: unknown): Refusal {
+    // A parser's message quotes what it read.
+    const why = thrown instanceof SyntaxError ? "it answered no JSON" : (thrown as Error).message;
+    return refuse(
+      "identity_provider_unavailable",
+      `Cannot use the provider ${this.#issuer}: ${why}`,
+    );
+  }
+}
+
+/** The URL if it is https, or on this machine; else null. */
+export function safeUrl(text: unknown): string | null {
+  if (typeof text !== "string" || !URL.canParse(text)) return null;
+  const { protocol, hostname, username, password, hash } = new URL(text);
+  const isHere = protocol === "http:" && ["localhost", "127.0.0.1", "[::1]"].includes(hostname);
+  return (protocol === "https:" || isHere) && username + password + hash === "" ? text : null;
+}

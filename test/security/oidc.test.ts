@@ -1,0 +1,121 @@
+// Bearer tokens and logins against a real OpenID provider.
+
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { OidcClient } from "../../src/security/oidc-client.ts";
+import { systemWorld } from "../../src/world.ts";
+import { clientSecret, startProvider } from "./provider.ts";
+import { startShop, type Shop } from "./shop.ts";
+
+let shop: Shop;
+let provider: Awaited<ReturnType<typeof startProvider>>;
+
+beforeEach(async () => {
+  shop = await startShop();
+  provider = await startProvider(shop.url);
+}, 60_000);
+afterEach(async () => {
+  delete process.env["RIVULET_OIDC_SECRET_CORP"];
+  provider[Symbol.dispose]();
+  await shop.stop();
+});
+
+const trust = (more: object) =>
+  shop.status(shop.admin, "POST /v1/oidc-providers", {
+    name: "corp",
+    issuer: provider.issuer,
+    ...more,
+  });
+
+async function whoIs(token: string | null, cookie = ""): Promise<string | number> {
+  const answer = await shop.send(token, "GET /v1/session", undefined, { cookie, origin: shop.url });
+  return ((await answer.json()) as { principal?: string }).principal ?? answer.status;
+}
+
+/** Follows redirects as a browser does, up to the way back. */
+async function begin(next = "/console/groups") {
+  const jar = new Map<string, string>();
+  const cookies = () => [...jar.values()].join("; ");
+  let url = new URL(`${shop.url}/v1/session/oidc?provider=corp&next=${encodeURIComponent(next)}`);
+  while (!url.pathname.endsWith("/callback")) {
+    const { headers, status } = await fetch(url, {
+      redirect: "manual",
+      headers: { cookie: cookies() },
+    });
+    expect(status).toBe(303);
+    for (const line of headers.getSetCookie()) jar.set(line.split("=")[0], line.split(";")[0]);
+    url = new URL(headers.get("location")!, url);
+  }
+  return { url, cookie: cookies() };
+}
+
+const finish = ({ url, cookie }: { url: URL; cookie: string }) =>
+  fetch(url, { redirect: "manual", headers: { cookie } });
+
+test("a bearer token is its user's at the provider, until the provider is removed", async () => {
+  for (const issuer of ["http://corp.example", `${provider.issuer}/`])
+    expect(await trust({ audience: "rivulet", issuer })).toBe(400);
+  await trust({ audience: "rivulet" });
+  const token = await provider.accessToken();
+  expect(await whoIs(token)).toBe("User:confidential@corp");
+  expect(await shop.status(await provider.sign({ sub: "admin" }), "GET /v1/keys")).toBe(403);
+  expect(await whoIs(await provider.sign({ aud: "another-service" }))).toBe(401);
+  await shop.ask(shop.admin, "DELETE /v1/oidc-providers/corp");
+  expect(await whoIs(token)).toBe(401);
+});
+
+test("an email names a user only when it is verified", async () => {
+  await trust({ audience: "rivulet", claim: "email" });
+  expect(await whoIs(await provider.sign({ email: "a@b.example" }))).toBe(401);
+  expect(await whoIs(await provider.sign({ email: "a@b.example", email_verified: true }))).toBe(
+    "User:a@b.example@corp",
+  );
+});
+
+test.each(["public", "confidential"])(
+  "a %s client logs in by code and PKCE, until the user is revoked",
+  async (clientId) => {
+    if (clientId === "confidential") process.env["RIVULET_OIDC_SECRET_CORP"] = clientSecret;
+    await trust({ clientId });
+    const login = await begin();
+    const { headers } = await finish(login);
+    const [cookie] = headers.get("set-cookie")!.split(";");
+    expect([headers.get("location"), await whoIs(null, cookie)]).toEqual([
+      "/console/groups",
+      "User:admin@corp",
+    ]);
+    expect((await finish(login)).headers.has("set-cookie")).toBe(false);
+    expect(await whoIs(await provider.sign({ aud: clientId }))).toBe(401);
+    await shop.ask(shop.admin, "POST /v1/revocations", { issuer: "corp", subject: "admin" });
+    expect(await whoIs(null, cookie)).toBe("User:ANONYMOUS");
+  },
+);
+
+test("a login cannot be finished by another browser, or lead elsewhere", async () => {
+  await trust({ clientId: "public" });
+  const [one, other] = [await begin(), await begin()];
+  for (const cookie of ["", other.cookie])
+    expect((await finish({ ...one, cookie })).status).toBe(401);
+  other.url.searchParams.set("code", one.url.searchParams.get("code")!);
+  expect((await finish(other)).headers.has("set-cookie")).toBe(false);
+  for (const next of ["//evil.example/console/", "/console/../v1/keys"])
+    expect((await finish(await begin(next))).headers.get("location")).toBe("/console/");
+});
+
+test("keys are fetched for an unknown kid once in 30 s, and kept while the provider is away", async () => {
+  let now = 0;
+  const client = new OidcClient(provider.issuer, { ...systemWorld, monotonic: () => now });
+  const keyIds = async (kid?: string) => {
+    const found = await client.discover(kid);
+    return found.ok ? [...found.keyIds] : found;
+  };
+  const first = await keyIds();
+  await provider.rotate();
+  expect(await keyIds("new")).toEqual(first);
+  now = 30_000;
+  const [second] = await Promise.all([keyIds("new"), keyIds("newer")]);
+  expect(second).not.toEqual(first);
+  expect(provider.asked.filter((path) => path === "/jwks")).toHaveLength(2);
+  provider[Symbol.dispose]();
+  now = 86_400_000;
+  expect(await keyIds()).toEqual(second);
+});
