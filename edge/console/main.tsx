@@ -6,9 +6,11 @@
 import { options, render } from "preact";
 import { useEffect, useErrorBoundary } from "preact/hooks";
 import { followLink, href, path } from "./address.ts";
+import { AccessPage } from "./pages/access.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
 import { GroupPage } from "./pages/group.tsx";
 import { GroupsPage } from "./pages/groups.tsx";
+import { LoginPage } from "./pages/login.tsx";
 import { TopicPage } from "./pages/topic.tsx";
 import { TopicsPage } from "./pages/topics.tsx";
 import { Notice } from "./parts/action-dialog.tsx";
@@ -16,14 +18,18 @@ import { Missing } from "./parts/layout.tsx";
 import { Icon, Logo } from "./parts/marks.tsx";
 import { ConnectionBanner, NodeList } from "./parts/nodes.tsx";
 import { isPaletteOpen, Palette, sections } from "./parts/palette.tsx";
+import { isAnonymous, isChecked, session, useSession } from "./session.ts";
 import { restoreTheme } from "./theme.ts";
 import { visible } from "./visible-text.ts";
 
 function Console() {
   const [section = "topics", name] = path.value;
+  const isKnown = useSession();
   useEffect(() => {
     document.title = `${visible(name ?? section)} · Rivulet`;
   }, [section, name]);
+  if (!isKnown) return null;
+  if (section === "login" || (isChecked() && isAnonymous())) return <LoginPage />;
   return (
     <>
       <nav class="rail" aria-label="Console">
@@ -37,7 +43,7 @@ function Console() {
           <Icon name="search" /> <span>Go to</span> <kbd>/</kbd>
         </button>
         <div class="sections">
-          {sections.map(([id, title]) => (
+          {sections().map(([id, title]) => (
             <a key={id} href={href(id)} aria-current={id === section ? "page" : undefined}>
               <Icon name={id} /> {title}
             </a>
@@ -50,6 +56,12 @@ function Console() {
       </nav>
       <main id="page" tabIndex={-1}>
         <ConnectionBanner />
+        {session.value?.insecure && (
+          <p class="banner">
+            <b>This node is not secured.</b> Anybody who reaches it may read, write and delete
+            everything. Start it with --secure.
+          </p>
+        )}
         <Page key={`${section}/${name}`} section={section} name={name} />
         <Notice />
       </main>
@@ -64,6 +76,7 @@ function Page({ section, name }: { readonly section: string; readonly name: stri
   if (section === "topics") return name === undefined ? <TopicsPage /> : <TopicPage name={name} />;
   if (section === "groups") return name === undefined ? <GroupsPage /> : <GroupPage name={name} />;
   if (section === "cluster") return <ClusterPage />;
+  if (section === "access") return <AccessPage />;
   return <Missing title="No such page">The console has no page at this address.</Missing>;
 }
 

@@ -2,6 +2,7 @@
 //
 // Promise: a request is sent once and settles within its time; what a stranger wrote cannot leave the quotes of a command.
 
+import { signal } from "@preact/signals";
 import { invisible } from "./visible-text.ts";
 
 export interface ApiRequest {
@@ -9,6 +10,8 @@ export interface ApiRequest {
   /** With its query. */
   readonly path: string;
   readonly body?: unknown;
+  /** Of the login, which has no body. All else goes by the cookie. */
+  readonly bearer?: string;
 }
 
 /** The node's refusal in its own words, or `unreachable`. */
@@ -46,12 +49,13 @@ const timeoutMs = 35_000;
 
 /** The answer's JSON. Rejects with Problem and nothing else. */
 export async function send<T>(
-  { method, path, body }: ApiRequest,
+  { method, path, body, bearer }: ApiRequest,
   signal?: AbortSignal,
 ): Promise<T> {
   const timeout = AbortSignal.timeout(timeoutMs);
   const init: RequestInit = { method, cache: "no-store" };
   init.signal = signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
+  if (bearer !== undefined) init.headers = { authorization: `Bearer ${bearer}` };
   if (body !== undefined) {
     init.headers = { "content-type": "application/json" };
     init.body = JSON.stringify(body);
@@ -72,9 +76,13 @@ export async function send<T>(
 export const get = <T>(path: string, signal?: AbortSignal): Promise<T> =>
   send({ method: "GET", path }, signal);
 
+/** The cluster checks who calls. */
+export const wantsCredential = signal(false);
+
 /** One line for a POSIX shell, without a quote or a control character inside its quotes. */
 export function curlOf({ method, path, body }: ApiRequest, origin: string): string {
   const words = ["curl", `'${origin}${path.replaceAll("'", "%27")}'`];
+  if (wantsCredential.value) words.push("-H", '"Authorization: Bearer $RIVULET_TOKEN"');
   if (method === "PATCH" || method === "DELETE") words.push("-X", method);
   if (body !== undefined) {
     const json = JSON.stringify(body).replaceAll("'", escaped).replaceAll(invisible, escaped);

@@ -81,3 +81,27 @@ export interface Cluster extends ClusterView {
   readonly controller: ReplicatedLog;
 }
 export type ClusterNode = Cluster["nodes"][number];
+
+export interface Acl {
+  readonly principal: string;
+  readonly host: string;
+  readonly operation: string;
+  readonly permission: string;
+  readonly resourceType: string;
+  readonly patternType: string;
+  readonly name: string;
+}
+
+export interface Session {
+  readonly auth: "off" | "observe" | "on";
+  readonly insecure: boolean;
+  readonly providers: readonly string[];
+  readonly audience: string | null;
+  readonly principal: string;
+  readonly subject: string | null;
+  readonly expiresAt: number | null;
+  readonly superUser: boolean;
+  readonly acls: readonly Acl[];
+  readonly may: readonly Readonly<Record<string, string>>[] | null;
+  readonly allowed: Readonly<Record<"cluster" | "topic" | "group", readonly string[]>>;
+}

@@ -7,12 +7,22 @@ import { TransferLeader } from "../actions/transfer.tsx";
 import { go, href, param } from "../address.ts";
 import { counted, duration, exact } from "../format.ts";
 import { actionHref } from "../parts/action-dialog.tsx";
-import { Fact, Missing, Pager, pageRows, Pending, Table, type Column } from "../parts/layout.tsx";
+import {
+  Fact,
+  Missing,
+  NotAllowed,
+  Pager,
+  pageRows,
+  Pending,
+  Table,
+  type Column,
+} from "../parts/layout.tsx";
 import { cluster, isDown, nodeName } from "../parts/nodes.tsx";
 import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { useScan, type Scan } from "../scan.ts";
 import type { ClusterNode, ClusterPartition, List } from "../shapes.ts";
+import { may } from "../session.ts";
 
 /** Partitions on one page of the map. */
 const partitionsMax = 400;
@@ -25,6 +35,12 @@ export function ClusterPage() {
     leaderlessFirst,
   );
   const [pointed, point] = useState<string | null>(null);
+  if (!may("describe", "cluster"))
+    return (
+      <Missing title="Cluster">
+        <NotAllowed>You may not describe the cluster.</NotAllowed>
+      </Missing>
+    );
   if (cluster.value === null)
     return <Missing title="Cluster">{answer.problem?.message ?? "Loading"}</Missing>;
   const { nodes, controller, partitions } = cluster.value;
@@ -42,7 +58,7 @@ export function ClusterPage() {
           {controller.leader === null && <span class="late">no controller</span>}
           <Health scan={unhealthy} />
         </p>
-        {nodes.length > 1 && (
+        {nodes.length > 1 && may("alter", "cluster") && (
           <a class="button" href={actionHref("transfer")}>
             Transfer controller
           </a>
@@ -132,7 +148,7 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
               class={`${roleOf(row, nodeId)} ${nameOf(row) === pointed ? "pointed" : ""}`}
               title={nameOf(row)}
               onPointerEnter={() => point(nameOf(row))}
-              onClick={() => go(actionHref("transfer", nameOf(row)))}
+              onClick={() => may("alter", "cluster") && go(actionHref("transfer", nameOf(row)))}
             />
           ))}
       </div>

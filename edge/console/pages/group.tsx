@@ -34,6 +34,7 @@ import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import { sum } from "../series.ts";
 import type { Group, LagHistory, RecordPage } from "../shapes.ts";
+import { may } from "../session.ts";
 
 export function GroupPage({ name }: { readonly name: string }) {
   const answer = useAnswer<Group>(v1(["groups", name]));
@@ -86,12 +87,16 @@ function Heading({ group }: { readonly group: Group }) {
         {group.assignor !== "" && <span>{group.assignor}</span>}
         <span>epoch {group.epoch}</span>
       </p>
-      <a class="button" href={actionHref("delete")}>
-        Delete
-      </a>
-      <a class="button primary" href={actionHref("move")}>
-        Move offsets
-      </a>
+      {may("delete", "group") && (
+        <a class="button" href={actionHref("delete")}>
+          Delete
+        </a>
+      )}
+      {may("read", "group") && (
+        <a class="button primary" href={actionHref("move")}>
+          Move offsets
+        </a>
+      )}
     </header>
   );
 }

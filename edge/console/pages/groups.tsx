@@ -9,6 +9,7 @@ import { readersOf } from "../readers.ts";
 import { v1 } from "../request.ts";
 import { useScan } from "../scan.ts";
 import type { GroupRow, List } from "../shapes.ts";
+import { isChecked, session } from "../session.ts";
 
 export function GroupsPage() {
   return (
@@ -46,7 +47,9 @@ export function GroupTable({ topic }: { readonly topic: string | null }) {
       {groups.value?.items.length === 0 && (
         <p class="empty">
           {find === ""
-            ? "No consumer group yet. The first consumer that joins one makes it, and it appears here."
+            ? isChecked() && !session.value?.superUser
+              ? "There is no group that you may see."
+              : "No consumer group yet. The first consumer that joins one makes it, and it appears here."
             : "No group has such a name."}
         </p>
       )}

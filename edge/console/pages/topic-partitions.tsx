@@ -12,6 +12,7 @@ import { v1 } from "../request.ts";
 import { rateNow, rates } from "../series.ts";
 import type { ClusterPartition, List, Topic, TopicStats } from "../shapes.ts";
 import { replicaColumns } from "./cluster.tsx";
+import { may } from "../session.ts";
 
 export function TopicPartitions({
   topic,
@@ -36,9 +37,11 @@ export function TopicPartitions({
       />
       <Pager next={answer.value?.next} />
       <p class="buttons">
-        <a class="button" href={actionHref("add")}>
-          Add partitions
-        </a>
+        {may("alter", "topic") && (
+          <a class="button" href={actionHref("add")}>
+            Add partitions
+          </a>
+        )}
       </p>
       {param("do") === "add" && <AddPartitions topic={topic} />}
       {param("do") === "transfer" && subject && <TransferLeader log={subject} />}
@@ -100,14 +103,16 @@ const columns: readonly Column<Row>[] = [
     class: "number actions",
     cell: ({ partition, assigned }) => (
       <>
-        {assigned.length > 1 && (
+        {assigned.length > 1 && may("alter", "cluster") && (
           <a class="quiet" href={actionHref("transfer", partition)}>
             Transfer leader
           </a>
         )}
-        <a class="quiet" href={actionHref("trim", partition)}>
-          Delete records
-        </a>
+        {may("delete", "topic") && (
+          <a class="quiet" href={actionHref("trim", partition)}>
+            Delete records
+          </a>
+        )}
       </>
     ),
   },

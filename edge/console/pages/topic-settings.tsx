@@ -8,6 +8,7 @@ import { Pending, Table, type Column } from "../parts/layout.tsx";
 import { useAnswer } from "../polling.ts";
 import { v1 } from "../request.ts";
 import type { List, Topic, TopicConfig, TopicStats } from "../shapes.ts";
+import { may } from "../session.ts";
 
 export function TopicSettings({
   topic,
@@ -41,9 +42,11 @@ export function TopicSettings({
         </details>
       )}
       <p class="buttons">
-        <a class="button late" href={actionHref("delete")}>
-          Delete topic
-        </a>
+        {may("delete", "topic") && (
+          <a class="button late" href={actionHref("delete")}>
+            Delete topic
+          </a>
+        )}
       </p>
       {param("do") === "config" && subject && <ChangeConfig topic={topic.name} config={subject} />}
       {param("do") === "delete" && <DeleteTopic topic={topic} stats={stats} />}
@@ -79,11 +82,12 @@ const columns: readonly Column<TopicConfig>[] = [
   {
     title: "Actions",
     class: "number",
-    cell: ({ name }) => (
-      <a class="quiet" aria-label={`Change ${name}`} href={actionHref("config", name)}>
-        Change
-      </a>
-    ),
+    cell: ({ name }) =>
+      may("alter_configs", "topic") && (
+        <a class="quiet" aria-label={`Change ${name}`} href={actionHref("config", name)}>
+          Change
+        </a>
+      ),
   },
 ];
 

@@ -14,14 +14,24 @@ import { GroupTable } from "./groups.tsx";
 import { TopicPartitions } from "./topic-partitions.tsx";
 import { TopicRecords } from "./topic-records.tsx";
 import { TopicSettings } from "./topic-settings.tsx";
+import { may } from "../session.ts";
 
-const tabs = ["Records", "Partitions", "Groups", "Settings"] as const;
+/** Each with the actions on the topic of which it needs one. */
+const tabNeeds = {
+  Records: ["read"],
+  Partitions: ["describe"],
+  Groups: ["describe"],
+  Settings: ["describe_configs", "delete"],
+};
 
 export function TopicPage({ name }: { readonly name: string }) {
   const { value: topic, problem } = useAnswer<Topic>(v1(["topics", name]), 5_000);
   const stats = useAnswer<Stats>(topic && v1(["stats"], { topic: name })).value;
   if (topic === null) return <Missing title={name}>{problem?.message ?? "Loading"}</Missing>;
-  const tab = tabs.find((one) => one.toLowerCase() === path.value[2]) ?? "Records";
+  const tabs = Object.entries(tabNeeds).flatMap(([title, needs]) =>
+    needs.some((action) => may(action, "topic")) ? title : [],
+  );
+  const tab = tabs.find((one) => one.toLowerCase() === path.value[2]) ?? tabs.at(0);
   const own = stats?.items.at(0);
   return (
     <div class={tab === "Records" ? "page whole" : "page"}>
@@ -42,7 +52,7 @@ export function TopicPage({ name }: { readonly name: string }) {
           <Fact n={topic.partitions} of="partition" />
           <Fact n={topic.replicationFactor} of="replica" />
         </p>
-        {!topic.internal && (
+        {!topic.internal && may("write", "topic") && (
           <a class="button primary" href={actionHref("write")}>
             <Icon name="plus" /> Write
           </a>

@@ -10,6 +10,7 @@ import {
   Figure,
   Find,
   Lag,
+  NotAllowed,
   Pager,
   pageRows,
   Pending,
@@ -23,6 +24,7 @@ import { readersOf, useGroupsOf } from "../readers.ts";
 import { curlOf, v1 } from "../request.ts";
 import { added, rateNow, rates, sum } from "../series.ts";
 import type { GroupRow, List, Stats, Topic, TopicStats } from "../shapes.ts";
+import { may, mayCreateTopics } from "../session.ts";
 
 interface Row extends Topic {
   readonly stats: TopicStats | undefined;
@@ -50,9 +52,11 @@ export function TopicsPage() {
       <header class="top">
         <h1>Topics</h1>
         <Find label="Find a topic" />
-        <a class="button primary" href={actionHref("create")}>
-          <Icon name="plus" /> New topic
-        </a>
+        {mayCreateTopics() && (
+          <a class="button primary" href={actionHref("create")}>
+            <Icon name="plus" /> New topic
+          </a>
+        )}
       </header>
       <Pending answer={topics} />
       {rows.length > 0 && (
@@ -221,6 +225,12 @@ function Throughput(props: {
 }
 
 function FirstRecord() {
+  if (!may("create", "cluster"))
+    return (
+      <p class="empty">
+        <NotAllowed>There is no topic that you may see.</NotAllowed>
+      </p>
+    );
   const path = v1(["topics", "greetings", "records"]);
   const curl = curlOf(
     { method: "POST", path, body: { records: [{ value: "hello" }] } },

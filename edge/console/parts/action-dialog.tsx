@@ -24,6 +24,8 @@ interface Outcome {
   readonly link?: string;
   /** The page to go to. */
   readonly next?: string;
+  /** Shown until the reader closes it. */
+  readonly secret?: string | undefined;
 }
 
 interface ActionProps<T> extends Parent {
@@ -119,13 +121,31 @@ const failure = ({ message, isOutcomeUnknown }: Problem): string =>
 
 const notice = signal<Outcome | null>(null);
 
+const dismiss = (): void => void (notice.value = null);
+
 /** What the last action did. */
 export function Notice() {
   const shown = notice.value;
   useEffect(() => {
-    const timer = setTimeout(() => (notice.value = null), 8_000);
+    const timer = shown?.secret ? undefined : setTimeout(dismiss, 8_000);
     return () => clearTimeout(timer);
   }, [shown]);
+  if (shown?.secret)
+    return (
+      <Modal class="action" label="Copy it now" close={dismiss}>
+        <form>
+          <h2>Copy it now</h2>
+          <p>{shown.text} It cannot be shown again.</p>
+          <pre class="json secret">{shown.secret}</pre>
+          <footer>
+            <Copy text={shown.secret}>Copy</Copy>
+            <button type="button" class="button primary" onClick={dismiss}>
+              Done
+            </button>
+          </footer>
+        </form>
+      </Modal>
+    );
   return (
     <div role="status">
       {shown !== null && (

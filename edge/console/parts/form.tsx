@@ -24,7 +24,7 @@ interface FieldProps {
   readonly label: string;
   readonly value: string;
   readonly set: (value: string) => void;
-  readonly type?: "text" | "number" | "datetime-local" | "multiline";
+  readonly type?: "text" | "password" | "number" | "datetime-local" | "multiline";
   /** Makes it a choice. */
   readonly options?: readonly (readonly [value: string, text: string])[];
   readonly placeholder?: string;

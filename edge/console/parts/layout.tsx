@@ -24,6 +24,16 @@ export function Missing({ title, children }: Parent & { readonly title: string }
   );
 }
 
+export const NotAllowed = ({ children }: Parent) => (
+  <>
+    {children} Ask an administrator of this cluster.
+    <br />
+    <a class="link" href={href("access")}>
+      See your rights
+    </a>
+  </>
+);
+
 export function Breadcrumb({ section, name }: { readonly section: string; readonly name: string }) {
   return (
     <h1>

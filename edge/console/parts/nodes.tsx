@@ -2,13 +2,14 @@
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { withParams } from "../address.ts";
+import { href, withParams } from "../address.ts";
 import { dateTime } from "../format.ts";
 import { pause, useAnswer } from "../polling.ts";
 import { get, v1 } from "../request.ts";
 import type { Cluster } from "../shapes.ts";
 import { toggleTheme } from "../theme.ts";
 import { Icon } from "./marks.tsx";
+import { isAnonymous, may, session, userName } from "../session.ts";
 
 /** As it was told last; null: not yet. */
 export const cluster = signal<Cluster | null>(null);
@@ -25,11 +26,17 @@ export const isDown = (id: number): boolean =>
   cluster.value?.nodes.find(({ nodeId }) => nodeId === id)?.state === "down";
 
 export function NodeList() {
-  const { value } = useAnswer<Cluster>(v1(["cluster"]));
+  const isShown = may("describe", "cluster");
+  const { value } = useAnswer<Cluster>(isShown ? v1(["cluster"]) : null);
   useEffect(() => void (cluster.value = value), [value]);
   const isKnown = value !== null && silentSince.value === null;
   return (
     <div class="cluster">
+      {session.value && !isAnonymous() && (
+        <a class="me" href={href("access")}>
+          {userName(session.value.principal)}
+        </a>
+      )}
       <ul aria-label="Nodes">
         {value?.nodes.slice(0, 9).map(({ nodeId, region, state }) => (
           <li key={nodeId}>
@@ -41,7 +48,7 @@ export function NodeList() {
         ))}
       </ul>
       <p>
-        {isKnown ? `node ${value.nodeId} answers` : "Connecting"}
+        {isKnown ? `node ${value.nodeId} answers` : isShown ? "Connecting" : "Logged in"}
         <button class="quiet" onClick={toggleTheme} aria-label="Light or dark">
           <Icon name="moon" />
         </button>

@@ -10,14 +10,19 @@ import { toggleTheme } from "../theme.ts";
 import { actionHref } from "./action-dialog.tsx";
 import { Modal } from "./form.tsx";
 import { Icon } from "./marks.tsx";
+import { may, mayCreateTopics } from "../session.ts";
 
 export const isPaletteOpen = signal(false);
 
-export const sections = [
+const allSections = [
   ["topics", "Topics"],
   ["groups", "Groups"],
   ["cluster", "Cluster"],
+  ["access", "Access"],
 ] as const;
+
+export const sections = () =>
+  allSections.filter(([id]) => id !== "cluster" || may("describe", "cluster"));
 
 /** The key is for a field, a dialog or the browser, and no shortcut of the page. */
 export const isKeyTaken = ({ target, ctrlKey, metaKey, altKey }: KeyboardEvent): boolean =>
@@ -130,12 +135,14 @@ function useChoices(text: string): { choices: readonly Choice[]; isComplete: boo
     section === "topics"
       ? link("action", "Write record", actionHref("write"))
       : link("action", "Move offsets", actionHref("move"));
+  const mayOwn =
+    section === "topics" ? may("write", "topic") : section === "groups" && may("read", "group");
   const all: readonly Choice[] = [
     ...topics.names.map((name) => link("topic", name, href("topics", name))),
     ...groups.names.map((name) => link("group", name, href("groups", name))),
-    ...sections.map(([id, title]) => link("page", title, href(id))),
-    ...(subject === undefined ? [] : [own]),
-    link("action", "New topic", `${href("topics")}?do=create`),
+    ...sections().map(([id, title]) => link("page", title, href(id))),
+    ...(subject !== undefined && mayOwn ? [own] : []),
+    ...(mayCreateTopics() ? [link("action", "New topic", `${href("topics")}?do=create`)] : []),
     { kind: "action", name: "Light or dark", run: toggleTheme },
   ];
   const place = ({ name }: Choice): number => name.toLowerCase().indexOf(text.toLowerCase());

@@ -10,6 +10,7 @@ import type { Header, LogRecord, RecordPage } from "../shapes.ts";
 import { actionHref } from "./action-dialog.tsx";
 import { Copy, Pending, recordHref, type RecordPlace } from "./layout.tsx";
 import { Icon, PartitionDot } from "./marks.tsx";
+import { may } from "../session.ts";
 
 export const recordPath = (
   { topic, partition, offset }: RecordPlace,
@@ -158,11 +159,12 @@ const hexBytesMax = 3_000;
 const textCharsMax = 2_000;
 const headersMax = 100;
 
-const WriteAgain = ({ partition, offset }: RecordPlace) => (
-  <a class="quiet" href={actionHref("write", `${partition}/${offset}`)}>
-    <Icon name="plus" /> Write again
-  </a>
-);
+const WriteAgain = ({ partition, offset }: RecordPlace) =>
+  may("write", "topic") && (
+    <a class="quiet" href={actionHref("write", `${partition}/${offset}`)}>
+      <Icon name="plus" /> Write again
+    </a>
+  );
 
 function Bytes({ of }: { readonly of: Header[1] }) {
   if (of === null) return <i>none</i>;
