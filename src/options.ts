@@ -9,6 +9,7 @@
 import { accessOptions } from "./access-options.ts";
 import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
+import { tokenOptions } from "./token-options.ts";
 import { userOptions } from "./user-options.ts";
 import { tlsOptions } from "./tls-options.ts";
 
@@ -98,7 +99,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "ORIGIN",
-    why: "An origin whose web pages may call this node ('*': any, to read public topics); may be given more than once",
+    why: "An origin whose web pages may call this node ('*': all, to read public topics); may be given more than once",
   },
   peer: {
     flag: "peer",
@@ -318,6 +319,7 @@ export const optionTable = {
     why: "earliest, latest, an offset, or a time as RFC 3339; the default is latest, with --until-end earliest",
   },
   ...accessOptions,
+  ...tokenOptions,
   ...userOptions,
   ...groupOptions,
   ...consumeOptions,

@@ -15,13 +15,9 @@ export const session = signal<Session | null>(null);
 /** Keeps `session` up to date for the page's topic or group. false until the node has answered, or failed to. */
 export function useSession(): boolean {
   const [section, name = null] = path.value;
-  const about = { topics: { topic: name }, groups: { group: name }, access: { topic: auditTopic } }[
-    section
-  ];
-  const { value, problem } = useAnswer<Session>(
-    v1(["session"], about as Record<string, string>),
-    3_000,
-  );
+  const topic = section === "access" ? auditTopic : section === "topics" ? name : null;
+  const group = section === "groups" ? name : null;
+  const { value, problem } = useAnswer<Session>(v1(["session"], { topic, group }), 3_000);
   useLayoutEffect(() => {
     const last = session.peek();
     const next = value ?? (last && { ...last, allowed: { ...last.allowed, topic: [], group: [] } });

@@ -80,7 +80,7 @@ export const loginRoutes: readonly Route[] = [
     query: {},
     headers: {},
     bodies: { "application/json": "NewTicket" },
-    answers: { 200: { description: "Any node takes it, any number of times", shape: "Ticket" } },
+    answers: { 200: { description: "Any node takes it, more than once", shape: "Ticket" } },
     handle: createTicket,
   }),
 ];
@@ -149,13 +149,13 @@ function describeSession(call: RouteContext<typeof sessionQuery>): HttpAnswer {
 async function createTicket(call: RouteContext): Promise<HttpAnswer> {
   const { caller } = call;
   const { tokens, mode } = call.services.security;
-  if (tokens === null || mode === "off") return call.refuse(authOff);
-  if (caller.principal === anonymous.principal) return call.refuse(noCredential);
   const body = await call.jsonBody("NewTicket");
   if (!body.ok) return call.refuse(body);
   const { topic, ttlMs = tokenTimes.ticketMsMax } = body.value;
   const forbidden = call.forbidden("read", { type: "topic", name: topic, byKey: true });
   if (forbidden !== null) return call.refuse(forbidden);
+  if (tokens === null || mode === "off") return call.refuse(authOff);
+  if (caller.principal === anonymous.principal) return call.refuse(noCredential);
   const whole = { do: "read", topic } as const;
   const rows = rowsFor(caller.narrowed ?? [whole], "read", topic);
   const narrowed = rows.map(({ key, keyPrefix }) => ({ ...whole, key, keyPrefix }));

@@ -295,7 +295,11 @@ function openCall(
   });
   if (route.resource === "named_in_body" || route.of !== undefined)
     return forbiddenAny(call) ?? call;
-  return call.forbidden(route.action, resourceOf(route.resource, call)) ?? call.keys?.refusedRequest(call) ?? call;
+  return (
+    call.forbidden(route.action, resourceOf(route.resource, call)) ??
+    call.keys?.refusedRequest(call) ??
+    call
+  );
 }
 
 /** Of a route whose path names no resource. A stranger without any such right is asked to log in, before a body is read

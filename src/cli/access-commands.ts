@@ -19,14 +19,16 @@ export const accessCommands: readonly Command[] = [
   {
     name: "keys add",
     positionals: ["NAME"],
-    summary: "Make an API key for a principal",
+    summary: "Make an API key, or add a signing key",
     about:
       "Prints a new API key of User:NAME, once. It works as a Bearer token over HTTP and as the password of SASL PLAIN.\n" +
-      "It may do what the principal's ACLs allow (rivulet acl add); User:admin may do everything.",
-    options: ["url", "configFile", "description", "ttlMs", "json"],
+      "It may do what the principal's ACLs allow (rivulet acl add); User:admin may do everything.\n" +
+      "With --public it adds a signing key instead, whose holder mints tokens, and prints their audience.",
+    options: ["url", "configFile", "description", "ttlMs", "publicKey", "maxTtlMs", "json"],
     examples: [
       ["rivulet keys add admin", "beside the node's data folder: the first key"],
       ["rivulet keys add billing --ttl 90d", "for a service"],
+      ["rivulet keys add shop-web --public shop-web.pub --max-ttl 1h", "a signing key"],
     ],
     load: async () => (await import("./keys.ts")).addKey,
   },
@@ -43,9 +45,14 @@ export const accessCommands: readonly Command[] = [
     name: "keys revoke",
     positionals: ["ID"],
     summary: "Revoke a key",
-    about: "Revokes a key and ends what it has open. Nodes that did not confirm it are named.",
-    options: ["url", "configFile", "json"],
-    examples: [["rivulet keys revoke 3f9a1c0b7e52d648", "by its id"]],
+    about:
+      "Revokes a key and ends what it has open. Nodes that did not confirm it are named.\n" +
+      "With --subject, ID is the name of a signing key or an OIDC provider, and only that subject's tokens end.",
+    options: ["url", "configFile", "subject", "json"],
+    examples: [
+      ["rivulet keys revoke 3f9a1c0b7e52d648", "by its id"],
+      ["rivulet keys revoke shop-web --subject customer-1042", "the tokens of one customer"],
+    ],
     load: async () => (await import("./keys.ts")).revokeKey,
   },
   {

@@ -6,6 +6,7 @@ import { peerOptionNames, type OptionName, type Options, type Origins } from "..
 import { accessCommands } from "./access-commands.ts";
 import { tlsOptionNames } from "../tls-options.ts";
 import type { Terminal } from "./terminal.ts";
+import { tokenCommands } from "./token-commands.ts";
 import { userCommands } from "./user-commands.ts";
 
 /** One run of a command. */
@@ -303,6 +304,7 @@ const rows: readonly Command[] = [
     load: async () => (await import("./groups.ts")).deleteGroup,
   },
   ...accessCommands,
+  ...tokenCommands,
   ...userCommands,
   {
     name: "verify",

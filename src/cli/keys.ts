@@ -2,13 +2,16 @@
 
 import type { ApiKey } from "../security/api-keys.ts";
 import { principalOf } from "../security/principals.ts";
+import type { SigningKey } from "../security/signing-keys.ts";
 import { Client, segment } from "./client.ts";
 import type { Invocation } from "./commands.ts";
-import { tableLines } from "./format.ts";
+import { tableLines, timeText } from "./format.ts";
+import { addSigningKey, revokeSubject } from "./signing-keys.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export async function addKey(call: Invocation): Promise<number> {
   const { options, positionals } = call;
+  if ((options.publicKey ?? options.maxTtlMs) !== null) return await addSigningKey(call);
   const body = {
     principal: principalOf(positionals[0]),
     description: options.description ?? undefined,
@@ -19,8 +22,12 @@ export async function addKey(call: Invocation): Promise<number> {
 }
 
 export async function listKeys({ options, terminal }: Invocation): Promise<number> {
-  const { json } = await new Client(options).ask("/v1/api-keys");
-  const { items } = json as { readonly items: readonly ApiKey[] };
+  const list = async <Key>(path: string) =>
+    ((await new Client(options).ask(path)).json as { readonly items: readonly Key[] }).items;
+  const items = [
+    ...(await list<ApiKey>("/v1/api-keys")),
+    ...(await list<SigningKey>("/v1/keys")).map(listed),
+  ];
   if (items.length === 0) {
     if (!options.json) terminal.say("There are no API keys. Make one: rivulet keys add NAME");
     return 0;
@@ -35,8 +42,17 @@ export async function listKeys({ options, terminal }: Invocation): Promise<numbe
   return 0;
 }
 
-export async function revokeKey({ options, positionals, terminal }: Invocation): Promise<number> {
-  const { json } = await new Client(options).ask(pathOf(positionals[0]), { method: "DELETE" });
+function listed(key: SigningKey): ApiKey {
+  const description = `signs tokens of up to ${timeText(key.maxTtlMs)}`;
+  return { ...key, principal: principalOf(key.name), description, expiresAt: null };
+}
+
+export async function revokeKey(call: Invocation): Promise<number> {
+  const { options, positionals, terminal } = call;
+  if (options.subject !== null) return await revokeSubject(call);
+  const [id] = positionals;
+  const path = id.startsWith("sk-") ? `/v1/keys/${segment(id)}` : pathOf(id);
+  const { json } = await new Client(options).ask(path, { method: "DELETE" });
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
   else terminal.say(`Revoked the key ${idOf(positionals[0])}.`);
   warnOfUnheard(terminal, json);

@@ -68,8 +68,10 @@ function tokenPartsOf(broker: LocalBroker, key: NodeKey): TokenParts {
     nodeId,
     key,
     clusterId: () => controller.state.clusterId ?? clusterId,
-    publicKeyOf: (id) => (id === nodeId ? key.publicKey : (controller.state.nodes.get(id)?.key ?? null)),
-    clientSecretOf: (name) => process.env[`RIVULET_OIDC_SECRET_${name.toUpperCase().replaceAll("-", "_")}`] || undefined,
+    publicKeyOf: (id) =>
+      id === nodeId ? key.publicKey : (controller.state.nodes.get(id)?.key ?? null),
+    clientSecretOf: (name) =>
+      process.env[`RIVULET_OIDC_SECRET_${name.toUpperCase().replaceAll("-", "_")}`] || undefined,
   };
 }
 

@@ -60,7 +60,7 @@ export class OidcClient {
     if (!found.ok) return found;
     const body = new URLSearchParams({ grant_type: "authorization_code", ...form });
     const basic = btoa([form.client_id, secret ?? ""].map(encodeURIComponent).join(":"));
-    const headers = secret === undefined ? {} : { authorization: `Basic ${basic}` };
+    const headers = secret === undefined ? undefined : { authorization: `Basic ${basic}` };
     return await this.#json(found.tokenUrl, { method: "POST", body, headers }).then(
       (answer) => String(answer["id_token"]),
       (thrown: unknown) => this.#failed(thrown),

@@ -133,9 +133,7 @@ export class Security {
         this.loginFailed({ host, mechanism: isKey ? "api_key" : "token", request });
       return outcome;
     };
-    const checked = isKey
-      ? this.#checkKey(text, host)
-      : this.checkToken(text, host, use);
+    const checked = isKey ? this.#checkKey(text, host) : this.checkToken(text, host, use);
     return checked instanceof Promise ? checked.then(noted) : noted(checked);
   }
 

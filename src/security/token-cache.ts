@@ -18,7 +18,8 @@ export class TokenCache {
   get(text: string, now: number): Credential | undefined {
     const known = this.#known.get(text);
     if (known === undefined || (now < known.expiresAt && !known.isRevoked())) return known;
-    return void this.#remove(text);
+    this.#remove(text);
+    return undefined;
   }
 
   add(text: string, credential: Credential, now: number): void {

@@ -194,6 +194,7 @@ describe("routes", () => {
     const id = "00000000-0000-4000-8000-000000000000";
     const bodies: Record<string, string> = {
       commitTransaction: JSON.stringify({ records: [{ topic: "t", value: "" }] }),
+      createTicket: JSON.stringify({ topic: "t" }),
       createTopic: JSON.stringify({ name: "t" }),
     };
     // Lists filter instead (test/security/lists.test.ts).

@@ -74,7 +74,7 @@ test("rows add up, each for its own action and topic", async () => {
 
 test.each([
   "GET ",
-  "GET /offsets",
+  "GET /offsets?at=latest",
   "GET /histogram",
   "GET /records?partition=0",
   "GET /records?offset=0",
@@ -179,6 +179,7 @@ test("the client writes, reads and follows with it; a foreign record fails alone
   expect(sent.map(({ status }) => status)).toEqual(["rejected", "fulfilled"]);
   expect((await client.read("orders")).records).toHaveLength(2);
   expect((await client.readBackwards("orders")).records).toHaveLength(2);
-  await using tail = client.consume("orders", { from: "earliest" });
+  const tail = client.consume("orders", { from: "earliest" });
   expect((await tail.next()).value?.key).toBe("hal");
+  await tail.return();
 });

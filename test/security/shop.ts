@@ -16,8 +16,8 @@ export const ownOrders = (key: string) =>
 export async function startShop(options: Partial<NodeOptions> = {}) {
   const node = await startSecureNode({ kafka: null, ...options });
   const pair = generateKeyPairSync("ed25519");
-  const publicKey = pair.publicKey.export({ type: "spki", format: "pem" }).toString();
-  const privateKey = pair.privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+  const publicKey = pair.publicKey.export({ type: "spki", format: "pem" });
+  const privateKey = pair.privateKey.export({ type: "pkcs8", format: "pem" });
 
   /** The JSON of an answer that must be a success. */
   async function ask<T = Record<string, string>>(

@@ -82,7 +82,7 @@ function You({ me }: { readonly me: Session }) {
             Log in
           </a>
         ) : (
-          <button class="button" onClick={logOut}>
+          <button class="button" onClick={() => void logOut()}>
             Log out
           </button>
         )}

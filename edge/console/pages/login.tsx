@@ -11,11 +11,11 @@ import type { Session } from "../shapes.ts";
 export function LoginPage() {
   const [key, setKey] = useState("");
   const [failure, setFailure] = useState(param("refused") && "The provider did not log you in.");
-  const next = path.value[0] === "login" ? href() : withParams({});
+  const target = path.value[0] === "login" ? href() : withParams({});
   const submit = (event: Event): void => {
     event.preventDefault();
     logIn(key.trim()).then(
-      () => location.replace(next),
+      () => location.replace(target),
       ({ message }: Error) => setFailure(message),
     );
   };
@@ -26,7 +26,11 @@ export function LoginPage() {
           <Logo /> Log in to Rivulet
         </h1>
         {session.value?.providers.map((provider) => (
-          <a key={provider} class="button" href={v1(["session", "oidc"], { provider, next })}>
+          <a
+            key={provider}
+            class="button"
+            href={v1(["session", "oidc"], { provider, next: target })}
+          >
             Continue with {provider}
           </a>
         ))}

@@ -54,6 +54,8 @@ export async function visit(
 
 export class Visit implements AsyncDisposable {
   readonly page: Page;
+  /** The one other site that the browser may be sent to. */
+  alsoAsks: string | null = null;
   readonly #complaints: string[] = [];
 
   constructor(page: Page) {
@@ -75,6 +77,7 @@ export class Visit implements AsyncDisposable {
         complain(text);
     });
     page.on("request", (request) => {
+      if (new URL(request.url()).origin === this.alsoAsks) return;
       if (!request.url().startsWith("http://127.0.0.1:")) complain(`asked ${request.url()}`);
     });
   }

@@ -5,7 +5,7 @@ import { mintToken, renewing, type Right } from "../../../edge/client/client.ts"
 import { scripted } from "./scripted-node.ts";
 
 const pair = generateKeyPairSync("ed25519");
-const pem = pair.privateKey.export({ type: "pkcs8", format: "pem" }) as string;
+const pem = pair.privateKey.export({ type: "pkcs8", format: "pem" });
 const refused = () => new Response(null, { status: 401 });
 const names = { issuer: "shop", audience: "cluster", subject: "Zoë" };
 

@@ -1,0 +1,111 @@
+// rivulet keys, about signing keys: pair, add --public, mint, revoke --subject.
+//
+// Promise: a private key never leaves this machine.
+
+import { generateKeyPairSync } from "node:crypto";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
+import { mintToken, type Right } from "../../edge/client/client.ts";
+import { rightsFault } from "../security/rights.ts";
+import { Client } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure } from "./failure.ts";
+import { warnOfUnheard } from "./unheard.ts";
+
+export function makePair({ positionals: [name], terminal }: Invocation): Promise<number> {
+  const taken = [`${name}.key`, `${name}.pub`].find((file) => existsSync(file));
+  if (taken !== undefined) throw new Failure(`Cannot make the pair: ${taken} exists`);
+  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  orFail("write the pair", () => {
+    writeFileSync(`${name}.key`, privateKey.export({ type: "pkcs8", format: "pem" }), {
+      mode: 0o600,
+      flag: "wx",
+    });
+    writeFileSync(`${name}.pub`, publicKey.export({ type: "spki", format: "pem" }), { flag: "wx" });
+  });
+  terminal.say(
+    `Wrote ${name}.key (keep it secret) and ${name}.pub. Next: rivulet keys add ${basename(name)} --public ${name}.pub`,
+  );
+  return Promise.resolve(0);
+}
+
+export async function addSigningKey({
+  options,
+  positionals: [name],
+  terminal,
+}: Invocation): Promise<number> {
+  if (options.publicKey === null)
+    throw new Failure("--max-ttl is for a signing key: give --public FILE");
+  if ((options.ttlMs ?? options.description) !== null)
+    throw new Failure("--ttl and --description are for API keys; a signing key has --max-ttl");
+  const publicKey = readKey(options.publicKey);
+  if (!publicKey.includes("BEGIN PUBLIC KEY") || publicKey.includes("PRIVATE"))
+    throw new Failure(`${options.publicKey} must hold a public key as PEM, and no private one`);
+  const body = { name, publicKey, maxTtlMs: options.maxTtlMs ?? undefined };
+  const { json } = await new Client(options).ask("/v1/keys", { method: "POST", body });
+  const { id, audience } = json as { readonly id: string; readonly audience: string };
+  if (!options.json)
+    terminal.say(
+      `Added the signing key ${id}. Its tokens may do at most what the ACLs allow User:${name}. Their audience:`,
+    );
+  await terminal.out(`${options.json ? JSON.stringify(json) : audience}\n`);
+  warnOfUnheard(terminal, json);
+  return 0;
+}
+
+export async function mint({
+  options,
+  positionals: [issuer],
+  terminal,
+}: Invocation): Promise<number> {
+  const { subject, tokenTtlMs } = options;
+  if (subject === null || options.may.length === 0)
+    throw new Failure("Give --subject TEXT and --may JSON");
+  const may = orFail("read --may", () => options.may.flatMap((text) => JSON.parse(text) as Right));
+  const fault = rightsFault(may);
+  if (fault !== null) throw new Failure(`Cannot mint a token: ${fault}`);
+  const privateKey = readKey(options.privateKey ?? `${issuer}.key`);
+  const audience =
+    options.audience ??
+    ((await new Client(options).ask("/v1/session")).json as { audience: string | null }).audience;
+  if (audience === null)
+    throw new Failure("Give --audience CLUSTER_ID: the node does not tell it without a credential");
+  const wanted = { issuer, audience, subject, may, ttlMinutes: Math.floor(tokenTtlMs / 60_000) };
+  const token = await mintToken(privateKey, wanted).catch((cause: unknown) => {
+    throw new Failure("Cannot mint a token: the key must be a private Ed25519 key as PEM", {
+      cause,
+    });
+  });
+  await terminal.out(`${token}\n`);
+  return 0;
+}
+
+export async function revokeSubject({
+  options,
+  positionals: [issuer],
+  terminal,
+}: Invocation): Promise<number> {
+  const { subject } = options;
+  const { json } = await new Client(options).ask("/v1/revocations", {
+    method: "POST",
+    body: { issuer, subject },
+  });
+  const until = new Date((json as { readonly issuedUntil: number }).issuedUntil).toISOString();
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else
+    terminal.say(
+      `Revoked the tokens of ${subject} that ${issuer} issues until ${until}. Later ones work.`,
+    );
+  warnOfUnheard(terminal, json);
+  return 0;
+}
+
+const readKey = (file: string): string => orFail("read the key", () => readFileSync(file, "utf8"));
+
+function orFail<T>(action: string, work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    throw new Failure(`Cannot ${action}: ${(cause as Error).message}`, { cause });
+  }
+}
