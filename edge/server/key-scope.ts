@@ -8,7 +8,7 @@ import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { hasKey, rowsFor } from "../../src/security/rights.ts";
 import { wantsBatches } from "./record-batches.ts";
-import { beginsWith, type RecordFilter } from "./record-filter.ts";
+import { beginsWith, type RecordFilter, type WantedKey } from "./record-filter.ts";
 import type { RecordInput } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -24,7 +24,7 @@ const parameters: ReadonlySet<string> = new Set(
 
 export class KeyScope {
   readonly #rows: readonly Right[];
-  readonly #keys: readonly { readonly bytes: Uint8Array; readonly isPrefix: boolean }[];
+  readonly #keys: readonly WantedKey[];
 
   private constructor(rows: readonly Right[]) {
     this.#rows = rows;
@@ -72,6 +72,7 @@ export class KeyScope {
   narrow(own: RecordFilter | null): RecordFilter {
     const keys = this.#rows.map(({ key, keyPrefix }) => ({ key, keyPrefix }));
     return {
+      keys: this.#keys,
       text: JSON.stringify({ keys, own: own?.text }),
       // A cursor outlives the token that it was reached with.
       sum: own?.sum,

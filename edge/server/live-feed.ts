@@ -13,6 +13,7 @@ import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refusalOf } from "../../src/errors.ts";
 import { tailTimes } from "../contract/names.ts";
 import type { Deadline } from "./deadlines.ts";
+import { KeyWatch, type Sleeper } from "./key-watch.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-reader.ts";
 
@@ -40,6 +41,7 @@ const chunkBytesKept = 4 * 1_048_576;
 /** The feeds of a door, by what they show. */
 export class LiveFeeds {
   readonly #feeds = new Map<string, LiveFeed>();
+  readonly #watches = new Map<string, KeyWatch>();
   /** Oldest first. */
   readonly #chunks = new Set<Chunk>();
   #chunkBytes = 0;
@@ -63,6 +65,15 @@ export class LiveFeeds {
     const feed = new LiveFeed(services, subject, () => void this.#feeds.delete(key));
     this.#feeds.set(key, feed);
     return feed;
+  }
+
+  /** The watch over the subject's partitions: a new one begins where the reader stands. */
+  watchOf(services: Services, subject: TailSubject, { places }: TailReader): KeyWatch {
+    const key = `${subject.topicId} ${subject.isolation} ${subject.partitions?.join() ?? "all"}`;
+    const forget = (): void => void this.#watches.delete(key);
+    if (!this.#watches.has(key))
+      this.#watches.set(key, new KeyWatch(services, { subject, places }, forget));
+    return this.#watches.get(key)!;
   }
 
   keep(chunk: Chunk): void {
@@ -102,6 +113,8 @@ export class LiveFeed {
   #hasPassed = false;
   /** Of all partitions, added up: what retention takes out of the log is not sent from here either. */
   #logStarts = Infinity;
+  /** While a watch reads on for it (key-watch.ts): ends that. */
+  #endSleep: (() => void) | null = null;
   #isWoken = false;
   #isRunning = false;
   #isOver = false;
@@ -134,6 +147,7 @@ export class LiveFeed {
 
   add(subscriber: Subscriber): void {
     this.#subscribers.add(subscriber);
+    this.#endSleep?.();
   }
 
   /** Idempotent. */
@@ -141,6 +155,7 @@ export class LiveFeed {
     this.#subscribers.delete(subscriber);
     if (this.#subscribers.size > 0 || this.#isOver) return;
     this.#isOver = true;
+    this.#endSleep?.();
     this.#services.deadlines.remove(this.#sign);
     this.#stop();
   }
@@ -150,7 +165,7 @@ export class LiveFeed {
   }
 
   #wake(): void {
-    if (this.#isWoken) return;
+    if (this.#isWoken || this.#isOver || this.#endSleep !== null) return;
     this.#isWoken = true;
     void this.#services.feeds.awake(this.#services, this.#address).then(() => this.#run());
   }
@@ -180,11 +195,17 @@ export class LiveFeed {
 
   /** false: there is nothing to do until the topic moves. */
   async #step(reader: TailReader): Promise<boolean> {
+    if (this.#isOver || this.#endSleep !== null) return false;
     const ended = reader.widen();
     if (ended !== null) return this.#finish(ended);
     const moved = this.#moved(reader);
-    if (moved.length === 0) return false;
-    const taken = reader.take(await reader.look(moved, this.#address), null);
+    const taken =
+      moved.length === 0 ? "nothing" : reader.take(await reader.look(moved, this.#address), null);
+    // At once: on a busy topic the watch would be ahead again after an await.
+    if (typeof taken === "string" && this.#sleep(reader)) {
+      this.#hasPassed ||= taken === "passed";
+      return false;
+    }
     if (this.#isOver || taken === "nothing") return false;
     if (taken === "passed") {
       if (!this.#hasPassed) this.#awaitSign(tailTimes.checkpointMs);
@@ -197,21 +218,30 @@ export class LiveFeed {
     return true;
   }
 
+  /** Whether a watch reads on for it from here. */
+  #sleep(reader: TailReader): boolean {
+    const keys = this.#subject.filter?.keys;
+    if (keys === undefined || this.#isOver) return false;
+    const sleeper: Sleeper = {
+      keys,
+      wake: (places) => {
+        this.#endSleep = null;
+        if (reader.skipTo(places)) this.#hasPassed = true;
+        this.#wake();
+      },
+    };
+    const watch = this.#services.feeds.watchOf(this.#services, this.#subject, reader);
+    if (watch.add(sleeper, reader.places)) this.#endSleep = () => watch.wake(sleeper);
+    return this.#endSleep !== null;
+  }
+
   /** Places at which the log has more than was read. */
-  #moved({ places }: TailReader): readonly number[] {
-    const { broker, feeds } = this.#services;
-    const partitions = places.map(({ partition }) => partition);
-    const bounds = broker.records.bounds(this.#subject.topic, partitions);
-    if ("ok" in bounds) return [];
-    let logStarts = 0;
-    const moved: number[] = [];
-    for (const [i, { logStartOffset, highWatermark }] of bounds.entries()) {
-      logStarts += logStartOffset;
-      if (Math.max(logStartOffset, highWatermark) > places[i].offset) moved.push(i);
-    }
-    if (logStarts > this.#logStarts) feeds.forget(0);
+  #moved(reader: TailReader): readonly number[] {
+    const bounds = reader.bounds();
+    const logStarts = bounds.reduce((sum, { logStartOffset }) => sum + logStartOffset, 0);
+    if (logStarts > this.#logStarts) this.#services.feeds.forget(0);
     this.#logStarts = logStarts;
-    return moved;
+    return reader.unread(bounds);
   }
 
   #publish(events: Events): void {
@@ -234,6 +264,7 @@ export class LiveFeed {
   }
 
   #giveSign(reader: TailReader): void {
+    this.#endSleep?.();
     if (this.#hasPassed) this.#publish(reader.checkpoint());
     else this.#publish({ bytes: stillHere, records: 0, id: reader.id });
   }

@@ -44,7 +44,14 @@ const headersMax = 16;
 /** `where` sees so much of a key, of a value, and of all headers: a record may unpack to 64 MiB, and a term is matched in one go. */
 const searchedBytesMax = 1_048_576;
 
+export interface WantedKey {
+  readonly bytes: Uint8Array;
+  readonly isPrefix: boolean;
+}
+
 export interface RecordFilter {
+  /** Of a token: no record with another key is wanted. */
+  readonly keys?: readonly WantedKey[];
   /** What it asks for, the same for the same wishes. */
   readonly text: string;
   /** Told in cursors: positions that were reached over passed records are for this filter alone. */

@@ -180,7 +180,11 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     if (!("ok" in found.fetched)) this.#charge(storedBytes(found.fetched));
     const taken = reader.take(found, this.#feed.reader);
     if (this.#isOver) return;
-    if (taken === "nothing" && this.#feed.reader === null) {
+    // Of a thousand tails by key on a busy topic none would ever find nothing: each waits too long for its next step.
+    const isByKey = this.#subject.filter?.keys !== undefined;
+    const isAtEnd =
+      taken === "nothing" || (isByKey && taken === "passed" && reader.unread().length === 0);
+    if (isAtEnd && this.#feed.reader === null) {
       this.#feed.begin(reader);
       return this.#join(reader);
     }

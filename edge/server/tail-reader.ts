@@ -6,7 +6,12 @@
 // passed over. Left to others: when to read, and who gets the events (live-feed.ts for all, tail-connection.ts for one
 // that is behind).
 
-import type { FetchedPartition, FetchResponse, Isolation } from "../../src/broker/broker.ts";
+import type {
+  FetchedPartition,
+  FetchResponse,
+  Isolation,
+  PartitionBounds,
+} from "../../src/broker/broker.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -102,6 +107,28 @@ export class TailReader {
     for (let partition = this.#places.length; partition < view.partitions; partition++)
       this.#places.push({ partition, offset: 0 });
     return null;
+  }
+
+  /** Of its partitions, in their order; none when the topic is gone. */
+  bounds(): readonly PartitionBounds[] {
+    const partitions = this.#places.map(({ partition }) => partition);
+    const bounds = this.#services.broker.records.bounds(this.#subject.topic, partitions);
+    return "ok" in bounds ? [] : bounds;
+  }
+
+  /** Places at which the log has more than was read. */
+  unread(bounds = this.bounds()): readonly number[] {
+    const unread: number[] = [];
+    for (const [i, { logStartOffset, highWatermark }] of bounds.entries())
+      if (Math.max(logStartOffset, highWatermark) > this.#places[i].offset) unread.push(i);
+    return unread;
+  }
+
+  /** Moves on over records that are known not to be wanted. Whether it has moved. */
+  skipTo(places: readonly Position[]): boolean {
+    const behind = [...places.keys()].filter((i) => this.#places[i].offset < places[i].offset);
+    for (const i of behind) this.#places[i].offset = places[i].offset;
+    return behind.length > 0;
   }
 
   /** Places that are not where the other reader has them; all when there is none. */

@@ -13,8 +13,10 @@ import { startShop } from "./shop.ts";
 /** The ids of the routes that need each right. */
 const decisions: Readonly<Record<string, string>> = {
   login: "logIn finishOidcLogin",
-  public: "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
-  "describe cluster": "getMetrics getCluster getRecovery listSigningKeys getJwks listProviders listApiKeys listAcls listUsers",
+  public:
+    "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
+  "describe cluster":
+    "getMetrics getCluster getRecovery listSigningKeys getJwks listProviders listApiKeys listAcls listUsers",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
     addAcls removeAcls setAuthMode createInvitation setUser removeUser`,
