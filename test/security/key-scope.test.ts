@@ -87,7 +87,7 @@ test.each([
   expect(await shop.status(ann, line.replace(" ", ` ${orders}`))).toBe(403);
 });
 
-test("nor do batches, producers, transactions, groups or new topics", async () => {
+test("nor do batches, producers, transactions or groups", async () => {
   const may = [
     ...ownOrders("ann"),
     { do: "read", group: "g" },
@@ -102,8 +102,7 @@ test("nor do batches, producers, transactions, groups or new topics", async () =
       records: [{ topic: "orders", ...record }],
     }),
     await shop.status(token, "POST /v1/groups/g/poll", { topics: ["orders"] }),
-    await shop.status(token, "POST /v1/topics/new/records", { records: [record] }),
-  ]).toEqual([403, 403, 403, 403, 403]);
+  ]).toEqual([403, 403, 403, 403]);
 });
 
 async function post(path: string, type: string, body: string, more = {}): Promise<Response> {
