@@ -50,7 +50,13 @@ export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
   const member = await memberOf(call, body.value);
   if ("ok" in member) return call.refuse(member);
   const poll = new GroupPolling(call, body.value, member);
-  const refusal = await poll.wait.during(() => poll.run());
+  const unreadable = () =>
+    call.forbiddenTopics(
+      "read",
+      member.assignment.map(({ topic }) => topic),
+    );
+  const refusal =
+    (await poll.wait.during(() => poll.run(), unreadable)) ?? call.lapsed() ?? unreadable();
   await member.leaveIfUntold(refusal);
   return refusal === null ? call.text(200, poll.answer()) : call.refuse(refusal);
 }

@@ -1,26 +1,28 @@
-// A request that waits for its first record: until its time is over, its caller has left or the door closes.
+// A request that waits for its first record: until its time is over, its caller has left or lost its right, or the
+// door closes.
 //
 // Promise: where too many wait, room is made by those who waited quietest, who answer early with what there is. A request that
 // does not wait pays nothing for it. Left to others: what is waited for.
 
-import type { Crowd, Member } from "../../src/sockets/crowd.ts";
+import type { Refusal } from "../../src/errors.ts";
+import type { Member } from "../../src/sockets/crowd.ts";
 import type { RouteContext } from "./route-context.ts";
-import type { Services } from "./services.ts";
 
 export class LongPoll implements Member {
   readonly address: string;
   /** Aborted: it waits no longer. */
   readonly signal: AbortSignal;
-  readonly #services: Services;
+  readonly #call: RouteContext;
   /** world.monotonic() */
   readonly #until: number;
   /** null: it does not wait. */
   readonly #early: AbortController | null;
 
-  constructor({ services, context }: RouteContext, waitMs: number) {
+  constructor(call: RouteContext, waitMs: number) {
+    const { services, context } = call;
     const { world, closing } = services;
     this.address = context.request.address;
-    this.#services = services;
+    this.#call = call;
     this.#until = waitMs === 0 ? 0 : world.monotonic() + waitMs;
     this.#early = waitMs === 0 ? null : new AbortController();
     // A signal of several costs a microsecond: only what waits needs one.
@@ -33,7 +35,7 @@ export class LongPoll implements Member {
   /** Whole ms that are left. */
   get leftMs(): number {
     if (this.#early === null) return 0;
-    return Math.max(0, Math.floor(this.#until - this.#services.world.monotonic()));
+    return Math.max(0, Math.floor(this.#until - this.#call.services.world.monotonic()));
   }
 
   /** Others need the room: it answers with what there is. */
@@ -41,16 +43,19 @@ export class LongPoll implements Member {
     this.#early?.abort();
   }
 
-  /** One of those who wait, until it is answered. */
-  during<T>(answer: () => Promise<T>): Promise<T> {
-    return this.#early === null ? answer() : this.#among(this.#services.waiters, answer);
+  /** One of those who wait, until it is answered. `also`: asks again for rights beside the route's own. */
+  during<T>(answer: () => Promise<T>, also?: () => Refusal | null): Promise<T> {
+    return this.#early === null ? answer() : this.#among(answer, also);
   }
 
-  async #among<T>(waiters: Crowd, answer: () => Promise<T>): Promise<T> {
+  async #among<T>(answer: () => Promise<T>, also?: () => Refusal | null): Promise<T> {
+    const { waiters, security } = this.#call.services;
+    const unwatch = security.mode === "off" ? null : this.#call.watch(() => this.drop(), also);
     waiters.take(this);
     try {
       return await answer();
     } finally {
+      unwatch?.();
       waiters.leave(this);
     }
   }

@@ -32,6 +32,7 @@ import { checkRecords, placeRecords, type Placed } from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { invalidRecords, parseRecord } from "./record-json.ts";
+import { topicForWrite } from "./topic-for-write.ts";
 import type { Turn } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
 
@@ -94,6 +95,7 @@ class LineWriter {
   #conditions: Conditions | null;
   #producer: BatchProducer | undefined;
   #cancelled = false;
+  #unwatch: () => void = () => undefined;
   #pulled: (isRead: boolean) => void = () => undefined;
 
   constructor(call: RouteContext, plan: LinePlan, intake: LineIntake) {
@@ -111,12 +113,13 @@ class LineWriter {
 
   /** The first batch, so that what is refused at once has a status of its own. */
   async begin(): Promise<Step> {
-    const { broker, closing } = this.#call.services;
+    const { closing } = this.#call.services;
     closing.addEventListener("abort", this.#stopping);
+    this.#unwatch = this.#call.watch((why) => this.#intake.stop(why));
     const first = await this.#lines.first();
     if (first === "end") return this.#ending("end", { line: 0, receipts: "" });
     if (first !== null) return this.#ending(first, { line: this.#lines.line + 1, receipts: "" });
-    const view = await broker.topics.forWrite(this.#call.topic);
+    const view = await topicForWrite(this.#call);
     if ("ok" in view) return this.#ending(view, { line: this.#lines.line + 1, receipts: "" });
     this.#view = view;
     if (view.created) this.#call.setHeader(headerNames.topicCreated, "true");
@@ -192,6 +195,7 @@ class LineWriter {
   readonly #stopping = (): void => this.#intake.stop(stopping);
 
   #left(): void {
+    this.#unwatch();
     this.#call.services.closing.removeEventListener("abort", this.#stopping);
   }
 
@@ -219,7 +223,7 @@ class LineWriter {
       if (turn !== null) await this.#call.step();
       const batch = this.#placeable(this.#permitted(lines), view);
       if (batch.records.length === 0) return this.#told(batch, []);
-      const placed = placeRecords(this.#call, view, batch.records);
+      const placed = this.#call.lapsed() ?? placeRecords(this.#call, view, batch.records);
       if (!placed.ok) return this.#ending(placed, { line: batch.lines[0], receipts: "" });
       const outcomes = await this.#append(view, placed);
       if (turn !== null) await this.#call.step();

@@ -160,6 +160,8 @@ export class ReadAnswer {
       const waitMs = this.wait.leftMs;
       const page = await this.#read(waitMs);
       if (!page.ok) return page;
+      const lapsed = this.#call.lapsed();
+      if (lapsed !== null) return lapsed;
       this.#parts = page.parts;
       this.#positions = positionsOf(page);
       this.#count += page.records.length;

@@ -37,6 +37,7 @@ import { problemOf } from "./problem.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
+import { topicForWrite } from "./topic-for-write.ts";
 
 /** What the write's headers and query ask for, whatever its body is. */
 export interface BatchesPlan {
@@ -58,7 +59,7 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
   if ("ok" in batches) return call.refuse(batches);
   if (batches.length > 1 && call.context.headers[headerNames.idempotencyKey] !== undefined)
     return call.refuse(severalUnderOneKey(batches.length));
-  const found = call.services.broker.topics.forWrite(call.topic);
+  const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return call.refuse(view);
   const appends = batches.map((batch, at) => appendOf(call, { body, batches, batch, at, plan }));
@@ -212,6 +213,8 @@ async function fetchBatches(
   if ("ok" in fetched) return call.refuse(fetched);
   call.charge("consumer_byte_rate", storedBytes(fetched));
   try {
+    const lapsed = call.lapsed();
+    if (lapsed !== null) return call.refuse(lapsed);
     const [part] = fetched.partitions;
     if (part.ok) return tellRead(call, wanted, part);
     const isOutside = part.code === "offset_out_of_range";

@@ -135,6 +135,11 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return this.may(action, resource) ? null : this.forbidden(action, resource);
   }
 
+  /** Calls `end` when the call has lapsed(), or `also` refuses; not after the answer was called. */
+  watch(end: (why: Refusal) => void, also?: () => Refusal | null): () => void {
+    return this.services.security.watch(this.caller, () => this.lapsed() ?? also?.() ?? null, end);
+  }
+
   /** The answer to a caller who may not: 401 where a credential could help, else 403. */
   denial(
     action: Action,

@@ -6,19 +6,19 @@ import type { LiveBody } from "../http/message.ts";
 import { problemOf } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
 
-/** `check`: why it must end now; left out: the route's own right is asked again. */
+/** `also`: asks again for rights beside the route's own. */
 export function whileAllowed(
   call: RouteContext,
   body: LiveBody,
-  check: () => Refusal | null = () => call.lapsed(),
+  also?: () => Refusal | null,
 ): LiveBody {
   return (line) => {
-    const stop = call.services.security.watch(call.caller, check, (why) => {
+    const stop = call.watch((why) => {
       source.left();
       const problem = JSON.stringify(problemOf(why, call.context.requestId));
       line.write(encodeUtf8(`event: problem\ndata: ${problem}\n\n`));
       line.end();
-    });
+    }, also);
     const source = body({
       write: (bytes) => line.write(bytes),
       end() {

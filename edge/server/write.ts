@@ -40,6 +40,7 @@ import { countExpired, receiptText, timestampOf } from "./receipts.ts";
 import { respond } from "./response-headers.ts";
 import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
+import { topicForWrite } from "./topic-for-write.ts";
 import { challengeOf, webhookLine, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
@@ -267,7 +268,7 @@ async function writeBody(
   if (foreign) return call.refuse(foreign.refusal);
   const isLong = bytes.length >= stepBytesMin;
   if (isLong) await call.step();
-  const found = call.services.broker.topics.forWrite(call.topic);
+  const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return call.refuse(view);
   const first = placementOfFirstAttempt(call, view, input.records);

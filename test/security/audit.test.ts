@@ -1,0 +1,132 @@
+import { expect, test } from "bun:test";
+import { headerNames } from "../../edge/contract/names.ts";
+import { anonymous } from "../../src/authorize.ts";
+import { refuse } from "../../src/errors.ts";
+import { AuditQueue } from "../../src/security/audit-queue.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { Security } from "../../src/security/security.ts";
+import { until } from "../world/real-time.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { startSecureNode, type SecureNode } from "./secure-node.ts";
+
+interface Event {
+  readonly type: string;
+  readonly subject: string;
+  readonly data: { readonly count?: number; readonly lost?: number; readonly allowed?: boolean };
+}
+
+/** All events, once one with this subject is among them. */
+async function eventsUpTo(node: SecureNode, last: string): Promise<readonly Event[]> {
+  let events: Event[] = [];
+  await until(async () => {
+    const response = await node.send(node.admin, "GET /v1/topics/__audit_log/records");
+    const { records } = (await response.json()) as { records: { value: string }[] };
+    events = records.map(({ value }) => JSON.parse(value) as Event);
+    return events.some(({ subject }) => subject === last);
+  }, last);
+  return events;
+}
+
+test("the topic tells who did what and by which rule, and nobody can change it", async () => {
+  await using node = await startSecureNode();
+  const key = await node.keyOf("shop");
+  await node.allow("shop", "all", "topic", "t");
+  const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
+  const answer = await node.send(key, "PUT /v1/topics/t", {}, { traceparent });
+  await node.send("rv_wrong", "GET /v1/topics");
+  await node.send(node.admin, "PATCH /v1/groups/g/offsets", { topic: "t", to: "latest" });
+  await node.send(key, "DELETE /v1/topics/t");
+  const events = await eventsUpTo(node, "deleteTopic");
+  expect(events.find(({ subject }) => subject === "topic/t")).toMatchObject({
+    specversion: "1.0",
+    type: "rivulet.audit.authorization",
+    traceparent,
+    data: {
+      principal: "User:shop",
+      host: "127.0.0.1",
+      mechanism: "api_key",
+      clientId: key.split("_")[1],
+      requestId: answer.headers.get(headerNames.requestId),
+      action: "create",
+      allowed: true,
+      rule: "allow User:shop all topic literal t from *",
+    },
+  });
+  const others = events.filter(({ type }) => !type.endsWith("authorization"));
+  expect(others.map(({ subject }) => subject).join(" ")).toBe(
+    "auth.mode api_key.add api_key.add acl.add ensureTopic login offsets.move deleteTopic",
+  );
+  const topic = "/v1/topics/__audit_log";
+  for (const [line, body, status] of [
+    [`DELETE ${topic}`, undefined, 403],
+    [`DELETE ${topic}/partitions/0/records?before=1`, undefined, 403],
+    [`PATCH ${topic}/configs`, { "retention.ms": 1 }, 403],
+    [`POST ${topic}/records`, { records: [{ value: "forged" }] }, 400],
+  ] as const)
+    expect((await node.send(node.security.localKey, line, body)).status, line).toBe(status);
+}, 30_000);
+
+test("observing refuses nothing, and says what it would refuse", async () => {
+  await using node = await startSecureNode({ auth: { mode: "observe" } });
+  expect((await node.send("rv_wrong", "PUT /v1/topics/t")).status).toBe(201);
+  const events = await eventsUpTo(node, "topic/t");
+  expect(events.find(({ subject }) => subject === "topic/t")).toMatchObject({
+    data: { principal: "User:ANONYMOUS", allowed: false, enforced: false },
+  });
+}, 30_000);
+
+function inVirtualTime(auditRequired = false) {
+  const world = new VirtualWorld();
+  const topic = { isAway: false, events: [] as Event[] };
+  const append = (texts: readonly string[]) => {
+    if (topic.isAway) return Promise.resolve(refuse("not_leader_or_follower", "No leader"));
+    topic.events.push(...texts.map((text) => JSON.parse(text) as Event));
+    return Promise.resolve(null);
+  };
+  const sink = new AuditQueue({ world, source: "/test", append });
+  const security = new Security({ world, sink, auth: { mode: "on", auditRequired } });
+  return { world, topic, security };
+}
+
+const admin = { ...anonymous, principal: "User:admin" };
+const named = (name: string) => ({ type: "topic", name }) as const;
+
+test("writes make one line a minute; a stranger's denials make few, and all are counted", async () => {
+  const { world, topic, security } = inVirtualTime();
+  for (let minute = 0; minute < 2; minute += 1) {
+    for (let i = 0; i < 1_000; i += 1) {
+      security.authorize(admin, "write", named("t"));
+      security.authorize(anonymous, "read", named(`t${i}`));
+      security.loginFailed({ host: `2001:db8:${i}::`, mechanism: "PLAIN" });
+    }
+    await world.run(61_000);
+    const events = topic.events.splice(0);
+    const denials = events.filter(({ data }) => data.allowed === false);
+    expect([events.length, denials.length]).toEqual([63, 62]);
+    expect(denials.reduce((sum, { data }) => sum + (data.count ?? 1), 0)).toBe(2_000);
+  }
+});
+
+test.each([false, true])(
+  "a full queue leaves a gap event; required, it refuses: %p",
+  async (required) => {
+    const { world, topic, security } = inVirtualTime(required);
+    topic.isAway = true;
+    const asked = Array.from({ length: 12_000 }, () =>
+      security.authorize(admin, "delete", named("t")),
+    );
+    expect(asked.includes(false)).toBe(required);
+    expect(security.allows(theNode, "delete", named("t"))).toBe(true);
+    await world.run(5_000);
+    expect(security.warnings()).toEqual(["the audit log cannot be written: No leader"]);
+    topic.isAway = false;
+    await world.run(2_000);
+    const gap = topic.events.pop()!;
+    expect(gap.type).toBe("rivulet.audit.gap");
+    expect(topic.events.length + (required ? 0 : gap.data.lost!)).toBe(
+      asked.filter(Boolean).length,
+    );
+    expect(security.authorize(admin, "delete", named("t"))).toBe(true);
+  },
+  30_000,
+);
