@@ -87,7 +87,7 @@ test.each([
   expect(await shop.status(ann, line.replace(" ", ` ${orders}`))).toBe(403);
 });
 
-test("nor do batches, producers, transactions or groups", async () => {
+test("nor do batches, producers, transactions, groups or new topics", async () => {
   const may = [
     ...ownOrders("ann"),
     { do: "read", group: "g" },
@@ -102,7 +102,8 @@ test("nor do batches, producers, transactions or groups", async () => {
       records: [{ topic: "orders", ...record }],
     }),
     await shop.status(token, "POST /v1/groups/g/poll", { topics: ["orders"] }),
-  ]).toEqual([403, 403, 403, 403]);
+    await shop.status(token, "POST /v1/topics/new/records", { records: [record] }),
+  ]).toEqual([403, 403, 403, 403, 403]);
 });
 
 async function post(path: string, type: string, body: string, more = {}): Promise<Response> {
