@@ -82,7 +82,7 @@ export async function describeTopic({
   const client = new Client(options);
   const path = `/v1/topics/${segment(positionals[0])}`;
   const topic = (await client.ask(path)).json as Topic;
-  const configs = itemsOf((await client.ask(`${path}/configs`)).json);
+  const configs = itemsOf((await client.ask(`${path}/configs`, { accept: [403] })).json);
   const listed = (await client.ask(`${path}/partitions`)).json;
   const partitions = itemsOf(listed) as unknown as readonly Partition[];
   if (options.json) {

@@ -25,6 +25,7 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
     "Added 3 ACLs.",
   );
   expect((await run("produce shop.a", shop)).code).toBe(0);
+  expect((await run("topics describe shop.a", shop)).code).toBe(0);
   expect((await run("consume shop.a --from earliest --until-end", shop)).out).toContain("one");
   expect((await run("acl list shop")).out).toMatch(/User:shop +allow +read +topic +shop\.\* +\*/);
   expect((await run("acl remove shop --allow read --topic shop.a")).code).toBe(1);
