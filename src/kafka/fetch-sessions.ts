@@ -34,7 +34,7 @@ export interface ToldPartition {
 
 export interface SessionRequest {
   /** Who asks. Nobody else finds the session: its answers name topics. */
-  readonly principal: string;
+  readonly owner: string;
   readonly sessionId: number;
   readonly sessionEpoch: number;
   readonly wanted: readonly WantedPartition[];
@@ -59,7 +59,7 @@ const int32Max = 2 ** 31 - 1;
 
 export class FetchSession {
   readonly id: number;
-  readonly principal: string;
+  readonly owner: string;
   /** That the next request must have. */
   epoch = 1;
   /** The answer under way tells changes alone. */
@@ -68,8 +68,8 @@ export class FetchSession {
   usedAt = 0;
   readonly #partitions = new Map<string, Followed>();
 
-  constructor(id: number, principal: string) {
-    this.principal = principal;
+  constructor(id: number, owner: string) {
+    this.owner = owner;
     this.id = id;
   }
 
@@ -129,7 +129,7 @@ export class FetchSessions {
   of(request: SessionRequest): FetchSession | null | { readonly error: number } {
     const { sessionId, sessionEpoch } = request;
     const found = this.#sessions.get(sessionId);
-    const session = found?.principal === request.principal ? found : undefined;
+    const session = found?.owner === request.owner ? found : undefined;
     if (sessionEpoch <= 0) {
       if (session !== undefined) this.#remove(session);
       return sessionEpoch === 0 ? this.#begin(request) : null;
@@ -147,7 +147,7 @@ export class FetchSessions {
     if (!this.#makeRoom(request.wanted.length)) return null;
     let id = 0;
     while (id === 0 || this.#sessions.has(id)) id = Math.floor(this.#world.random() * int32Max);
-    const session = new FetchSession(id, request.principal);
+    const session = new FetchSession(id, request.owner);
     session.follow(request);
     return this.#keep(session);
   }

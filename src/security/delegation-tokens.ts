@@ -158,7 +158,8 @@ export function tokenAccount(
 }
 
 /** null for tokens of any kind, whose bounds a delegation token would outlive or outgrow. */
-function originOf(security: Security, { mechanism, clientId }: Caller): Origin | null {
+function originOf(security: Security, { mechanism, clientId, narrowed }: Caller): Origin | null {
+  if (narrowed !== null) return null;
   if (mechanism === "api_key") return { kind: "api_key", id: clientId };
   if (mechanism === "certificate") return { kind: "certificate" };
   if (mechanism !== "PLAIN" && !mechanism.startsWith("SCRAM-")) return null;

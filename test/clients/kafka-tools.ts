@@ -1,9 +1,16 @@
 // Kafka's own tools and kcat against three fresh nodes, one after the other, as a table. Exits with 1 when one fails.
 //
-//   bun test/clients/kafka-tools.ts
+//   [SASL=SCRAM-SHA-512] bun test/clients/kafka-tools.ts
 
-import { startCluster } from "../../src/testing/index.ts";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { kafkaClasses } from "./apache-kafka.ts";
+import {
+  javaProperties,
+  rdkafkaProperties,
+  startSuiteCluster,
+  suiteUser,
+} from "./suite-cluster.ts";
 import { suiteText, type SuiteRow } from "./suite-table.ts";
 
 const classes = kafkaClasses();
@@ -11,13 +18,25 @@ if (typeof classes !== "string") {
   console.error(`skipped: ${classes.why}`);
   process.exit(0);
 }
-await using cluster = await startCluster();
+await using cluster = await startSuiteCluster({ nodes: 3 });
+
+/** The arguments by which a program logs in; none without SASL. */
+function login(flag: "-F" | "--command-config", user = suiteUser): readonly string[] {
+  if (!("caFile" in cluster)) return [];
+  const file = join(cluster.folder, `${user.name}${flag}`);
+  writeFileSync(
+    file,
+    `${(flag === "-F" ? rdkafkaProperties : javaProperties)(cluster, user).join("\n")}\n`,
+  );
+  return [flag, file];
+}
 
 const java = ["java", "-Xmx256M", "-XX:TieredStopAtLevel=1", "-cp", classes];
-const tool = (name: string, args: string): readonly string[] => [
+const tool = (name: string, args: string, user = suiteUser): readonly string[] => [
   ...java,
   `org.apache.kafka.tools.${name}`,
   ...`--bootstrap-server ${cluster.kafka} ${args}`.split(" "),
+  ...login("--command-config", user),
 ];
 const configs = (args: string) => tool("ConfigCommand", args);
 const groups = (args: string) => tool("consumer.group.ConsumerGroupCommand", args);
@@ -75,7 +94,11 @@ const runs: readonly (readonly [test: string, command: readonly string[], says: 
     groups("--reset-offsets --group g --topic t --to-offset 998 --execute"),
     /t +0 +998/,
   ],
-  ["kcat -G", ["kcat", "-b", cluster.kafka, "-e", "-f", "%o ", "-G", "g", "t"], /^998 999 $/],
+  [
+    "kcat -G",
+    ["kcat", ...login("-F"), "-b", cluster.kafka, "-e", "-f", "%o ", "-G", "g", "t"],
+    /^998 999 $/,
+  ],
   ["ConsumerGroupCommand --describe", groups("--describe --group g"), /t +0 +1000 +1000 +0/],
   [
     "EndToEndLatency",
@@ -92,6 +115,54 @@ const runs: readonly (readonly [test: string, command: readonly string[], says: 
   ],
 ];
 
+const ann = { name: "ann", password: "ann-secret" };
+const passwords = [256, 512].map((bits) => `SCRAM-SHA-${bits}=[password=${ann.password}]`).join();
+const securityRuns: typeof runs = [
+  ["ConfigCommand: a user", configs(`--alter --user ann --add-config ${passwords}`), /Completed/],
+  [
+    "ConfigCommand: a quota",
+    configs("--alter --user ann --add-config producer_byte_rate=100000"),
+    /Completed/,
+  ],
+  [
+    "ConfigCommand: users",
+    configs("--describe --entity-type users"),
+    /producer_byte_rate=100000[^]*SCRAM-SHA-512=iterations=4096/,
+  ],
+  [
+    "AclCommand --add",
+    tool("AclCommand", "--add --allow-principal User:ann --producer --topic t"),
+    /Adding ACLs/,
+  ],
+  [
+    "AclCommand --list",
+    tool("AclCommand", "--list --topic t --resource-pattern-type match"),
+    /User:ann, host=\*, operation=WRITE/,
+  ],
+  ["kcat -L as that user", ["kcat", ...login("-F", ann), "-b", cluster.kafka, "-L"], / 1 topics:/],
+  [
+    "ProducerPerformance at its quota",
+    tool(
+      "ProducerPerformance",
+      "--topic t --num-records 1500 --record-size 1000 --throughput -1",
+      ann,
+    ),
+    /^1500 records sent, (\d\d|1[01]\d)\./m,
+  ],
+  [
+    "DelegationTokenCommand --create",
+    tool("DelegationTokenCommand", "--create --max-life-time-period -1", ann),
+    /Created delegation token/,
+  ],
+  [
+    "DelegationTokenCommand --describe",
+    tool("DelegationTokenCommand", "--describe", ann),
+    /tokens : 1/,
+  ],
+  ["AclCommand --remove", tool("AclCommand", "--remove --force --topic t"), /^/],
+  ["kcat -L without ACLs", ["kcat", ...login("-F", ann), "-b", cluster.kafka, "-L"], / 0 topics:/],
+];
+
 async function run([test, command, says]: (typeof runs)[number]): Promise<SuiteRow> {
   if (Bun.which(command[0]) === null)
     return { test, outcome: "not run", why: `${command[0]} is not installed` };
@@ -105,5 +176,6 @@ async function run([test, command, says]: (typeof runs)[number]): Promise<SuiteR
 }
 
 const rows: SuiteRow[] = [];
-for (const one of runs) rows.push(await run(one));
+for (const one of "caFile" in cluster ? [...runs, ...securityRuns] : runs)
+  rows.push(await run(one));
 console.log(suiteText(rows));

@@ -51,7 +51,7 @@ test("an incremental fetch names what is new, and nothing else", async () => {
 });
 
 const opening = (topic: string, partitions: number) => ({
-  principal: "User:a",
+  owner: "User:a",
   sessionId: 0,
   sessionEpoch: 0,
   forgotten: [],

@@ -1,5 +1,6 @@
 // Record batches out of partitions, as they lie in the log.
 
+import { ownerOf } from "../../authorize.ts";
 import type { FetchedPartition } from "../../broker/broker.ts";
 import { limits } from "../../limits.ts";
 import type { Refusal } from "../../errors.ts";
@@ -105,7 +106,7 @@ export const fetch = api({
   handle: async (request, call) => {
     const { services, budget } = call;
     const asked = {
-      principal: call.caller.principal,
+      owner: ownerOf(call.caller),
       sessionId: request.sessionId,
       sessionEpoch: request.sessionEpoch,
       wanted: await wantedOf(request.topics, budget),
