@@ -50,7 +50,8 @@ export function meter(call: Call, bytes: number): (() => number) | null {
 
 /** A second's worth: one answer of 50 MB would silence a slow consumer for minutes. */
 export function fetchBytesMax(call: Call): number {
-  return Math.ceil(call.services.security.quotas.rate(clientOf(call), "consumer_byte_rate"));
+  const { quotas } = call.services.security;
+  return quotas.isEmpty ? Infinity : Math.ceil(quotas.rate(clientOf(call), "consumer_byte_rate"));
 }
 
 export function chargeFetch({ partitions }: FetchResponse, call: Call): void {

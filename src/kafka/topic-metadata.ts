@@ -31,12 +31,13 @@ export async function describeTopic(
     return { ...none, name: asked.name, errorCode: errorCodes.topicAuthorizationFailed };
   let topic = services.broker.topics.named(name);
   if (topic === null) {
-    if (!mayCreate() || !services.config.autoCreateTopics)
-      return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
-    if (!call.may("create", { type: "topic", name }))
+    if (!mayCreate()) return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
+    // Where nothing is created, forWrite() still finds a topic that another node has just made.
+    const creates = services.config.autoCreateTopics && !isInternalTopic(name);
+    if (creates && !call.may("create", { type: "topic", name }))
       return { ...none, errorCode: errorCodes.topicAuthorizationFailed };
     // Clients ask again.
-    if (refuseMutation(services.config.numPartitions, call) !== null)
+    if (creates && refuseMutation(services.config.numPartitions, call) !== null)
       return { ...none, errorCode: errorCodes.unknownTopicOrPartition };
     const made = await services.broker.topics.forWrite(name);
     if ("ok" in made) return { ...none, errorCode: errorCode(made) };
