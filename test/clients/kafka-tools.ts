@@ -156,7 +156,7 @@ const securityRuns: typeof runs = [
   ],
   [
     "DelegationTokenCommand --describe",
-    tool("DelegationTokenCommand", "--describe", ann),
+    tool("DelegationTokenCommand", "--describe --owner-principal User:ann", ann),
     /tokens : 1/,
   ],
   ["AclCommand --remove", tool("AclCommand", "--remove --force --topic t"), /^/],
@@ -166,6 +166,8 @@ const securityRuns: typeof runs = [
 async function run([test, command, says]: (typeof runs)[number]): Promise<SuiteRow> {
   if (Bun.which(command[0]) === null)
     return { test, outcome: "not run", why: `${command[0]} is not installed` };
+  if (test === "ClientCompatibilityTest" && "caFile" in cluster)
+    return { test, outcome: "not run", why: "it has no option to log in" };
   const child = Bun.spawn([...command], { stderr: "pipe", timeout: 120_000 });
   const [out, err] = await Promise.all(
     [child.stdout, child.stderr].map((one) => new Response(one).text()),
@@ -176,6 +178,9 @@ async function run([test, command, says]: (typeof runs)[number]): Promise<SuiteR
 }
 
 const rows: SuiteRow[] = [];
-for (const one of "caFile" in cluster ? [...runs, ...securityRuns] : runs)
-  rows.push(await run(one));
+for (const one of "caFile" in cluster ? [...runs, ...securityRuns] : runs) {
+  const row = await run(one);
+  console.error(`${row.outcome}  ${row.test}  ${row.why}`);
+  rows.push(row);
+}
 console.log(suiteText(rows));

@@ -54,7 +54,6 @@ export async function startSaslCluster({ nodes, settings = {} }: Wanted) {
       serve: (options) => serve({ ...options, tls: undefined }),
     });
     members.push(stack.use(node));
-    await node.allow("ANONYMOUS", "describe", "cluster"); // TEMP
   }
   const [{ security, allow }] = members;
 
