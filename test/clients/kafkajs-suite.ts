@@ -21,6 +21,8 @@ const settings = {
 };
 await using cluster = await startSaslCluster({ nodes: 3, settings });
 await cluster.addUser("testscram", "testtestscram=256");
+await cluster.allowAll("testscram");
+for (const name of ["alice", "bob"]) await cluster.addUser(name, name + name);
 
 const ports = cluster.kafka.split(",").map((address) => address.split(":")[1]);
 const sasl = { mechanism: "scram-sha-256", username: suiteUser.name, password: suiteUser.password };

@@ -72,7 +72,10 @@ const names = go("test", "-list", process.argv[2] ?? ".", kgo)
   .split("\n")
   .filter((line) => line.startsWith("Test"));
 const missing = needs.filter(([api]) => !apis.some(({ name }) => name === api));
-const wantedBy = (name: string) => missing.find(([, tests]) => tests.test(name))?.[2];
+const wantedBy = (name: string) =>
+  saslMechanism && name === "TestIssue769"
+    ? "a dialer of its own, which excludes TLS"
+    : missing.find(([, tests]) => tests.test(name))?.[2];
 const wanted = names.filter((name) => wantedBy(name) === undefined);
 
 /** Those that move many records have their time to themselves. */

@@ -129,7 +129,8 @@ const rows: SuiteRow[] = [];
   const settings = {
     "num.partitions": "4",
     "auto.create.topics.enable": String(createsTopics),
-    "connections.max.reauth.ms": "10000",
+    // In 0093 a login would time out behind a JoinGroup that waits.
+    "connections.max.reauth.ms": numbers.includes("0142") ? "10000" : "0",
   };
   await using broker = await startSuiteCluster({ nodes, settings });
   const login = "caFile" in broker ? rdkafkaProperties(broker) : [];

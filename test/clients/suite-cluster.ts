@@ -67,10 +67,10 @@ export async function startSaslCluster({ nodes, settings = {} }: Wanted) {
   async function addUser(name: string, password: string): Promise<void> {
     const put = await credentialsOfPassword(password, security.world);
     await alterUser(security, theNode, { name, put, remove: [] });
-    if (name !== "admin") await allowAll(name);
   }
 
   await addUser(suiteUser.name, suiteUser.password);
+  if (suiteUser.name !== "admin") await allowAll(suiteUser.name);
   const kafka = members.map((one) => one.kafka).join();
   return {
     kafka,
