@@ -5,6 +5,7 @@
 
 import { anonymous, callerOf, type Caller } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { certificateCredential } from "../../src/security/principals.ts";
 import type { Authenticated } from "../../src/security/security.ts";
 import type { TokenUse } from "../../src/security/tokens.ts";
 import { cookieOf } from "./cookies.ts";
@@ -42,12 +43,22 @@ function credentialOf(
       "ticket" in route.query ? new URLSearchParams(context.search).get("ticket") : null;
     if (ticket !== null) return check(ticket, "ticket");
     const cookie = isOwnPage(context) ? cookieOf({ services, context }, "session") : undefined;
-    const session = cookie === undefined ? anonymous : check(cookie, "session");
+    if (cookie === undefined) return byCertificate(context);
+    const session = check(cookie, "session");
     return session instanceof Promise ? session.then(orLoggedOut) : orLoggedOut(session);
   }
   if (!/^bearer /i.test(authorization)) return notBearer;
   const text = authorization.slice("bearer ".length).trimStart();
   return check(text, "bearer");
+}
+
+/** A browser shows its certificate whichever page makes the request, so it does not count for other sites' pages. */
+function byCertificate(context: RequestContext): Authenticated {
+  const subject = context.request.secured?.subject ?? null;
+  if (subject === null) return anonymous;
+  const { origin, "sec-fetch-site": site = "none" } = context.headers;
+  const isOfNoPage = origin === undefined && site === "none";
+  return isOfNoPage || isOwnPage(context) ? certificateCredential(subject) : anonymous;
 }
 
 /** A browser sends its cookie unasked: one that has ended must not keep it from the login. */

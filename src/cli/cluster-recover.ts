@@ -49,7 +49,8 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
   if (confirmed !== plan.clusterId)
     throw new Failure(`Nothing was changed: the cluster is ${plan.clusterId}, got "${confirmed}"`);
   await client.ask(path, { method: "POST", body: { clusterId: confirmed } });
-  await untilRecovered(client, terminal);
+  // Without the credential: local.key is another after the restart.
+  await untilRecovered(new Client({ ...options, token: undefined }), terminal);
   if (json) await terminal.out(`${JSON.stringify({ recovered: plan })}\n`);
   else if (plan.controller === null) terminal.say("These partitions go on with their best copies.");
   else

@@ -1,6 +1,6 @@
 // Principals with a meaning of their own, and which names a credential may be made for.
 
-import { anonymous, type Caller } from "../authorize.ts";
+import { anonymous, type Caller, type Credential } from "../authorize.ts";
 
 /** In an ACL: whoever has proved who they are. It does not include User:ANONYMOUS. */
 export const everyUser = "User:*";
@@ -14,6 +14,13 @@ export const theNode: Caller = { ...anonymous, principal: localUser, mechanism: 
 /** As people type it: "billing" is User:billing. */
 export function principalOf(name: string): string {
   return name.startsWith("User:") ? name : `User:${name}`;
+}
+
+/** Of a verified client certificate with this subject (RFC 2253). */
+export function certificateCredential(subject: string): Credential {
+  // Names with "@" belong to OIDC providers; RFC 2253 may write any character by its number.
+  const principal = `User:${subject.replaceAll("@", "\\40")}`;
+  return { ...anonymous, principal, mechanism: "certificate" };
 }
 
 /** No ACL applies to them. */

@@ -46,12 +46,14 @@ export function invitationSecret(
 
 /** null: the secret lets a node join now. */
 export function invitationRefusal(state: Members, secret: string, now: number): Refusal | null {
+  if (secret === "")
+    return uninvited("the node has neither an invitation nor the cluster's secret");
   const [nodeId, expiresAt, signed = ""] = secret.split(".");
   const key = state.nodes.get(Number(nodeId))?.key ?? null;
   const message = messageOf(state, Number(expiresAt));
   if (key === null || !isSignedBy(key, { message, signature: Buffer.from(signed, "base64url") }))
     return uninvited(
-      "there is no invitation of this cluster, or a node was removed since it was made",
+      "the invitation is not of this cluster, or a node was removed since it was made",
     );
   return now < Number(expiresAt) ? null : uninvited("the invitation has expired");
 }
@@ -61,6 +63,6 @@ function messageOf({ clusterId, removedNodes }: Members, expiresAt: number): Uin
 }
 
 function uninvited(why: string): Refusal {
-  const detail = `Cannot join: ${why}. Get a new one at a member: rivulet cluster invite`;
+  const detail = `Cannot join: ${why}. Get an invitation at a member: rivulet cluster invite`;
   return refuse("peer_authentication_failed", detail, { members: { invitation: true } });
 }

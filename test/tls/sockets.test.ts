@@ -7,6 +7,7 @@ import { bind } from "../../src/sockets/listen.ts";
 import { handshakeLimits } from "../../src/sockets/tls.ts";
 import { systemWorld } from "../../src/world.ts";
 import { until } from "../node/cluster-processes.ts";
+import { startSecureNode } from "../security/secure-node.ts";
 import { tlsOf } from "../transport/certificates.ts";
 
 /** A port that tells each caller its subject. Its clock stands still. */
@@ -52,6 +53,24 @@ test("only a certificate of the clients' authority gives a subject", async () =>
     expect(await server.ask({ maxVersion })).toBe("null");
   }
   expect(server.timers.size).toBe(0);
+}, 30_000);
+
+test("at the HTTP door a certificate is a principal, but not beside a key or for a foreign page", async () => {
+  const { ca } = tlsOf("server");
+  await using node = await startSecureNode({
+    tls: { ...tlsOf("server"), clientCa: tlsOf("clients").ca },
+  });
+  const whoIs = async (authority: string, headers = {}) => {
+    const response = await fetch(`${node.url}/v1/whoami`, {
+      headers,
+      tls: { ...tlsOf(authority), ca },
+    });
+    return ((await response.json()) as { principal: string }).principal;
+  };
+  expect(await whoIs("clients")).toBe("User:CN=node");
+  expect(await whoIs("server")).toBe("User:ANONYMOUS");
+  expect(await whoIs("clients", { authorization: `Bearer ${node.admin}` })).toBe("User:admin");
+  expect(await whoIs("clients", { "sec-fetch-site": "cross-site" })).toBe("User:ANONYMOUS");
 }, 30_000);
 
 test("a handshake that stands still is ended", async () => {

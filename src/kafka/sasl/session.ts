@@ -9,6 +9,7 @@
 import { anonymous, callerOf, ownerOf, type Caller, type Credential } from "../../authorize.ts";
 import { codes, refuse, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
+import { certificateCredential } from "../../security/principals.ts";
 import type { Wire } from "../../sockets/listen.ts";
 import { ConnectionEnd, type Api } from "../api.ts";
 import { errorCode } from "../errors.ts";
@@ -52,10 +53,8 @@ export class Session {
     this.#wire = wire;
     this.#caller = callerOf(anonymous, wire.remoteAddress);
     this.#loginDueAt = this.#now + limits.kafkaLoginMsMax;
-    // Names with "@" belong to OIDC providers; RFC 2253 may write any character by its number.
-    const subject = wire.secured?.subject?.replaceAll("@", "\\40") ?? null;
-    if (subject !== null)
-      this.#become({ ...anonymous, principal: `User:${subject}`, mechanism: "certificate" });
+    const subject = wire.secured?.subject ?? null;
+    if (subject !== null) this.#become(certificateCredential(subject));
   }
 
   get caller(): Caller {
