@@ -113,7 +113,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a later incarnation of itself is not heard of",
-    episodes: ["loseMajority"],
     file: "src/cluster/controller.ts",
     find: "    if (incarnation > this.replica.identity.incarnation)",
     replace: "    if (incarnation < 0)",
@@ -418,7 +417,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a first node from before the others joined goes on alone",
-    episodes: ["restore"],
     file: "src/node/peer-side.ts",
     find: "nodes.size === 1 &&",
     replace: "nodes.size === 0 &&",
