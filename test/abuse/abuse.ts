@@ -1,13 +1,12 @@
 // bun test/abuse/abuse.ts [--seconds 600] [--only WORDS]
 //
-// A real node, honest clients that write, read and follow, and strangers who do their worst beside them: attacks.ts, two at a
-// time, in turn. First the honest clients are alone for a while.
+// A real node, honest clients that write, read and follow, and strangers who do their worst beside them (strangers.ts). First the
+// honest clients are alone for a while. A second node, the control, has the same honest clients and no strangers: its latencies are
+// what the machine's cores and disk allow meanwhile.
 //
 // Promise: ends with 1 when an honest request failed or honest clients noticed (`noticed`), the node took more than `rssMbMax`,
-// its thread was held for longer than `heldMsMax`, or it ended. Strangers get the processor time that node and honest clients
-// leave, as if they were elsewhere (where the kernel gives each session its share: for that session). What other programs on the
-// machine take is in the latencies too: a run of under a minute, as in the checks, prints them and judges failures and memory
-// alone. Loopback alone; nothing is left behind.
+// its thread was held for longer than `heldMsMax`, or it ended. A run of under a minute, as in the checks, prints times and judges
+// failures and memory alone. Loopback alone; nothing is left behind.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,14 +24,15 @@ import { runStrangers } from "./strangers.ts";
 const rssMbMax = 500;
 /** Between two answers of /livez the steps of several callers may pass. */
 const heldMsMax = 250;
-/** So much later is still as usual: of half the answers, and of one in a hundred. A large write passes through a dozen steps,
- *  between which others have theirs. */
-const laterMsMax: Readonly<Record<Kind, readonly [number, number]>> = {
-  write: [20, 150],
-  read: [20, 150],
-  tail: [20, 150],
-  "write 500 KB": [150, 1_500],
+/** Latencies that always pass: p50 and p99. A large write passes through a dozen steps, between which others have theirs. */
+const latencyMsMax: Readonly<Record<Kind, readonly [number, number]>> = {
+  write: [15, 100],
+  read: [15, 100],
+  tail: [15, 100],
+  "write 500 KB": [100, 1_000],
 };
+/** On a busy machine, so many times the control's pass too. */
+const timesControlMax = 5;
 
 const { values } = parseArgs({
   options: {
@@ -95,21 +95,19 @@ function tenths(rssMb: readonly number[]): readonly number[] {
 
 /** What honest clients would tell of it. */
 function noticed(
-  before: ReadonlyMap<Kind, Met>,
+  control: ReadonlyMap<Kind, Met>,
   during: ReadonlyMap<Kind, Met>,
 ): readonly string[] {
   return [...during].flatMap(([kind, { failed, latencies }]) => {
-    const usual = before.get(kind)?.latencies ?? [];
-    const later = [0.5, 0.99].map((part) => quantile(latencies, part) - quantile(usual, part));
-    const [half, hundredth] = laterMsMax[kind];
-    if (!judgesTimes) return failed > 0 ? [`${kind}: ${failed} failed`] : [];
-    return [
-      ...(failed > 0 ? [`${kind}: ${failed} failed`] : []),
-      ...(later[0] > half ? [`${kind}: half of them took ${later[0].toFixed(0)} ms longer`] : []),
-      ...(later[1] > hundredth
-        ? [`${kind}: one in a hundred took ${later[1].toFixed(0)} ms longer`]
-        : []),
-    ];
+    const faults = failed > 0 ? [`${kind}: ${failed} failed`] : [];
+    for (const [i, percent] of (judgesTimes ? [50, 99] : []).entries()) {
+      const ms = quantile(latencies, percent / 100);
+      const usualMs = quantile(control.get(kind)!.latencies, percent / 100);
+      const msMax = Math.max(latencyMsMax[kind][i], timesControlMax * usualMs);
+      if (!(ms <= msMax))
+        faults.push(`${kind}: p${percent} is ${ms.toFixed(0)} ms, ${msMax.toFixed(0)} are allowed`);
+    }
+    return faults;
   });
 }
 
