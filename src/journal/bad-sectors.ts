@@ -1,14 +1,14 @@
-// Sectors of a full flat file that the disk no longer reads (EIO). Unless they are given up, the file is never sealed and writes stop.
+// Sectors that the disk no longer reads (EIO). Unless they are given up, a full flat file is never sealed and writes stop, and a
+// segment is never mended from a peer.
 //
-//   sealing fails --> the file is probed --> the same few sectors have failed for a minute --> they are bad
+//   a read fails --> the file is probed --> the same few sectors have failed for a minute --> they are bad
 //
-// Promise: a bad sector is still tried at each read, and reads as zeros only if it fails again. Left to others: the checksums
-// then tell which entries are damaged (flat-source.ts, flat-reading.ts).
+// Promise: a bad sector is still tried at each read, and is damage only if it fails again. Left to others: which entries that
+// costs. In a flat file it reads as zeros, and the checksums tell (flat-source.ts, reading.ts); segment-folder.ts gives up the block.
 
 import type { World } from "../world.ts";
-import type { Disk } from "./disk.ts";
-import type { ByteRange } from "./frame-reader.ts";
-import type { WalFile } from "./wal.ts";
+import { errnoOf } from "./disk.ts";
+import type { ByteRange, FileReading } from "./frame-reader.ts";
 
 /** The least that the page cache reads. */
 const sectorBytes = 4096;
@@ -17,8 +17,7 @@ const badAfterMs = 60_000;
 /** If more fail, or all of a file, the device is at fault and may come back: nothing is given up. */
 const badSectorsMax = 64;
 
-export const isIoError = (error: unknown): boolean =>
-  error instanceof Error && (("code" in error && error.code === "EIO") || isIoError(error.cause));
+export const isIoError = (error: unknown): boolean => errnoOf(error) === "EIO";
 
 /** The start of the range that lies within one bad sector, or outside all. `badSectors`: byte positions, ascending. */
 export function firstExtent(
@@ -30,47 +29,55 @@ export function firstExtent(
   return { length: Math.min(length, (isBad ? next + sectorBytes : next) - position), isBad };
 }
 
+/** What the probes of one file have found. */
 export class SectorProbe {
   readonly #world: World;
-  readonly #disk: Disk;
   /** Since when each sector has failed every probe, monotonic ms. */
-  readonly #failingSince = new WeakMap<WalFile, Map<number, number>>();
+  #failingSince = new Map<number, number>();
+  /** Of the last probe, monotonic ms. */
+  endedAt = -Infinity;
+  /** Byte positions, ascending. */
+  badSectors: readonly number[] = [];
+  /** Sectors fail that are not given up. */
+  mayRecover = false;
 
-  constructor(world: World, disk: Disk) {
+  constructor(world: World) {
     this.#world = world;
-    this.#disk = disk;
   }
 
-  /** Reads the whole file and sets its `badSectors`. Throws the disk's faults other than EIO. */
-  async probe(file: WalFile): Promise<void> {
-    const failing = await this.#failing(file);
-    const now = this.#world.monotonic();
-    const before = this.#failingSince.get(file);
-    const since = new Map(failing.map((sector) => [sector, before?.get(sector) ?? now]));
-    this.#failingSince.set(file, since);
-    file.badSectors = failing.filter((sector) => now - since.get(sector)! >= badAfterMs);
+  /** Reads the whole file. Throws the disk's faults other than EIO. */
+  *run(bytes: number): FileReading<void> {
+    const failing = yield* failingSectors(bytes);
+    const isOutage = failing.length > badSectorsMax || failing.length * sectorBytes >= bytes;
+    const suspects = isOutage ? [] : failing;
+    const now = (this.endedAt = this.#world.monotonic());
+    const since = new Map(suspects.map((at) => [at, this.#failingSince.get(at) ?? now]));
+    this.#failingSince = since;
+    this.badSectors = suspects.filter((at) => now - since.get(at)! >= badAfterMs);
+    this.mayRecover = this.badSectors.length < failing.length;
   }
+}
 
-  async #failing({ name, bytes }: WalFile): Promise<number[]> {
-    const failing: number[] = [];
-    for (let start = 0; start < bytes; start += probeBytes) {
-      const length = Math.min(probeBytes, bytes - start);
-      if ((await this.#bytesRead(name, start, length)) === length) continue;
-      for (let sector = start; sector < start + length; sector += sectorBytes) {
-        if ((await this.#bytesRead(name, sector, sectorBytes)) === null) failing.push(sector);
-        if (failing.length > badSectorsMax) return [];
-      }
+/** Stops when there are too many. */
+function* failingSectors(bytes: number): FileReading<number[]> {
+  const failing: number[] = [];
+  for (let start = 0; start < bytes; start += probeBytes) {
+    const length = Math.min(probeBytes, bytes - start);
+    if ((yield* bytesRead({ position: start, length })) === length) continue;
+    for (let position = start; position < start + length; position += sectorBytes) {
+      if ((yield* bytesRead({ position, length: sectorBytes })) === null) failing.push(position);
+      if (failing.length > badSectorsMax) return failing;
     }
-    return failing.length * sectorBytes < bytes ? failing : [];
   }
+  return failing;
+}
 
-  /** Null: EIO. */
-  async #bytesRead(name: string, position: number, length: number): Promise<number | null> {
-    try {
-      return (await this.#disk.read(name, position, length)).length;
-    } catch (error) {
-      if (isIoError(error)) return null;
-      throw error;
-    }
+/** Null: EIO. */
+function* bytesRead(range: ByteRange): FileReading<number | null> {
+  try {
+    return (yield range).length;
+  } catch (error) {
+    if (isIoError(error)) return null;
+    throw error;
   }
 }

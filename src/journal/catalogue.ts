@@ -10,7 +10,8 @@ import { rmSync } from "node:fs";
 import { Fault } from "../errors.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
-import { numbersOf, runOfColumns, type Run } from "./block.ts";
+import type { Run } from "./block.ts";
+import { insertInto, spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
 import type { Dead, LogBytes, LogName, SegmentDamage } from "./segments.ts";
 
@@ -18,6 +19,8 @@ import type { Dead, LogBytes, LogName, SegmentDamage } from "./segments.ts";
 export interface PlacedSpan extends Omit<Span, "logId"> {
   readonly file: string;
 }
+
+export type PlacedState = StoredState & Pick<PlacedSpan, "file" | "log">;
 
 export interface FileState {
   readonly name: string;
@@ -29,12 +32,13 @@ export interface FileState {
 /** What lives in a file. */
 export interface FileContents {
   readonly spans: readonly PlacedSpan[];
-  readonly states: readonly (StoredState & { readonly file: string; readonly log: number })[];
+  readonly states: readonly PlacedState[];
 }
 
-const spanColumns =
-  "log, span, file, first_idx, last_idx, first_offset, next_offset, max_timestamp, last_term, bytes";
+const spanColumns = `span, log, file, ${spanNumberColumns}`;
 const select = `SELECT ${spanColumns} FROM segment`;
+const insertSpan = insertInto("segment", spanColumns);
+const insertState = "REPLACE INTO state VALUES (?, ?, ?, ?, ?)";
 
 /** Bytes of the rest of a divided span, until enter() has measured it. */
 const unmeasured = -1;
@@ -45,10 +49,6 @@ const living = (value: string): string =>
 
 /** Opens the catalogue for the one thread that writes it; one that is not whole is made anew, empty. Cost: 4 us a run. */
 export function openCatalogue(path: string): Catalogue {
-  return openWhole(path) ?? remake(path);
-}
-
-function openWhole(path: string): Catalogue | null {
   try {
     const db = openSqlite(path, "rw");
     if (db.scalar("PRAGMA integrity_check(1)") === "ok") return catalogueOf(db);
@@ -56,10 +56,6 @@ function openWhole(path: string): Catalogue | null {
   } catch (error) {
     if (!(error instanceof Fault) || error.code === "storage_full") throw error;
   }
-  return null;
-}
-
-function remake(path: string): Catalogue {
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
   return catalogueOf(openSqlite(path, "rw"));
 }
@@ -85,33 +81,27 @@ export class Catalogue {
 
   /** The run that holds the index, or the first one behind it. */
   spanAt(log: number, index: number): PlacedSpan | null {
-    return this.#span("log = ? AND last_idx >= ? ORDER BY last_idx LIMIT 1", [log, index]);
+    return this.#span("log = ? AND last_idx >= ? ORDER BY last_idx", [log, index]);
   }
 
   /** The last run that begins before the index. */
   spanBefore(log: number, index: number): PlacedSpan | null {
-    return this.#span("log = ? AND last_idx < ? ORDER BY last_idx DESC LIMIT 1", [log, index]);
+    return this.#span("log = ? AND last_idx < ? ORDER BY last_idx DESC", [log, index]);
   }
 
   spanWith(log: number, offset: number): PlacedSpan | null {
-    return this.#span("log = ? AND next_offset > ? ORDER BY next_offset, last_idx LIMIT 1", [
-      log,
-      offset,
-    ]);
+    return this.#span("log = ? AND next_offset > ? ORDER BY next_offset, last_idx", [log, offset]);
   }
 
   /** The first run at or behind the index that has a record of this time or a later one. */
   spanSince(log: number, index: number, timestamp: number): PlacedSpan | null {
-    const where = "log = ? AND last_idx >= ? AND max_timestamp >= ? ORDER BY last_idx LIMIT 1";
+    const where = "log = ? AND last_idx >= ? AND max_timestamp >= ? ORDER BY last_idx";
     return this.#span(where, [log, index, timestamp]);
   }
 
   /** All runs from the index on. */
   spans(log: number, index: number): PlacedSpan[] {
-    return this.#all(`${select} WHERE log = ? AND last_idx >= ? ORDER BY last_idx`, [
-      log,
-      index,
-    ]).map(spanOf);
+    return this.#spans("log = ? AND last_idx >= ? ORDER BY last_idx", [log, index]);
   }
 
   /** Ranges from first to last (inclusive) that no run has. Behind the last run the offsets are those of its end. */
@@ -130,57 +120,44 @@ export class Catalogue {
 
   /** Numbers of all logs that have something here. */
   logs(): number[] {
-    return this.#all("SELECT log FROM segment UNION SELECT log FROM state", []).map(([log]) =>
-      Number(log),
-    );
+    return this.#db
+      .all("SELECT log FROM segment UNION SELECT log FROM state")
+      .map(([log]) => Number(log));
   }
 
-  /** Files that have parts of the state. */
-  stateFiles(log: number, index: number): { readonly file: string; readonly span: number }[] {
-    const sql = "SELECT file, span FROM state WHERE log = ? AND idx = ? ORDER BY file DESC";
-    return this.#all(sql, [log, index]).map(([file, span]) => ({
-      file: String(file),
-      span: Number(span),
-    }));
+  /** Where parts of the state lie, the newest file first. */
+  stateFiles(log: number, index: number): PlacedState[] {
+    return this.#states("log = ? AND idx = ? ORDER BY file DESC", [log, index]);
   }
 
   files(): FileState[] {
-    return this.#all("SELECT name, merges, bytes, living_bytes FROM file ORDER BY name", []).map(
-      ([name, ...numbers]) => {
+    return this.#db
+      .all("SELECT name, merges, bytes, living_bytes FROM file ORDER BY name")
+      .map(([name, ...numbers]) => {
         const [merges, bytes, livingBytes] = numbers.map(Number);
         return { name: String(name), merges, bytes, livingBytes };
-      },
-    );
+      });
   }
 
   contents(file: string): FileContents {
-    const spans = this.#all(`${select} WHERE file = ? ORDER BY span, last_idx`, [file]).map(spanOf);
-    const states = this.#all("SELECT log, span, idx, bytes FROM state WHERE file = ?", [file]).map(
-      (row) => {
-        const [log, span, index, bytes] = row.map(Number);
-        return { file, log, span, index, bytes };
-      },
-    );
-    return { spans, states };
+    const spans = this.#spans("file = ? ORDER BY span, last_idx", [file]);
+    return { spans, states: this.#states("file = ?", [file]) };
   }
 
   logId(log: number): string {
-    const row = this.#get("SELECT log_id FROM log WHERE number = ?", [log]);
-    return String(row?.[0] ?? "");
+    return String(this.#db.scalar("SELECT log_id FROM log WHERE number = ?", [log]) ?? "");
   }
 
-  /** Batch bytes of each of the logs, or of all. */
-  bytes(logs: readonly number[] | null): LogBytes[] {
-    const sum = "SELECT log, sum(bytes) FROM segment";
-    if (logs === null)
-      return this.#all(`${sum} GROUP BY log`, []).map(([log, bytes]) => ({
-        log: Number(log),
-        bytes: Number(bytes),
-      }));
-    return logs.map((log) => {
-      const row = this.#get(`${sum} WHERE log = ?`, [log])!;
-      return { log, bytes: Number(row[1]) };
-    });
+  /** Batch bytes of each of the logs. */
+  bytes(logs: readonly { readonly log: number }[]): LogBytes[] {
+    const sum = "SELECT sum(bytes) FROM segment WHERE log = ?";
+    return logs.map(({ log }) => ({ log, bytes: Number(this.#db.scalar(sum, [log])) }));
+  }
+
+  /** The same of all that have entries here. */
+  allBytes(): LogBytes[] {
+    const rows = this.#db.all("SELECT log, sum(bytes) FROM segment GROUP BY log");
+    return rows.map(([log, bytes]) => ({ log: Number(log), bytes: Number(bytes) }));
   }
 
   /** Enters whole files. Their spans take the place of what older jobs have there; states that were merged no longer lie
@@ -193,7 +170,7 @@ export class Catalogue {
   ): void {
     this.#change((touched) => {
       for (const name of merged) {
-        this.#run("DELETE FROM state WHERE file = ?", [name]);
+        this.#db.run("DELETE FROM state WHERE file = ?", [name]);
         touched.add(name);
       }
       for (const head of heads) {
@@ -202,11 +179,10 @@ export class Catalogue {
           if (span.firstIndex <= span.lastIndex) this.#lay({ ...span, file: head.name }, touched);
         touched.add(head.name);
       }
-      const rests = `${select} WHERE file = ? AND bytes = ${unmeasured}`;
       const update = "UPDATE segment SET bytes = ? WHERE log = ? AND last_idx = ?";
       for (const name of touched)
-        for (const rest of this.#all(rests, [name]).map(spanOf))
-          this.#run(update, [measure(rest), rest.log, rest.lastIndex]);
+        for (const rest of this.#spans("file = ? AND bytes = ?", [name, unmeasured]))
+          this.#db.run(update, [measure(rest), rest.log, rest.lastIndex]);
     });
   }
 
@@ -239,14 +215,14 @@ export class Catalogue {
     this.#change(() => {
       for (const name of names)
         for (const rows of ["segment WHERE file", "state WHERE file", "file WHERE name"])
-          this.#run(`DELETE FROM ${rows} = ?`, [name]);
+          this.#db.run(`DELETE FROM ${rows} = ?`, [name]);
     });
   }
 
   deadFiles(): string[] {
-    return this.#all("SELECT name FROM file WHERE living_rows = 0", []).map(([name]) =>
-      String(name),
-    );
+    return this.#db
+      .all("SELECT name FROM file WHERE living_rows = 0")
+      .map(([name]) => String(name));
   }
 
   close(): void {
@@ -255,18 +231,12 @@ export class Catalogue {
 
   #enterFile({ name, merges, spans, states }: SegmentHead): void {
     const bytes = [...spans, ...states].reduce((sum, one) => sum + one.bytes, 0);
-    this.#run("REPLACE INTO file VALUES (?, ?, ?, 0, 0)", [name, merges, bytes]);
+    this.#db.run("REPLACE INTO file VALUES (?, ?, ?, 0, 0)", [name, merges, bytes]);
     for (const { log, logId } of spans)
-      this.#run("INSERT OR IGNORE INTO log VALUES (?, ?)", [log, logId]);
+      this.#db.run("INSERT OR IGNORE INTO log VALUES (?, ?)", [log, logId]);
     const logs = new Map(spans.map(({ id, log }) => [id, log]));
     for (const { span, index, bytes: stateBytes } of states)
-      this.#run("REPLACE INTO state VALUES (?, ?, ?, ?, ?)", [
-        logs.get(span) ?? -1,
-        index,
-        name,
-        span,
-        stateBytes,
-      ]);
+      this.#db.run(insertState, [logs.get(span) ?? -1, index, name, span, stateBytes]);
   }
 
   /** Enters a run among those that it overlaps. */
@@ -277,25 +247,18 @@ export class Catalogue {
     const overlapped = this.#rarelyAny(within, [log, firstIndex, lastIndex]).map(spanOf);
     if (next !== null && next.firstIndex <= lastIndex) overlapped.push(next);
     for (const old of overlapped) {
-      this.#run("DELETE FROM segment WHERE log = ? AND last_idx = ?", [log, old.lastIndex]);
+      this.#db.run("DELETE FROM segment WHERE log = ? AND last_idx = ?", [log, old.lastIndex]);
       touched.add(old.file);
     }
     for (const one of layered([...overlapped, span]))
-      this.#run(`INSERT INTO segment (${spanColumns}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, [
-        one.log,
-        one.id,
-        one.file,
-        ...numbersOf(one),
-        one.lastTerm,
-        one.bytes,
-      ]);
+      this.#db.run(insertSpan, [one.id, one.log, one.file, ...spanNumbers(one)]);
   }
 
   #delete(table: string, where: string, values: readonly SqlValue[], touched: Set<string>): void {
     const files = this.#rarelyAny(`SELECT DISTINCT file FROM ${table} WHERE ${where}`, values);
     if (files.length === 0) return;
     for (const [file] of files) touched.add(String(file));
-    this.#run(`DELETE FROM ${table} WHERE ${where}`, values);
+    this.#db.run(`DELETE FROM ${table} WHERE ${where}`, values);
   }
 
   /** One transaction; the touched files are counted anew in it. */
@@ -314,36 +277,36 @@ export class Catalogue {
 
   #count(name: string): void {
     const sums = `living_bytes = ${living("coalesce(sum(bytes), 0)")}, living_rows = ${living("count(*)")}`;
-    this.#run(`UPDATE file SET ${sums} WHERE name = ?1`, [name]);
+    this.#db.run(`UPDATE file SET ${sums} WHERE name = ?1`, [name]);
   }
 
   #span(where: string, values: readonly SqlValue[]): PlacedSpan | null {
-    const row = this.#get(`${select} WHERE ${where}`, values);
+    const row = this.#db.get(`${select} WHERE ${where} LIMIT 1`, values);
     return row === undefined ? null : spanOf(row);
   }
 
-  #get(sql: string, values: readonly SqlValue[]): SqlRow | undefined {
-    return this.#db.prepare(sql).get(values);
+  #spans(where: string, values: readonly SqlValue[]): PlacedSpan[] {
+    return this.#db.all(`${select} WHERE ${where}`, values).map(spanOf);
   }
 
-  /** For what is asked of every log and seldom found: Statement.all() says what it costs. */
+  #states(where: string, values: readonly SqlValue[]): PlacedState[] {
+    const rows = this.#db.all(
+      `SELECT file, log, span, idx, bytes FROM state WHERE ${where}`,
+      values,
+    );
+    return rows.map(([file, ...numbers]) => {
+      const [log, span, index, bytes] = numbers.map(Number);
+      return { file: String(file), log, span, index, bytes };
+    });
+  }
+
+  /** For what is asked of every log and seldom found: Connection.all() says what it costs. */
   #rarelyAny(sql: string, values: readonly SqlValue[]): SqlRow[] {
-    return this.#get(`${sql} LIMIT 1`, values) === undefined ? [] : this.#all(sql, values);
-  }
-
-  #all(sql: string, values: readonly SqlValue[]): SqlRow[] {
-    return this.#db.prepare(sql).all(values);
-  }
-
-  #run(sql: string, values: readonly SqlValue[]): void {
-    this.#db.prepare(sql).run(values);
+    return this.#db.get(`${sql} LIMIT 1`, values) === undefined ? [] : this.#db.all(sql, values);
   }
 }
 
-function spanOf(row: SqlRow): PlacedSpan {
-  const [log, id, lastTerm, bytes] = [...row.slice(0, 2), ...row.slice(-2)].map(Number);
-  return { log, id, file: String(row[2]), ...runOfColumns(row.slice(3)), lastTerm, bytes };
-}
+const spanOf = (row: SqlRow): PlacedSpan => ({ ...spanOfColumns(row), file: String(row[2]) });
 
 /** What none of the runs has of a log's range. They are ordered by their first index, and may overlap. */
 export function holesAmong(

@@ -10,7 +10,7 @@
 
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
-import type { SectorProbe } from "./bad-sectors.ts";
+import type { Wal } from "./wal.ts";
 import type { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
@@ -32,7 +32,7 @@ export interface CompactorParts {
   readonly world: World;
   readonly segments: Segments;
   readonly files: FullFiles;
-  readonly sectors: SectorProbe;
+  readonly wal: Wal;
   readonly table: LogTable;
   /** The flush queue is long. */
   readonly busy: () => boolean;
@@ -292,7 +292,7 @@ export class Compactor {
       if (!this.#closed) await files.leave(file, job, sealed);
     } catch (error) {
       const mayBeUnreadable = error instanceof Fault && error.code === "storage_failed";
-      if (mayBeUnreadable && !this.#closed) await this.#parts.sectors.probe(file);
+      if (mayBeUnreadable && !this.#closed) await this.#parts.wal.probe(file);
       throw error;
     }
     return true;

@@ -10,6 +10,7 @@
 // is next (wal.ts), sealed data (segments.ts).
 
 import type { Slice } from "../bytes/slab.ts";
+import { Fault, type SideEffects } from "../errors.ts";
 
 /** Bytes of an append: private ones, or a slice that the disk reads where it lies. Borrowed until the append settles. */
 export type Piece = Uint8Array | Slice;
@@ -49,3 +50,17 @@ export interface Disk {
 
 export const bytesOf = (piece: Piece): Uint8Array =>
   piece instanceof Uint8Array ? piece : piece.bytes;
+
+/** The system's name for an error, such as "EIO", or for what caused it; null: it is none of the system's. */
+export function errnoOf(error: unknown): string | null {
+  if (!(error instanceof Error)) return null;
+  const code = "code" in error ? String(error.code) : "";
+  return /^E[A-Z]+$/.test(code) ? code : errnoOf(error.cause);
+}
+
+/** An error of the file system as a Fault: storage_full where there was no room, else storage_failed. */
+export function storageFault(action: string, cause: unknown, sideEffects?: SideEffects): Fault {
+  const isFull = errnoOf(cause) === "ENOSPC" || errnoOf(cause) === "EDQUOT";
+  const detail = `Cannot ${action}: ${cause instanceof Error ? cause.message : String(cause)}`;
+  return new Fault(isFull ? "storage_full" : "storage_failed", detail, { cause, sideEffects });
+}

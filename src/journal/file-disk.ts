@@ -38,8 +38,7 @@ export class FileDisk implements Disk {
 
   constructor(options: FileDiskOptions) {
     this.#options = options;
-    this.#writer = new WorkerPort("write-worker");
-    this.#writer.call("open", options.dir).catch(() => undefined);
+    this.#writer = new WorkerPort("write-worker", options.dir);
   }
 
   async list(): Promise<readonly FoundFile[]> {

@@ -1,7 +1,15 @@
-// A real flat file for a thread that may wait for the disk: the compactor's, or that of a node that is not running.
+// A file's bytes for a thread that may wait for the disk: a Worker, or that of a node that is not running.
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import type { FlatFile } from "./flat-source.ts";
+import { readNow, type FileReading } from "./frame-reader.ts";
+
+/** A flat file that this thread reads at once. */
+export interface FlatFile {
+  readonly bytes: number;
+  /** Fills `into` from the position on; returns how much it got, which is less at the end and before a failing sector. */
+  read(into: Uint8Array, position: number): number;
+  close(): void;
+}
 
 export function openFlatFile(path: string): FlatFile {
   const fd = openSync(path, "r");
@@ -10,4 +18,20 @@ export function openFlatFile(path: string): FlatFile {
     read: (into, position) => readSync(fd, into, 0, into.length, position),
     close: () => closeSync(fd),
   };
+}
+
+export function readFlat<T>(file: FlatFile, reading: FileReading<T>): T {
+  return readNow(reading, ({ position, length }) => {
+    const into = new Uint8Array(length);
+    return into.subarray(0, file.read(into, position));
+  });
+}
+
+/** The same, and closes the file. */
+export function readFile<T>(file: FlatFile, reading: (bytes: number) => FileReading<T>): T {
+  try {
+    return readFlat(file, reading(file.bytes));
+  } finally {
+    file.close();
+  }
 }

@@ -7,7 +7,7 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { entryKindOf } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
 import { FrameReader, type FileReading, type HeadsCopy } from "./frame-reader.ts";
-import type { DamagedRange, RowPlace } from "./replica-log.ts";
+import { damagedEntry, type DamagedRange, type RowPlace } from "./replica-log.ts";
 import type { PlacedRow } from "./row-table.ts";
 
 export interface EntriesRead {
@@ -36,10 +36,10 @@ export function* readEntries(
       (one) => one.index === place.index && one.log === log && entryKindOf(one.kind) !== null,
     );
     const batch = yield* file.at(place.batchPosition, place.batchBytes);
-    const detail = head === undefined ? null : batchFault(batch, head);
-    if (head === undefined || detail !== null)
-      return { entries, damage: damageAt(place, head?.offsetCount ?? 0, detail) };
-    entries.push(entryOf(head, batch));
+    const detail = head === undefined ? "its head cannot be read" : batchFault(batch, head);
+    if (detail !== null)
+      return { entries, damage: damagedEntry(head ?? { ...place, offsetCount: 0 }, detail) };
+    entries.push(entryOf(head!, batch));
   }
   return { entries, damage: null };
 }
@@ -60,14 +60,4 @@ function entryOf(head: RowHead, batch: Uint8Array): LogEntry {
   const kind = entryKindOf(head.kind) as EntryKind;
   const slice = batchBytes === 0 ? null : privateSlice(batch);
   return { index, term, kind, baseOffset, offsetCount, time, maxTimestamp, meta, batch: slice };
-}
-
-function damageAt(
-  { index, baseOffset }: PlacedRow & { readonly index: number },
-  offsetCount: number,
-  detail: string | null,
-): DamagedRange {
-  const range = { firstIndex: index, lastIndex: index, firstOffset: baseOffset };
-  const nextOffset = baseOffset + offsetCount;
-  return { ...range, nextOffset, detail: detail ?? "its head cannot be read" };
 }

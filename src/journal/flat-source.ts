@@ -10,19 +10,12 @@ import { firstExtent, isIoError } from "./bad-sectors.ts";
 import { BlockBuilder, type Block } from "./block.ts";
 import { entryKindOf, isMoved, rowKinds } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
+import { damagedEntry, type DamagedRange } from "./replica-log.ts";
 import type { Part } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
 import type { SealJob, SealRange, SegmentDamage } from "./segments.ts";
-import { type FileReading, readNow } from "./frame-reader.ts";
+import { readFlat, type FlatFile } from "./flat-file.ts";
 import { scanWal } from "./wal-scan.ts";
-
-/** A flat file that this thread reads at once. */
-export interface FlatFile {
-  readonly bytes: number;
-  /** Fills `into` from the position on; returns how much it got, which is less at the end and before a failing sector. */
-  read(into: Uint8Array, position: number): number;
-  close(): void;
-}
 
 interface FlatRow {
   readonly file: FlatFile;
@@ -61,8 +54,19 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
     throw error;
   }
   const damage: SegmentDamage[] = [];
-  const found = { files: job.files.map(({ name }) => name).join(", "), damage };
-  const logs = ranges.map((range) => new FlatSource(range, found));
+  const file = job.files.map(({ name }) => name).join(", ");
+  const logs = ranges.map((range): LogSource => {
+    const { log, logId, entries, parts } = range;
+    const leaveOut = (lost: DamagedRange) => addDamage(damage, { log, logId, file, ...lost });
+    const bytes = entries.concat(parts).reduce((sum, { head }) => sum + head.batchBytes, 0);
+    return {
+      log,
+      logId,
+      bytes,
+      blocks: () => blocksIn(range, leaveOut),
+      parts: () => partsIn(range),
+    };
+  });
   return { logs, damage, close };
 }
 
@@ -94,13 +98,6 @@ export function eachHead(file: FlatFile, endNumber: number, take: (head: RowHead
   readFlat(file, scan);
 }
 
-export function readFlat<T>(file: FlatFile, reading: FileReading<T>): T {
-  return readNow(reading, ({ position, length }) => {
-    const into = new Uint8Array(length);
-    return into.subarray(0, file.read(into, position));
-  });
-}
-
 function takeRow(range: Range, row: FlatRow): void {
   const { kind, index } = row.head;
   if (kind === rowKinds.part && range.states.includes(index)) takePart(range, row);
@@ -122,71 +119,43 @@ function takePart({ parts }: Range, row: FlatRow): void {
   parts.push(row);
 }
 
-class FlatSource implements LogSource {
-  readonly log: number;
-  readonly logId: string;
-  readonly bytes: number;
-  readonly #range: Range;
-  readonly #damage: SegmentDamage[];
-  readonly #files: string;
-
-  constructor(range: Range, { files, damage }: { files: string; damage: SegmentDamage[] }) {
-    this.#files = files;
-    this.log = range.log;
-    this.logId = range.logId;
-    this.#range = range;
-    this.#damage = damage;
-    let bytes = 0;
-    for (const rows of [range.entries, range.parts])
-      rows.forEach(({ head }) => (bytes += head.batchBytes));
-    this.bytes = bytes;
-  }
-
-  *blocks(): Generator<Block, void, undefined> {
-    const { firstIndex, lastIndex, entries } = this.#range;
-    const builder = new BlockBuilder();
-    let next = entries.find((row) => row !== undefined)?.head.baseOffset ?? 0;
-    for (let index = firstIndex; index <= lastIndex; index++) {
-      const row = entries[index - firstIndex] as FlatRow | undefined;
-      if (row === undefined) {
-        const behind = entries[index - firstIndex + 1] as FlatRow | undefined;
-        this.#leaveOut(index, [next, behind?.head.baseOffset ?? next], "no frame has it");
-        continue;
-      }
-      const { head } = row;
-      const { batchBytes, baseOffset } = head;
-      next = baseOffset + head.offsetCount;
-      if (!builder.takes(head, batchBytes)) yield builder.finish();
-      const problem = readBatch(row, builder.room(batchBytes));
-      if (problem === null) builder.add(head, batchBytes);
-      else this.#leaveOut(index, [baseOffset, next], problem);
+function* blocksIn(range: Range, leaveOut: (lost: DamagedRange) => void): Iterable<Block> {
+  const { firstIndex, lastIndex, entries } = range;
+  const builder = new BlockBuilder();
+  let next = entries.find((row) => row !== undefined)?.head.baseOffset ?? 0;
+  for (let index = firstIndex; index <= lastIndex; index++) {
+    const row = entries.at(index - firstIndex);
+    if (row === undefined) {
+      const offsetCount = (entries.at(index - firstIndex + 1)?.head.baseOffset ?? next) - next;
+      leaveOut(damagedEntry({ index, baseOffset: next, offsetCount }, "no frame has it"));
+      continue;
     }
-    if (!builder.empty) yield builder.finish();
+    const { head } = row;
+    next = head.baseOffset + head.offsetCount;
+    if (!builder.takes(head, head.batchBytes)) yield builder.finish();
+    const problem = readBatch(row, builder.room(head.batchBytes));
+    if (problem === null) builder.add(head, head.batchBytes);
+    else leaveOut(damagedEntry(head, problem));
   }
+  if (!builder.empty) yield builder.finish();
+}
 
-  *parts(): Generator<Omit<Part, "span">, void, undefined> {
-    for (const row of this.#range.parts) {
-      const { index, baseOffset, offsetCount, batchBytes } = row.head;
-      const bytes = new Uint8Array(batchBytes);
-      // A part that is not as it was written is missed, and named, by who reads the state.
-      if (readBatch(row, bytes) !== null) continue;
-      yield { index, part: baseOffset, last: offsetCount === 1, bytes };
-    }
+function* partsIn({ parts }: Range): Iterable<Omit<Part, "span">> {
+  for (const row of parts) {
+    const { index, baseOffset, offsetCount, batchBytes } = row.head;
+    const bytes = new Uint8Array(batchBytes);
+    // A part that is not as it was written is missed, and named, by who reads the state.
+    if (readBatch(row, bytes) !== null) continue;
+    yield { index, part: baseOffset, last: offsetCount === 1, bytes };
   }
+}
 
-  /** Names the entry, together with damaged ones before it. */
-  #leaveOut(
-    index: number,
-    [firstOffset, nextOffset]: readonly [number, number],
-    detail: string,
-  ): void {
-    const { log, logId } = this;
-    const last = this.#damage.at(-1);
-    const goesOn = last?.log === log && last.lastIndex + 1 === index;
-    const first = goesOn ? this.#damage.pop()! : { firstIndex: index, firstOffset, detail };
-    const name = { log, logId, file: this.#files };
-    this.#damage.push({ ...name, ...first, lastIndex: index, nextOffset });
-  }
+/** Neighbours become one range. */
+function addDamage(damage: SegmentDamage[], lost: SegmentDamage): void {
+  const { log, firstIndex, lastIndex, nextOffset } = lost;
+  const last = damage.at(-1);
+  const goesOn = last?.log === log && last.lastIndex + 1 === firstIndex;
+  damage.push(goesOn ? { ...damage.pop()!, lastIndex, nextOffset } : lost);
 }
 
 /** What is wrong with the bytes, or null. */

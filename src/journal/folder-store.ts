@@ -1,18 +1,18 @@
 // The journal's folder: flat files in it, segments and their catalogue below.
 
-import type { SlabPool } from "../bytes/slab.ts";
-import { FileDisk } from "./file-disk.ts";
-import { LibsqlSegments } from "./libsql-segments.ts";
+import { FileDisk, type FileDiskOptions } from "./file-disk.ts";
+import { SegmentStore, type Segments } from "./segments.ts";
 import type { Store } from "./store.ts";
+import { WorkerPort } from "./worker-port.ts";
 
-export interface FolderStoreOptions {
-  /** Made when missing; nothing else lies in it. */
-  readonly dir: string;
-  /** Whose slices the journal writes. */
-  readonly slabs: SlabPool;
+/** Starts the Worker that writes, which changes nothing before the journal is opened. */
+export function folderStore(options: FileDiskOptions): Store {
+  return { disk: new FileDisk(options), segments: folderSegments(options.dir) };
 }
 
-/** Starts two Workers, which change nothing before the journal is opened. */
-export function folderStore(options: FolderStoreOptions): Store {
-  return { disk: new FileDisk(options), segments: new LibsqlSegments(options) };
-}
+/** DIR/segments/0000000123-0.db and DIR/catalogue.db, each thread a Worker. */
+export const folderSegments = (dir: string): Segments =>
+  new SegmentStore({
+    keeper: () => new WorkerPort("compactor-worker", dir),
+    reader: () => new WorkerPort("segment-reader-worker", dir),
+  });

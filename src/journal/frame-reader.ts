@@ -5,6 +5,7 @@
 //
 // Promise: heads whose sum does not hold are not handed out. Left to others: which frames count (wal-scan.ts).
 
+import { joinBytes } from "../bytes/join.ts";
 import {
   batchFault,
   copyAlignment,
@@ -21,7 +22,7 @@ export interface ByteRange {
   readonly length: number;
 }
 
-/** Asks for ranges, gets their bytes (fewer at the end of the file), returns a T in the end. */
+/** Asks for ranges, gets their bytes (fewer at the end of the file) or has the read's error thrown at it, returns a T in the end. */
 export type FileReading<T> = Generator<ByteRange, T, Uint8Array>;
 
 export interface DamagedRow {
@@ -33,7 +34,13 @@ export interface DamagedRow {
 /** Runs a reading over a file of this thread. */
 export function readNow<T>(reading: FileReading<T>, read: (range: ByteRange) => Uint8Array): T {
   let step = reading.next();
-  while (step.done !== true) step = reading.next(read(step.value));
+  while (step.done !== true) {
+    try {
+      step = reading.next(read(step.value));
+    } catch (error) {
+      step = reading.throw(error);
+    }
+  }
   return step.value;
 }
 
@@ -43,7 +50,11 @@ export async function readLater<T>(
   read: (range: ByteRange) => Promise<Uint8Array>,
 ): Promise<T> {
   let step = reading.next();
-  while (step.done !== true) step = reading.next(await read(step.value));
+  while (step.done !== true)
+    step = await read(step.value).then(
+      (bytes) => reading.next(bytes),
+      (error: unknown) => reading.throw(error),
+    );
   return step.value;
 }
 
@@ -81,10 +92,7 @@ export class FrameReader {
         const { length: have } = this.#window;
         const more = yield { position: position + have, length: wanted - have };
         got = more.length;
-        const joined = new Uint8Array(have + got);
-        joined.set(this.#window);
-        joined.set(more, have);
-        this.#window = joined;
+        this.#window = joinBytes([this.#window, more]);
       }
     }
     this.#lastAt = position;

@@ -43,12 +43,12 @@ export class FullFiles {
 
   /** What lives in the file, is committed and continues what is sealed; and the states that have parts in it. Cost:
    *  every log and each of these entries once. */
-  living({ name, number, endNumber, badSectors }: WalFile): SealJob {
+  living({ name, number, endNumber, probe }: WalFile): SealJob {
     const logs = [...this.#parts.table.logs.values()];
     const ranges = logs.flatMap((log) =>
       rangesIn(log, number).map((range) => withTerms(range, log)),
     );
-    return { files: [{ name, endNumber, badSectors }], logs: ranges };
+    return { files: [{ name, endNumber, badSectors: probe?.badSectors }], logs: ranges };
   }
 
   /** The ranges are sealed: everything else moves, and the file is deleted. */
@@ -70,7 +70,7 @@ export class FullFiles {
     }
     // What lies below a start that is not durable yet was left out, and would be missed after a crash.
     await this.#parts.writer.syncStarts();
-    await wal.remove([file]);
+    await wal.remove(file);
     this.sealed++;
   }
 

@@ -6,7 +6,6 @@
 // Promise: every sum is compared on the way. Where one fails, the job ends with Fault storage_damaged that names the file: it
 // stays as it is, with all that can still be read of it. Left to others: which files (segment-keeper.ts).
 
-import { Fault } from "../errors.ts";
 import {
   batchOf,
   BlockBuilder,
@@ -16,10 +15,10 @@ import {
   seedOf,
   type Block,
 } from "./block.ts";
-import type { Catalogue, FileContents, PlacedSpan } from "./catalogue.ts";
-import { partSum, type Part, type SegmentFiles } from "./segment-file.ts";
+import type { Catalogue, PlacedState } from "./catalogue.ts";
+import { damagedSegment, partSum, type Part, type SegmentFiles } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
-import { blocksOf, isDamage } from "./stored-blocks.ts";
+import { blocksOf, isDamage, type NamedRun } from "./stored-blocks.ts";
 
 /** The logs that live in these files, each with all that does. */
 export function mergeSources(
@@ -27,72 +26,45 @@ export function mergeSources(
   catalogue: Catalogue,
   names: readonly string[],
 ): LogSource[] {
-  const logs = new Map<number, MergeSource>();
-  const source = (log: number): MergeSource => {
-    const known = logs.get(log) ?? new MergeSource(files, log, catalogue.logId(log));
-    logs.set(log, known);
-    return known;
-  };
-  for (const { spans, states } of names.map((name) => catalogue.contents(name))) {
-    for (const span of spans) source(span.log).runs.push(span);
-    for (const state of states) source(state.log).states.push(state);
-  }
-  return [...logs.values()];
+  const contents = names.map((name) => catalogue.contents(name));
+  const all = contents.flatMap(({ spans, states }) => [...spans, ...states]);
+  return [...Map.groupBy(all, ({ log }) => log)].map(([log, living]) => {
+    const logId = catalogue.logId(log);
+    const runs = living.filter((one) => "firstIndex" in one).map((run) => ({ ...run, logId }));
+    const states = living.filter((one) => "index" in one);
+    return {
+      log,
+      logId,
+      bytes: living.reduce((sum, { bytes }) => sum + bytes, 0),
+      blocks: () => joinedBlocks(files, runs),
+      parts: () => wholeParts(files, logId, states),
+    };
+  });
 }
 
-class MergeSource implements LogSource {
-  readonly log: number;
-  readonly logId: string;
-  readonly runs: PlacedSpan[] = [];
-  readonly states: FileContents["states"][number][] = [];
-  readonly #files: SegmentFiles;
-
-  constructor(files: SegmentFiles, log: number, logId: string) {
-    this.#files = files;
-    this.log = log;
-    this.logId = logId;
-  }
-
-  get bytes(): number {
-    return [...this.runs, ...this.states].reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
-  *blocks(): Generator<Block, void, undefined> {
-    const builder = new BlockBuilder();
-    for (const run of this.runs.toSorted((a, b) => a.firstIndex - b.firstIndex))
-      for (const block of this.#living(run)) {
-        if (isCleanedBlock(block) || block.batches.length >= largeBlockBytes) {
-          if (!builder.empty) yield builder.finish();
-          yield block;
-          continue;
-        }
-        for (const entry of entriesOf(block)) {
-          if (!builder.takes(entry, batchOf(entry).length)) yield builder.finish();
-          builder.push(entry);
-        }
+function* joinedBlocks(files: SegmentFiles, runs: readonly NamedRun[]): Iterable<Block> {
+  const builder = new BlockBuilder();
+  for (const run of runs.toSorted((a, b) => a.firstIndex - b.firstIndex))
+    for (const block of blocksOf(files, run, { index: run.firstIndex })) {
+      if (isDamage(block)) throw damagedSegment(run.file, block.detail);
+      if (isCleanedBlock(block) || block.batches.length >= largeBlockBytes) {
+        if (!builder.empty) yield builder.finish();
+        yield block;
+        continue;
       }
-    if (!builder.empty) yield builder.finish();
-  }
-
-  *parts(): Generator<Omit<Part, "span">, void, undefined> {
-    const seed = seedOf(this.logId);
-    for (const { file, span, index } of this.states)
-      for (const part of this.#files.open(file)?.parts(span, index) ?? []) {
-        if (partSum(seed, part) !== part.sum) throw damaged(file, `part ${part.part} of a state`);
-        yield part;
+      for (const entry of entriesOf(block)) {
+        if (!builder.takes(entry, batchOf(entry).length)) yield builder.finish();
+        builder.push(entry);
       }
-  }
-
-  *#living(run: PlacedSpan): Generator<Block, void, undefined> {
-    const place = { index: run.firstIndex };
-    for (const item of blocksOf(this.#files, { ...run, logId: this.logId }, place)) {
-      if (isDamage(item)) throw damaged(run.file, item.detail);
-      yield item;
     }
-  }
+  if (!builder.empty) yield builder.finish();
 }
 
-function damaged(file: string, what: string): Fault {
-  const detail = `Cannot merge segment ${file}: ${what}`;
-  return new Fault("storage_damaged", detail, { members: { file } });
+function* wholeParts(files: SegmentFiles, logId: string, states: PlacedState[]): Iterable<Part> {
+  for (const { file, span, index } of states)
+    for (const part of files.open(file)?.parts(span, index) ?? []) {
+      if (partSum(seedOf(logId), part) !== part.sum)
+        throw damagedSegment(file, `part ${part.part} of a state fails its sum`);
+      yield part;
+    }
 }

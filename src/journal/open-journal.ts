@@ -30,7 +30,6 @@ import {
   type Term,
 } from "../quantities.ts";
 import type { World } from "../world.ts";
-import { SectorProbe } from "./bad-sectors.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
 import { damageRow, FullFiles } from "./full-files.ts";
@@ -133,7 +132,7 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const compactor = new Compactor({
-      sectors: new SectorProbe(world, disk),
+      wal,
       world,
       segments,
       files,

@@ -4,12 +4,12 @@
 //   overflow       | next | row ... | next | row ... | 0 | row ... |        side by side, for the file was written in one go
 //
 // Promise: what it gives is what SQL gives, or null where the pages are not as expected; sums are compared behind it. Left to
-// others: what null means (segment-file.ts asks SQL then). Source: sqlite.org/fileformat2.html.
+// others: what null means (segment-folder.ts asks SQL then). Source: sqlite.org/fileformat2.html.
 
 import { Buffer } from "node:buffer";
 import { closeSync, openSync, readSync } from "node:fs";
 import { uint32At } from "../bytes/big-endian.ts";
-import type { StoredBlock } from "./segment-file.ts";
+import type { SqlRow } from "./sqlite.ts";
 
 export const pageBytes = 16 * 1024;
 /** A page's first bytes in an overflow chain name the next one. */
@@ -39,10 +39,10 @@ export class PageReader {
     this.#root = root;
   }
 
-  /** The block with this number; null where it is not found as it should lie. */
-  block(id: number): StoredBlock | null {
+  /** The columns of the block with this number, behind its id; null where it is not found as it should lie. */
+  block(id: number): SqlRow | null {
     const row = this.#row(id);
-    return row === null ? null : blockOf(id, row);
+    return row === null ? null : columnsOf(row);
   }
 
   close(): void {
@@ -163,7 +163,7 @@ class Cell {
 const integerBytes = [0, 1, 2, 3, 4, 6, 8, 0, 0, 0] as const;
 
 /** A row of the table `block`: eight integers (the id stands in the key) and two blobs. */
-function blockOf(id: number, row: Uint8Array): StoredBlock | null {
+function columnsOf(row: Uint8Array): SqlRow | null {
   const header = new Cell(row, 0);
   const body = new Cell(row, header.varint());
   const numbers: number[] = [];
@@ -176,18 +176,5 @@ function blockOf(id: number, row: Uint8Array): StoredBlock | null {
     const length = Math.max(0, (header.varint() - 12) / 2);
     return row.subarray(body.at, (body.at += length));
   };
-  const [, span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum] = numbers;
-  const [entries, batches] = [blob(), blob()];
-  return {
-    id,
-    span,
-    sum,
-    firstIndex,
-    lastIndex,
-    firstOffset,
-    nextOffset,
-    maxTimestamp,
-    entries,
-    batches,
-  };
+  return [...numbers.slice(1), blob(), blob()];
 }

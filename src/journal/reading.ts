@@ -124,7 +124,7 @@ export class Reading {
     const { disk, wal } = this.#parts;
     const file = wal.files.find((one) => one.number === number);
     return readLater(reading(file?.bytes ?? 0), (range) => {
-      const { length, isBad } = firstExtent(range, file!.badSectors);
+      const { length, isBad } = firstExtent(range, file!.probe?.badSectors);
       const read = disk.read(file!.name, range.position, length);
       if (!isBad) return read;
       return read.catch((error: unknown) => {

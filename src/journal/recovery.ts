@@ -15,9 +15,10 @@ import { followCheckpoint } from "./checkpoint.ts";
 import { rowKinds } from "./control-rows.ts";
 import type { Disk, FoundFile } from "./disk.ts";
 import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts";
-import { readLater, type ByteRange, type FileReading } from "./frame-reader.ts";
+import { readLater, type FileReading } from "./frame-reader.ts";
 import { LogTable, nowhere } from "./log-table.ts";
-import { noEntry, type DamagedRange, type ReplicaLog, type RowPlace } from "./replica-log.ts";
+import { damagedEntry, noEntry } from "./replica-log.ts";
+import type { DamagedRange, ReplicaLog, RowPlace } from "./replica-log.ts";
 import { firstFrameNumber, scanWal } from "./wal-scan.ts";
 import type { Frame, LostFrames, ScanEnd, ScanOptions } from "./wal-scan.ts";
 import { walName, walNumber, type FoundWal, type WalFile } from "./wal.ts";
@@ -168,9 +169,7 @@ class Recovery {
   }
 
   #read<T>(name: string, reading: FileReading<T>): Promise<T> {
-    return readLater(reading, ({ position, length }: ByteRange) =>
-      this.#disk.read(name, position, length),
-    );
+    return readLater(reading, ({ position, length }) => this.#disk.read(name, position, length));
   }
 
   async #scan(
@@ -211,9 +210,7 @@ class Recovery {
       return;
     }
     this.#table.follow(head.log, head, nowhere);
-    const { index, baseOffset: firstOffset, offsetCount } = head;
-    const nextOffset = firstOffset + offsetCount;
-    log.noteDamage({ firstIndex: index, lastIndex: index, firstOffset, nextOffset, detail });
+    log.noteDamage(damagedEntry(head, detail));
   }
 
   #followCheckpoint({ heads }: Frame): void {

@@ -48,6 +48,14 @@ export interface DamagedRange {
 /** Where no entry is concerned. */
 export const noEntry = { firstIndex: 0, lastIndex: 0, firstOffset: 0, nextOffset: 0 } as const;
 
+export function damagedEntry(
+  { index, baseOffset, offsetCount }: Record<"index" | "baseOffset" | "offsetCount", number>,
+  detail: string,
+): DamagedRange {
+  const nextOffset = baseOffset + offsetCount;
+  return { firstIndex: index, lastIndex: index, firstOffset: baseOffset, nextOffset, detail };
+}
+
 /** A state of the replica's state machine. */
 export interface StoredState {
   readonly index: number;

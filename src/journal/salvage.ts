@@ -15,7 +15,8 @@ import { catalogueOf, type Catalogue } from "./catalogue.ts";
 import { checkpointRows, followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { Disk } from "./disk.ts";
-import { eachHead, flatSources, readFlat, type FlatFile } from "./flat-source.ts";
+import { eachHead, flatSources } from "./flat-source.ts";
+import { readFlat, type FlatFile } from "./flat-file.ts";
 import type { LogRow, RowHead } from "./frame.ts";
 import {
   firstWholeIndex,

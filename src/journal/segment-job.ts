@@ -71,103 +71,58 @@ function* writeFile(
   files: SegmentFiles,
   { name, merges, logs }: { name: string; merges: number; logs: readonly LogSource[] },
 ): Generator<void, SegmentHead, undefined> {
-  const out = new SpanWriter(files.create(name));
+  const writer = files.create(name);
+  const head = { name, merges, spans: [], states: [] };
   try {
-    let next = stepBytes;
-    for (const log of logs) {
-      out.begin(log);
-      for (const block of log.blocks()) {
-        out.block(block);
-        if (out.bytes < next) continue;
-        next = out.bytes + stepBytes;
+    let sincePause = 0;
+    for (const log of logs)
+      for (const bytes of writeLog(writer, log, head)) {
+        sincePause += bytes;
+        if (sincePause < stepBytes) continue;
+        sincePause = 0;
         yield;
       }
-      for (const part of log.parts()) out.part(part);
-      out.end();
-    }
-    return { name, merges, ...out.finish(merges) };
+    writer.finish(head);
+    return head;
   } catch (error) {
-    out.abandon();
+    writer.abandon();
     throw error;
   }
 }
 
-/** Writes log after log into one file and keeps its spans. */
-class SpanWriter {
-  readonly #writer: SegmentWriter;
-  readonly #spans: Span[] = [];
-  readonly #states = new Map<string, StoredState>();
-  #log: LogName = { log: 0, logId: "" };
-  #seed = 0;
-  #open: Span | null = null;
-  /** The last block's heads, which tell the span's last term. */
-  #last: Block | null = null;
-  bytes = 0;
-
-  constructor(writer: SegmentWriter) {
-    this.#writer = writer;
+/** Adds the log's spans and states to those of the file. Yields the batch bytes of each block. */
+function* writeLog(
+  writer: SegmentWriter,
+  source: LogSource,
+  { spans, states }: { readonly spans: Span[]; readonly states: StoredState[] },
+): Iterable<number> {
+  const seed = seedOf(source.logId);
+  const begin = (firstIndex: number, firstOffset: number) => {
+    const run = { firstIndex, lastIndex: firstIndex - 1, firstOffset, nextOffset: firstOffset };
+    const name = { id: spans.length + 1, log: source.log, logId: source.logId };
+    const empty = { ...name, ...run, maxTimestamp: -1, lastTerm: 0, bytes: 0 };
+    spans.push(empty);
+    return empty;
+  };
+  let span: ReturnType<typeof begin> | undefined;
+  /** The heads of each span's last block, which tell its last term. */
+  const lastBlocks = new Map<{ lastTerm: number }, Block>();
+  for (const block of source.blocks()) {
+    if (span?.lastIndex !== block.firstIndex - 1) span = begin(block.firstIndex, block.firstOffset);
+    span.lastIndex = block.lastIndex;
+    span.nextOffset = block.nextOffset;
+    span.maxTimestamp = Math.max(span.maxTimestamp, block.maxTimestamp);
+    span.bytes += block.batches.length;
+    writer.block(block, { span: span.id, sum: blockSum(seed, block) });
+    lastBlocks.set(span, { ...block, entries: block.entries.slice(), batches: new Uint8Array(0) });
+    yield block.batches.length;
   }
-
-  begin(log: LogName): void {
-    this.#log = { log: log.log, logId: log.logId };
-    this.#seed = seedOf(log.logId);
+  for (const [ended, block] of lastBlocks) ended.lastTerm = [...entriesOf(block)].at(-1)!.term;
+  const stateBytes = new Map<number, number>();
+  for (const part of source.parts()) {
+    span ??= begin(1, 0);
+    writer.part({ ...part, span: span.id }, partSum(seed, part));
+    stateBytes.set(part.index, (stateBytes.get(part.index) ?? 0) + part.bytes.length);
   }
-
-  block(block: Block): void {
-    if (this.#open !== null && this.#open.lastIndex + 1 !== block.firstIndex) this.end();
-    const before = this.#open ?? this.#emptySpan(block);
-    this.#open = {
-      ...before,
-      lastIndex: block.lastIndex,
-      nextOffset: block.nextOffset,
-      maxTimestamp: Math.max(before.maxTimestamp, block.maxTimestamp),
-      bytes: before.bytes + block.batches.length,
-    };
-    this.#writer.block(block, { span: before.id, sum: blockSum(this.#seed, block) });
-    this.#last = { ...block, entries: block.entries.slice(), batches: new Uint8Array(0) };
-    this.bytes += block.batches.length;
-  }
-
-  part(part: Omit<Part, "span">): void {
-    this.#open ??= this.#emptySpan({ firstIndex: 1, firstOffset: 0 });
-    const { id: span } = this.#open;
-    this.#writer.part({ ...part, span }, partSum(this.#seed, part));
-    const { index } = part;
-    const bytes = (this.#states.get(`${span}/${index}`)?.bytes ?? 0) + part.bytes.length;
-    this.#states.set(`${span}/${index}`, { span, index, bytes });
-    this.bytes += part.bytes.length;
-  }
-
-  /** The span is complete. */
-  end(): void {
-    if (this.#open === null) return;
-    let { lastTerm } = this.#open;
-    if (this.#last !== null) for (const entry of entriesOf(this.#last)) lastTerm = entry.term;
-    this.#spans.push({ ...this.#open, lastTerm });
-    this.#open = null;
-    this.#last = null;
-  }
-
-  finish(merges: number): Pick<SegmentHead, "spans" | "states"> {
-    this.#writer.finish({ merges, spans: this.#spans });
-    return { spans: this.#spans, states: [...this.#states.values()] };
-  }
-
-  abandon(): void {
-    this.#writer.abandon();
-  }
-
-  #emptySpan({ firstIndex, firstOffset }: Pick<Block, "firstIndex" | "firstOffset">): Span {
-    return {
-      id: this.#spans.length + 1,
-      ...this.#log,
-      firstIndex,
-      lastIndex: firstIndex - 1,
-      firstOffset,
-      nextOffset: firstOffset,
-      maxTimestamp: -1,
-      lastTerm: 0,
-      bytes: 0,
-    };
-  }
+  for (const [index, bytes] of stateBytes) states.push({ span: span!.id, index, bytes });
 }

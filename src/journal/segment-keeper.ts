@@ -11,9 +11,10 @@
 
 import { Fault } from "../errors.ts";
 import type { Catalogue, FileState } from "./catalogue.ts";
-import { flatSources, type FlatFile } from "./flat-source.ts";
+import { flatSources } from "./flat-source.ts";
+import type { FlatFile } from "./flat-file.ts";
 import { mergeSources } from "./merge-source.ts";
-import { wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
+import { Unreadable, wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
 import { SegmentDeaths } from "./segment-deaths.ts";
 import { isShared, jobOf, segmentName, writeSegments } from "./segment-job.ts";
 import type { Dead, LivingLog, LogBytes, SealJob, Sealed } from "./segments.ts";
@@ -43,7 +44,12 @@ export interface KeeperParts {
   readonly filesPerMerge?: number;
 }
 
+/** The jobs that run a step at a time, one of each kind at once. */
+export type JobKind = "write" | "merge" | "clean";
+
 export class SegmentKeeper {
+  /** Those that are under way. */
+  readonly jobs = new Map<JobKind, CleanSteps<unknown>>();
   readonly #files: SegmentFiles;
   readonly #catalogue: Catalogue;
   readonly #openFlat: (name: string) => FlatFile;
@@ -88,7 +94,7 @@ export class SegmentKeeper {
     const damage = holes.map((hole) => ({ ...hole, file }));
     // A file without a whole head was never finished, or it is damaged, and may be what is missed.
     if (damage.length === 0) this.#files.remove(broken.filter((name) => !inCatalogue.has(name)));
-    return { bytes: this.#catalogue.bytes(null), damage };
+    return { bytes: this.#catalogue.allBytes(), damage };
   }
 
   /** Leaves in the catalogue what lives. Returns what the logs lack. */
@@ -131,6 +137,14 @@ export class SegmentKeeper {
     return others.map((log) => ({ log, firstIndex: Infinity, stateIndex: 0 }));
   }
 
+  /** The first step of the job with this argument; null: the next step of the one that is under way. */
+  step(kind: JobKind, argument: unknown): ReturnType<CleanSteps<unknown>["next"]> {
+    if (argument !== null) this.jobs.set(kind, this[kind](argument as never));
+    const answer = this.jobs.get(kind)!.next();
+    if (answer.done === true) this.jobs.delete(kind);
+    return answer;
+  }
+
   /** Seals flat files, a few MB a step. */
   *write(job: SealJob): Generator<void, Sealed, undefined> {
     for (const { log } of job.logs) this.#deaths.begins(log);
@@ -139,7 +153,7 @@ export class SegmentKeeper {
       const { logs, damage } = sources;
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
       this.#enterOrRemove(heads);
-      return { logs: this.#catalogue.bytes(job.logs.map(({ log }) => log)), damage };
+      return { logs: this.#catalogue.bytes(job.logs), damage };
     } finally {
       sources.close();
     }
@@ -174,7 +188,7 @@ export class SegmentKeeper {
     const reading = new SegmentReading(this.#files, this.#catalogue);
     const log: SealedLog = {
       read: (read) => pageOf(read, reading.read(read)),
-      replace: (blocks) => this.adopt(job, blocks),
+      replace: (blocks) => this.#replace(job, blocks),
       spans: () => reading.spans(job.log),
       keep: (run) => this.#keep(job.log, run),
     };
@@ -183,8 +197,13 @@ export class SegmentKeeper {
     return outcome && { ...outcome, firstJob };
   }
 
+  /** In one step: a peer waits for it. */
+  adopt(name: LogName, blocks: readonly Block[]): void {
+    Array.from(this.#replace(name, blocks));
+  }
+
   /** Writes the blocks into one file, a few MB a step. */
-  *adopt({ log, logId }: LogName, blocks: readonly Block[]): Generator<void, void, undefined> {
+  *#replace({ log, logId }: LogName, blocks: readonly Block[]): Generator<void, void, undefined> {
     this.#deaths.begins(log);
     const logs = [
       { log, logId, bytes: batchBytesOf(blocks), blocks: () => blocks, parts: () => [] },
@@ -222,22 +241,32 @@ export class SegmentKeeper {
     this.#catalogue.drop(dead);
     for (const log of dead) this.#deaths.died(log);
     if (this.#merging.length > 0) this.#dropped.push(...dead);
-    return this.#catalogue.bytes(dead.map(({ log }) => log));
+    return this.#catalogue.bytes(dead);
   }
 
   /** Files in which nothing lives any more: to be removed once no reader has them open. */
   deadFiles(): string[] {
-    const dead = this.#catalogue.deadFiles().filter((name) => !this.#merging.includes(name));
-    const living = dead.flatMap((name) => this.#deaths.livingHead(name) ?? []);
+    const dead: string[] = [];
+    const living: SegmentHead[] = [];
+    for (const name of this.#catalogue.deadFiles()) {
+      if (this.#merging.includes(name)) continue;
+      try {
+        const head = this.#deaths.livingHead(name);
+        if (head === null) dead.push(name);
+        else living.push(head);
+      } catch (error) {
+        // It stays until the next look. Sealing must go on meanwhile.
+        if (!(error instanceof Unreadable)) throw error;
+      }
+    }
     if (living.length === 0) return dead;
     // The catalogue has lost a bit: it is told again.
     this.#enterHeads(living);
     this.#catalogue.drop(this.#deaths.logs);
-    return dead.filter((name) => living.every((head) => head.name !== name));
+    return dead;
   }
 
   remove(names: readonly string[]): void {
-    if (names.length === 0) return;
     this.#files.remove(names);
     this.#files.sync();
     this.#catalogue.forget(names);

@@ -56,8 +56,9 @@ export class SegmentReading {
     return { blocks, damage, nextIndex: damage.firstIndex };
   }
 
-  version(): number {
-    return this.#catalogue.version();
+  /** The files will be deleted. */
+  forget(names: readonly string[]): void {
+    this.#files.forget(names);
   }
 
   part({ log, logId }: LogName, { index, part }: PartPlace): StatePart | null {
@@ -75,30 +76,17 @@ export class SegmentReading {
   find(name: LogName, wanted: Wanted): Place | null {
     const { fromIndex: index } = wanted;
     if ("keptBytes" in wanted) return firstKept(this.#catalogue.spans(name.log, index), wanted);
-    if ("timestamp" in wanted) {
-      const { timestamp, endIndex } = wanted;
-      const matches = (entry: LogEntry): boolean =>
-        entry.index >= index && takesOffsets(entry) && entry.maxTimestamp >= timestamp;
-      const found = this.#entry(name, { index, timestamp }, matches);
-      return found !== null && found.index < endIndex ? found : null;
+    const timestamp = "timestamp" in wanted ? wanted.timestamp : wanted.youngerThan;
+    for (const item of this.#blocks(name, { index, timestamp })) {
+      if ("youngerThan" in wanted) return firstYoung(item, timestamp);
+      const found = firstSince(item, { index, timestamp });
+      if (found !== null) return found.index < wanted.endIndex ? found : null;
     }
-    for (const run of this.#blocks(name, { index, timestamp: wanted.youngerThan }))
-      return firstYoung(run, wanted.youngerThan);
     return null;
   }
 
   spans(log: number): PlacedSpan[] {
     return this.#catalogue.spans(log, 0);
-  }
-
-  /** The first entry from the place on that matches, or the beginning of what cannot be read before it. */
-  #entry(name: LogName, place: BlockPlace, matches: (entry: LogEntry) => boolean): Place | null {
-    for (const item of this.#blocks(name, place)) {
-      if (isDamage(item)) return { index: item.firstIndex, offset: item.firstOffset };
-      for (const entry of entriesOf(item))
-        if (matches(entry)) return { index: entry.index, offset: entry.baseOffset };
-    }
-    return null;
   }
 
   /** Blocks of the log from the place on, run after run, and damage where one is missing. Ends with the sealed log. */
@@ -141,7 +129,7 @@ function isMissing(run: PlacedSpan, place: BlockPlace): boolean {
 }
 
 /** The first run without which less than wanted would be left. */
-export function firstKept(
+function firstKept(
   runs: readonly SizedRun[],
   { keptBytes, endIndex }: Extract<Wanted, { keptBytes: number }>,
 ): Place | null {
@@ -154,9 +142,18 @@ export function firstKept(
   return null;
 }
 
+/** The first entry from the index on that has a record of this time or a later one. What cannot be read may have one. */
+function firstSince(item: BlockOrDamage, from: { index: number; timestamp: number }): Place | null {
+  if (isDamage(item)) return { index: item.firstIndex, offset: item.firstOffset };
+  for (const entry of entriesOf(item))
+    if (entry.index >= from.index && takesOffsets(entry) && entry.maxTimestamp >= from.timestamp)
+      return { index: entry.index, offset: entry.baseOffset };
+  return null;
+}
+
 /** Where retention by age stops in the first block with a young record. A cleaned block may hold records of many days, so
  *  there it is the first young batch. */
-export function firstYoung(item: BlockOrDamage, timestamp: number): Place {
+function firstYoung(item: BlockOrDamage, timestamp: number): Place {
   const first = { index: item.firstIndex, offset: item.firstOffset };
   if (isDamage(item) || !isCleanedBlock(item)) return first;
   const { batches } = item;

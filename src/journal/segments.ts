@@ -10,13 +10,20 @@
 // Promise: what is sealed was committed, so it is never cut off; an entry comes back as it was written, or its range is
 // named as damage; a crash at any moment leaves files that count or files that open() deletes. Where two files hold
 // the same index, the later job counts. Left to others: which entries are committed and living, and the rows that say
-// so in the flat files (journal.ts); when to seal and to merge (compactor.ts). One suite runs over both forms.
+// so in the flat files (journal.ts); when to seal and to merge (compactor.ts).
+//
+// The caller's thread holds no connection. One other thread writes (segment-keeper.ts) and a few read (segment-reading.ts), each
+// started when it is first needed. A file is deleted only after all readers have let it go.
 
+import { Fault } from "../errors.ts";
 import type { LogEntry } from "./journal.ts";
 import type { DamagedRange } from "./replica-log.ts";
 import type { Block, Run } from "./block.ts";
 import type { CleanEnd, CleanJob, CleanOutcome } from "./cleaning/clean-pass.ts";
 import type { Rewritten } from "./cleaning/cleaned.ts";
+import type { JobKind, SegmentKeeper } from "./segment-keeper.ts";
+import { pageOf, type SegmentReading } from "./segment-reading.ts";
+import type { Port } from "./worker-port.ts";
 
 /** A log of this node: its number is given once, its id is covered by every sum. */
 export interface LogName {
@@ -24,47 +31,150 @@ export interface LogName {
   readonly logId: string;
 }
 
-export interface Segments {
+/** Each call starts a thread over the same files. */
+export interface SegmentThreads {
+  keeper(): Port<SegmentKeeper>;
+  reader(): Port<SegmentReading>;
+}
+
+type Turn = (end?: CleanEnd) => Promise<void>;
+
+const readersMax = 2;
+
+/** The verbs alone, so that they can be wrapped (testing/life.ts). */
+export type Segments = Pick<SegmentStore, keyof SegmentStore>;
+
+export class SegmentStore {
+  readonly #threads: SegmentThreads;
+  #started: Port<SegmentKeeper> | null = null;
+  #readers: Port<SegmentReading>[] = [];
+  #opened: Promise<unknown> = Promise.resolve();
+  #closed = false;
+
+  constructor(threads: SegmentThreads) {
+    this.#threads = threads;
+  }
+
   /** The thread that makes segments has died: open() begins another. */
-  readonly dead: boolean;
+  get dead(): boolean {
+    return this.#started?.dead === true;
+  }
 
   /** Compares the folder with the catalogue: files that are whole are entered, others and dead ones are deleted. Told
    *  are all logs of the node; spans of any other are dead. Later calls wait for it; a start need not. */
-  open(logs: readonly LivingLog[]): Promise<SegmentsFound>;
+  async open(logs: readonly LivingLog[]): Promise<SegmentsFound> {
+    if (this.dead || this.#closed) this.#started = null;
+    this.#closed = false;
+    const found = this.#keeper.call("open", logs);
+    this.#opened = found;
+    await found;
+    await this.#removeDead();
+    return found;
+  }
 
   /** Seals full flat files: every batch is read, checked and written to segments, which are durable when it settles.
    *  The flat files stay until the caller has written the rows `sealed`. Rejects with storage_full or storage_failed,
    *  and then nothing has changed. `turn` is awaited before every few MB: who holds it back holds the job. */
-  write(job: SealJob, turn: () => Promise<void>): Promise<Sealed>;
+  write(job: SealJob, turn: Turn): Promise<Sealed> {
+    return this.#run("write", job, turn);
+  }
 
   /** Writes the segments that are due anew, as fewer: many of one age, or such that are mostly dead. One job a call, of
    *  `roomBytes` at most; false when nothing was due. Same faults. */
-  merge(roomBytes: number, turn: () => Promise<void>): Promise<boolean>;
+  async merge(roomBytes: number, turn: Turn): Promise<boolean> {
+    const merged = await this.#run<boolean>("merge", roomBytes, turn);
+    if (merged) await this.#removeDead();
+    return merged;
+  }
 
   /** One pass of compaction; null when nothing could be done. Never beside a merge. `turn` hears once how far the pass will
    *  write, before it does. Same faults, and storage_damaged; the files that were finished by then count. */
-  clean(job: CleanJob, turn: (end?: CleanEnd) => Promise<void>): Promise<CleanResult | null>;
+  clean(job: CleanJob, turn: Turn): Promise<CleanResult | null> {
+    return this.#run("clean", job, turn);
+  }
 
   /** Writes consecutive blocks of a peer in place of what lies at their indexes; durable when it settles. Same faults. */
-  adopt(name: LogName, blocks: readonly Block[]): Promise<void>;
+  async adopt(name: LogName, blocks: readonly Block[]): Promise<void> {
+    await this.#keeper.call("adopt", name, blocks);
+  }
 
   /** The log's runs in order, each with its batch bytes. */
-  spans(log: number): Promise<readonly SizedRun[]>;
+  async spans(log: number): Promise<readonly SizedRun[]> {
+    return (await this.#reader()).call("spans", log);
+  }
 
   /** A page of entries, in order and without holes. */
-  read(read: SegmentRead): Promise<SegmentPage>;
+  async read(read: SegmentRead): Promise<SegmentPage> {
+    return pageOf(read, await (await this.#reader()).call("read", read));
+  }
 
   /** One part of a state machine's state; null when it is in no segment. Rejects with storage_damaged. */
-  readPart(name: LogName, part: PartPlace): Promise<StatePart | null>;
+  async readPart(name: LogName, part: PartPlace): Promise<StatePart | null> {
+    return (await this.#reader()).call("part", name, part);
+  }
 
   /** A place in the log; null when no sealed entry is what is wanted: the log's newer rows may know. */
-  find(name: LogName, wanted: Wanted): Promise<Place | null>;
+  async find(name: LogName, wanted: Wanted): Promise<Place | null> {
+    return (await this.#reader()).call("find", name, wanted);
+  }
 
   /** Lets dead spans and states go, and deletes the files in which nothing lives any more. Call it when the row that
    *  says so (`start`, `drop`) is durable. Answers what is left of each log. */
-  drop(dead: readonly Dead[]): Promise<readonly LogBytes[]>;
+  async drop(dead: readonly Dead[]): Promise<readonly LogBytes[]> {
+    const left = await this.#keeper.call("drop", dead);
+    await this.#removeDead();
+    return left;
+  }
 
-  close(): Promise<void>;
+  /** Ends the threads, after the steps under way. Until the next open() every call is refused. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    for (const port of [...this.#readers.splice(0), this.#started]) await port?.close();
+  }
+
+  /** All steps go to the thread that began: one that took its place knows nothing of the job. */
+  async #run<T>(kind: JobKind, argument: unknown, turn: Turn): Promise<T> {
+    const keeper = this.#keeper;
+    let told: CleanEnd | undefined;
+    for (let next = argument; ; next = null) {
+      await turn(told);
+      this.#checkOpen();
+      const answer = await keeper.call("step", kind, next);
+      // As it goes, so that a pass needs little more room than one file.
+      if (kind === "clean") await this.#removeDead();
+      if (answer.done === true) return answer.value as T;
+      told = answer.value ?? undefined;
+    }
+  }
+
+  async #removeDead(): Promise<void> {
+    if (this.#closed) return;
+    const keeper = this.#keeper;
+    const names = await keeper.call("deadFiles");
+    if (names.length === 0) return;
+    const living = this.#readers.filter(({ dead }) => !dead);
+    await Promise.all(living.map((reader) => reader.call("forget", names)));
+    if (!this.#closed) await keeper.call("remove", names);
+  }
+
+  get #keeper(): Port<SegmentKeeper> {
+    this.#checkOpen();
+    return (this.#started ??= this.#threads.keeper());
+  }
+
+  /** A reader that is idle, a new one while there may be more, else the least busy one. */
+  async #reader(): Promise<Port<SegmentReading>> {
+    await this.#opened;
+    this.#checkOpen();
+    const readers = (this.#readers = this.#readers.filter(({ dead }) => !dead));
+    if (readers.length < readersMax && readers.every(({ pending }) => pending > 0))
+      readers.push(this.#threads.reader());
+    return readers.reduce((a, b) => (b.pending < a.pending ? b : a));
+  }
+
+  #checkOpen(): void {
+    if (this.#closed) throw new Fault("shutting_down", "Cannot use segments: closing");
+  }
 }
 
 export interface CleanResult extends CleanOutcome {

@@ -14,11 +14,12 @@
 // would drop every POSIX lock of the process on it.
 
 import Database from "libsql";
-import { assert, Bug } from "../assert.ts";
+import { assert } from "../assert.ts";
 import { Fault, type Code } from "../errors.ts";
 
 export type SqlValue = number | bigint | string | Uint8Array | null;
 export type SqlRow = readonly SqlValue[];
+type Method = "run" | "get" | "all";
 export type OpenMode = "rw" | "ro" | "immutable";
 
 /** Opens a database file. Throws Fault: storage_full, storage_failed (I/O), storage_damaged (no database). */
@@ -33,7 +34,8 @@ const busyMs = 5_000;
 export class Connection {
   readonly path: string;
   readonly #db: Database.Database;
-  #statements = new Map<string, Statement>();
+  /** Prepared once, by text. One never serves both get() and all(): libsql 0.5.29 would answer get() for the values of all(). */
+  readonly #statements = new Map<string, Partial<Record<Method, Database.Statement>>>();
 
   constructor(path: string, mode: OpenMode) {
     this.path = path;
@@ -51,80 +53,54 @@ export class Connection {
     if (this.#db.inTransaction) this.exec("ROLLBACK");
   }
 
-  /** Prepares once a connection; the same text gives the same statement. */
-  prepare(sql: string): Statement {
-    const known = this.#statements.get(sql);
-    if (known !== undefined) return known;
-    const native = this.#reading(`prepare ${sql} on ${this.path}`, () => this.#db.prepare(sql));
-    const statement = new Statement(native, this.path, (read) =>
-      this.#reading(`read ${this.path}`, read),
-    );
-    this.#statements.set(sql, statement);
-    return statement;
+  /** One statement that returns nothing. */
+  run(sql: string, values: readonly SqlValue[]): void {
+    this.#execute("run", sql, values);
   }
 
-  /** libsql 0.5.29 reports an EIO as corruption and keeps the bad page in its cache, and the statement that failed answers
-   *  its next get() for the old values. So both are let go. */
-  #reading<T>(action: string, read: () => T): T {
-    try {
-      return guarded(action, read);
-    } catch (error) {
-      if (error instanceof Fault && error.code === "storage_damaged") {
-        this.#statements.clear();
-        this.exec("PRAGMA shrink_memory");
-      }
-      throw error;
-    }
+  /** The first row, or undefined. */
+  get(sql: string, values: readonly SqlValue[] = []): SqlRow | undefined {
+    return this.#execute("get", sql, values) as SqlRow | undefined;
   }
 
-  /** First column of the first row of a PRAGMA or a query without values. */
-  scalar(sql: string): SqlValue {
-    return this.prepare(sql).get([])?.[0] ?? null;
+  /** All rows. Fetches a hundred at a time: select blobs only with a bound on how many. Unlike get(), each call holds
+   *  0.8 KB of native memory until it is collected, and the process keeps the peak: 49 MB after 60,000 calls in a row. */
+  all(sql: string, values: readonly SqlValue[] = []): SqlRow[] {
+    return this.#execute("all", sql, values) as SqlRow[];
+  }
+
+  /** First column of the first row; null where there is none. */
+  scalar(sql: string, values: readonly SqlValue[] = []): SqlValue {
+    return this.get(sql, values)?.[0] ?? null;
   }
 
   /** Lets the file go. It really closes once its statements were collected; a deleted file is never checkpointed by
    *  that late close, because SQLite sees that its path is no longer the same file. */
   close(): void {
-    this.#statements = new Map();
+    this.#statements.clear();
     guarded(`close ${this.path}`, () => this.#db.close());
   }
-}
 
-export class Statement {
-  readonly #native: Database.Statement;
-  readonly #path: string;
-  readonly #reading: <T>(read: () => T) => T;
-  #gaveAll = false;
-
-  constructor(native: Database.Statement, path: string, reading: <T>(read: () => T) => T) {
-    this.#reading = reading;
-    this.#native = native;
-    this.#path = path;
-  }
-
-  run(values: readonly SqlValue[]): void {
+  #execute(method: Method, sql: string, values: readonly SqlValue[]): unknown {
     assertValues(values);
-    guarded(`write to ${this.#path}`, () => this.#native.run(values));
-  }
-
-  /** The first row, or undefined. Never with values after all(): libsql 0.5.29 would answer for the values of that call. */
-  get(values: readonly SqlValue[]): SqlRow | undefined {
-    assert(!this.#gaveAll || values.length === 0, "A statement must not serve get() after all()");
-    assertValues(values);
-    return this.#reading(() => this.#native.raw().get(values) as SqlRow | undefined);
-  }
-
-  /** All rows. Fetches a hundred at a time: select blobs only with a bound on how many. Unlike get(), each call holds
-   *  0.8 KB of native memory until it is collected, and the process keeps the peak: 49 MB after 60,000 calls in a row. */
-  all(values: readonly SqlValue[]): SqlRow[] {
-    this.#gaveAll = true;
-    assertValues(values);
-    return this.#reading(() => this.#native.raw().all(values) as SqlRow[]);
+    const prepared = this.#statements.get(sql) ?? {};
+    this.#statements.set(sql, prepared);
+    try {
+      const statement = (prepared[method] ??= this.#db.prepare(sql));
+      return method === "run" ? statement.run(values) : statement.raw()[method](values);
+    } catch (error) {
+      const fault = faultOf(error, `${method === "run" ? "write to" : "read"} ${this.path}`);
+      // libsql 0.5.29 reports an EIO as corruption and keeps the bad page in its cache, and the statement that failed answers
+      // its next get() for the old values. So both are let go.
+      this.#statements.delete(sql);
+      if (fault.code === "storage_damaged") this.exec("PRAGMA shrink_memory");
+      throw fault;
+    }
   }
 }
 
 /** The values are what the native code can take; anything else would end the process. */
-export function assertValues(values: readonly SqlValue[]): void {
+function assertValues(values: readonly SqlValue[]): void {
   assert(Array.isArray(values), () => `Values must be one array, got ${typeof values}`);
   for (const value of values) {
     const fits =
@@ -161,8 +137,7 @@ const faultCodes: Readonly<Record<number, Code>> = {
 };
 
 /** A Fault of libSQL's error: by its number, never by its text. */
-export function faultOf(error: unknown, action: string): Fault | Bug {
-  if (error instanceof Fault || error instanceof Bug) return error;
+function faultOf(error: unknown, action: string): Fault {
   const number = resultCode(error);
   const code = (number === null ? undefined : faultCodes[number]) ?? "storage_failed";
   const detail = `Cannot ${action}: ${error instanceof Error ? error.message : String(error)}`;

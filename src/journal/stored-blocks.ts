@@ -16,7 +16,6 @@ import {
   hasWholeHeads,
   isCleanedBlock,
   blocksWithin,
-  nextOffsetOf,
   seedOf,
 } from "./block.ts";
 import type { Block, Run } from "./block.ts";
@@ -24,13 +23,13 @@ import type { PlacedSpan } from "./catalogue.ts";
 import { batchFault } from "./frame.ts";
 import type { LogEntry } from "./journal.ts";
 import {
-  CannotOpen,
-  withRetries,
+  Unreadable,
   type BlockPlace,
   type SegmentFiles,
   type SegmentReader,
   type StoredBlock,
 } from "./segment-file.ts";
+import { damagedEntry } from "./replica-log.ts";
 import type { LogName, SegmentDamage } from "./segments.ts";
 
 /** A run and the id of its log. */
@@ -92,7 +91,7 @@ function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, 
   const { log, logId, file } = run;
   const whole: LogEntry[] = [];
   for (const entry of entriesOf(block)) {
-    const { batch, index, baseOffset: firstOffset } = entry;
+    const { batch } = entry;
     // -1: record batches, which have sums of their own.
     const detail =
       batch && batchFault(batch.bytes, { ...entry, batchBytes: batch.bytes.length, sum: -1 });
@@ -101,17 +100,7 @@ function* salvaged(run: NamedRun, block: Block): Generator<BlockOrDamage, void, 
       continue;
     }
     yield* blocksOfEntries(whole.splice(0));
-    const nextOffset = nextOffsetOf(entry);
-    yield {
-      log,
-      logId,
-      file,
-      firstIndex: index,
-      lastIndex: index,
-      firstOffset,
-      nextOffset,
-      detail,
-    };
+    yield { log, logId, file, ...damagedEntry(entry, detail) };
   }
   yield* blocksOfEntries(whole);
 }
@@ -149,7 +138,7 @@ class RunReader {
   constructor(files: SegmentFiles, run: NamedRun) {
     this.#run = run;
     this.#seed = seedOf(run.logId);
-    this.#file = attempt(() => files.open(run.file)) ?? null;
+    this.#file = attempt(() => files.open(run.file));
   }
 
   /** The block that holds the place. */
@@ -174,7 +163,7 @@ class RunReader {
     let next = id;
     while (next !== null) {
       const from = next;
-      next = attempt(() => this.#file?.next(from)) ?? null;
+      next = attempt(() => this.#file?.next(from));
       const found = next === null ? null : this.#block(next);
       if (found !== null && !("problem" in found)) return found;
     }
@@ -182,12 +171,12 @@ class RunReader {
   }
 
   #find(place: BlockPlace, way: "indexed" | "scanned"): FoundBlock | Problem {
-    const id = attempt(() => this.#file?.find(this.#run.id, place, way)) ?? null;
+    const id = attempt(() => this.#file?.find(this.#run.id, place, way));
     return id === null ? { id, problem: "no block holds it" } : this.#block(id);
   }
 
   #block(id: number): FoundBlock | Problem {
-    const found = attempt(() => this.#file?.block(id)) ?? null;
+    const found = attempt(() => this.#file?.block(id));
     if (found === null) return { id, problem: `block ${id} cannot be read` };
     const whole = found.sum === blockSum(this.#seed, found);
     const canSalvage = !whole && hasWholeHeads(found) && !isCleanedBlock(found);
@@ -203,12 +192,12 @@ function holds(block: Block, place: BlockPlace): boolean {
   return block.firstIndex <= place.index && place.index <= block.lastIndex;
 }
 
-/** Undefined where the file cannot be read: whatever SQLite or the device says of it, these entries are not there. */
-function attempt<T>(read: () => T): T | undefined {
+/** Null where the file is damaged: these entries are not there. Throws Unreadable. */
+function attempt<T>(read: () => T | undefined): T | null {
   try {
-    return withRetries(read);
+    return read() ?? null;
   } catch (error) {
-    if (error instanceof Bug || error instanceof CannotOpen) throw error;
-    return undefined;
+    if (error instanceof Bug || error instanceof Unreadable) throw error;
+    return null;
   }
 }

@@ -19,15 +19,14 @@ import { followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { RowHead } from "./frame.ts";
 import { LogTable, nowhere as unplaced } from "./log-table.ts";
-import type { FileReading } from "./frame-reader.ts";
-import { LibsqlFiles, partSum, type SegmentFiles, type Span } from "./segment-file.ts";
+import { partSum, type SegmentFiles, type Span } from "./segment-file.ts";
+import { LibsqlFiles } from "./segment-folder.ts";
 import type { SegmentDamage } from "./segments.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
 import { firstFrameNumber, scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
-import { openFlatFile } from "./flat-file.ts";
-import { readFlat } from "./flat-source.ts";
+import { openFlatFile, readFile } from "./flat-file.ts";
 
 export interface VerifyReport {
   readonly dir: string;
@@ -126,24 +125,15 @@ class Verification {
     const before = spare === undefined ? 0 : walNumber(spare.name)! - 1;
     if (before > 0 && used.at(-1)?.name !== walName(before))
       this.#fileDamage(walName(before), "the newest flat file is missing");
-    const firsts = used.map(({ name, bytes }) => this.#read(name, firstFrameNumber(bytes)));
+    const open = ({ name }: FoundFile) => openFlatFile(join(this.#dir, name));
+    const firsts = used.map((file) => readFile(open(file), firstFrameNumber));
     for (const [i, file] of used.entries()) {
       const endNumber = Math.min(Infinity, ...firsts.slice(i + 1).flatMap((first) => first ?? []));
       const follow = (item: Frame | LostFrames) => this.#follow(file.name, item);
-      const { bytes } = file;
-      const scan = scanWal({ bytes, endNumber, batches: "all", follow });
-      if (this.#read(file.name, scan).torn)
+      const scan = (bytes: number) => scanWal({ bytes, endNumber, batches: "all", follow });
+      if (readFile(open(file), scan).torn)
         this.#harmless.push(`${file.name} ends in a write that was cut off`);
       done(file);
-    }
-  }
-
-  #read<T>(name: string, reading: FileReading<T>): T {
-    const file = openFlatFile(join(this.#dir, name));
-    try {
-      return readFlat(file, reading);
-    } finally {
-      file.close();
     }
   }
 

@@ -9,6 +9,8 @@
 
 import { assert } from "../assert.ts";
 import type { World } from "../world.ts";
+import { SectorProbe } from "./bad-sectors.ts";
+import { readLater } from "./frame-reader.ts";
 import type { Disk } from "./disk.ts";
 import { alignUp, encodeFrame, frameAlignment, frameFlags, type LogRow } from "./frame.ts";
 import type { RowPlace } from "./replica-log.ts";
@@ -21,8 +23,8 @@ export interface WalFile {
   readonly since: number;
   /** The frame with which the next file begins: what this one holds from there on is void. Infinity while it is active. */
   endNumber: number;
-  /** Byte positions, ascending (bad-sectors.ts). */
-  badSectors?: readonly number[];
+  /** Since a read of it has failed. */
+  probe?: SectorProbe;
 }
 
 export interface WalParts {
@@ -144,10 +146,17 @@ export class Wal {
     await this.#parts.disk.append({ file, position, pieces: [], sync: true });
   }
 
-  /** Nothing lives in these files any more. */
-  async remove(files: readonly WalFile[]): Promise<void> {
-    for (const file of files) this.files.splice(this.files.indexOf(file), 1);
-    await this.#parts.disk.remove(files.map((file) => file.name));
+  /** Looks for sectors that the disk no longer reads. */
+  probe(file: WalFile): Promise<void> {
+    const { world, disk } = this.#parts;
+    const reading = (file.probe ??= new SectorProbe(world)).run(file.bytes);
+    return readLater(reading, ({ position, length }) => disk.read(file.name, position, length));
+  }
+
+  /** Nothing lives in the file any more. */
+  async remove(file: WalFile): Promise<void> {
+    this.files.splice(this.files.indexOf(file), 1);
+    await this.#parts.disk.remove([file.name]);
   }
 }
 

@@ -1,39 +1,41 @@
-// Calls across threads: one message there, one back, in order; a thrown Fault or Bug arrives as what it was.
+// Calls across threads: one message there, one back, in order; a thrown Fault or Bug arrives as what it was, an error
+// of the file system as a Fault.
 //
 // Promise: calls to one Worker run in the order in which they were made; each settles, also when the Worker dies.
 // Left to others: what the verbs are.
 
 import { Bug } from "../assert.ts";
-import { Fault, type Code, type SideEffects } from "../errors.ts";
+import { Fault } from "../errors.ts";
 import { workerUrl, type WorkerName } from "../program-files.ts";
+import { errnoOf, storageFault } from "./disk.ts";
 
-interface Call {
-  readonly id: number;
-  readonly verb: string;
-  readonly body: unknown;
+/** An object whose methods are called from elsewhere: in a Worker (WorkerPort) or in this thread (localPort). */
+export interface Port<V> {
+  /** The thread has died, and every further call is refused. */
+  readonly dead: boolean;
+  /** Calls under way. */
+  readonly pending: number;
+  call<K extends keyof V & string>(verb: K, ...args: Arguments<V[K]>): Promise<Answer<V[K]>>;
+  /** Ends the thread, after the calls under way. */
+  close(): Promise<void>;
 }
+
+type Arguments<M> = M extends (...args: infer A) => unknown ? A : never;
+type Answer<M> = M extends (...args: never) => infer R ? Received<R> : never;
+type Received<R> = R extends Transferred<infer T> ? T : R;
+
+/** To a Worker. A call without a verb does nothing; only calls have a reply. */
+type Message =
+  | { readonly setup: unknown }
+  | { readonly collect: true }
+  | { readonly id: number; readonly verb: string | null; readonly args: unknown[] };
 
 type Reply =
   | { readonly id: number; readonly value: unknown }
   | { readonly id: number; readonly thrown: Thrown };
 
-/** An error as plain data. */
-type Thrown =
-  | {
-      readonly kind: "fault";
-      readonly code: Code;
-      readonly detail: string;
-      readonly sideEffects: SideEffects;
-      readonly members: Readonly<Record<string, unknown>>;
-    }
-  | { readonly kind: "bug"; readonly detail: string };
-
-/** What a Worker answers, by name: each verb takes one body. */
-export type Verbs = Record<string, (body: never) => unknown>;
-
-type Body<V extends Verbs, K extends keyof V> = Parameters<V[K]>;
-type Answer<V extends Verbs, K extends keyof V> =
-  ReturnType<V[K]> extends Transferred<infer T> ? T : ReturnType<V[K]>;
+/** A Fault as plain data, or the text of a Bug. */
+type Thrown = Pick<Fault, "code" | "message" | "sideEffects" | "members"> | string;
 
 /** An answer whose buffers are handed over instead of copied. */
 export class Transferred<T> {
@@ -47,33 +49,25 @@ export class Transferred<T> {
   }
 }
 
-interface Waiter {
-  resolve(value: unknown): void;
-  reject(reason: unknown): void;
-}
-
-/** The message that asks a Worker to collect its garbage. It has no reply. */
-const collect = "collect";
-/** A verb of every Worker, which does nothing. */
-const ping = "ping";
 const running = new Set<Worker>();
 
 /** Has every Worker collect its garbage after the calls that it has. Each has a collector of its own, which runs only when
  *  that Worker allocates: until then it keeps dead blocks, slabs and database handles. Bun only. */
 export function collectInWorkers(): void {
-  for (const worker of running) worker.postMessage(collect, []);
+  for (const worker of running) worker.postMessage({ collect: true }, []);
 }
 
 /** The caller's end. */
-export class WorkerPort<V extends Verbs> {
+export class WorkerPort<V> implements Port<V> {
   readonly #worker: Worker;
-  readonly #waiting = new Map<number, Waiter>();
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   #nextId = 1;
-  #onSettled: (() => void) | null = null;
   #dead: Fault | null = null;
 
-  constructor(name: WorkerName) {
+  /** `setup`: what the Worker makes its verbs from (serveVerbs). */
+  constructor(name: WorkerName, setup?: unknown) {
     this.#worker = new Worker(workerUrl(name), { type: "module" });
+    this.#worker.postMessage({ setup }, []);
     running.add(this.#worker);
     this.#worker.addEventListener("message", (event: MessageEvent<Reply>) => {
       this.#settle(event.data);
@@ -85,40 +79,39 @@ export class WorkerPort<V extends Verbs> {
     this.#worker.addEventListener("close", () => this.#die(`The Worker ${name} has ended`));
   }
 
-  /** The Worker has died, and every further call is refused. */
   get dead(): boolean {
     return this.#dead !== null;
   }
 
-  /** Calls under way. */
   get pending(): number {
     return this.#waiting.size;
   }
 
-  call<K extends keyof V & string>(verb: K, ...[body]: Body<V, K>): Promise<Answer<V, K>> {
-    if (this.#dead !== null) return Promise.reject(this.#dead);
-    const id = this.#nextId++;
-    this.#worker.postMessage({ id, verb, body } satisfies Call, []);
-    return new Promise((resolve, reject) => {
-      this.#waiting.set(id, { resolve, reject });
-    });
+  call<K extends keyof V & string>(verb: K, ...args: Arguments<V[K]>): Promise<Answer<V[K]>> {
+    return this.#send(verb, args) as Promise<Answer<V[K]>>;
   }
 
-  /** Before terminate(): resolves when nothing is under way. A Worker that is ended inside a statement takes the process with it. */
-  async idle(): Promise<void> {
-    // Its answer comes behind the work that has none: onSent, and collections.
+  async close(): Promise<void> {
     running.delete(this.#worker);
-    (this as WorkerPort<Verbs>).call(ping, undefined as never).catch(() => undefined);
-    while (this.#waiting.size > 0)
-      await new Promise<void>((resolve) => {
-        this.#onSettled = resolve;
-      });
+    // This answer comes behind the work that has none: onSent, and collections.
+    do await this.#send(null, []).catch(() => undefined);
+    while (this.pending > 0);
+    this.terminate();
   }
 
-  /** Ends the Worker; calls under way reject. */
+  /** Ends the Worker at once; calls under way reject. One that is ended inside a libSQL statement takes the process with it. */
   terminate(): void {
     this.#die("The Worker was ended");
     this.#worker.terminate();
+  }
+
+  #send(verb: string | null, args: unknown[]): Promise<unknown> {
+    if (this.#dead !== null) return Promise.reject(this.#dead);
+    const id = this.#nextId++;
+    this.#worker.postMessage({ id, verb, args } satisfies Message, []);
+    const waiter = Promise.withResolvers();
+    this.#waiting.set(id, waiter);
+    return waiter.promise;
   }
 
   #settle(reply: Reply): void {
@@ -126,7 +119,6 @@ export class WorkerPort<V extends Verbs> {
     this.#waiting.delete(reply.id);
     if ("thrown" in reply) waiter?.reject(errorOf(reply.thrown));
     else waiter?.resolve(reply.value);
-    this.#onSettled?.();
   }
 
   #die(detail: string): void {
@@ -134,46 +126,51 @@ export class WorkerPort<V extends Verbs> {
     this.#dead ??= new Fault("storage_failed", detail, { sideEffects: "unknown" });
     for (const waiter of this.#waiting.values()) waiter.reject(this.#dead);
     this.#waiting.clear();
-    this.#onSettled?.();
   }
 }
 
-/** What a Worker's global scope has, as far as it is used here. */
-interface WorkerScope {
-  postMessage(message: unknown, transfer: ArrayBuffer[]): void;
-  addEventListener(
-    type: "message",
-    listener: (event: MessageEvent<Call | typeof collect>) => void,
-  ): void;
-}
-
-/** The Worker's end: answers each call from its table, one after the other. */
-export function serveVerbs(verbs: Verbs): void {
-  const scope = globalThis as unknown as WorkerScope;
-  scope.addEventListener("message", ({ data }) => {
-    if (data === collect) return Bun.gc(true);
+/** The Worker's end: answers each call with a method of what `create` gives. That runs before the first call, and before
+ *  the next one again if it threw. */
+export function serveVerbs(create: (setup: never) => object): void {
+  const scope = globalThis as unknown as Pick<Worker, "addEventListener" | "postMessage">;
+  let setup: unknown;
+  let verbs: object | undefined;
+  scope.addEventListener("message", ({ data }: MessageEvent<Message>) => {
+    if ("collect" in data) return Bun.gc(true);
+    if ("setup" in data) return void (setup = data.setup);
+    const { id, verb, args } = data;
     try {
-      const answer = data.verb === ping ? null : verbs[data.verb](data.body as never);
+      const answer = verb === null ? null : invoke((verbs ??= create(setup as never)), verb, args);
       const moved = answer instanceof Transferred ? answer : new Transferred(answer, []);
-      scope.postMessage({ id: data.id, value: moved.value }, moved.buffers);
+      scope.postMessage({ id, value: moved.value }, moved.buffers);
       moved.onSent?.();
     } catch (error) {
-      scope.postMessage({ id: data.id, thrown: thrownOf(error) }, []);
+      scope.postMessage({ id, thrown: thrownOf(error) }, []);
     }
   });
 }
 
+/** The same calls without a Worker. */
+export function localPort<V extends object>(verbs: V): Port<V> {
+  let isClosed = false;
+  const call: Port<V>["call"] = async (verb, ...args) => {
+    if (isClosed) throw new Fault("shutting_down", `Cannot call ${verb}: closing`);
+    return invoke(verbs, verb, args) as never;
+  };
+  return { dead: false, pending: 0, call, close: async () => void (isClosed = true) };
+}
+
+const invoke = (verbs: object, verb: string, args: unknown[]): unknown =>
+  Reflect.apply(Reflect.get(verbs, verb), verbs, args);
+
 function thrownOf(error: unknown): Thrown {
   if (error instanceof Fault) {
     const { code, message, sideEffects, members } = error;
-    return { kind: "fault", code, detail: message, sideEffects, members };
+    return { code, message, sideEffects, members };
   }
-  const detail = error instanceof Error ? `${error.message}\n${error.stack ?? ""}` : String(error);
-  return { kind: "bug", detail };
+  if (errnoOf(error) !== null) return thrownOf(storageFault("use the data folder", error));
+  return error instanceof Error ? `${error.message}\n${error.stack ?? ""}` : String(error);
 }
 
-function errorOf(thrown: Thrown): Error {
-  if (thrown.kind === "bug") return new Bug(thrown.detail);
-  const { code, detail, sideEffects, members } = thrown;
-  return new Fault(code, detail, { sideEffects, members });
-}
+const errorOf = (thrown: Thrown): Error =>
+  typeof thrown === "string" ? new Bug(thrown) : new Fault(thrown.code, thrown.message, thrown);

@@ -7,7 +7,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { assert } from "../assert.ts";
-import { Fault } from "../errors.ts";
+import { storageFault } from "./disk.ts";
 import { syncedWritesHold, syncFile, syncFolder } from "./file-sync.ts";
 import { serveVerbs } from "./worker-port.ts";
 
@@ -25,7 +25,7 @@ export interface AppendBody {
 
 /** The file that takes appends. */
 interface OpenFile {
-  readonly name: string;
+  readonly path: string;
   readonly synced: number;
   readonly plain: number;
   /** Something of it is in the operating system's hands alone. */
@@ -37,14 +37,12 @@ const { O_RDWR, O_DSYNC = 0 } = fs.constants as { O_RDWR: number; O_DSYNC?: numb
 const piecesMax = 1_000;
 
 const slabs = new Map<number, Uint8Array>();
-let folder = "";
 let open: OpenFile | null = null;
 
-const verbs = {
-  open: (dir: string): void => void (folder = dir),
+const verbs = (folder: string) => ({
   create: (name: string): void =>
     faulted(`create ${name}`, () => {
-      if (open?.name === name) closeFile();
+      if (open?.path === join(folder, name)) closeFile();
       fs.closeSync(fs.openSync(join(folder, name), "w"));
       syncFolder(folder);
     }),
@@ -52,11 +50,11 @@ const verbs = {
     faulted(`write ${body.file}`, () => {
       for (const slab of body.forgetSlabs) slabs.delete(slab);
       for (const [slab, buffer] of body.slabs) slabs.set(slab, new Uint8Array(buffer));
-      append(fileNamed(body.file), body);
+      append(fileAt(join(folder, body.file)), body);
     }),
   close: closeFile,
-};
-export type WriteVerbs = typeof verbs;
+});
+export type WriteVerbs = ReturnType<typeof verbs>;
 serveVerbs(verbs);
 
 function append(file: OpenFile, { position, sync, places, own }: AppendBody): void {
@@ -92,14 +90,13 @@ function writeAll(fd: number, pieces: readonly Uint8Array[], position: number): 
   throw Object.assign(new Error(detail), { code: "ENOSPC" });
 }
 
-function fileNamed(name: string): OpenFile {
-  if (open?.name === name) return open;
+function fileAt(path: string): OpenFile {
+  if (open?.path === path) return open;
   closeFile();
-  const path = join(folder, name);
   const synced = fs.openSync(path, O_RDWR | O_DSYNC);
   // Whoever wrote what it holds may not have synced it.
   const dirty = fs.fstatSync(synced).size > 0;
-  open = { name, synced, plain: fs.openSync(path, O_RDWR), dirty };
+  open = { path, synced, plain: fs.openSync(path, O_RDWR), dirty };
   return open;
 }
 
@@ -110,20 +107,10 @@ function closeFile(): void {
   open = null;
 }
 
-/** No room is one thing, everything else another. */
 function faulted(action: string, run: () => void): void {
   try {
     run();
   } catch (error) {
-    const { code, message } = error as { code?: unknown; message?: unknown };
-    const full = code === "ENOSPC" || code === "EDQUOT";
-    throw new Fault(
-      full ? "storage_full" : "storage_failed",
-      `Cannot ${action}: ${String(message)}`,
-      {
-        cause: error,
-        sideEffects: "unknown",
-      },
-    );
+    throw storageFault(action, error, "unknown");
   }
 }

@@ -15,7 +15,7 @@ import { Fault } from "../errors.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { recover } from "../journal/recovery.ts";
 import { offsetsSkipped, salvage } from "../journal/salvage.ts";
-import { LibsqlFiles } from "../journal/segment-file.ts";
+import { LibsqlFiles } from "../journal/segment-folder.ts";
 import type { World } from "../world.ts";
 import { isMember, journalFolder, lossFile, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";

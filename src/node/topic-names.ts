@@ -36,7 +36,7 @@ export function storedTopics(dir: string): readonly StoredTopic[] {
 function read(file: string): readonly StoredTopic[] {
   const connection = openSqlite(file, "rw");
   try {
-    const rows = connection.prepare("SELECT topic_id, name, partition_count FROM topics").all([]);
+    const rows = connection.all("SELECT topic_id, name, partition_count FROM topics");
     return rows.map(([id, name, count]) => ({
       topicId: String(id),
       name: String(name),

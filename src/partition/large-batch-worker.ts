@@ -37,7 +37,7 @@ const verbs = {
 
 export type LargeBatchVerbs = typeof verbs;
 
-serveVerbs(verbs);
+serveVerbs(() => verbs);
 
 function transferred(made: Uint8Array | Refusal): Transferred<Uint8Array | Refusal> {
   return new Transferred(made, made instanceof Uint8Array ? [made.buffer as ArrayBuffer] : []);

@@ -11,7 +11,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openCatalogue } from "../../src/journal/catalogue.ts";
-import { LibsqlSegments } from "../../src/journal/libsql-segments.ts";
+import { folderSegments } from "../../src/journal/folder-store.ts";
 import type { LivingLog } from "../../src/journal/segments.ts";
 import { FolderJournal, until } from "../journal/folder-journal.ts";
 import { coldReads } from "./cold-reads.ts";
@@ -87,7 +87,7 @@ const opened = {
       const sealedIndex = Math.ceil((count - i) / logsOfSegments) * 100;
       return { ...nameOf(i), firstIndex: 1, stateIndex: 0, sealedIndex };
     });
-    const { damage } = await new LibsqlSegments({ dir }).open(logs);
+    const { damage } = await folderSegments(dir).open(logs);
     if (damage.length > 0) throw new Error(`Segments are missing: ${JSON.stringify(damage[0])}`);
   },
 } as const;

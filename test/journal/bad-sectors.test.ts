@@ -1,13 +1,13 @@
 // Files with sectors that answer EIO, for a while or for good, or that have lost their bytes.
 
-import { describe, expect, spyOn, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { Fault } from "../../src/errors.ts";
-import { flatSources, type FlatFile } from "../../src/journal/flat-source.ts";
+import { flatSources } from "../../src/journal/flat-source.ts";
+import type { FlatFile } from "../../src/journal/flat-file.ts";
 import { MemoryDisk } from "../../src/journal/memory-disk.ts";
 import { flatFile as memoryFlat } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
-import { wholeHead } from "../../src/journal/segment-file.ts";
 import { walName } from "../../src/journal/wal.ts";
 import { logIndex, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -137,30 +137,4 @@ test("nor is an overwritten entry sealed where its successor's frame is lost wit
   file.write(position, [new Uint8Array(file.length - position)]);
   await log.seal();
   expect(await log.readFirst()).toBe("storage_damaged");
-});
-
-test.each([
-  ["twice is no damage", 2, 2],
-  ["for good is damage", Infinity, "storage_damaged"],
-])("a read of a segment that fails %s", async (_, times, answer) => {
-  const log = await smallLog();
-  await log.writeFirst(2);
-  await log.seal();
-  const { files } = log.segments;
-  const [name] = files.list();
-  const [whole, reader] = [files.open(name)!, files.open(name)!];
-  const failures = { head: times, block: times };
-  reader.head = () => {
-    if (failures.head-- > 0) throw new Fault("storage_damaged", "database disk image is malformed");
-    return whole.head();
-  };
-  reader.block = (id) => {
-    if (failures.block-- > 0) throw eio;
-    return whole.block(id);
-  };
-  spyOn(files, "open").mockReturnValue(reader);
-  expect([await log.readFirst(), wholeHead(files, name) === null]).toEqual([
-    answer,
-    times === Infinity,
-  ]);
 });

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openCatalogue } from "../../src/journal/catalogue.ts";
-import { LibsqlFiles } from "../../src/journal/segment-file.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";

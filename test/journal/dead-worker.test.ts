@@ -23,7 +23,7 @@ const compactors = () => workers.filter(({ url }) => url.includes("compactor-wor
 
 /** Ended inside a statement, it would abort the process. It hears nothing behind a last call, whose answer is awaited. */
 async function endBetweenCalls(worker: Worker): Promise<void> {
-  worker.postMessage({ id: 0, verb: "ping" }, []);
+  worker.postMessage({ id: 0, verb: null }, []);
   worker.postMessage = () => undefined;
   await new Promise<void>((resolve) =>
     worker.addEventListener("message", ({ data }) => data.id === 0 && resolve()),

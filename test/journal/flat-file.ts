@@ -1,6 +1,6 @@
 // Flat files for tests: frames of entries, as the writer lays them.
 
-import type { FlatFile } from "../../src/journal/flat-source.ts";
+import type { FlatFile } from "../../src/journal/flat-file.ts";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import type { LogEntry } from "../../src/journal/journal.ts";
 import { controlRow } from "../../src/journal/control-rows.ts";

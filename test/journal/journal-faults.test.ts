@@ -11,7 +11,7 @@ import { settle } from "../world/real-time.ts";
 import { StillWorld, type VirtualWorld } from "../world/virtual-world.ts";
 import { contentOf, entryOf, releaseAll, type EntryPlan } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
-import { CannotOpen } from "../../src/journal/segment-file.ts";
+import { Unreadable } from "../../src/journal/segment-file.ts";
 
 interface Rig {
   readonly world: VirtualWorld;
@@ -455,7 +455,7 @@ test("sealing leaves out the damaged entry alone; a segment that cannot be opene
   await settle();
   expect(await read(one, replica, 2, 4)).toEqual([2, 3]);
   store.segments.files.open = () => {
-    throw new CannotOpen("storage_failed", "No descriptor is left");
+    throw new Unreadable("storage_failed", "No descriptor is left");
   };
   expect((await faultOf(read(one, replica, 2))).code).toBe("storage_failed");
   expect(journal.state(replica).damage).toMatchObject([{ index: 1, lastIndex: 1 }]);

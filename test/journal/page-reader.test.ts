@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { pageBytes, PageReader } from "../../src/journal/page-reader.ts";
-import { LibsqlFiles } from "../../src/journal/segment-file.ts";
+import { storedBlock } from "../../src/journal/segment-file.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "rivulet-pages-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -35,8 +36,8 @@ test("a block from the pages equals the row of SQL", () => {
   const columns =
     "span, first_idx, last_idx, first_offset, next_offset, max_timestamp, sum, entries, batches";
   for (let id = 1; id <= sizes.length; id++) {
-    const wanted = db.prepare(`SELECT ${columns} FROM block WHERE id = ?`).get([id])!;
-    const found = pages.block(id)!;
+    const wanted = db.get(`SELECT ${columns} FROM block WHERE id = ?`, [id])!;
+    const found = storedBlock(id, pages.block(id)!);
     const { span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum } = found;
     const fields = [span, firstIndex, lastIndex, firstOffset, nextOffset, maxTimestamp, sum];
     expect(fields).toEqual(wanted.slice(0, 7).map(Number));

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cleanedBlock, type Block } from "../../src/journal/block.ts";
-import { LibsqlSegments } from "../../src/journal/libsql-segments.ts";
+import { folderSegments } from "../../src/journal/folder-store.ts";
 import { ReadAhead } from "../../src/journal/read-ahead.ts";
 import type { SegmentRead } from "../../src/journal/segments.ts";
 import { term } from "../../src/quantities.ts";
@@ -48,7 +48,7 @@ test.each([
 
 test("a page that was replaced after it was read ahead is read again", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-read-ahead-"));
-  const segments = new LibsqlSegments({ dir });
+  const segments = folderSegments(dir);
   await segments.open([]);
   await segments.adopt(name, [blockAt(1), blockAt(2), blockAt(3)]);
   for (const index of [1, 2]) await segments.read(readAt(index));
@@ -64,7 +64,7 @@ test("a page that was replaced after it was read ahead is read again", async () 
 // A Worker that is ended inside a statement aborts the process.
 test("closing waits for a reader that is reading ahead", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-read-ahead-"));
-  const segments = new LibsqlSegments({ dir });
+  const segments = folderSegments(dir);
   await segments.open([]);
   await segments.adopt(name, [blockAt(1), blockAt(2), blockAt(3)]);
   using posted = spyOn(Worker.prototype, "postMessage");

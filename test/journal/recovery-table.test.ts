@@ -40,7 +40,7 @@ import { SimulatedStore } from "./simulated-store.ts";
 import { openFlatFile } from "../../src/journal/flat-file.ts";
 import { flatFile } from "../../src/journal/memory-store.ts";
 import { offsetsSkipped, salvage, type SalvageParts } from "../../src/journal/salvage.ts";
-import { LibsqlFiles } from "../../src/journal/segment-file.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 
 // Real files and Workers on a machine that others use too.
 setDefaultTimeout(30_000);

@@ -30,9 +30,9 @@ for (const name of Object.keys(schemas) as SchemaName[]) {
     for (const table of Object.values(schemas[name])) {
       if (!(table instanceof SQLiteTable)) continue;
       const config = getTableConfig(table);
-      const columns = db
-        .prepare(`SELECT name, type, "notnull" FROM pragma_table_info('${config.name}')`)
-        .all([]);
+      const columns = db.all(
+        `SELECT name, type, "notnull" FROM pragma_table_info('${config.name}')`,
+      );
       const wanted = config.columns.map((c) => [
         c.name,
         c.getSQLType().toUpperCase(),
@@ -40,8 +40,7 @@ for (const name of Object.keys(schemas) as SchemaName[]) {
       ]);
       expect(columns).toEqual(wanted);
       const indexes = db
-        .prepare(`SELECT name FROM pragma_index_list('${config.name}') WHERE origin = 'c'`)
-        .all([])
+        .all(`SELECT name FROM pragma_index_list('${config.name}') WHERE origin = 'c'`)
         .map(([index]) => String(index));
       const unique = config.columns.flatMap((c) => (c.isUnique ? [String(c.uniqueName)] : []));
       expect(new Set(indexes)).toEqual(

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LogEntry } from "../../src/journal/journal.ts";
 import { openCatalogue } from "../../src/journal/catalogue.ts";
-import { LibsqlFiles } from "../../src/journal/segment-file.ts";
+import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";

@@ -3,9 +3,9 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { FlatFile } from "../../src/journal/flat-source.ts";
-import { LibsqlSegments } from "../../src/journal/libsql-segments.ts";
-import { MemorySegments } from "../../src/journal/memory-segments.ts";
+import type { FlatFile } from "../../src/journal/flat-file.ts";
+import { folderSegments } from "../../src/journal/folder-store.ts";
+import { memorySegments } from "../../src/journal/memory-store.ts";
 import { flatOf } from "./flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
 import { SimulatedSegments } from "./simulated-segments.ts";
@@ -60,7 +60,7 @@ export function simulatedBench(filesPerMerge = 16): SegmentsBench {
 export function memoryBench(): SegmentsBench {
   const flat = new Map<string, Uint8Array>();
   return {
-    segments: new MemorySegments((name) => flatOf(flat.get(name)!)),
+    segments: memorySegments((name) => flatOf(flat.get(name)!)),
     putFlat: (name, bytes) => void flat.set(name, bytes),
     files: () => [],
     restart: () => Promise.resolve(),
@@ -71,7 +71,7 @@ export function memoryBench(): SegmentsBench {
 export function libsqlBench(): SegmentsBench {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-segments-"));
   const pathOf = (name: string): string => join(dir, "segments", `${name}.db`);
-  const made = (): Segments => new LibsqlSegments({ dir });
+  const made = (): Segments => folderSegments(dir);
   const folder: SegmentsFolder = {
     flip: (name, block) => flipBlock(pathOf(name), block),
     tear(name) {
@@ -108,7 +108,7 @@ export function libsqlBench(): SegmentsBench {
 /** Finds the batches in the file by bytes from their middle. */
 function flipBlock(path: string, block: number): void {
   const db = openSqlite(path, "immutable");
-  const row = db.prepare("SELECT batches FROM block WHERE id = ?").get([block]);
+  const row = db.get("SELECT batches FROM block WHERE id = ?", [block]);
   db.close();
   const batches = row![0] as Uint8Array;
   const middle = batches.length >> 1;

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fault } from "../../src/errors.ts";
-import { assertValues, openSqlite, type SqlValue } from "../../src/journal/sqlite.ts";
+import { openSqlite, type SqlValue } from "../../src/journal/sqlite.ts";
 
 // Real files and processes on a machine that others use too.
 setDefaultTimeout(20_000);
@@ -51,24 +51,23 @@ test("the native code aborts the process when one object that is no array is bou
 
 test("values that the native code cannot take are stopped before it", () => {
   const db = openSqlite(join(root, "values.db"), "rw");
-  const statement = db.prepare("SELECT ?");
   for (const bad of [true, undefined, {}, new ArrayBuffer(1), Symbol("x")])
-    expect(String(caught(() => statement.get([bad as unknown as SqlValue])))).toContain(
+    expect(String(caught(() => db.get("SELECT ?", [bad as unknown as SqlValue])))).toContain(
       "Cannot bind",
     );
-  expect(String(caught(() => assertValues(new Uint8Array(1) as unknown as SqlValue[])))).toContain(
-    "one array",
-  );
+  expect(
+    String(caught(() => db.get("SELECT ?", new Uint8Array(1) as unknown as SqlValue[]))),
+  ).toContain("one array");
   for (const good of [1, -1.5, 7n, "text", null])
-    expect(statement.get([good])?.[0]).toEqual(good === 7n ? 7 : good);
-  expect(statement.get([new Uint8Array([1, 2])])?.[0]).toEqual(Buffer.from([1, 2]));
+    expect(db.get("SELECT ?", [good])?.[0]).toEqual(good === 7n ? 7 : good);
+  expect(db.get("SELECT ?", [new Uint8Array([1, 2])])?.[0]).toEqual(Buffer.from([1, 2]));
   db.close();
 });
 
 test("bytes of shared memory are bound like any others", () => {
   const db = openSqlite(join(root, "shared.db"), "rw");
   const shared = new Uint8Array(new SharedArrayBuffer(16), 4, 8).fill(9);
-  expect(db.prepare("SELECT ?").get([shared])?.[0]).toEqual(Buffer.alloc(8, 9));
+  expect(db.get("SELECT ?", [shared])?.[0]).toEqual(Buffer.alloc(8, 9));
   db.close();
 });
 
@@ -79,8 +78,8 @@ test("faults carry codes: no database, no room, a lock, a file that is not there
   expect(code(() => openSqlite(join(root, "absent/x.db"), "rw"))).toBe("storage_failed");
   const full = openSqlite(join(root, "full.db"), "rw");
   full.exec("CREATE TABLE t (b BLOB); PRAGMA max_page_count = 4");
-  const insert = full.prepare("INSERT INTO t VALUES (?)");
-  expect(code(() => insert.run([new Uint8Array(100_000)]))).toBe("storage_full");
+  const insert = "INSERT INTO t VALUES (?)";
+  expect(code(() => full.run(insert, [new Uint8Array(100_000)]))).toBe("storage_full");
   const second = openSqlite(join(root, "full.db"), "rw");
   second.exec("PRAGMA busy_timeout=1");
   full.exec("BEGIN EXCLUSIVE");
@@ -121,10 +120,10 @@ test("without a guard the last close checkpoints: the reason for it", () => {
   expect(existsSync(`${path}-wal`)).toBe(false);
 });
 
-test("get() after all() is refused: the native code would keep the earlier values", () => {
-  const statement = openSqlite(":memory:", "rw").prepare("SELECT ?");
-  expect(statement.all([1])).toEqual([[1]]);
-  expect(() => statement.get([2])).toThrow("after all()");
+test("get() after all() answers for its own values: the native statement would keep the earlier ones", () => {
+  const db = openSqlite(":memory:", "rw");
+  expect(db.all("SELECT ?", [1])).toEqual([[1]]);
+  expect(db.get("SELECT ?", [2])).toEqual([2]);
 });
 
 test("a read that failed leaves neither its page nor its values behind", () => {
@@ -132,7 +131,7 @@ test("a read that failed leaves neither its page nor its values behind", () => {
   openSqlite(path, "rw").exec("CREATE TABLE t (a); INSERT INTO t VALUES (1), (2)");
   const whole = readFileSync(path);
   const reader = openSqlite(path, "immutable");
-  const find = (a: number) => reader.prepare("SELECT a FROM t WHERE a = ?").get([a]);
+  const find = (a: number) => reader.get("SELECT a FROM t WHERE a = ?", [a]);
   writeFileSync(path, Uint8Array.from(whole).fill(0, whole.length / 2));
   expect(caught(() => find(1))).toMatchObject({ code: "storage_damaged" });
   writeFileSync(path, whole);

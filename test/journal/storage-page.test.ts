@@ -28,19 +28,19 @@ test("the SQL of docs/storage.md answers on a real data folder", async () => {
   migrate(state, "state");
   state.exec("INSERT INTO topics VALUES ('8f14', 'orders', 1, 1, 0, 0)");
 
-  expect(state.prepare(firstQuery).all([])).toEqual([["orders", 1]]);
+  expect(state.all(firstQuery)).toEqual([["orders", 1]]);
 
   const [attach, select] = whichSegments.replace("data/", `${data}/`).split(";\n");
   state.exec(attach);
-  const found = state.prepare(select).all([]);
+  const found = state.all(select);
   expect(found[0].slice(0, 2)).toEqual(["orders", "8f14/0"]);
   expect(found[0][3]).toBe(0);
 
   const [file] = readdirSync(join(data, "journal", "segments")).sort();
   const segment = openSqlite(join(data, "journal", "segments", file), "immutable");
-  const [[logId, , firstOffset, nextOffset]] = segment.prepare(whatSegment).all([]);
+  const [[logId, , firstOffset, nextOffset]] = segment.all(whatSegment);
   expect([logId, firstOffset]).toEqual(["8f14/0", 0]);
-  const blobs = segment.prepare("SELECT batches FROM block WHERE span = 1 ORDER BY id").all([]);
+  const blobs = segment.all("SELECT batches FROM block WHERE span = 1 ORDER BY id");
   const log = Buffer.concat(blobs.map(([batches]) => batches as Uint8Array));
   const batches = [...eachBatch(log)];
   expect(batches.every(({ ok }) => ok)).toBe(true);

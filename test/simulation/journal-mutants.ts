@@ -102,7 +102,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "a segment that cannot be opened counts as damaged",
     file: "src/journal/stored-blocks.ts",
-    find: " || error instanceof CannotOpen",
+    find: " || error instanceof Unreadable",
     replace: "",
     test: "test/journal/journal-faults.test.ts",
   },
@@ -145,8 +145,9 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "damage spreads to the entries behind it",
     file: "src/journal/flat-source.ts",
-    find: "const problem = readBatch(row, builder.room(batchBytes));",
-    replace: "const problem = this.#damage[0]?.detail ?? readBatch(row, builder.room(batchBytes));",
+    find: "else leaveOut(damagedEntry(head, problem));",
+    replace:
+      "else { const end = entries.at(-1).head; leaveOut({ ...damagedEntry(head, problem), lastIndex, nextOffset: end.baseOffset + end.offsetCount }); break; }",
     faults: ["bit-flip"],
     test: "test/journal/journal-faults.test.ts",
   },
