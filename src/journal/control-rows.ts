@@ -30,6 +30,7 @@ import { Fault } from "../errors.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import type { CopyHead, EpochStart, HardState, LogStart } from "./journal.ts";
 import type { Row } from "./frame.ts";
+import { damagedEntry, type DamagedRange } from "./replica-log.ts";
 import { cleanedNumbers, cleanedOf, type Cleaned } from "./cleaning/cleaned.ts";
 
 export const rowKinds = {
@@ -94,17 +95,17 @@ export function unpackIdentity({ meta }: Pick<Row, "meta">): LogIdentity {
   return { logId, incarnation, configuration: bytesOrNull(configuration) };
 }
 
-export interface DamageNote {
-  readonly lastIndex: number;
-  readonly detail: string;
+export function damageRow(range: DamagedRange): Row {
+  const { firstIndex, lastIndex, firstOffset, nextOffset, detail } = range;
+  const place = { index: logIndex(firstIndex), baseOffset: offset(firstOffset) };
+  const meta = pack([lastIndex, detail]);
+  return controlRow("damage", { ...place, offsetCount: nextOffset - firstOffset, meta });
 }
 
-export const packDamage = (note: DamageNote): Uint8Array => pack([note.lastIndex, note.detail]);
-
-export function unpackDamage({ meta }: Pick<Row, "meta">): DamageNote {
-  const [lastIndex, detail] = unpackArray(meta);
+export function unpackDamage(row: Omit<Row, "batch">): DamagedRange {
+  const [lastIndex, detail] = unpackArray(row.meta);
   if (typeof lastIndex !== "number" || typeof detail !== "string") throw malformed("damage");
-  return { lastIndex, detail };
+  return { ...damagedEntry(row, detail), lastIndex };
 }
 
 export type LogHardState = readonly [log: number, hardState: HardState];

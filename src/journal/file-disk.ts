@@ -15,7 +15,14 @@ import type { SlabPool } from "../bytes/slab.ts";
 import { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { WorkerPort } from "./worker-port.ts";
-import type { Append, Disk, FoundFile, Piece } from "./disk.ts";
+import {
+  errnoOf,
+  storageFault,
+  type Append,
+  type Disk,
+  type FoundFile,
+  type Piece,
+} from "./disk.ts";
 import type { AppendBody, WriteVerbs } from "./write-worker.ts";
 
 export interface FileDiskOptions {
@@ -110,8 +117,7 @@ export class FileDisk implements Disk {
       fs.read(fd, bytes, 0, length, position, (error, read) => {
         fs.closeSync(fd);
         if (error === null) return resolve(bytes.subarray(0, read));
-        const detail = `Cannot read ${length} bytes at ${position} of ${name}: ${error.message}`;
-        reject(new Fault("storage_failed", detail, { cause: error, members: { file: name } }));
+        reject(storageFault(`read ${length} bytes at ${position} of ${name}`, error));
       });
     });
   }
@@ -164,8 +170,8 @@ function openIfThere(path: string): number | null {
   try {
     return fs.openSync(path, "r");
   } catch (error) {
-    if ((error as { code?: unknown }).code === "ENOENT") return null;
-    throw new Fault("storage_failed", `Cannot open ${path}: ${String(error)}`, { cause: error });
+    if (errnoOf(error) === "ENOENT") return null;
+    throw storageFault(`open ${path}`, error);
   }
 }
 

@@ -7,8 +7,8 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { entryKindOf } from "./control-rows.ts";
 import { batchFault, type RowHead } from "./frame.ts";
 import { FrameReader, type FileReading, type HeadsCopy } from "./frame-reader.ts";
-import { damagedEntry, type DamagedRange, type RowPlace } from "./replica-log.ts";
-import type { PlacedRow } from "./row-table.ts";
+import { damagedEntry, type DamagedRange } from "./replica-log.ts";
+import type { PlacedRow, RowPlace } from "./row-table.ts";
 
 export interface EntriesRead {
   /** In order; their batches are the reading's own memory. */

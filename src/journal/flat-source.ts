@@ -13,9 +13,9 @@ import { batchFault, type RowHead } from "./frame.ts";
 import { damagedEntry, type DamagedRange } from "./replica-log.ts";
 import type { Part } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
-import type { SealJob, SealRange, SegmentDamage } from "./segments.ts";
-import { readFlat, type FlatFile } from "./flat-file.ts";
-import { scanWal } from "./wal-scan.ts";
+import type { FullFile, SealJob, SealRange, SegmentDamage } from "./segments.ts";
+import { readFile, readFlat, type FlatFile } from "./flat-file.ts";
+import { firstFrameNumber, scanWal } from "./wal-scan.ts";
 
 interface FlatRow {
   readonly file: FlatFile;
@@ -82,6 +82,15 @@ function withBadSectors(file: FlatFile, badSectors: readonly number[]): FlatFile
     }
   };
   return { bytes: file.bytes, read, close: () => file.close() };
+}
+
+/** The files of a journal that is not open, oldest first, each with the frame at which a later one takes over. */
+export function fullFilesOf(
+  names: readonly string[],
+  open: (name: string) => FlatFile,
+): FullFile[] {
+  const firsts = names.map((name) => readFile(open(name), firstFrameNumber) ?? Infinity);
+  return names.map((name, i) => ({ name, endNumber: Math.min(...firsts.slice(i + 1)) }));
 }
 
 /** The heads of all frames below `endNumber` that can be read, in order. */

@@ -13,7 +13,8 @@ import { controlRow, packCopy, packHardStates, packIdentity, packStarts } from "
 import type { LogRow, Row } from "./frame.ts";
 import type { LogTable } from "./log-table.ts";
 import type { QueuedWrite } from "./queued-write.ts";
-import type { ReplicaLog, RowPlace } from "./replica-log.ts";
+import type { ReplicaLog } from "./replica-log.ts";
+import type { RowPlace } from "./row-table.ts";
 
 /** What all replicas share and rides along. */
 export interface FlushExtras {

@@ -6,8 +6,8 @@
 // Promise: the rows are durable before the file goes; what dies or is cut meanwhile is left out. Left to others: when,
 // and the segments themselves.
 
-import { controlRow, movedRow, packDamage, packSealed, type SealedTo } from "./control-rows.ts";
-import type { LogRow, Row } from "./frame.ts";
+import { controlRow, movedRow, packSealed, type SealedTo } from "./control-rows.ts";
+import type { LogRow } from "./frame.ts";
 import { nowhere, type LogTable } from "./log-table.ts";
 import type { Reading } from "./reading.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
@@ -98,19 +98,6 @@ export class FullFiles {
       if (index < log.rows.end) log.rows.set(index, { ...log.rows.at(index), ...nowhere });
     if (log.noteDamage(range)) this.#parts.onDamage(log, range);
   }
-}
-
-export function damageRow(range: DamagedRange): Row {
-  const { firstIndex, lastIndex, firstOffset, nextOffset, detail } = range;
-  const place = {
-    index: firstIndex,
-    baseOffset: firstOffset,
-    offsetCount: nextOffset - firstOffset,
-  };
-  return controlRow("damage", {
-    ...(place as Partial<Row>),
-    meta: packDamage({ lastIndex, detail }),
-  });
 }
 
 function rangesIn(log: ReplicaLog, file: number): SealRange[] {

@@ -21,7 +21,8 @@ import {
   unpackStarts,
 } from "./control-rows.ts";
 import type { Row } from "./frame.ts";
-import { ReplicaLog, startsLater, type RowPlace } from "./replica-log.ts";
+import { ReplicaLog, startsLater } from "./replica-log.ts";
+import type { RowPlace } from "./row-table.ts";
 import { cleanedOf } from "./cleaning/cleaned.ts";
 
 /** A row without its batch. */
@@ -71,7 +72,7 @@ export class LogTable {
       case rowKinds.part:
         return log === undefined ? undefined : this.#part(log, row, place);
       case rowKinds.damage:
-        return log === undefined ? undefined : this.#damage(log, row);
+        return void log?.noteDamage(unpackDamage(row));
       case rowKinds.mended:
         return log?.noteMended(unpackNumbers(row.meta));
       case rowKinds.cleaned:
@@ -162,12 +163,6 @@ export class LogTable {
     const follows = number === 0 || log.partial?.parts.length === number;
     if (this.gapped && !follows) log.partial = null;
     else log.addPart({ index, number, last: row.offsetCount === 1 }, place);
-  }
-
-  #damage(log: ReplicaLog, row: RowFacts): void {
-    const { index: firstIndex, baseOffset: firstOffset, offsetCount } = row;
-    const nextOffset = firstOffset + offsetCount;
-    log.noteDamage({ firstIndex, firstOffset, nextOffset, ...unpackDamage(row) });
   }
 }
 

@@ -32,7 +32,8 @@ import {
 import type { World } from "../world.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
-import { damageRow, FullFiles } from "./full-files.ts";
+import { damageRow } from "./control-rows.ts";
+import { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import { followsState, queuedDrop, queuedWrite } from "./queued-write.ts";
 import { Reading } from "./reading.ts";
@@ -131,21 +132,12 @@ class OpenJournal implements Journal {
     this.#files = files;
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
-    const compactor = new Compactor({
-      wal,
-      world,
-      segments,
-      files,
-      table,
-      busy,
-      freeBytes,
-      onDamage,
-    });
+    const parts = { world, settings, table, wal, writer, reading, segments, space, files };
+    const compactor = new Compactor({ ...parts, busy, freeBytes, onDamage });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
-    const parts = { world, settings, table, writer, reading, segments, compactor, space, seal };
-    this.cleaner = new LogCleaner(parts);
-    this.copies = new LogCopies(parts);
+    this.cleaner = new LogCleaner({ ...parts, compactor, seal });
+    this.copies = new LogCopies({ ...parts, compactor, seal });
   }
 
   async start({ rows, unsynced }: Recovered): Promise<void> {

@@ -33,26 +33,11 @@ export interface QueuedWrite {
   /** What it takes of the queue; 0: nothing but a commit index, or nothing at all, and no row comes of it. */
   readonly bytes: number;
   /** Called once, after the state follows. */
-  readonly settle: {
-    readonly resolve: (completion: WriteCompletion) => void;
-    readonly reject: (reason: unknown) => void;
-  };
+  readonly settle: Omit<PromiseWithResolvers<WriteCompletion>, "promise">;
 }
 
 /** Bytes that a row occupies in the queue beside its batch and meta. */
 const rowBytes = 100;
-
-const nothing = {
-  drop: false,
-  reset: null,
-  copy: null,
-  entries: [],
-  cuts: false,
-  hardState: null,
-  votes: false,
-  configuration: null,
-  part: null,
-} as const;
 
 /** Asserts, holds the batches and moves the queued end of the log. */
 export function queuedWrite(
@@ -70,8 +55,21 @@ export function queuedWrite(
   const rowful =
     reset !== null || entries.length > 0 || votes || configuration !== null || part !== null;
   const bytes = rowful ? bytesOf(entries) + (part?.bytes.length ?? 0) : 0;
-  const facts = { reset, copy, entries, cuts, hardState, votes, configuration, part };
-  return { ...nothing, ...facts, log, bytes, settle };
+  const drop = false;
+  return {
+    log,
+    drop,
+    reset,
+    copy,
+    entries,
+    cuts,
+    hardState,
+    votes,
+    configuration,
+    part,
+    bytes,
+    settle,
+  };
 }
 
 /** Whether the part goes on with the state that is being written. It may not though its writer did nothing wrong: a
@@ -82,13 +80,9 @@ export function followsState({ queued }: ReplicaLog, { index, number }: StatePar
 }
 
 /** The end of a log. */
-export const queuedDrop = (log: ReplicaLog, settle: QueuedWrite["settle"]): QueuedWrite => ({
-  ...nothing,
-  log,
-  drop: true,
-  bytes: rowBytes,
-  settle,
-});
+export function queuedDrop(log: ReplicaLog, settle: QueuedWrite["settle"]): QueuedWrite {
+  return { ...queuedWrite(log, { replica: log.replica }, settle), drop: true, bytes: rowBytes };
+}
 
 function bytesOf(entries: readonly LogEntry[]): number {
   let bytes = rowBytes;
@@ -122,31 +116,23 @@ function followEntries(log: ReplicaLog, entries: readonly LogEntry[]): boolean {
     () =>
       `Cannot cut ${logId}: index must be above commit ${log.hardState.commit}, got ${first.index}`,
   );
-  let last = cuts
-    ? { index: first.index - 1, term: 0, end: first.baseOffset as number }
-    : { index: queued.lastIndex, term: queued.lastTerm, end: queued.nextOffset };
-  for (const entry of entries) last = followEntry(logId, entry, last);
-  queued.lastIndex = last.index;
-  queued.lastTerm = last.term;
-  queued.nextOffset = last.end;
+  let { lastIndex, lastTerm, nextOffset } = queued;
+  if (cuts) [lastIndex, lastTerm, nextOffset] = [first.index - 1, 0, first.baseOffset];
+  for (const { index, term, baseOffset, offsetCount } of entries) {
+    assert(
+      index === lastIndex + 1 && term >= lastTerm && baseOffset === nextOffset,
+      () =>
+        `Cannot append to ${logId}: entry must follow index ${lastIndex}, term ${lastTerm}, offset ` +
+        `${nextOffset}, got index ${index}, term ${term}, offset ${baseOffset}`,
+    );
+    lastIndex = index;
+    lastTerm = term;
+    nextOffset = baseOffset + offsetCount;
+  }
+  queued.lastIndex = lastIndex;
+  queued.lastTerm = lastTerm;
+  queued.nextOffset = nextOffset;
   return cuts;
-}
-
-interface End {
-  readonly index: number;
-  readonly term: number;
-  readonly end: number;
-}
-
-function followEntry(logId: string, entry: LogEntry, last: End): End {
-  const { index, term, baseOffset, offsetCount } = entry;
-  assert(
-    index === last.index + 1 && term >= last.term && baseOffset === last.end,
-    () =>
-      `Cannot append to ${logId}: entry must follow index ${last.index}, term ${last.term}, offset ` +
-      `${last.end}, got index ${index}, term ${term}, offset ${baseOffset}`,
-  );
-  return { index, term, end: baseOffset + offsetCount };
 }
 
 /** Returns whether term or vote changed. */

@@ -72,7 +72,10 @@ export class Reading {
       if (refusal !== null) throw refusal;
       if (isBeyond(log, { ...request, from })) return nothing;
       const { generation } = log;
-      const page = await this.#page(log, from, request);
+      const index = flatIndex(log, from);
+      const page = await (index === null
+        ? this.#sealedPage(log, from, request)
+        : this.#flatPage(log, index, request));
       if (log.dropped) throw gone(log);
       // A damaged block may begin before the log does.
       const first = page.entries[0]?.index ?? page.damage?.lastIndex ?? page.nextIndex;
@@ -81,13 +84,6 @@ export class Reading {
       else if (page.damage === null) from = { index: page.nextIndex };
       else throw this.#damaged(log, page.damage);
     }
-  }
-
-  #page(log: ReplicaLog, from: From, request: ReadRequest): Promise<Page> {
-    const index = flatIndex(log, from);
-    return index === null
-      ? this.#sealedPage(log, from, request)
-      : this.#flatPage(log, index, request);
   }
 
   async #sealedPage(log: ReplicaLog, from: From, request: Bounds): Promise<Page> {
@@ -101,11 +97,10 @@ export class Reading {
 
   async #flatPage(log: ReplicaLog, index: number, request: ReadRequest): Promise<Page> {
     this.counters.flatPages++;
-    const wanted = wantedRows(log, index, request);
-    const nextIndex = wanted.endIndex;
-    if (wanted.indexes.length === 0) return { entries: [], damage: wanted.damage, nextIndex };
     const file = log.rows.file(index);
-    const { entries, damage } = await this.rows(log, file, wanted.indexes);
+    if (file === 0) return { entries: [], damage: rangeAt(log, index), nextIndex: index };
+    const { indexes, nextIndex } = wantedRows(log, index, request);
+    const { entries, damage } = await this.rows(log, file, indexes);
     // The file was sealed and deleted meanwhile: the entry lies elsewhere now.
     const gone = damage !== null && !liesIn(log, damage.firstIndex, file);
     return gone
@@ -267,27 +262,19 @@ function flatIndex({ rows, flatOffset }: ReplicaLog, from: From): number | null 
   return from.offset >= flatOffset ? rows.findOffset(from.offset) : null;
 }
 
-/** Entries of one flat file up to the bounds, or to the first hole. */
-function wantedRows(
-  log: ReplicaLog,
-  index: number,
-  { endIndex, maxBytes, dataOnly }: ReadRequest,
-): { indexes: number[]; endIndex: number; damage: DamagedRange | null } {
-  const { rows } = log;
-  const file = rows.file(index);
+/** Entries from the index on, up to the bounds or to the last one in the same flat file. */
+function wantedRows({ rows }: ReplicaLog, index: number, { endIndex, maxBytes, dataOnly }: Bounds) {
   const end = Math.min(endIndex, rows.end);
   const indexes: number[] = [];
-  if (file === 0) return { indexes, endIndex: index, damage: rangeAt(log, index) };
-  let bytes = 0;
-  for (let next = index; next < end; next++) {
-    if (rows.file(next) !== file || indexes.length >= rowsPerPageMax)
-      return { indexes, endIndex: next, damage: null };
+  let next = index;
+  for (let bytes = 0; next < end && indexes.length < rowsPerPageMax; next++) {
+    if (rows.file(next) !== rows.file(index)) break;
     if (dataOnly && !rows.takesOffsets(next)) continue;
     bytes += rows.batchBytes(next);
-    if (indexes.length > 0 && bytes > maxBytes) return { indexes, endIndex: next, damage: null };
+    if (indexes.length > 0 && bytes > maxBytes) break;
     indexes.push(next);
   }
-  return { indexes, endIndex: end, damage: null };
+  return { indexes, nextIndex: next };
 }
 
 const rowsPerPageMax = 2_000;

@@ -18,7 +18,8 @@ import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts
 import { readLater, type FileReading } from "./frame-reader.ts";
 import { LogTable, nowhere } from "./log-table.ts";
 import { damagedEntry, noEntry } from "./replica-log.ts";
-import type { DamagedRange, ReplicaLog, RowPlace } from "./replica-log.ts";
+import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
+import type { RowPlace } from "./row-table.ts";
 import { firstFrameNumber, scanWal } from "./wal-scan.ts";
 import type { Frame, LostFrames, ScanEnd, ScanOptions } from "./wal-scan.ts";
 import { walName, walNumber, type FoundWal, type WalFile } from "./wal.ts";

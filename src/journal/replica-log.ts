@@ -19,18 +19,9 @@ import type {
   ReplicaState,
 } from "./journal.ts";
 import type { LogIdentity } from "./control-rows.ts";
-import { RowTable } from "./row-table.ts";
+import { RowTable, type RowPlace } from "./row-table.ts";
 import { TailEntries } from "./tail-cache.ts";
 import { neverCleaned, type Cleaned } from "./cleaning/cleaned.ts";
-
-/** Where a row lies. */
-export interface RowPlace {
-  /** Number of the flat file; 0: nobody knows. */
-  readonly file: number;
-  readonly framePosition: number;
-  readonly batchPosition: number;
-  readonly batchBytes: number;
-}
 
 /** Entries that are lost: nobody gets their indexes and offsets again. */
 export interface DamagedRange {
@@ -76,6 +67,8 @@ export interface QueuedEnd {
 
 type EntryNumbers = Omit<LogEntry, "kind" | "meta" | "batch">;
 
+/** Shared, for most logs never have any. */
+const noDamage: readonly DamagedRange[] = [];
 const noHardState: HardState = { term: term(0), vote: 0, commit: logIndex(0) };
 const firstStart: LogStart = { index: logIndex(1), prevTerm: term(0), offset: offset(0) };
 
@@ -91,9 +84,7 @@ export class ReplicaLog implements ReplicaState {
   nextOffset: Offset = offset(0);
   lastTime = 0;
   epochs: EpochStart[] = [];
-  damage: ReplicaDamage[] = [];
-  /** The same, as the checkpoint keeps it. */
-  damagedRanges: DamagedRange[] = [];
+  damagedRanges = noDamage;
 
   /** Up to here the log lies in segments, with so many bytes of batches. */
   sealedIndex = 0;
@@ -141,6 +132,10 @@ export class ReplicaLog implements ReplicaState {
     return logIndex(this.state?.index ?? 0);
   }
 
+  get damage(): readonly ReplicaDamage[] {
+    return this.damagedRanges.map((range) => damageOf(this, range));
+  }
+
   get sealedName(): { readonly log: number; readonly logId: string } {
     return { log: this.sealedAs, logId: this.logId };
   }
@@ -151,8 +146,7 @@ export class ReplicaLog implements ReplicaState {
       (one) => one.firstIndex <= range.firstIndex && one.lastIndex >= range.lastIndex,
     );
     if (known || this.#isPassed(range)) return false;
-    this.damagedRanges.push(range);
-    this.damage.push(damageOf(this, range));
+    this.damagedRanges = [...this.damagedRanges, range];
     this.packed = null;
     return true;
   }
@@ -166,7 +160,6 @@ export class ReplicaLog implements ReplicaState {
 
   #forgetDamage(isOver: (range: DamagedRange) => boolean): void {
     this.damagedRanges = this.damagedRanges.filter((range) => !isOver(range));
-    this.damage = this.damagedRanges.map((range) => damageOf(this, range));
   }
 
   /** The log starts behind the range: nobody misses it. */

@@ -9,13 +9,17 @@
 import { assert } from "../assert.ts";
 import { entryKinds } from "./journal.ts";
 
-export interface PlacedRow {
+/** Where a row lies. */
+export interface RowPlace {
   /** Number of the flat file; 0: a hole. */
   readonly file: number;
   /** Where its frame begins: at a multiple of 4,096. */
   readonly framePosition: number;
   readonly batchPosition: number;
   readonly batchBytes: number;
+}
+
+export interface PlacedRow extends RowPlace {
   readonly kind: number;
   readonly baseOffset: number;
   readonly maxTimestamp: number;
@@ -56,18 +60,17 @@ export class RowTable {
 
   push(row: PlacedRow): void {
     const at = (this.#dead + this.#count) * stride;
-    if (at === this.#cells.length) return this.#grow(row);
+    if (at === this.#cells.length) this.#grow();
     this.#count++;
     this.set(this.end - 1, row);
   }
 
-  #grow(row: PlacedRow): void {
+  #grow(): void {
     const live = this.#cells.subarray(this.#dead * stride, (this.#dead + this.#count) * stride);
     const cells = new Float64Array(Math.max(live.length * 2, firstCapacity * stride));
     cells.set(live);
     this.#cells = cells;
     this.#dead = 0;
-    this.push(row);
   }
 
   /** Gives an index of the table another place. */

@@ -15,8 +15,8 @@ import { catalogueOf, type Catalogue } from "./catalogue.ts";
 import { checkpointRows, followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { Disk } from "./disk.ts";
-import { eachHead, flatSources } from "./flat-source.ts";
-import { readFlat, type FlatFile } from "./flat-file.ts";
+import { eachHead, flatSources, fullFilesOf } from "./flat-source.ts";
+import type { FlatFile } from "./flat-file.ts";
 import type { LogRow, RowHead } from "./frame.ts";
 import {
   firstWholeIndex,
@@ -30,10 +30,9 @@ import { emptyEntry } from "./lost-entries.ts";
 import { ReplicaLog, type StoredState } from "./replica-log.ts";
 import { partSum, wholeHead, type SegmentFiles, type SegmentHead } from "./segment-file.ts";
 import { jobOf, writeSegments, type LogSource } from "./segment-job.ts";
-import type { FullFile, SealRange } from "./segments.ts";
+import type { SealRange } from "./segments.ts";
 import { openSqlite } from "./sqlite.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
-import { firstFrameNumber } from "./wal-scan.ts";
 import { Wal, walNumber } from "./wal.ts";
 
 /** More than the records of a flat file, however small and well compressed. */
@@ -112,14 +111,10 @@ class FlatRemains {
 
   /** `names`: oldest first. */
   seal(names: readonly string[], { files, openFlat }: SalvageParts): void {
-    const opened = names.map(openFlat);
-    const firsts = opened.map((file) => readFlat(file, firstFrameNumber(file.bytes)) ?? Infinity);
-    const full = names.map((name, i): FullFile => ({
-      name,
-      endNumber: Math.min(...firsts.slice(i + 1)),
-    }));
-    for (const [i, file] of opened.entries()) {
-      eachHead(file, full[i].endNumber, (head) => this.#take(head));
+    const full = fullFilesOf(names, openFlat);
+    for (const { name, endNumber } of full) {
+      const file = openFlat(name);
+      eachHead(file, endNumber, (head) => this.#take(head));
       file.close();
     }
     const logs = [...this.#ranges].flatMap(([log, range]) => {

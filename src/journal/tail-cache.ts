@@ -137,17 +137,13 @@ export class TailCache {
     return this.#entries;
   }
 
-  /** A flush became durable: its entries were pushed to the rings of these logs. Evicts as needed. */
+  /** A flush became durable: its entries were pushed to the rings of these logs. Evicts oldest first until slabs and entry
+   *  objects are within the budget, or nothing is left. */
   added(logs: readonly TailedLog[], entries: number): void {
     if (logs.length === 0) return;
     const lastIndexes = logs.map((log) => log.lastIndex);
     this.#generations.push({ logs, lastIndexes, entries });
     this.#entries += entries;
-    this.evict();
-  }
-
-  /** Evicts oldest first until slabs and entry objects are within the budget, or nothing is left. */
-  evict(): void {
     while (this.#overBudget() && this.#head < this.#generations.length) {
       const oldest = this.#generations[this.#head++];
       oldest.logs.forEach((log, i) => log.tail.evictBelow(oldest.lastIndexes[i] + 1));

@@ -23,7 +23,8 @@ import { partSum, type SegmentFiles, type Span } from "./segment-file.ts";
 import { LibsqlFiles } from "./segment-folder.ts";
 import type { SegmentDamage } from "./segments.ts";
 import { blocksOf, isDamage } from "./stored-blocks.ts";
-import { firstFrameNumber, scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
+import { fullFilesOf } from "./flat-source.ts";
+import { scanWal, type Frame, type LostFrames } from "./wal-scan.ts";
 import { walName, walNumber } from "./wal.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 import { openFlatFile, readFile } from "./flat-file.ts";
@@ -125,15 +126,14 @@ class Verification {
     const before = spare === undefined ? 0 : walNumber(spare.name)! - 1;
     if (before > 0 && used.at(-1)?.name !== walName(before))
       this.#fileDamage(walName(before), "the newest flat file is missing");
-    const open = ({ name }: FoundFile) => openFlatFile(join(this.#dir, name));
-    const firsts = used.map((file) => readFile(open(file), firstFrameNumber));
-    for (const [i, file] of used.entries()) {
-      const endNumber = Math.min(Infinity, ...firsts.slice(i + 1).flatMap((first) => first ?? []));
-      const follow = (item: Frame | LostFrames) => this.#follow(file.name, item);
+    const open = (name: string) => openFlatFile(join(this.#dir, name));
+    const names = used.map(({ name }) => name);
+    for (const [i, { name, endNumber }] of fullFilesOf(names, open).entries()) {
+      const follow = (item: Frame | LostFrames) => this.#follow(name, item);
       const scan = (bytes: number) => scanWal({ bytes, endNumber, batches: "all", follow });
-      if (readFile(open(file), scan).torn)
-        this.#harmless.push(`${file.name} ends in a write that was cut off`);
-      done(file);
+      if (readFile(open(name), scan).torn)
+        this.#harmless.push(`${name} ends in a write that was cut off`);
+      done(used[i]);
     }
   }
 

@@ -13,7 +13,7 @@ import { SectorProbe } from "./bad-sectors.ts";
 import { readLater } from "./frame-reader.ts";
 import type { Disk } from "./disk.ts";
 import { alignUp, encodeFrame, frameAlignment, frameFlags, type LogRow } from "./frame.ts";
-import type { RowPlace } from "./replica-log.ts";
+import type { RowPlace } from "./row-table.ts";
 
 export interface WalFile {
   readonly number: number;

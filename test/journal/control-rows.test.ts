@@ -4,7 +4,7 @@ import {
   entryKindOf,
   isMoved,
   movedRow,
-  packDamage,
+  damageRow,
   packHardStates,
   packIdentity,
   packSealed,
@@ -25,12 +25,12 @@ describe("a control row", () => {
     const identity = { logId: "topic/3", incarnation: 2, configuration: new Uint8Array([1, 2]) };
     const hardState = { term: term(9), vote: 3, commit: logIndex(large) };
     const start = { index: logIndex(5), prevTerm: term(2), offset: offset(large) };
-    const note = { lastIndex: 12, detail: "its sum is wrong" };
+    const note = { firstIndex: 3, firstOffset: 7, nextOffset: 12, lastIndex: 12, detail: "its sum is wrong" };
     expect(unpackIdentity({ meta: packIdentity(identity) })).toEqual(identity);
     expect(unpackHardStates({ meta: packHardStates([[7, hardState]]) })).toEqual([[7, hardState]]);
     expect(unpackStarts({ meta: packStarts([[0, start]]) })).toEqual([[0, start]]);
     expect(unpackSealed({ meta: packSealed([[1, 20, large]]) })).toEqual([[1, 20, large]]);
-    expect(unpackDamage({ meta: packDamage(note) })).toEqual(note);
+    expect(unpackDamage(damageRow(note))).toEqual(note);
   });
 
   test("whose meta makes no sense is a fault", () => {

@@ -107,6 +107,13 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/journal-faults.test.ts",
   },
   {
+    id: "an EIO in a segment counts as damage at once",
+    file: "src/journal/segment-folder.ts",
+    find: "!probe.mayRecover && ",
+    replace: "",
+    test: "test/journal/segment-eio.test.ts",
+  },
+  {
     id: "segments without flat files are an empty journal",
     file: "src/journal/recovery.ts",
     find: " || this.#wasUsed)",
