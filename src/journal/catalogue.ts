@@ -13,7 +13,7 @@ import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlit
 import type { Run } from "./block.ts";
 import { insertInto, spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
-import type { Dead, LogBytes, LogName, SegmentDamage } from "./segments.ts";
+import type { Dead, LivingLog, LogBytes, LogName, SegmentDamage } from "./segments.ts";
 
 /** A living run, and where it lies; `id` is the span's in its file. */
 export interface PlacedSpan extends Omit<Span, "logId"> {
@@ -202,11 +202,16 @@ export class Catalogue {
     });
   }
 
-  /** States newer than the newest whole one: their writer is gone, and another may begin at the same index. */
-  dropUnfinished(logs: readonly Dead[]): void {
+  /** States newer than the newest whole one whose writer is gone: another may begin at the same index. */
+  dropUnfinished(logs: readonly LivingLog[]): void {
     this.#change((touched) => {
-      for (const { log, stateIndex } of logs)
-        this.#delete("state", "log = ? AND idx > ?", [log, stateIndex], touched);
+      for (const { log, stateIndex, partialIndex = 0 } of logs)
+        this.#delete(
+          "state",
+          "log = ? AND idx > ?",
+          [log, Math.max(stateIndex, partialIndex)],
+          touched,
+        );
     });
   }
 

@@ -249,7 +249,10 @@ export class Compactor {
 
   async #openSegments(): Promise<void> {
     const { segments, table, onDamage } = this.#parts;
-    const logs = [...table.logs.values()].flatMap(livingLogs);
+    let logs = [...table.logs.values()].flatMap(livingLogs);
+    // Unlike a start, a thread's death leaves the writers of unfinished states at work.
+    if (this.deaths > 0)
+      logs = logs.map((one) => ({ ...one, partialIndex: table.logs.get(one.log)?.partial?.index }));
     for (const log of table.reserved)
       logs.push({ log, logId: "", firstIndex: 1, stateIndex: 0, sealedIndex: 0 });
     const { bytes, damage } = await segments.open(logs);

@@ -4,6 +4,7 @@
 //
 // The Worker sees the slabs' memory, so that no batch is copied. Asynchronous calls from this thread would cost 15% less CPU,
 // but they share a pool of threads: beside 16 gzips a commit took 13.6 ms instead of 2.6. Reads do use that pool: they are few.
+// Tried and left, December 2026: sending the slabs with every flush, not once. It saves 35 lines; a lone commit took 40% more CPU.
 //
 // Promise: disk.ts. Left to others: sealed data, whose folder lies in this one (segments.ts).
 

@@ -1,6 +1,6 @@
 // A flush as the flat file holds it: one frame, one write.
 //
-//   frame    | A | batches, back to back | zeros | A |       begins at a multiple of 4,096; both A at multiples of 64
+//   frame    | A | batches, back to back | zeros | A | zeros |       begins and ends at a multiple of 4,096; both A at multiples of 64
 //   A        | header, 64 bytes | heads | zeros |            the same bytes twice
 //   header   | magic with format level u32 | sum of the next 56 bytes u32 | 8 random bytes of the file | number f64 |
 //            | position f64 | bytes of A u32 | rows u32 | bytes between the A's f64 | sum of the heads u32 | flags u32 | 0 u64 |
@@ -116,14 +116,15 @@ export function encodeFrame(
   const a = scratch.slice(0, headsBytes);
   const bodyBytes = alignUp(batchBytes, copyAlignment) + (at.apart === true ? frameAlignment : 0);
   putHeader(a, { ...at, headsBytes, bodyBytes, rows: rows.length });
-  const zeros = bodyBytes === batchBytes ? [] : [new Uint8Array(bodyBytes - batchBytes)];
   const bodyPosition = at.position + headsBytes;
-  return {
-    pieces: [a, ...batches, ...zeros, a],
-    bodyPosition,
-    end: bodyPosition + bodyBytes + headsBytes,
-  };
+  const frameEnd = bodyPosition + bodyBytes + headsBytes;
+  // Else the file system fills the last page when the next frame comes, and writes it again: ext4 took 8 KB a small flush.
+  const padding = zeros(alignUp(frameEnd, frameAlignment) - frameEnd);
+  const pieces = [a, ...batches, ...zeros(bodyBytes - batchBytes), a, ...padding];
+  return { pieces, bodyPosition, end: frameEnd };
 }
+
+const zeros = (bytes: number): Uint8Array[] => (bytes === 0 ? [] : [new Uint8Array(bytes)]);
 
 export const alignUp = (bytes: number, alignment: number): number =>
   Math.ceil(bytes / alignment) * alignment;

@@ -82,7 +82,7 @@ function* writeFile(
         sincePause = 0;
         yield;
       }
-    writer.finish(head);
+    writer.finish({ merges, spans: head.spans });
     return head;
   } catch (error) {
     writer.abandon();

@@ -189,6 +189,8 @@ export interface SizedRun extends Run {
 export interface LivingLog extends LogName, Dead {
   /** Up to here the log was sealed; 0: nothing was. */
   readonly sealedIndex: number;
+  /** Of a state that is still being written: its parts stay. */
+  readonly partialIndex?: number | undefined;
 }
 
 /** What of a log is dead. */

@@ -30,6 +30,13 @@ const tasks = {
     await Bun.sleep(seconds * 1_000);
     return { "MB when open": atFirst, "MB later": residentMb() };
   },
+  /** Idle after a file was filled and sealed. */
+  async sealed(seconds: number): Promise<object> {
+    const { append } = createLog(opened, -1);
+    const batch = batchOf(1_000_000);
+    for (let i = 0; i < 80; i++) await append(batch);
+    return await tasks.idle(seconds);
+  },
   /** Entries of 64 KB. More are written behind them, so that they are sealed and out of the cache. */
   async cold(entries: number) {
     const { replica, append } = createLog(opened, 0);

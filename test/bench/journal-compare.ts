@@ -123,6 +123,8 @@ async function memoryTable(): Promise<void> {
   const rows: BenchRow[] = [];
   for (const logs of [1, 10_000])
     rows.push({ logs, ...(await inTurn((side) => atRest(side, { create: logs, idle: 15 }))) });
+  const sealed = await inTurn((side) => atRest(side, { create: 10_000, sealed: 15 }));
+  rows.push({ logs: "10,000, after 80 MB", ...sealed });
   report.table("Memory of idle logs, when open and 15 s later, before / after", rows);
 }
 

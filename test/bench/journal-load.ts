@@ -4,7 +4,7 @@
 //
 // Prints one line of JSON.
 
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { batchOf, createLog, openCheckout, settled, thisCheckout } from "./journal-checkout.ts";
@@ -26,6 +26,8 @@ export interface JournalLoad {
 export interface JournalFigures {
   readonly cpuSecondsAGb: number;
   readonly writtenBytesAByte: number;
+  /** The same without the ballast, which a folder gets once. */
+  readonly withoutBallast: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly megabytesPerSecond: number;
@@ -57,12 +59,14 @@ async function run(load: JournalLoad): Promise<JournalFigures> {
   await settled(journal);
   const after = usageOf(process.pid);
   await journal.close();
+  const ballast = await stat(join(dir, "ballast")).catch(() => ({ size: 0 }));
   await rm(dir, { recursive: true, force: true });
   const appended = load.appends * batch.length;
+  const written = (after!.writtenBytes ?? Number.NaN) - (before!.writtenBytes ?? 0);
   return {
     cpuSecondsAGb: ((after!.cpuSeconds - before!.cpuSeconds) / appended) * 1e9,
-    writtenBytesAByte:
-      ((after!.writtenBytes ?? Number.NaN) - (before!.writtenBytes ?? 0)) / appended,
+    writtenBytesAByte: written / appended,
+    withoutBallast: (written - ballast.size) / appended,
     p50Ms: quantile(latencies, 0.5),
     p99Ms: quantile(latencies, 0.99),
     megabytesPerSecond: appended / seconds / 1e6,

@@ -25,7 +25,13 @@ describe("a control row", () => {
     const identity = { logId: "topic/3", incarnation: 2, configuration: new Uint8Array([1, 2]) };
     const hardState = { term: term(9), vote: 3, commit: logIndex(large) };
     const start = { index: logIndex(5), prevTerm: term(2), offset: offset(large) };
-    const note = { firstIndex: 3, firstOffset: 7, nextOffset: 12, lastIndex: 12, detail: "its sum is wrong" };
+    const note = {
+      firstIndex: 3,
+      firstOffset: 7,
+      nextOffset: 12,
+      lastIndex: 12,
+      detail: "its sum is wrong",
+    };
     expect(unpackIdentity({ meta: packIdentity(identity) })).toEqual(identity);
     expect(unpackHardStates({ meta: packHardStates([[7, hardState]]) })).toEqual([[7, hardState]]);
     expect(unpackStarts({ meta: packStarts([[0, start]]) })).toEqual([[0, start]]);

@@ -1,6 +1,7 @@
 // The thread that seals dies, whatever killed it: another one begins, and nobody waits for the dead one.
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { logIndex } from "../../src/quantities.ts";
 import { systemWorld } from "../../src/world.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
@@ -31,12 +32,13 @@ async function endBetweenCalls(worker: Worker): Promise<void> {
   worker.terminate();
 }
 
+/** The pause before the next try is short here. */
+const world = {
+  ...systemWorld,
+  setTimer: (ms: number, fn: () => void) => systemWorld.setTimer(Math.min(ms, 50), fn),
+};
+
 test("a compactor that has died is replaced, and what waited for it goes on", async () => {
-  /** The pause before the next try is short here. */
-  const world = {
-    ...systemWorld,
-    setTimer: (ms: number, fn: () => void) => systemWorld.setTimer(Math.min(ms, 50), fn),
-  };
   await using bench = new FolderJournal({ fileRowsMax: 20, world });
   const journal = await bench.open();
   const replica = bench.create("a/0");
@@ -55,6 +57,27 @@ test("a compactor that has died is replaced, and what waited for it goes on", as
   expect(journal.healthState).toBe("ok");
   expect((await bench.read(replica, 1)).length).toBe(240);
 });
+
+test("the sealed parts of a state that is being written outlive the compactor", async () => {
+  await using bench = new FolderJournal({ fileRowsMax: 20, world });
+  const journal = await bench.open();
+  const replica = bench.create("a/0");
+  const sealOneMore = async (): Promise<void> => {
+    const before = journal.metrics()["files_sealed"];
+    await bench.append(replica, { count: 20 });
+    await until(
+      () => journal.metrics()["files_sealed"] > before && journal.metrics()["files"] === 1,
+    );
+  };
+  const first = { index: logIndex(1), number: 0, last: false, bytes: Uint8Array.of(7) };
+  await bench.append(replica, { count: 2 });
+  await journal.enqueue({ replica, state: first });
+  await sealOneMore();
+  await endBetweenCalls(compactors().at(-1)!.worker);
+  await sealOneMore();
+  await journal.enqueue({ replica, state: { ...first, number: 1, last: true } });
+  expect([...(await journal.readState(replica, first))!.bytes]).toEqual([7]);
+}, 60_000);
 
 test("a job whose thread has died between two steps ends, though another thread began", async () => {
   const bench = libsqlBench();

@@ -450,7 +450,7 @@ for (const [kind, make] of Object.entries({ "real files": folder, "a simulated d
       const log = { replica: a } as ReplicaLog;
       const row = hardStateRow([[log, { term: term(1), vote: 1, commit: logIndex(count + 3) }]]);
       const frame = encodeFrame([row], { ...last, number: last.number + 1, position });
-      const bytes = new Uint8Array(frame.end);
+      const bytes = new Uint8Array(alignUp(frame.end, frameAlignment));
       bytes.set(ground.read(name));
       bytes.set(Buffer.concat(frame.pieces.map(bytesOf)), position);
       ground.write(name, bytes);

@@ -81,9 +81,10 @@ function drawFile(draw: Draw, flags: number): { file: Uint8Array; frames: Writte
     frames.push({ from: at, end: frame.end, rows });
     at = alignUp(frame.end, frameAlignment);
   }
-  const file = new Uint8Array(frames.at(-1)!.end);
+  const file = new Uint8Array(at);
   for (const [position, bytes] of pieces) file.set(bytes, position);
-  return { file, frames };
+  // Earlier versions did not fill the last page.
+  return { file: draw.next() < 0.5 ? file : file.slice(0, frames.at(-1)!.end), frames };
 }
 
 function scanned(file: Uint8Array, batches: "last" | "all" = "all") {
@@ -106,7 +107,7 @@ function crashed(draw: Draw, file: Uint8Array, last: Written): Uint8Array {
   const found = file.slice();
   for (let at = last.from; at < last.end; at += sector)
     if (draw.next() < 0.4) found.fill(0, at, Math.min(at + sector, last.end));
-  const cut = draw.next() < 0.3 ? last.from + draw.below(last.end - last.from) : file.length;
+  const cut = draw.next() < 0.3 ? last.from + draw.below(file.length - last.from) : file.length;
   return found.subarray(0, cut);
 }
 
@@ -155,6 +156,12 @@ function judgeDamage(draw: Draw): string {
   if (last && end.torn && holdsZeros(hit)) return "KNOWN: a last batch that holds 512 zeros";
   return "WRONG damage";
 }
+
+test("a frame fills its last page, so that no later write touches it", () => {
+  const place = { salt: 77n, number: 1, position: 0, flags: 0 };
+  const { pieces, end } = encodeFrame([dataRow(new Draw(1), 0)], place);
+  expect(Buffer.concat(pieces.map(bytesOf)).length).toBe(alignUp(end, frameAlignment));
+});
 
 describe("a flat file is read", () => {
   test(`crashes and faults are told apart (${seeds * casesPerSeed} cases)`, () => {

@@ -114,6 +114,20 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/segment-eio.test.ts",
   },
   {
+    id: "a new compactor drops the state that is being written",
+    file: "src/journal/compactor.ts",
+    find: "this.deaths > 0",
+    replace: "false",
+    test: "test/journal/dead-worker.test.ts",
+  },
+  {
+    id: "a frame leaves its last page for the next write to fill",
+    file: "src/journal/frame.ts",
+    find: ", ...padding]",
+    replace: "]",
+    test: "test/journal/wal-scan.test.ts",
+  },
+  {
     id: "segments without flat files are an empty journal",
     file: "src/journal/recovery.ts",
     find: " || this.#wasUsed)",
