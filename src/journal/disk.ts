@@ -15,6 +15,9 @@ import { Fault, type SideEffects } from "../errors.ts";
 /** Bytes of an append: private ones, or a slice that the disk reads where it lies. Borrowed until the append settles. */
 export type Piece = Uint8Array | Slice;
 
+/** Padding is cut from here, so that a flush neither allocates it nor sends it to a Worker. Never written to. */
+export const zeroBytes = new Uint8Array(8_192);
+
 export interface Append {
   readonly file: string;
   /** Where the pieces go, back to back; beyond the end what lies between reads as zeros. */

@@ -19,6 +19,7 @@ import { WorkerPort } from "./worker-port.ts";
 import {
   errnoOf,
   storageFault,
+  zeroBytes,
   type Append,
   type Disk,
   type FoundFile,
@@ -162,6 +163,7 @@ function placeOf(piece: Piece, own: Uint8Array[], used: Set<number>): [number, n
     return [piece.slab, piece.start, piece.bytes.length];
   }
   const bytes = piece instanceof Uint8Array ? piece : piece.bytes;
+  if (bytes.buffer === zeroBytes.buffer) return [0, 0, bytes.length];
   const known = own.indexOf(bytes);
   const i = known >= 0 ? known : own.push(bytes) - 1;
   return [-1 - i, 0, bytes.length];

@@ -28,7 +28,7 @@ import {
   leaderEpochAt,
   nextOffsetAt,
 } from "../records/batch-layout.ts";
-import type { Piece } from "./disk.ts";
+import { zeroBytes, type Piece } from "./disk.ts";
 import type { LogEntry } from "./journal.ts";
 
 /** An entry, or a row of a kind from 32 on (control-rows.ts). */
@@ -124,7 +124,7 @@ export function encodeFrame(
   return { pieces, bodyPosition, end: frameEnd };
 }
 
-const zeros = (bytes: number): Uint8Array[] => (bytes === 0 ? [] : [new Uint8Array(bytes)]);
+const zeros = (bytes: number): Uint8Array[] => (bytes === 0 ? [] : [zeroBytes.subarray(0, bytes)]);
 
 export const alignUp = (bytes: number, alignment: number): number =>
   Math.ceil(bytes / alignment) * alignment;

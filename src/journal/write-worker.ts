@@ -7,7 +7,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { assert } from "../assert.ts";
-import { storageFault } from "./disk.ts";
+import { storageFault, zeroBytes } from "./disk.ts";
 import { syncedWritesHold, syncFile, syncFolder } from "./file-sync.ts";
 import { serveVerbs } from "./worker-port.ts";
 
@@ -15,7 +15,7 @@ export interface AppendBody {
   readonly file: string;
   readonly position: number;
   readonly sync: boolean;
-  /** Of each piece: slab, start, length; slab -1 - i stands for own[i]. */
+  /** Of each piece: slab, start, length; slab -1 - i stands for own[i], and 0, which no pool gives, for zeroBytes. */
   readonly places: Float64Array;
   readonly own: readonly Uint8Array[];
   /** Memory of slabs that the Worker does not know, and numbers that it may forget. */
@@ -36,7 +36,7 @@ const { O_RDWR, O_DSYNC = 0 } = fs.constants as { O_RDWR: number; O_DSYNC?: numb
 /** Linux takes at most 1,024 pieces a call. */
 const piecesMax = 1_000;
 
-const slabs = new Map<number, Uint8Array>();
+const slabs = new Map<number, Uint8Array>([[0, zeroBytes]]);
 let open: OpenFile | null = null;
 
 const verbs = (folder: string) => ({
