@@ -83,8 +83,8 @@ export class GroupMember {
     });
     // Anybody can make a token, so the offsets that it would commit need the same right as any others.
     const forbidden = held.find(({ topic }) => !mayRead(call, topic));
-    if (forbidden !== undefined) return notReadable(call, forbidden.topic);
-    return new GroupMember(call, wants, { ...token, held });
+    if (forbidden === undefined) return new GroupMember(call, wants, { ...token, held });
+    return notReadable(call, call.shows(forbidden.topic) ? forbidden.topic : forbidden.topicId);
   }
 
   /** Partitions whose position is known, in the order of the assignment. */

@@ -3,9 +3,8 @@
 // Promise: nothing of a refused request was applied. Left to others: the buckets (src/security/quotas.ts), charging bytes
 // (wherever they are known).
 
-import { refuse } from "../../src/errors.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
-import { headerNames } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -14,22 +13,33 @@ const changesPartitions = /^(createTopic|ensureTopic|addPartitions|deleteTopic)(
 
 /** As route.handle(call), while there are quotas. */
 export async function handleThrottled(call: RouteContext): Promise<HttpAnswer> {
-  const { route, caller, context } = call;
+  const { route, caller } = call;
   const { quotas } = call.services.security;
   // A quota must not fail a health check, nor keep an administrator from removing it.
-  if (route.resource === "public" || route.path === "/v1/quotas") return await route.handle(call);
-  const debts = ratesOf(call).map((rate) => ({ rate, ms: call.charge(rate, 0) }));
-  const [{ rate, ms }] = debts.sort((a, b) => b.ms - a.ms);
-  if (ms > delayMsMax) {
-    const detail = `The quota ${rate} of ${caller.principal} is used up for ${ms} ms`;
-    return call.refuse(refuse("throttling_quota_exceeded", detail, { retryAfterMs: ms }));
-  }
+  const isFree = route.resource === "public" ? route.id !== "logIn" : route.path === "/v1/quotas";
+  if (isFree) return await route.handle(call);
+  const ms = delayOf(call, ratesOf(call));
+  if (typeof ms !== "number") return call.refuse(ms);
   quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
   if (ms > 0) await pause(call, ms);
-  const answer = await route.handle(call);
-  if (context.ownHeaders[headerNames.topicCreated] !== undefined)
-    call.charge("controller_mutation_rate", partitionsOf(call));
-  return answer;
+  return await route.handle(call);
+}
+
+/** For a rate of which only the body tells that the request uses it. null: it has waited, and may go on. */
+export async function throttle(call: RouteContext, rate: RateName): Promise<Refusal | null> {
+  const ms = delayOf(call, [rate]);
+  if (typeof ms !== "number") return ms;
+  if (ms > 0) await pause(call, ms);
+  return null;
+}
+
+/** The largest debt in ms, or the refusal of one that is too long to wait for. */
+function delayOf(call: RouteContext, rates: readonly RateName[]): number | Refusal {
+  const debts = rates.map((rate) => ({ rate, ms: call.charge(rate, 0) }));
+  const [{ rate, ms }] = debts.sort((a, b) => b.ms - a.ms);
+  if (ms <= delayMsMax) return ms;
+  const detail = `The quota ${rate} of ${call.caller.principal} is used up for ${ms} ms`;
+  return refuse("throttling_quota_exceeded", detail, { retryAfterMs: ms });
 }
 
 /** Between two pieces of a stream: waits for the debt that there is now, or until the caller leaves or the door closes. */
@@ -55,8 +65,7 @@ function ratesOf(call: RouteContext): readonly RateName[] {
   if (action === "write") rates.push("producer_byte_rate");
   if ((action === "read" && resource === "topic") || id === "pollGroup")
     rates.push("consumer_byte_rate");
-  const createsTopic = action === "write" && resource === "topic" && partitionsOf(call) === 0;
-  if (createsTopic || changesPartitions.test(id)) rates.push("controller_mutation_rate");
+  if (changesPartitions.test(id)) rates.push("controller_mutation_rate");
   return rates;
 }
 

@@ -3,6 +3,7 @@
 import type { TopicView } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
 import type { RouteContext } from "./route-context.ts";
+import { throttle } from "./throttling.ts";
 
 /** No promise when the topic is there. */
 export function topicForWrite(
@@ -10,15 +11,17 @@ export function topicForWrite(
 ): TopicView | Refusal | Promise<TopicView | Refusal> {
   const { security, broker } = call.services;
   const { topics } = broker;
-  if (security.mode === "off") return topics.forWrite(call.topic);
+  if (security.mode === "off" && security.quotas.isEmpty) return topics.forWrite(call.topic);
   // A body may take long to come.
   if (topics.named(call.topic) !== null) return call.lapsed() ?? topics.forWrite(call.topic);
-  return forbiddenToCreate(call, [call.topic]).then(
-    (refusal) => refusal ?? call.lapsed() ?? topics.forWrite(call.topic),
-  );
+  return forbiddenToCreate(call, [call.topic]).then(async (refusal) => {
+    const view = refusal ?? call.lapsed() ?? (await topics.forWrite(call.topic));
+    if (!("ok" in view) && view.created) call.charge("controller_mutation_rate", view.partitions);
+    return view;
+  });
 }
 
-/** null: each of the topics is there, or the caller may create it. */
+/** null: each of the topics is there, or the caller may create it, by its rights and its quota. */
 export async function forbiddenToCreate(
   call: RouteContext,
   names: readonly string[],
@@ -30,5 +33,8 @@ export async function forbiddenToCreate(
     const caughtUp = await cluster.catchUp();
     if (!caughtUp.ok) return caughtUp;
   }
-  return call.forbiddenTopics("create", missing());
+  if (missing().length === 0) return null;
+  return (
+    (await throttle(call, "controller_mutation_rate")) ?? call.forbiddenTopics("create", missing())
+  );
 }

@@ -75,6 +75,7 @@ async function readLines(
   for (let bytes = await intake.next(); bytes !== null; bytes = await intake.next()) {
     if (!(bytes instanceof Uint8Array)) return bytes;
     hash?.update(bytes);
+    call.charge("producer_byte_rate", bytes.length);
     lines.bytes += bytes.length;
     for (const block = new Block(bytes); block.line !== undefined; block.pass()) {
       line += 1;

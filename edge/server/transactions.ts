@@ -20,6 +20,7 @@ import { countExpired } from "./receipts.ts";
 import { errorsMax, invalidRecords } from "./record-json.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
+import { partitionsOf } from "./throttling.ts";
 import { forbiddenToCreate } from "./topic-for-write.ts";
 import { readTransaction, type TopicRecord, type TransactionBody } from "./transaction-body.ts";
 
@@ -147,9 +148,15 @@ async function refuseRecords(
   call: RouteContext,
   records: readonly TopicRecord[],
 ): Promise<Refusal | null> {
-  const forbidden = await forbiddenToCreate(call, [...new Set(records.map(({ topic }) => topic))]);
+  const { services } = call;
+  const names = [...new Set(records.map(({ topic }) => topic))];
+  const forbidden = await forbiddenToCreate(call, names);
   if (forbidden !== null) return forbidden;
-  const views = await topicsFor(call.services.broker, records);
+  const missing = names.filter((name) => services.broker.topics.named(name) === null);
+  const views = await topicsFor(services.broker, records);
+  // Also after a refusal: the topics that were made before it stay.
+  for (const topic of missing)
+    call.charge("controller_mutation_rate", partitionsOf({ services, topic }));
   if ("ok" in views) return views;
   let expired = 0;
   const errors = [];
@@ -157,7 +164,7 @@ async function refuseRecords(
     const view = views.get(topic)!;
     const own = places.map((at) => records[at]);
     if (view.created) call.setHeader(headerNames.topicCreated, "true");
-    expired += countExpired(own, view, call.services.world);
+    expired += countExpired(own, view, services.world);
     for (const error of checkRecords(call, view, own))
       errors.push({ ...error, index: places[error.index!] });
   }

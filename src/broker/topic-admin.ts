@@ -8,7 +8,12 @@ import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { defaultFactor, nodesFault, place, placeableNodes } from "../cluster/placement.ts";
-import { auditTopic, isInternalTopic, topicNameFault } from "../cluster/topic-names.ts";
+import {
+  auditTopic,
+  collisionKey,
+  isInternalTopic,
+  topicNameFault,
+} from "../cluster/topic-names.ts";
 import {
   checkConfigNames,
   checkTopicConfigs,
@@ -273,10 +278,11 @@ export class TopicAdmin {
         "invalid_topic_exception",
         `Cannot create topic: its name must be legal, ${fault}`,
       );
-    if (isInternalTopic(name))
+    // A name that collides with one would keep the node from making it.
+    if (isInternalTopic(collisionKey(name)))
       return refuse(
         "invalid_topic_exception",
-        `Cannot create topic ${name}: the node makes it itself`,
+        `Cannot create topic ${name}: the node makes ${collisionKey(name)} itself`,
       );
     return this.#parts.controller.state.nameTaken(name);
   }

@@ -32,7 +32,9 @@ export class AuditQueue implements AuditSink {
 
   readonly #parts: AuditQueueParts;
   readonly #idPrefix: string;
-  readonly #queued: string[] = [];
+  readonly #queued: { readonly text: string; readonly by: string }[] = [];
+  /** Of what waits, by principal; under "" what came while the topic could not be written, which is nobody's fault. */
+  readonly #charsOf = new Map<string, number>();
   #chars = 0;
   #nextId = 0;
   #gap: { readonly since: string; lost: number } | null = null;
@@ -49,6 +51,10 @@ export class AuditQueue implements AuditSink {
     return this.#chars >= queuedCharsMax;
   }
 
+  shareOf(principal: string): number {
+    return this.failure === null ? (this.#charsOf.get(principal) ?? 0) / queuedCharsMax : 0;
+  }
+
   add({ type, ...event }: AuditEvent): void {
     const { world, source } = this.#parts;
     const time = new Date(world.now()).toISOString();
@@ -60,8 +66,10 @@ export class AuditQueue implements AuditSink {
     const id = `${this.#idPrefix}-${this.#nextId++}`;
     const head = { specversion: "1.0", id, source, type: `rivulet.audit.${type}`, time };
     const text = JSON.stringify({ ...head, datacontenttype: "application/json", ...event });
-    this.#queued.push(text);
-    this.#chars += text.length;
+    const by =
+      this.failure === null && "principal" in event.data ? String(event.data.principal) : "";
+    this.#queued.push({ text, by });
+    this.#count(by, text.length);
     this.#writeIn(lingerMs);
   }
 
@@ -73,6 +81,13 @@ export class AuditQueue implements AuditSink {
     const timer = this.#parts.world.setTimer(closeMsMax, resolve);
     await Promise.race([this.#writing ?? this.#writeAll(), late]);
     timer.cancel();
+  }
+
+  #count(by: string, chars: number): void {
+    const own = (this.#charsOf.get(by) ?? 0) + chars;
+    if (own === 0) this.#charsOf.delete(by);
+    else this.#charsOf.set(by, own);
+    this.#chars += chars;
   }
 
   #writeIn(ms: number): void {
@@ -90,12 +105,12 @@ export class AuditQueue implements AuditSink {
     while (this.#queued.length > 0) {
       let [count, chars] = [0, 0];
       while (count < this.#queued.length && chars < batchCharsMax)
-        chars += this.#queued[count++].length;
-      const refusal = await this.#parts.append(this.#queued.slice(0, count)).catch(refusalOf);
+        chars += this.#queued[count++].text.length;
+      const texts = this.#queued.slice(0, count).map(({ text }) => text);
+      const refusal = await this.#parts.append(texts).catch(refusalOf);
       this.failure = refusal?.detail ?? null;
       if (refusal !== null) return;
-      this.#queued.splice(0, count);
-      this.#chars -= chars;
+      for (const { text, by } of this.#queued.splice(0, count)) this.#count(by, -text.length);
       this.counts.written += count;
       if (this.#gap === null || this.isFull) continue;
       this.add({ type: "gap", subject: "audit log", data: this.#gap });

@@ -12,6 +12,7 @@ import { anonymous, type Action, type Caller } from "../authorize.ts";
 import type { Timer, World } from "../world.ts";
 import type { Decision, Target } from "./acl-matcher.ts";
 import { canonicalHost } from "./hosts.ts";
+import { isSuperUser } from "./principals.ts";
 
 export interface AuditEvent {
   readonly type: "authentication" | "authorization" | "change" | "gap";
@@ -23,6 +24,8 @@ export interface AuditEvent {
 
 export interface AuditSink {
   add(event: AuditEvent): void;
+  /** How much of the queue the principal's events take, 0 to 1; 0 while none can be written. */
+  shareOf(principal: string): number;
   /** What is added now is lost. */
   readonly isFull: boolean;
   /** Why events cannot be written; null: they can. */
@@ -51,6 +54,9 @@ const denialsInFull = 10;
 const linesMax = { counted: 20, allowed: 10_000, allowedAnonymous: 100 } as const;
 /** Of a text that a caller chose. */
 const textCharsMax = 255;
+/** Of the queue, for one principal: a single request can name thousands of resources. Beyond the first its reads and
+ *  writes are only counted, beyond the second its changes are denied. */
+const shareMax = { allowed: 0.25, changes: 0.5 } as const;
 
 /** One principal's minute. */
 interface Tally {
@@ -64,13 +70,24 @@ export class Audit {
   readonly counts = { denials: 0, failedLogins: 0 };
   readonly #world: World;
   readonly #write: AuditSink["add"];
+  readonly #shareOf: AuditSink["shareOf"];
   readonly #tallies = new Map<string, Tally>();
   #minute = 0;
   #timer: Timer | null = null;
 
-  constructor(world: World, write: AuditSink["add"]) {
+  constructor(world: World, { add, shareOf }: Pick<AuditSink, "add" | "shareOf">) {
     this.#world = world;
-    this.#write = write;
+    this.#write = add;
+    this.#shareOf = shareOf;
+  }
+
+  /** Whether the action must be denied, so that the principal cannot push its own or others' events out of the queue. */
+  wouldFlood({ principal }: Caller, action: Action): boolean {
+    return (
+      changesSomething(action) &&
+      !isSuperUser(principal) &&
+      this.#shareOf(principal) > shareMax.changes
+    );
   }
 
   /** Whether this minute needs no further line for the decision. */
@@ -94,7 +111,8 @@ export class Audit {
     const tally = this.#tallyOf(caller.principal);
     decision.auditedIn = this.#minute;
     if (tally.allowed.has(key)) return;
-    if (tally.allowed.size >= (isStranger ? linesMax.allowedAnonymous : linesMax.allowed))
+    const lines = isStranger ? linesMax.allowedAnonymous : linesMax.allowed;
+    if (tally.allowed.size >= lines || this.#shareOf(caller.principal) > shareMax.allowed)
       return count(tally, "allowed", { ...event, subject: "others" });
     tally.allowed.add(key);
     this.#write(event);

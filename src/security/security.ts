@@ -65,8 +65,11 @@ export class Security {
     this.#auth = auth;
     this.#store = store;
     this.#sink = sink ?? null;
-    this.audit = new Audit(world, (event) => {
-      if (this.#mode !== "off") sink?.add(event);
+    this.audit = new Audit(world, {
+      add: (event) => {
+        if (this.#mode !== "off") sink?.add(event);
+      },
+      shareOf: (principal) => sink?.shareOf(principal) ?? 0,
     });
     this.failures = new FailedLogins(world);
     this.quotas = new Quotas(world, () => this.rows(quotaTable));
@@ -250,6 +253,7 @@ export class Security {
   ): Decision {
     if (resource.type === "topic" && resource.name === auditTopic && changesSomething(action))
       return auditLogStays;
+    if (this.audit.wouldFlood(caller, action)) return tooManyChanges;
     const unavailable = this.unavailable(caller);
     if (unavailable !== null) return denial(unavailable.code);
     if (caller.narrowed !== null && !covers(caller.narrowed, action, resource)) return notCovered;
@@ -263,6 +267,7 @@ export class Security {
 
 const denial = (rule: string): Decision => ({ allowed: false, rule, auditedIn: -1 });
 const notCovered = denial("no row of the token covers it");
+const tooManyChanges = denial("too many of its changes wait for the audit log");
 const auditLogStays = denial("nobody changes the audit log");
 
 const localCredential: Credential = { ...theNode, clientId: "local", mechanism: "local_key" };

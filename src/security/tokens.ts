@@ -51,6 +51,9 @@ type Holder = Pick<Credential, "principal" | "subject" | "clientId" | "narrowed"
 const tokenCharsMax = 16_384;
 /** Browsers keep cookies of 4,096 bytes, with their name. */
 const issuedCharsMax = 3_900;
+/** Failed checks for all addresses together that fail too often, at 0.16 ms each. A token cannot be guessed, so their
+ *  limit only saves time, and one bad client behind a NAT should not lock out the others. */
+const spareChecksPerSecond = 300;
 const compactForm = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
 export class Tokens {
@@ -60,6 +63,7 @@ export class Tokens {
   readonly #cache = new TokenCache();
   /** A thousand functions may bring the same new token at once. */
   readonly #pending = new Map<string, Promise<Authenticated>>();
+  #spare = { second: -1, left: 0 };
 
   constructor(security: Security, parts: TokenParts) {
     this.#security = security;
@@ -78,10 +82,16 @@ export class Tokens {
     const known = this.#cache.get(text, world.now());
     if (known !== undefined) return useOf(known) === use ? known : wrongToken;
     const limited = failures.refusal(host);
-    if (limited !== null) return limited;
-    if (text.length > tokenCharsMax || !compactForm.test(text)) return wrongToken;
+    const spare = limited && this.#spareNow();
+    if (limited !== null && spare?.left === 0) return limited;
+    if (text.length > tokenCharsMax || !compactForm.test(text)) return limited ?? wrongToken;
+    if (spare !== null) spare.left -= 1;
     const pending = this.#pending.get(text) ?? this.#learn(text);
-    return pending.then((found) => ("ok" in found || useOf(found) === use ? found : wrongToken));
+    return pending.then((found) => {
+      if ("ok" in found) return limited ?? found;
+      if (spare !== null) spare.left += 1;
+      return useOf(found) === use ? found : wrongToken;
+    });
   }
 
   /** A session or a ticket with the credential's rights, for ttlMs or until the credential expires. Refuses invalid_request. */
@@ -107,6 +117,12 @@ export class Tokens {
       .sign(this.#parts.key.privateKey.export({ format: "jwk" }));
     if (text.length <= issuedCharsMax) return { ok: true, text, expiresAt: exp * 1_000 };
     return refuse("invalid_request", `The token has too many rights for a ${kind}`);
+  }
+
+  #spareNow(): { left: number } {
+    const second = Math.floor(this.#security.world.monotonic() / 1_000);
+    if (second !== this.#spare.second) this.#spare = { second, left: spareChecksPerSecond };
+    return this.#spare;
   }
 
   #learn(text: string): Promise<Authenticated> {

@@ -1,6 +1,6 @@
 // Tokens, sessions and tickets at a real node whose wall clock the test moves.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import {
   createLocalJWKSet,
   decodeJwt,
@@ -168,14 +168,26 @@ test("the client's tail goes on over the end of its token, and ends when there i
   });
 });
 
-test("an address that fails too often has nothing verified, but its known tokens pass", async () => {
-  const [known, fresh, host] = [await shop.tokenOf("ann"), await shop.tokenOf("bob"), "192.0.2.1"];
-  await shop.security.authenticate(known, host);
-  await Promise.all(
-    Array.from({ length: 100 }, async () => await shop.security.authenticate("a.b.c", host)),
-  );
-  expect(shop.security.authenticate(fresh, host)).toMatchObject({ code: "too_many_failed_logins" });
-  expect(shop.security.authenticate(known, host)).toMatchObject({ subject: "ann" });
+test("an address that fails too often has few tokens verified, and its known ones pass", async () => {
+  const [known, fresh, host] = [
+    await shop.tokenOf("neighbour"),
+    await shop.tokenOf("late"),
+    "192.0.2.1",
+  ];
+  const { security } = shop;
+  const now = security.world.monotonic();
+  using _clock = spyOn(security.world, "monotonic").mockReturnValue(now);
+  const fail = async (times: number) => {
+    for (let i = 0; i < times; i += 1) await security.authenticate("a.b.c", host);
+  };
+  await fail(100);
+  expect(await security.authenticate("a.b.c", host)).toMatchObject({
+    code: "too_many_failed_logins",
+  });
+  expect(await security.authenticate(known, host)).toMatchObject({ subject: "neighbour" });
+  await fail(300);
+  expect(security.authenticate(fresh, host)).toMatchObject({ code: "too_many_failed_logins" });
+  expect(security.authenticate(known, host)).toMatchObject({ subject: "neighbour" });
 });
 
 test("the cache drops its oldest tokens", () => {

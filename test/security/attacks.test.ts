@@ -1,0 +1,79 @@
+// What callers with few rights have tried against the others.
+
+import { afterAll, expect, test } from "bun:test";
+import { mediaTypes } from "../../edge/contract/names.ts";
+import { tokenText } from "../../edge/server/group-token.ts";
+import { anonymous } from "../../src/authorize.ts";
+import { addAcls } from "../../src/security/acls.ts";
+import { AuditQueue } from "../../src/security/audit-queue.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { Security } from "../../src/security/security.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { aclOf } from "./secure-node.ts";
+import { startShop } from "./shop.ts";
+
+const shop = await startShop();
+afterAll(shop.stop);
+
+test("no topic takes the place of one that the node has not made yet", async () => {
+  const key = await shop.keyOf("shop");
+  expect([
+    await shop.status(key, "PUT /v1/topics/__transaction.state"),
+    await shop.status(key, "POST /v1/topics/._consumer_offsets/webhook", {}),
+    await shop.status(shop.admin, "POST /v1/transactions/fences/f"),
+  ]).toEqual([400, 400, 200]);
+}, 30_000);
+
+test("a forged group token does not tell the name behind a topic's id", async () => {
+  const { topicId } = await shop.ask(shop.admin, "GET /v1/topics/orders");
+  await shop.allow("eve", "read", "group", "g");
+  const token = tokenText(
+    { memberId: "m", epoch: 1, inHand: [{ topicId, partition: 0, start: 0, next: 0 }] },
+    { group: "g", principal: "User:eve" },
+  );
+  const answer = await shop.send(await shop.keyOf("eve"), "POST /v1/groups/g/poll", { token });
+  expect([answer.status, (await answer.text()).includes("orders")]).toEqual([403, false]);
+}, 30_000);
+
+const commitTo = (topic: string) => `{"topic":"${topic}","value":"v"}\n{"commit":{}}\n`;
+let subjects = 0;
+
+test.each([
+  ["producer_byte_rate", "transactions", mediaTypes.lines, commitTo("orders")],
+  ["producer_byte_rate", "topics/orders/webhook?stored=in-a-header", mediaTypes.text, ""],
+  ["producer_byte_rate", "topics/orders/records?key=stored", mediaTypes.text, ""],
+  ["controller_mutation_rate", "transactions", mediaTypes.lines, commitTo("orders.N")],
+  ["request_percentage", "session", mediaTypes.json, ""],
+])(
+  "%s holds for POST /v1/%s",
+  async (rate, path, type, body) => {
+    const clientId = `subject-${++subjects}`;
+    await shop.ask(shop.admin, "PATCH /v1/quotas", { clientId, rates: { [rate]: 0.000_1 } });
+    const may = ["write", "create"].map((action) => ({ do: action, topicPrefix: "orders" }));
+    const authorization = `Bearer ${await shop.tokenOf(clientId, { may })}`;
+    const init = { method: "POST", headers: { authorization, "content-type": type } };
+    const post = async (n: string) =>
+      (await fetch(`${shop.url}/v1/${path}`, { ...init, body: body.replace("N", n) })).status;
+    expect([await post("1"), await post("2")]).toEqual([200, 429]);
+  },
+  30_000,
+);
+
+test.each(["read", "delete"] as const)(
+  "one request to %s thousands of topics leaves room in the audit log",
+  async (action) => {
+    const world = new VirtualWorld();
+    const sink = new AuditQueue({ world, source: "/test", append: () => Promise.resolve(null) });
+    const security = new Security({ world, sink, auth: { mode: "on" } });
+    await addAcls(security, theNode, [aclOf("*", "all", "topic", "*")]);
+    const [eve, ann] = ["User:eve", "User:ann"].map((principal) => ({ ...anonymous, principal }));
+    for (let i = 0; i < 6_000; i += 1)
+      security.authorize(eve, action, { type: "topic", name: String(i).padEnd(249, "x") });
+    const deletes = () =>
+      [eve, ann].map((one) => security.authorize(one, "delete", { type: "topic", name: "t" }));
+    expect(deletes()).toEqual([action === "read", true]);
+    await world.run(100);
+    expect([deletes(), sink.counts.lost]).toEqual([[true, true], 0]);
+  },
+  30_000,
+);
