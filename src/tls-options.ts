@@ -26,7 +26,7 @@ export const tlsOptions = {
     default: "auto",
     choices: ["auto", "none", "observe", "on"],
     unit: "auto|none|observe|on",
-    why: "on: ACLs decide. observe: nothing is refused, the audit log says what would be. auto: on with --secure, else none",
+    why: "on: ACLs decide. observe: only for changes of the cluster, the rest is audited. auto: on with --secure, else none",
   },
   authStaleMsMax: {
     flag: "auth-stale-max",

@@ -1,6 +1,7 @@
 // The console's login at an OIDC provider.
 //
-//   GET /v1/session/oidc -> login cookie, 303 to the provider -> GET /v1/session/oidc/callback -> session cookie, 303 to the console
+//   GET /v1/session/oidc -> login cookie, 303 to the provider -> GET /v1/oidc-providers/NAME/callback
+//                        -> session cookie, 303 to the console
 //
 // Promise: the browser ends at an address of the console, whatever a link says. Left to others: the protocol (security/oidc.ts).
 
@@ -15,7 +16,8 @@ import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 
-const callbackPath = "/v1/session/oidc/callback";
+/** Each provider has its own, which tells whose code comes back: not all of them send `iss` (RFC 9700, 4.4.2). */
+const callbackPath = (provider: string): string => `/v1/oidc-providers/${provider}/callback`;
 const loginMsMax = 600_000;
 const consoleAddress = /^\/console\/[!-~]{0,1000}$/;
 
@@ -52,7 +54,7 @@ export const oidcLoginRoutes: readonly Route[] = [
   route({
     ...shared,
     id: "finishOidcLogin",
-    path: callbackPath,
+    path: callbackPath("{name}"),
     summary: "The redirect URI to register at an OIDC provider",
     query: callbackQuery,
     takesAnyQuery: true,
@@ -65,7 +67,7 @@ async function begin(call: RouteContext<typeof beginQuery>): Promise<HttpAnswer>
   if (security.tokens === null) return call.refuse(authOff);
   const { provider = "", next } = call.query;
   const secret = Buffer.from(world.randomBytes(32)).toString("base64url");
-  const redirectUrl = reachedAt(call.context) + callbackPath;
+  const redirectUrl = reachedAt(call.context) + callbackPath(provider);
   const url = await security.tokens.oidc.authorizationUrl({ provider, secret, redirectUrl });
   if (typeof url !== "string") return call.refuse(url);
   const value = String(new URLSearchParams({ provider, secret, next: withinConsole(next) }));
@@ -80,9 +82,9 @@ async function finish(call: RouteContext<typeof callbackQuery>): Promise<HttpAns
   const { provider, secret, next } = Object.fromEntries(
     new URLSearchParams(cookieOf(call, "login")),
   );
-  const refused = secret ? security.failures.refusal(host) : otherLogin;
+  const refused = secret && provider === call.name ? security.failures.refusal(host) : otherLogin;
   if (refused !== null) return call.refuse(refused);
-  const redirectUrl = reachedAt(call.context) + callbackPath;
+  const redirectUrl = reachedAt(call.context) + callbackPath(provider);
   const user = await security.tokens.oidc.finish({ provider, secret, redirectUrl }, call.query);
   if ("ok" in user) {
     security.loginFailed({ host, request, mechanism: "oidc" });

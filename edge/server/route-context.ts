@@ -14,6 +14,7 @@ import type { Isolation, ReadConsistency, SeenOffset } from "../../src/broker/br
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
+import { covers } from "../../src/security/rights.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { mergeSessions, sessionText, type Session } from "../contract/session.ts";
 import { faultsOf } from "./validate.ts";
@@ -153,9 +154,14 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     if (unavailable !== null) return unavailable;
     const name = resource.name === undefined ? "" : ` ${resource.name}`;
     const detail = `${caller.principal} may not ${action} ${resource.type}${name}`;
-    if (security.mode === "on" && caller.principal === anonymous.principal)
+    if (security.enforces(action, resource) && caller.principal === anonymous.principal)
       return refuse("authentication_failed", `${detail}. Send Authorization: Bearer KEY`);
-    return refuse(authorizationCodes[resource.type], detail);
+    const isTokenAtFault =
+      caller.narrowed !== null &&
+      name !== "" &&
+      !covers(caller.narrowed, action, resource as Resource);
+    const why = isTokenAtFault ? ": the token's rights do not cover it" : "";
+    return refuse(authorizationCodes[resource.type], detail + why);
   }
 
   /** The same call, about a group that its body names. */

@@ -24,7 +24,7 @@ export async function addProvider({ options, positionals, terminal }: Invocation
   terminal.say(`Added ${name}. Its users are User:USER@${name}, and all of them are among User:*.`);
   if (oidcClientId !== null)
     terminal.say(
-      "Register this redirect URI there for each node: https://NODE/v1/session/oidc/callback",
+      `Register this redirect URI there for each node: https://NODE${path}/${name}/callback`,
     );
   warnOfUnheard(terminal, json);
   return 0;

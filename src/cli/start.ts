@@ -288,7 +288,8 @@ async function tellReady(
 
 const accessWords = {
   off: "whoever reaches it may do everything",
-  observe: "whoever reaches it may do everything; the audit log says what ACLs would refuse",
+  observe:
+    "whoever reaches it may do everything but change the cluster; the audit log says what ACLs would refuse",
   on: "User:admin and local.key may do everything, others what an ACL allows",
 } as const;
 

@@ -1,6 +1,8 @@
 // Which events the audit log gets, and what each says.
 //
-//   changes, logins, allowed create / alter / delete     always
+//   changes, allowed create / alter / delete             always
+//   logins                                               a principal's first hundred in a minute; then counted by
+//                                                        subject and host
 //   other allowed actions                                the first in a minute for each principal, action and resource
 //   denials and failed logins                            a principal's first ten in a minute; then one line for each
 //                                                        action and resource at the minute's end, with a count
@@ -49,7 +51,8 @@ interface Question {
 }
 
 const minuteMs = 60_000;
-const denialsInFull = 10;
+/** Of one principal in a minute. */
+const inFull = { denials: 10, logins: 100 } as const;
 /** Different lines of one principal in a minute; all further ones are counted in one. */
 const linesMax = { counted: 20, allowed: 10_000, allowedAnonymous: 100 } as const;
 /** Of a text that a caller chose. */
@@ -61,6 +64,7 @@ const shareMax = { allowed: 0.25, changes: 0.5 } as const;
 /** One principal's minute. */
 interface Tally {
   denials: number;
+  logins: number;
   readonly allowed: Set<string>;
   readonly counted: Map<string, { readonly event: AuditEvent; count: number }>;
 }
@@ -104,7 +108,7 @@ export class Audit {
     const key = `${action} ${subject}`;
     if (!allowed) {
       this.counts.denials += 1;
-      return this.#denied(caller.principal, key, event);
+      return this.#bounded("denials", caller.principal, key, event);
     }
     const isStranger = caller.principal === anonymous.principal;
     if (changesSomething(action)) return this.#write(event);
@@ -125,7 +129,8 @@ export class Audit {
 
   loggedIn(caller: Caller): void {
     const data = { allowed: true };
-    this.#write(eventOf(caller, { type: "authentication", subject: "login", data }));
+    const event = eventOf(caller, { type: "authentication", subject: "login", data });
+    this.#bounded("logins", caller.principal, `login ${caller.host} ${caller.subject}`, event);
   }
 
   loginFailed({ name, ...login }: FailedLogin): void {
@@ -133,7 +138,7 @@ export class Audit {
     const caller = { ...anonymous, ...login };
     const event = eventOf(caller, { type: "authentication", subject: "login", data });
     this.counts.failedLogins += 1;
-    this.#denied("", login.host, event);
+    this.#bounded("denials", "", login.host, event);
   }
 
   /** Ends the minute now: what was counted is written. */
@@ -147,18 +152,23 @@ export class Audit {
     this.#tallies.clear();
   }
 
-  #denied(principal: string, key: string, event: AuditEvent): void {
+  #bounded(kind: keyof typeof inFull, principal: string, key: string, event: AuditEvent): void {
     const tally = this.#tallyOf(principal);
-    if (++tally.denials <= denialsInFull) this.#write(event);
+    if (++tally[kind] <= inFull[kind]) this.#write(event);
     else if (tally.counted.has(key) || tally.counted.size < linesMax.counted)
       count(tally, key, event);
-    else count(tally, "denied", { ...event, subject: "others" });
+    else count(tally, kind, { ...event, subject: "others" });
   }
 
   #tallyOf(principal: string): Tally {
     this.#timer ??= this.#world.setTimer(minuteMs, () => this.flush());
     if (!this.#tallies.has(principal))
-      this.#tallies.set(principal, { denials: 0, allowed: new Set(), counted: new Map() });
+      this.#tallies.set(principal, {
+        denials: 0,
+        logins: 0,
+        allowed: new Set(),
+        counted: new Map(),
+      });
     return this.#tallies.get(principal)!;
   }
 }

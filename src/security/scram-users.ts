@@ -7,7 +7,7 @@ import type { Caller, Credential } from "../authorize.ts";
 import { table } from "../cluster/security-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
-import { userNameFault } from "./principals.ts";
+import { isSuperUser, userNameFault } from "./principals.ts";
 import {
   credentialOf,
   saltOf,
@@ -87,7 +87,8 @@ export function credentialsOfPassword(
   );
 }
 
-/** All of the change or nothing. Refuses with unacceptable_credential, resource_not_found, or as Security.change(). */
+/** All of the change or nothing. Refuses with unacceptable_credential, resource_not_found, security_disabled, or as
+ *  Security.change(). */
 export async function alterUser(security: Security, caller: Caller, change: UserChange) {
   const { name, put, remove } = change;
   const changed =
@@ -108,6 +109,12 @@ export async function alterUser(security: Security, caller: Caller, change: User
 function refuseChange(security: Security, { name, put, remove }: UserChange): Refusal | null {
   const fault = userNameFault(name);
   if (fault !== null) return refuse("unacceptable_credential", `Cannot change the user: ${fault}`);
+  // Others may be made ahead, as in Kafka: they have no rights until an ACL gives them some.
+  if (security.mode === "off" && put.length > 0 && isSuperUser(`User:${name}`))
+    return refuse(
+      "security_disabled",
+      `Cannot set the password of the super user ${name} while auth is off, because anybody could. Start the node with --auth observe or --auth on`,
+    );
   const { min, max } = scramIterations;
   const weak = put.find(({ iterations }) => iterations < min || iterations > max);
   if (weak !== undefined)

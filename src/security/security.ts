@@ -154,11 +154,20 @@ export class Security {
     this.audit.loginFailed(login);
   }
 
+  /** Whether a denial takes effect. Also while auth is observed, for changes of the cluster and others' delegation tokens:
+   *  a key, ACL or quota that a stranger added would still be there when auth is on. */
+  enforces(action: Action, { type }: Pick<Resource, "type">): boolean {
+    if (this.#mode !== "observe") return this.#mode === "on";
+    return (
+      (type === "cluster" || type === "user") && action !== "create" && changesSomething(action)
+    );
+  }
+
   /** Whether the caller may do what it is about to do. Audited. */
   authorize(caller: Caller, action: Action, resource: Resource): boolean {
     if (this.#mode === "off" || resource.type === "public") return true;
     const decision = this.#decide(caller, action, resource);
-    const enforced = this.#mode === "on" || decision === auditLogStays;
+    const enforced = this.enforces(action, resource) || decision === auditLogStays;
     if (!this.audit.has(decision))
       this.audit.decided(caller, { action, resource, enforced }, decision);
     return decision.allowed || !enforced;
@@ -166,7 +175,7 @@ export class Security {
 
   /** The same answer without a line in the audit log: for filtering lists, and for the first of two ways. */
   allows(caller: Caller, action: Action, resource: Resource): boolean {
-    if (this.#mode !== "on" || resource.type === "public") return true;
+    if (!this.enforces(action, resource) || resource.type === "public") return true;
     return this.#decide(caller, action, resource).allowed;
   }
 
@@ -256,6 +265,8 @@ export class Security {
     if (this.audit.wouldFlood(caller, action)) return tooManyChanges;
     const unavailable = this.unavailable(caller);
     if (unavailable !== null) return denial(unavailable.code);
+    // With auth on, ended() has stopped such a caller before.
+    if (this.#mode === "observe" && caller.isRevoked()) return denial("the credential was revoked");
     if (caller.narrowed !== null && !covers(caller.narrowed, action, resource)) return notCovered;
     const decision = this.#acls.decide(caller, action, resource);
     if (decision.allowed || action !== "create") return decision;

@@ -66,7 +66,7 @@ test("the topic tells who did what and by which rule, and nobody can change it",
     expect((await node.send(node.security.localKey, line, body)).status, line).toBe(status);
 }, 30_000);
 
-test("observing refuses nothing, and says what it would refuse", async () => {
+test("observing leaves topics open, and says what it would refuse", async () => {
   await using node = await startSecureNode({ auth: { mode: "observe" } });
   expect((await node.send("rv_wrong", "PUT /v1/topics/t")).status).toBe(201);
   const events = await eventsUpTo(node, "topic/t");
@@ -130,3 +130,14 @@ test.each([false, true])(
   },
   30_000,
 );
+
+test("logging in again and again makes few lines, and all logins are counted", async () => {
+  const { world, topic, security } = inVirtualTime(true);
+  const customer = { ...anonymous, principal: "User:shop" };
+  for (let i = 0; i < 15_000; i += 1)
+    security.loggedIn({ ...customer, host: `2001:db8::${i % 99}` });
+  expect(security.unavailable(admin)).toBeNull();
+  await world.run(61_000);
+  expect(topic.events).toHaveLength(121);
+  expect(topic.events.reduce((sum, { data }) => sum + (data.count ?? 1), 0)).toBe(15_000);
+});

@@ -61,3 +61,38 @@ test("a write is not read by every tail", async () => {
   expect(fetches.mock.calls.length).toBeWithin(50, 800);
   for (const tail of tails) await tail.cancel();
 });
+
+async function next(tail: EventReader): Promise<unknown> {
+  const { type, data } = (await tail.next())!;
+  return type === "checkpoint" ? await next(tail) : { type, ...JSON.parse(data) };
+}
+
+test("retention under sleeping tails: a gap is told only where records were deleted unseen", async () => {
+  await using shop = await startShop();
+  const partition = "/v1/topics/orders/partitions/0/records";
+  const write = (...keys: string[]) =>
+    shop.ask(shop.admin, `POST ${partition}`, { records: keys.map((key) => ({ key, value: "" })) });
+  const [ann, bob] = [await tailOf(shop, { key: "ann" }), await tailOf(shop, { key: "bob" })];
+  await write("ann");
+  await ann.record();
+  for (let offset = 1; offset < 4; offset++) {
+    await write("bob");
+    await bob.record();
+  }
+  await shop.ask(shop.admin, `DELETE ${partition}?before=3`);
+  await write("ann", "bob");
+  expect(await next(ann)).toMatchObject({ type: "message", offset: 4 });
+  await bob.record();
+
+  const { records } = shop.node.broker;
+  const [fetch, deleted] = [records.fetch.bind(records), Promise.withResolvers<void>()];
+  spyOn(records, "fetch").mockImplementation((asked) => deleted.promise.then(() => fetch(asked)));
+  await write("ann", "eve");
+  await shop.ask(shop.admin, `DELETE ${partition}?before=8`);
+  deleted.resolve();
+  for (const tail of [ann, bob])
+    expect(await next(tail)).toMatchObject({ type: "gap", wanted: 6, logStartOffset: 8 });
+  await write("ann");
+  expect(await next(ann)).toMatchObject({ type: "message", offset: 8 });
+  for (const tail of [ann, bob]) await tail.cancel();
+}, 30_000);

@@ -119,3 +119,19 @@ test("keys are fetched for an unknown kid once in 30 s, and kept while the provi
   now = 86_400_000;
   expect(await keyIds()).toEqual(second);
 });
+
+test("the code of one provider is not sent to another, also without iss", async () => {
+  using evil = await startProvider(shop.url);
+  await trust({ clientId: "public" });
+  await trust({ clientId: "public", name: "evil", issuer: evil.issuer });
+  const { headers } = await fetch(`${shop.url}/v1/session/oidc?provider=evil`, {
+    redirect: "manual",
+  });
+  // It sends the browser on to the honest provider, with the state of this login.
+  const { url } = await begin();
+  url.searchParams.set("state", new URL(headers.get("location")!).searchParams.get("state")!);
+  url.searchParams.delete("iss");
+  const { status } = await finish({ url, cookie: headers.get("set-cookie")!.split(";")[0] });
+  expect(evil.asked).not.toContain("/token");
+  expect(status).toBe(401);
+}, 30_000);

@@ -86,7 +86,7 @@ export async function startProvider(nodeUrl: string, user = "admin") {
 async function withNewKey(issuer: string, nodeUrl: string) {
   const { privateKey } = await generateKeyPair("RS256", { extractable: true });
   const kid: string = crypto.randomUUID();
-  const redirect_uris = [`${nodeUrl}/v1/session/oidc/callback`];
+  const redirect_uris = [`${nodeUrl}/v1/oidc-providers/corp/callback`];
   const provider = new Provider(issuer, {
     jwks: { keys: [{ ...(await exportJWK(privateKey)), kid }] },
     clients: [

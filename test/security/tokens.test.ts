@@ -266,3 +266,9 @@ test("--cors-origin '*' opens the reading of public topics, and nothing else", a
   for (const line of ["POST /v1/topics/orders/records", "GET /v1/topics/orders", "GET /v1/session"])
     expect(await shop.status(null, line, undefined, stranger)).toBe(403);
 });
+
+test("a denial says when the token, not an ACL, is the reason", async () => {
+  await using own = await startShop();
+  const answer = await own.send(await own.tokenOf("c-1"), "GET /v1/topics/other/records");
+  expect(await answer.text()).toContain("the token's rights do not cover it");
+});

@@ -107,7 +107,8 @@ function You({ me }: { readonly me: Session }) {
 }
 
 function rightsText({ auth, superUser, may: rights, acls }: Session): string {
-  if (auth === "observe") return "Nothing is refused yet: the audit log says what would be.";
+  if (auth === "observe")
+    return "So far ACLs decide only who may change the cluster. The audit log says what else they would refuse.";
   if (superUser) return "You are a super user: no ACL applies to you.";
   if (rights !== null) return "Your token allows at most the following.";
   return `${acls.length === 0 ? "No ACL allows you anything yet" : "These ACLs apply to you"}. Ask an administrator of this cluster for more.`;

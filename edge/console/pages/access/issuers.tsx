@@ -137,7 +137,7 @@ function AddProvider() {
   return (
     <ActionDialog
       title="Add provider"
-      effect={`Everybody who has an account there gets what the ACLs allow User:*. Register the redirect URI ${location.origin}/v1/session/oidc/callback.`}
+      effect={`Everybody who has an account there gets what the ACLs allow User:*. Register the redirect URI ${location.origin}/v1/oidc-providers/NAME/callback.`}
       request={
         fields.name && fields.issuer ? { method: "POST", path: v1(["oidc-providers"]), body } : null
       }
