@@ -10,7 +10,7 @@
 // that a restart would bring back. Left to others: what becomes of a lost one (recovery.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
-import { isSame } from "./topic-state.ts";
+import { includes, isSame } from "./topic-state.ts";
 
 interface LogEnd {
   readonly lastTerm: number;
@@ -39,21 +39,24 @@ export function bestOf<C extends Candidate>(copies: readonly C[]): C | null {
 
 /** `silent`: members that nobody reaches now. */
 export function isLost(copies: readonly Candidate[], silent: ReadonlySet<number>): boolean {
-  const halves = bestOf(copies)?.voters ?? [];
+  const best = bestOf(copies);
   // Nobody who is left has ever had anything of it.
-  if (halves.length === 0) return silent.size === 0;
+  if (best === null || best.voters.length === 0) return silent.size === 0;
   const copyOf = (voter: ReplicaIdentity) => copies.find(({ replica }) => isSame(replica, voter));
   const votesFor = (voter: ReplicaIdentity, end: LogEnd): boolean => {
     const copy = copyOf(voter);
     if (copy === undefined) return silent.has(voter.nodeId);
     return copy.part !== "none" && !isFurther(copy, end);
   };
-  const isElected = (end: LogEnd): boolean =>
+  const isElected = (end: LogEnd, halves = best.voters): boolean =>
     halves.every((half) => half.filter((one) => votesFor(one, end)).length * 2 > half.length);
-  return !halves.flat().some((voter) => {
+  return !best.voters.flat().some((voter) => {
     const copy = copyOf(voter);
     if (copy === undefined) return silent.has(voter.nodeId) && isElected(everything);
-    return copy.part === "leads" && isElected(copy);
+    if (copy.part !== "leads" || !isElected(copy)) return false;
+    if (!isFurther(best, copy)) return true;
+    // It campaigns among the voters that it knows. After a restore those may be earlier ones, and only a leader could tell it.
+    return includes(copy.voters.flat(), voter) && isElected(copy, copy.voters);
   });
 }
 

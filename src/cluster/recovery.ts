@@ -103,6 +103,10 @@ export class Recovery {
       return refuse("invalid_request", `Cannot recover ${clusterId}: this is ${plan.clusterId}`);
     if (plan.controller?.best === null)
       return refuse("policy_violation", "Cannot recover: no survivor has the cluster's metadata");
+    if (plan.controller === null && !(await this.#isStillLost(plan))) {
+      const detail = "Cannot recover: a partition has changed meanwhile; run the command again";
+      return refuse("policy_violation", detail);
+    }
     const { nodeId, calls, onOrder } = this.#parts;
     const orders = ordersOf(plan, recovery);
     try {
@@ -116,6 +120,14 @@ export class Recovery {
     const own = orders.get(nodeId);
     if (own !== undefined) onOrder(own);
     return plan;
+  }
+
+  /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once. */
+  async #isStillLost({ partitions }: RecoveryPlan): Promise<boolean> {
+    const again = await this.plan();
+    if (!again.ok || again.controller !== null) return false;
+    const lost = new Set(again.partitions.map(({ logId }) => logId));
+    return partitions.every(({ logId }) => lost.has(logId));
   }
 
   /** Entries tell changes of voters, not their outcome: a copy that followed the new sole voter would apply them to the voters

@@ -1,7 +1,13 @@
 // Whole nodes with their controller in virtual time; `controller-run.ts` runs more seeds.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
+import { Recovery } from "../../src/cluster/recovery.ts";
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { refuse } from "../../src/errors.ts";
+import { Clients, placesAt } from "./controller/clients.ts";
+import { Ledger } from "./controller/ledger.ts";
+import { heal } from "./controller/operator.ts";
 import { simulateController } from "./controller/simulation.ts";
 import { Site } from "./controller/site.ts";
 
@@ -16,16 +22,27 @@ function firstAlone(site: Site, folder: "current" | "restored") {
   const [first, second] = [site.add(), site.add()];
   site.run(3_000);
   first.backUp();
+  const copy = first.copies.at(-1)!;
   first.kill();
   first.start();
   site.run(1_000);
   site.await(first.broker!.topics.create({ name: "since" }));
   site.run(2_000);
   for (const machine of site.machines) machine.kill();
-  if (folder === "restored") first.replaceFolder(first.copies[0]);
+  if (folder === "restored") first.replaceFolder(copy);
   first.start();
   site.run(6_000);
   return { first, second };
+}
+
+/** Until the spy is restored, node 1's question where the metadata ends is lost. All other packets pass. */
+function loseComparisons(site: Site) {
+  const transport = site.network.at(1)!;
+  const send = transport.send.bind(transport);
+  return spyOn(transport, "send").mockImplementation(
+    (to, lane, packet) =>
+      Buffer.from(packet.head).includes("metadata-end") || send(to, lane, packet),
+  );
 }
 
 test.each([0, 5])(
@@ -35,7 +52,11 @@ test.each([0, 5])(
     const { first, second } = firstAlone(site, "restored");
     for (let n = 0; n < count; n += 1)
       site.await(first.broker!.topics.create({ name: `alone-${n}`, replicas: [[1]] }));
+    const loss = loseComparisons(site);
     second.start();
+    site.run(5_000);
+    expect(first.failure).toBeNull();
+    loss.mockRestore();
     site.run(10_000);
     expect(first.failure?.message).toContain("older copy");
     expect(second.broker!.controller.state.names).toEqual(["since"]);
@@ -52,3 +73,50 @@ test("a first node that has merely started alone leads the other when that retur
   site.run(2_000);
   expect(second.broker!.controller.state.names).toEqual(["alone", "since"]);
 }, 60_000);
+
+test.each([
+  ["one of two voters", [1, 2]],
+  ["no replica yet", [1]],
+])(
+  "a sole voter that is restored to when it was %s: the copy that has left is recovered",
+  (_, replicas) => {
+    using site = new Site(1);
+    const ledger = new Ledger(site);
+    const clients = new Clients(site, ledger);
+    const [first, second] = [site.add(), site.add()];
+    site.run(3_000);
+    site.await(first.broker!.topics.create({ name: "t", replicas: [[1]] }));
+    const moveTo = (nodes: number[]): void => {
+      site.await(first.broker!.cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+      site.run(8_000);
+    };
+    moveTo([...replicas]);
+    const [place] = placesAt(first.broker!);
+    const write = () => site.await(clients.write(first.broker!, place));
+    expect(write()).toMatchObject({ offset: 0 });
+    second.backUp();
+    expect(write()).toMatchObject({ offset: 1 });
+    // The end of the move is never reported, so node 1 keeps its copy.
+    spyOn(second.broker!.controller, "submit").mockResolvedValue(
+      refuse("node_unreachable", "Lost"),
+    );
+    moveTo([2]);
+    expect(site.await(first.broker!.cluster.recoveryPlan())).toMatchObject({ ok: false });
+    second.replaceFolder(second.copies.at(-1)!);
+    second.start();
+    site.run(3_000);
+
+    const { cluster, controller } = first.broker!;
+    const secondLook = spyOn(Recovery.prototype, "plan").mockResolvedValue(
+      refuse("policy_violation", "Nothing is lost"),
+    );
+    const refused = site.await(cluster.recover(controller.state.clusterId!));
+    secondLook.mockRestore();
+    expect(refused).toMatchObject({ detail: expect.stringContaining("changed meanwhile") });
+
+    // The ledger was told of no loss: it demands both records.
+    heal({ site, ledger, clients }, { mayRecover: true });
+    expect(ledger.receipts.at(-1)!.offset).toBeGreaterThan(offsetsPassedOver);
+  },
+  60_000,
+);

@@ -33,6 +33,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a restored voter is taken to know the newest voters",
+    file: "src/cluster/lost-majority.ts",
+    find: "if (!isFurther(best, copy)) return true;",
+    replace: "return true;",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "the retry of a record that a recovery lost is a duplicate",
     file: "src/partition/partition-state.ts",
     find: "this.#forgetFrom(entry.baseOffset)",
