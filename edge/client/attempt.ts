@@ -88,11 +88,20 @@ export class Attempt {
 
 /** The error of a fetch that brought no answer. `action`: method and URL. */
 export function connectionFailed(cause: unknown, action: string): RivuletError {
-  const why = cause instanceof Error ? cause.message : String(cause);
   const facts = { code: "connection_failed", retryable: true, cause };
   const sideEffects = wasRefused(cause) ? "none" : "unknown";
-  return new RivuletError(`${action}: ${why}`, { ...facts, sideEffects });
+  return new RivuletError(`${action}: ${reasonOf(cause)}`, { ...facts, sideEffects });
 }
+
+/** With its causes: Node's own message is only "fetch failed". */
+function reasonOf(thrown: unknown): string {
+  if (!(thrown instanceof Error)) return String(thrown);
+  return thrown.cause ? `${thrown.message}: ${reasonOf(thrown.cause)}` : thrown.message;
+}
+
+/** The node's certificate was refused, as Node, Bun and Deno word it. Browsers do not say. */
+export const isUntrusted = ({ cause }: RivuletError): boolean =>
+  / certificate/.test(reasonOf(cause));
 
 /** Nobody listens there, as Bun and Node tell it: nothing was sent. Browsers do not say. */
 function wasRefused(thrown: unknown): boolean {

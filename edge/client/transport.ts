@@ -8,7 +8,7 @@
 // may have had an effect; an answer has at least what this client has seen before, whichever node gives it. Left to
 // others: what is asked.
 
-import { Attempt, connectionFailed, LinkedSignal } from "./attempt.ts";
+import { Attempt, connectionFailed, isUntrusted, LinkedSignal } from "./attempt.ts";
 import { pause, type Environment } from "./environment.ts";
 import { afterUnknown, errorOfAnswer, RivuletError } from "./errors.ts";
 import { Leaders } from "./leaders.ts";
@@ -66,6 +66,7 @@ export class Transport {
   readonly #leaders = new Leaders();
   /** The node that is asked where no leader is known: the last one that answered. */
   #at = 0;
+  #wasAnswered = false;
 
   constructor(environment: Environment, options: TransportOptions) {
     this.environment = environment;
@@ -117,6 +118,8 @@ export class Transport {
   /** The wait before another attempt, ms, or null; see retry.ts. Tells onRetry. */
   delayAfter(error: RivuletError, failed: Pick<Failure, "before" | "repeatable">): number | null {
     const urls = this.#options.urls.length;
+    // At first contact it is a mistake of setup. Later it may be a proxy that restarts.
+    if (!this.#wasAnswered && failed.before + 1 >= urls && isUntrusted(error)) return null;
     const random = this.environment.random();
     const delayMs = retryDelay({ error, ...failed, urls, random });
     if (delayMs !== null) this.#options.onRetry?.(error, delayMs);
@@ -218,6 +221,7 @@ export class Transport {
     }).catch((thrown: unknown) => {
       throw unsendable(headers) ?? thrown;
     });
+    this.#wasAnswered = true;
     this.#sessions.heard(ask, response);
     return response;
   }

@@ -1,5 +1,6 @@
 // rivulet acl: add, remove, list.
 
+import { topicNameFault } from "../cluster/topic-names.ts";
 import type { Options } from "../options.ts";
 import { clusterName, type Acl } from "../security/acls.ts";
 import { principalOf } from "../security/principals.ts";
@@ -10,6 +11,7 @@ import { plural, tableLines } from "./format.ts";
 import { warnOfUnheard } from "./unheard.ts";
 
 export async function addAcl(call: Invocation): Promise<number> {
+  for (const pattern of call.options.aclTopics) checkTopicPattern(pattern);
   const count = await change(call, "/v1/acls");
   call.terminal.say(count === 0 ? "They are there already." : `Added ${plural(count, "ACL")}.`);
   return 0;
@@ -29,6 +31,14 @@ export async function listAcls(call: Invocation): Promise<number> {
   if ((await print(call, json)) === 0 && !options.json)
     terminal.say("There are no ACLs. Add one: rivulet acl add NAME --allow read --topic TOPIC");
   return 0;
+}
+
+/** A --deny that can match nothing would protect nothing. */
+function checkTopicPattern(pattern: string): void {
+  if (topicNameFault(pattern.replace(/\*$/, "x")) === null) return;
+  throw new WrongUsage(
+    `No topic can match "${pattern}". --topic takes a name, a prefix with * at its end, or *; repeat it for several`,
+  );
 }
 
 /** How many were changed. */

@@ -133,7 +133,7 @@ function optionOf(command: Command, flag: string): Option | null {
   return command.options.map((name) => optionTable[name]).find((one) => one.flag === flag) ?? null;
 }
 
-/** Flags of Kafka's tools, and how they are written here. */
+/** Flags of Kafka's and other tools, and how they are written here. */
 const kafkaFlags = new Map([
   ["bootstrap-server", "url http://HOST:7480"],
   ["from-beginning", "from earliest"],
@@ -142,6 +142,9 @@ const kafkaFlags = new Map([
   ["to-latest", "to latest"],
   ["add-config", "set"],
   ["delete-config", "reset"],
+  ["token", "token-file"],
+  ["api-key", "token-file"],
+  ["cacert", "ca"],
 ]);
 
 function unknownFlag(command: Command, flag: string): Parsed {

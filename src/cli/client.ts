@@ -93,7 +93,7 @@ export function describeProblem(status: number, json: unknown, base: string): st
 }
 
 const credentialHint =
-  "Give a key by RIVULET_TOKEN or --token-file FILE. On the node's machine --data DIR finds its local.key";
+  "Give a key by RIVULET_TOKEN or --token-file FILE. On the node's machine: --token-file DIR/local.key, in its data folder";
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -113,7 +113,9 @@ const httpsHint =
 
 export function unreachable(base: string, fault: unknown): Unreachable {
   const cause = fault instanceof RivuletError ? (fault.cause ?? fault) : fault;
-  const why = cause instanceof Error ? cause.message : String(cause);
+  const message = cause instanceof Error ? cause.message : String(cause);
+  // Bun adds advice for whoever wrote the fetch() call.
+  const [why] = message.split(". For more information");
   const hint = base.startsWith("https:")
     ? httpsHint
     : "Is it running? Start one with: rivulet start. Another place: --url URL or RIVULET_URL (https://... with --secure)";

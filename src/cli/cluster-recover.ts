@@ -58,6 +58,10 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
       "The cluster goes on. Nodes that come back join anew and keep what they had in set-aside/;\n" +
         "add others: rivulet cluster add; give up those that are gone: rivulet cluster remove NODE",
     );
+  if (plan.controller !== null && options.url.startsWith("https:"))
+    terminal.say(
+      "With --secure, check that a node that is left has tls/ca.key. Without it none can join or renew its certificate: docs/tls.md",
+    );
   return 0;
 }
 

@@ -12,14 +12,18 @@ import {
   RivuletError,
   type Client,
   type Page,
-  type ReadRecord,
   type Start,
 } from "../../edge/client/client.ts";
+import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
+import { queryOf } from "../../edge/client/query.ts";
+import { mediaTypes } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
-import { describeProblem, unreachable, urlsOf } from "./client.ts";
+import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { lineGroups } from "./lines.ts";
+import type { RecordJson } from "../../edge/client/read-record.ts";
 import { unescape } from "./produce.ts";
 import { escapeControls, lineOfRecord } from "./record-line.ts";
 
@@ -47,6 +51,7 @@ export async function consume(call: Invocation): Promise<number> {
     await printer.flush();
   } catch (thrown) {
     if (!(thrown instanceof RivuletError)) throw thrown;
+    if (thrown.code === "connection_failed") throw unreachable(base, thrown);
     const { problem, status, message } = thrown;
     const words = problem === null ? message : describeProblem(status, problem, base);
     throw new Failure(words, { cause: thrown });
@@ -112,9 +117,9 @@ class Printer {
   }
 
   /** Takes a record. It is written with those that are there already, or with 64 KB of them, which is waited for. */
-  async print(record: ReadRecord): Promise<void> {
+  async print(record: RecordJson): Promise<void> {
     if (this.done) return;
-    const line = lineOfRecord(record.toJSON(), this.#format);
+    const line = lineOfRecord(record, this.#format);
     if (this.#lines.length === 0)
       systemWorld.setTimer(0, () => void this.flush().catch(this.#failed));
     this.#lines.push(line);
@@ -145,13 +150,14 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
     maxBytes: pageBytes,
   };
   let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
+  if (page.partitions.length === 0) return await readOwnKeys(client, page, { call, printer });
   const ends = new Map(
     page.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
   );
   const endOf = (partition: number): number => ends.get(partition) ?? 0;
   for (;;) {
     for (const record of page.records)
-      if (record.offset < endOf(record.partition)) await printer.print(record);
+      if (record.offset < endOf(record.partition)) await printer.print(record.toJSON());
     await printer.flush();
     const behind = page.partitions.some((one) => one.nextOffset < endOf(one.partition));
     if (!behind || printer.done) return;
@@ -160,6 +166,33 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
     page = await client.read(topic, { from: { cursor: page.cursor }, ...wanted });
     if (where !== undefined) call.terminal.progress("");
   }
+}
+
+/** A token for some keys is told no partition's end. The rest comes as lines, which stop there by themselves. */
+async function readOwnKeys(
+  client: Client,
+  { records, cursor }: Page,
+  { call, printer }: { call: Invocation; printer: Printer },
+): Promise<void> {
+  for (const record of records) await printer.print(record.toJSON());
+  if (printer.done) return;
+  const where = call.options.where ?? undefined;
+  const query = queryOf({ cursor, where, isolation: isolationOf(call) });
+  const path = `/v1/topics/${segment(call.positionals[0])}/records?${query}`;
+  const { body } = await client.fetch(path, { headers: { accept: mediaTypes.lines } });
+  try {
+    for await (const lines of lineGroups(body!, Infinity))
+      for (const bytes of lines) {
+        const line = JSON.parse(Buffer.from(bytes).toString()) as RecordJson;
+        const problem = "error" in line ? line.error : line;
+        if (isProblem(problem)) throw errorOfProblem(problem);
+        if ("done" in line || printer.done) return;
+        await printer.print(line);
+      }
+  } finally {
+    await printer.flush();
+  }
+  throw new Failure("The answer broke off before the end of the topic");
 }
 
 /** How far into the log a page ends, by offsets. */
@@ -185,7 +218,7 @@ async function follow(
   told.over();
   for await (const record of consumer) {
     told.over();
-    await printer.print(record);
+    await printer.print(record.toJSON());
     if (printer.done) return;
   }
   if (consumer.topicDeleted) terminal.say("The topic was deleted");
@@ -219,7 +252,7 @@ async function followInGroup(
   try {
     for await (const record of consumer) {
       told.over();
-      await printer.print(record);
+      await printer.print(record.toJSON());
       await printer.flush();
       if (printer.done) consumer.stop();
     }

@@ -19,6 +19,9 @@ export function credentialOf(options: Options, env: Terminal["env"]): string | u
   return (folder && readIfThere(join(folder, "rivulet-token"))) || localKeyOf(options);
 }
 
+/** Whether it is a local.key, which only the node that wrote it takes. */
+export const isLocalKey = (token = ""): boolean => token.startsWith("rv_local_");
+
 function readTokenFile(file: string): string {
   try {
     return readFileSync(file, "utf8").trim();

@@ -36,8 +36,9 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
         );
     await terminal.out(`${line}\n`);
   }
+  const which = options.token === undefined ? "" : " that you may see";
   if (count === 0 && !options.json)
-    terminal.say("There are no topics. Make one: rivulet topics create NAME");
+    terminal.say(`There are no topics${which}. Make one: rivulet topics create NAME`);
   return 0;
 }
 

@@ -13,6 +13,7 @@ import { systemWorld, type World } from "../world.ts";
 import type { Target } from "./client.ts";
 import { ClusterClient } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
+import { isLocalKey } from "./credential.ts";
 import type { Terminal } from "./terminal.ts";
 import { lookMs, WatchModel, type WatchEvent } from "./watch-model.ts";
 import { eventLine, tableOf, type Clocks } from "./watch-view.ts";
@@ -26,6 +27,10 @@ export async function watch({ options, terminal }: Invocation): Promise<number> 
   const watcher = new Watcher(options, terminal, systemWorld);
   // The first answer must come: a wrong address is a failure, as for every command.
   await watcher.begin();
+  if (isLocalKey(options.token) && watcher.model.nodes.size > 1)
+    terminal.say(
+      "local.key works at this node only, until it restarts. To ask every node, set RIVULET_TOKEN to an API key.",
+    );
   const show = terminal.screen() === null ? new Lines(terminal, options.json) : new Table(terminal);
   try {
     for (;;) {
@@ -67,6 +72,7 @@ class Watcher {
 
   look(): void {
     this.model.look(this.#world.monotonic());
+    if (isLocalKey(this.#access.token)) return;
     for (const { row } of this.model.nodes.values()) {
       const known = [...this.#asked.values()].includes(row.nodeId);
       if (row.http !== null && !known && !this.#asked.has(row.http)) this.#ask(row.http);

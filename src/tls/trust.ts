@@ -12,14 +12,20 @@ import { fingerprintOf } from "./certificate.ts";
 const answerCharsMax = 16_384;
 const silenceMsMax = 10_000;
 
-/** A fetch that trusts only `authority`: a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a missing file. */
+/** A fetch that trusts only `authority`: a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file. */
 export function fetchTrusting(authority: string): Fetch {
-  let trust = authority.startsWith("sha256:") ? null : fetchOptions(readPem(authority));
+  let trust = authority.startsWith("sha256:") ? null : fetchOptions(readAuthority(authority));
   return async (url, init) => {
     const { protocol, origin } = new URL(url);
     if (protocol === "https:") trust ??= fetchOptions(await fetchAuthority(origin, authority));
     return await fetch(url, { ...init, ...trust });
   };
+}
+
+function readAuthority(file: string): string {
+  const pem = readPem(file);
+  if (firstCertificate(pem) !== null) return pem;
+  throw new Fault("invalid_config", `${file} holds no certificate. See: rivulet cluster ca --help`);
 }
 
 function fetchOptions(ca: string): object {

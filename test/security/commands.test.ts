@@ -8,6 +8,7 @@ import { createLog } from "../../src/node/logs.ts";
 import { systemWorld } from "../../src/world.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { startSecureNode } from "./secure-node.ts";
+import { startShop } from "./shop.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "rivulet-security-"));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -24,6 +25,10 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
   expect((await run("acl add shop --allow read,write,create --topic shop.*")).err).toBe(
     "Added 3 ACLs.",
   );
+  for (const pattern of ["*.secret", "a,b"])
+    expect((await run(`acl add shop --deny read --topic ${pattern}`)).err).toContain(
+      "No topic can",
+    );
   expect((await run("produce shop.a", shop)).code).toBe(0);
   expect((await run("topics describe shop.a", shop)).code).toBe(0);
   expect((await run("consume shop.a --from earliest --until-end", shop)).out).toContain("one");
@@ -46,6 +51,14 @@ test("local.key makes the first key; keys and ACLs are added, rotated and revoke
 
   await using other = await startSecureNode();
   expect((await run(`auth whoami --url ${other.url}`)).out).toStartWith("User:ANONYMOUS");
+}, 60_000);
+
+test("consume --until-end with a token for one key prints all of that key's records", async () => {
+  await using shop = await startShop();
+  for (const key of ["ann", "bob", "ann"]) await shop.order(...Array<string>(700).fill(key));
+  const env = { RIVULET_URL: shop.url, RIVULET_TOKEN: await shop.tokenOf("ann") };
+  const ran = await runLine("consume orders --until-end", { env });
+  expect(ran).toEqual({ code: 0, err: "", out: "for ann\n".repeat(1_400) });
 }, 60_000);
 
 test("keys and the mode outlive a restart, local.key does not, and a weaker node does not start", async () => {

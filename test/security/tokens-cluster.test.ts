@@ -1,9 +1,10 @@
 // Tokens beyond one HTTP door: two processes with --secure, one of them on Deno, and the Kafka port.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { mintToken, type Right } from "../../edge/client/client.ts";
+import { runLine } from "../cli/memory-terminal.ts";
 import { EventReader } from "../edge/events.ts";
 import { startSaslNode } from "../kafka/sasl-client.ts";
 import { onDeno, SecureMember } from "../tls/secure-cluster.ts";
@@ -17,6 +18,13 @@ const { publicKey, privateKey } = generateKeyPairSync("ed25519", {
 const tokenOf = (audience: string, may: readonly Right[]) =>
   mintToken(privateKey, { issuer: "shop", audience, subject: "ann", may });
 
+/** Where `status --watch` sends the node's local.key before it first prints. */
+async function askedByWatch({ data }: SecureMember): Promise<ReadonlySet<string>> {
+  using sent = spyOn(globalThis, "fetch");
+  await runLine(`status --watch --data ${data}`, { writesMax: 0 });
+  return new Set(sent.mock.calls.map(([url]) => new URL(url as string).origin));
+}
+
 test("what one node has issued the other takes, until the subject is revoked at the first", async () => {
   await using a = new SecureMember();
   await using b = new SecureMember();
@@ -25,6 +33,7 @@ test("what one node has issued the other takes, until the subject is revoked at 
     env: { RIVULET_INVITE: await a.cli("cluster invite") },
     command: onDeno,
   });
+  expect(await askedByWatch(a)).toEqual(new Set([a.process.url]));
   await Bun.write(a.file("shop.pub"), publicKey);
   const audience = await b.cli(`keys add shop --public ${a.file("shop.pub")}`);
   await b.cli("acl add shop --allow read --topic orders");

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { connect } from "../../edge/client/client.ts";
 import { parseAddress } from "../../src/address.ts";
 import { openNodeKey } from "../../src/node/key-file.ts";
 import { silentLog } from "../../src/node/logs.ts";
@@ -52,6 +53,9 @@ test("--secure: the owner and a colleague get in, a stranger does not, and a res
   expect((await colleague("topics list", `sha256:${"0".repeat(64)}`)).err).toContain(
     "Cannot trust",
   );
+  expect((await colleague("consume t", "")).err).toContain("--ca");
+  expect((await colleague("topics list", node.file("local.key"))).err).toContain("no certificate");
+  expect(await connect(url).consume("t").open().catch(String)).toContain("certificate");
   const { out: ca } = await colleague("cluster ca", fingerprint);
 
   await node.process.killHard();
