@@ -68,7 +68,7 @@ export const tlsOptions = {
     kind: "text",
     default: null,
     unit: "FILE",
-    why: "The authority (PEM) of clients' certificates: who shows one is User:SUBJECT",
+    why: "The authority (PEM) of clients' certificates: who shows one is User:SUBJECT. Bun only",
   },
   behindProxy: {
     flag: "behind-proxy",

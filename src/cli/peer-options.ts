@@ -9,16 +9,14 @@ import { optionTable, peerOptionNames, type Options } from "../options.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
+import type { Protection } from "./safe-defaults.ts";
 import { secretOption } from "./secret-option.ts";
 
 /** A shorter secret could be guessed from one frame that was overheard. */
 const secretCharsMin = 16;
 
 /** null: the node is alone. Throws WrongUsage. */
-export function peerOptions(
-  call: Invocation,
-  { isSecure }: { readonly isSecure: boolean },
-): PeerOptions | null {
+export function peerOptions(call: Invocation, { isSecure, auth }: Protection): PeerOptions | null {
   const { options } = call;
   if (options.peer === null) {
     const lone = peerOptionNames.find((name) =>
@@ -39,7 +37,10 @@ export function peerOptions(
   if (options.durability === "os") throw forgetful();
   const secret = secretOf(call);
   const hasTls = hasTlsFiles(options) || isSecure;
-  if (!peer.loopback && secret === null && !hasTls) throw openToAll(options.peer);
+  if (secret === null && !hasTls) {
+    if (!peer.loopback) throw openToAll(options.peer, "from beyond this machine");
+    if (auth !== undefined) throw openToAll(options.peer, "by every user of this machine");
+  }
   return {
     listen: peer,
     join: options.join,
@@ -58,9 +59,9 @@ function forgetful(): WrongUsage {
   );
 }
 
-function openToAll(peer: string): WrongUsage {
+function openToAll(peer: string, byWhom: string): WrongUsage {
   return new WrongUsage(
-    `--peer ${peer} can be reached from beyond this machine, and whoever reaches it could become a member of the cluster.\n` +
+    `--peer ${peer} can be reached ${byWhom}, and whoever reaches it could become a member of the cluster.\n` +
       "Use keys, TLS and invitations:    --secure\n" +
       "or give every node one secret:    --cluster-secret-file FILE (for example: openssl rand -hex 32 > FILE)\n" +
       "or certificates of one authority: --peer-tls-cert FILE --peer-tls-key FILE --peer-tls-ca FILE",

@@ -118,6 +118,10 @@ function conflictIn(
     ],
     [(tlsCert === null) !== (tlsKey === null), "--tls-cert and --tls-key are needed together"],
     [clientCa !== null && !hasTls, "--client-ca needs TLS: --secure, or --tls-cert and --tls-key"],
+    [
+      clientCa !== null && !("Bun" in globalThis),
+      "--client-ca needs Bun: Deno cannot tell a client's certificate from a forged one",
+    ],
     [mode === "none" && clientCa !== null, "--client-ca needs --auth on or --secure"],
     [mode === "none" && options.auditRequired, "--audit-required needs --auth on or --secure"],
     [

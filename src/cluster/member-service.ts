@@ -56,7 +56,7 @@ export class MemberService {
     if (!cut.ok) return cut;
     const former = this.#former(request, renews);
     if (former !== null) return await this.#renew(former, { ...told, holds });
-    const applied = await controller.submit({ kind: "joinNode", ...told });
+    const applied = await controller.submit({ ...told, kind: "joinNode" });
     if (!applied.ok) return applied;
     const { state } = controller;
     const node = state.nodeOfRequest(request.requestId);

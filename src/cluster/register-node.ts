@@ -27,6 +27,7 @@ export async function registerNode(of: {
   const told = { ...of.told, levels: controller.levels.range };
   const removed = controller.state.removedNodes.get(nodeId);
   if (removed !== undefined) throw removedFault(nodeId);
+  if ((told.key ?? null) !== null) repeatKey({ ...of, told });
   const commands: Command[] = [];
   // Only one that decides alone may name the cluster: whoever has joined was told its name.
   if (controller.state.clusterId === null && controller.alone) {
@@ -46,10 +47,22 @@ export async function registerNode(of: {
   for (const outcome of outcomes) if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
 }
 
+type Registration = Parameters<typeof registerNode>[0];
+
+/** A member that tells its first key ran a version without keys until now, which left this node's out of its snapshots. */
+function repeatKey(of: Registration): void {
+  of.controller.onChange((change) => {
+    if (change.kind !== "nodeChanged" || change.node.nodeId === of.nodeId) return;
+    if (change.before?.key === null && change.node.key !== null)
+      of.world.defer(() => void register(of, { evenIfKnown: true }));
+  });
+}
+
 /** Until it is known, removed, or the node stops. */
-async function register(of: Parameters<typeof registerNode>[0]): Promise<void> {
+async function register(of: Registration, { evenIfKnown = false } = {}): Promise<void> {
   const { controller, world, nodeId, told } = of;
-  while (!isKnown(controller, nodeId, told)) {
+  const isDue = (): boolean => evenIfKnown || !isKnown(controller, nodeId, told);
+  while (isDue()) {
     const outcome = await controller.submit({ kind: "registerNode", nodeId, ...told });
     if (outcome.ok || isFinal(outcome)) return;
     await new Promise<void>((resolve) => void world.setTimer(againMs, resolve));

@@ -76,7 +76,7 @@ export function lockFolder(
 
 /** Asks for the right to write before SQLite does, which says no more than a number. */
 function makeFolder(dir: string): void {
-  attempt(`make the data folder ${dir}`, () => mkdirSync(dir, { recursive: true }));
+  attempt(`make the data folder ${dir}`, () => mkdirSync(dir, { recursive: true, mode: 0o700 }));
   attempt(`write to the data folder ${dir}`, () => accessSync(dir, constants.W_OK));
 }
 

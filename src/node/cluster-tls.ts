@@ -7,7 +7,7 @@
 // A node that has ca.key signs for itself; the others ask over the peer port and prove who they are by their node key, so
 // an expired certificate locks nobody out. Promise: renewed with 30 of 90 days left, and when the node has a new name.
 
-import { mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
@@ -131,14 +131,25 @@ export class ClusterTls implements PeerTls {
     this.#authorityKey = null;
   }
 
+  /** Why this node must not make an authority; null: it may. */
+  #authorityFault(member: Member): string | null {
+    const file = authorityFile(this.#needs.dir);
+    // A new one would overwrite ca.key, perhaps the only copy.
+    if (existsSync(join(this.#folder, "node.pem")))
+      return `${file} is missing. Copy it from another node or a client; or, for a new authority, delete ${this.#folder}`;
+    const keyless = member.peers().find(({ key }) => key === undefined);
+    if (keyless !== undefined)
+      return `node ${keyless.nodeId} has no key yet. First run all nodes together in this version, without --secure`;
+    const first = Math.min(...member.peers().map(({ nodeId }) => nodeId));
+    if (first >= member.nodeId) return null;
+    return `the cluster's authority is missing. Start node ${first} with --secure, and copy its tls/ca.pem to ${file}`;
+  }
+
   /** Of a cluster that ran without --secure, only the node with the lowest id makes one. */
   async #makeAuthority(member: Member): Promise<void> {
-    const { world, log, dir } = this.#needs;
-    const first = Math.min(...member.peers().map(({ nodeId }) => nodeId));
-    if (first < member.nodeId) {
-      const detail = `Cannot start with --secure: the cluster's authority is missing. Start node ${first} with --secure, and copy its tls/ca.pem to ${authorityFile(dir)}`;
-      throw new Fault("invalid_config", detail);
-    }
+    const { world, log } = this.#needs;
+    const why = this.#authorityFault(member);
+    if (why !== null) throw new Fault("invalid_config", `Cannot start with --secure: ${why}`);
     const { cert, key } = await (await import("../tls/x509.ts")).newAuthority(world.now());
     this.ca = cert;
     this.keepAuthorityKey(key);

@@ -18,7 +18,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { renamed } from "../broker/metrics.ts";
 import { PeerList } from "../cluster/peer-list.ts";
-import { Fault, refuse, type Refusal } from "../errors.ts";
+import { codes, Fault, refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
 import { AuthorityHandover } from "./authority-handover.ts";
@@ -80,7 +80,7 @@ export interface Owner {
   decidesAlone(): boolean;
   join(request: unknown): Promise<unknown>;
   /** A member says where it is reached now. */
-  moved(news: AddressChange): Promise<unknown>;
+  moved(news: AddressChange): Promise<{ readonly ok: true } | Refusal>;
   wanted(logId: string, incarnation: number): void;
 }
 
@@ -426,9 +426,16 @@ export class PeerSide {
     const owner = this.#owner;
     if (owner === null) return starting;
     if (!isAddressChange(request)) return await owner.join(request);
-    const refused =
-      addressChangeFault(request, owner.state()) ?? (isKnown ? null : this.#takeKey(request));
-    return refused ?? (await owner.moved(request));
+    return addressChangeFault(request, owner.state()) ?? (await this.#move(request, isKnown));
+  }
+
+  /** A new key that the metadata refuses must not stay good here, where nobody would see it. */
+  async #move(request: AddressChange, isKnown: boolean): Promise<unknown> {
+    const refused = isKnown ? null : this.#takeKey(request);
+    if (refused !== null) return refused;
+    const outcome = await this.#owner!.moved(request);
+    if (!outcome.ok && !codes[outcome.code].retryable) this.#members.withdraw(request.moved.nodeId);
+    return outcome;
   }
 
   /** As after a lost disk: who may join may take the place of a member that is silent, never of one that is heard. */

@@ -66,8 +66,10 @@ export function contextOf({ cert, key, clientCa }: ServerTls): TlsOptions {
   return { cert, key, ...ca, ciphers, honorCipherOrder: true, minVersion: "TLSv1.2" };
 }
 
+/** A subject only on Bun: Deno 2.9 calls every resumed session authorized, and escapes nothing in a subject. */
 export function securedOf(socket: TLSSocket): Secured {
-  const raw = socket.authorized ? socket.getPeerCertificate()?.raw : undefined;
+  const isVerified = "Bun" in globalThis && socket.authorized;
+  const raw = isVerified ? socket.getPeerCertificate()?.raw : undefined;
   // One attribute a line, already escaped, in the certificate's order; RFC 2253 has the last one first.
   const lines = raw === undefined ? "" : (new X509Certificate(raw).subject ?? "");
   return { subject: lines === "" ? null : lines.split("\n").toReversed().join(",") };

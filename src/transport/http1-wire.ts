@@ -12,9 +12,9 @@ import { limits } from "../limits.ts";
 import { unpackFromPeer } from "./message-pack.ts";
 import { faultIn } from "./handshake-client.ts";
 import { bytesOf } from "./packet.ts";
+import { clientTls } from "./client-tls.ts";
 import {
   answeredFault,
-  clientTls,
   type LaneEvents,
   type LaneWire,
   type PeerClient,

@@ -8,9 +8,9 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:h
 import type { Fault } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AckReader } from "./acks.ts";
+import { clientTls } from "./client-tls.ts";
 import {
   answeredFault,
-  clientTls,
   type LaneEvents,
   type LaneWire,
   originOf,

@@ -32,6 +32,11 @@ export class MemberKeys {
     this.#pending.set(nodeId, key);
   }
 
+  /** The metadata will not name the key of accept(). */
+  withdraw(nodeId: number): void {
+    this.#pending.delete(nodeId);
+  }
+
   /** keyless: the member has not started since nodes have keys. */
   judge(nodeId: number, key: string | null): "own" | "other" | "keyless" | "unknown" {
     const peer = this.#peers.get(nodeId);

@@ -138,7 +138,7 @@ export class PeerAuth {
     if (this.#secret !== null && this.#invitations === undefined && !this.#hasSecret(shown))
       return unproven("it must show the cluster's secret, got none or another");
     if (this.#tls === null) return null;
-    const chain = this.#trustedChain(certificate);
+    const chain = trustedLeaf(certificate, this.#tls.ca, this.#now());
     if (typeof chain === "string") return unproven(chain);
     return verified(message, chain.publicKey, proof.signature)
       ? null
@@ -160,32 +160,31 @@ export class PeerAuth {
     if (this.#secret === null) return new Uint8Array(0);
     return createHmac("sha256", this.#secret).update(message).digest();
   }
+}
 
-  /** The leaf of a chain that ends at a believed authority, or what is wrong. */
-  #trustedChain(pem: string): X509Certificate | string {
-    let chain: X509Certificate[];
-    try {
-      chain = certificatesIn(pem);
-    } catch {
-      return "it must show a certificate, got something else";
-    }
-    if (chain.length === 0) return "it must show a certificate, got none";
-    const [leaf] = chain;
-    const authorities = certificatesIn(this.#tls?.ca ?? "");
-    for (let at = 0; at < chain.length; at += 1) {
-      const link = chain[at];
-      if (!this.#isCurrent(link)) return `the certificate of ${link.subject} is not valid now`;
-      if (authorities.some((authority) => issued(link, authority))) return leaf;
-      const next = chain[at + 1] as X509Certificate | undefined;
-      if (next === undefined || !issued(link, next)) break;
-    }
-    return `the certificate of ${leaf.subject} is of another authority`;
+/** The leaf of a chain (PEM) that ends at an authority of `ca` and is valid at `now` (ms), or what is wrong. */
+export function trustedLeaf(pem: string, ca: string, now: number): X509Certificate | string {
+  let chain: X509Certificate[];
+  try {
+    chain = certificatesIn(pem);
+  } catch {
+    return "it must show a certificate, got something else";
   }
+  if (chain.length === 0) return "it must show a certificate, got none";
+  const [leaf] = chain;
+  const authorities = certificatesIn(ca);
+  for (let at = 0; at < chain.length; at += 1) {
+    const link = chain[at];
+    if (!isCurrent(link, now)) return `the certificate of ${link.subject} is not valid now`;
+    if (authorities.some((authority) => issued(link, authority))) return leaf;
+    const next = chain[at + 1] as X509Certificate | undefined;
+    if (next === undefined || !issued(link, next)) break;
+  }
+  return `the certificate of ${leaf.subject} is of another authority`;
+}
 
-  #isCurrent({ validFrom, validTo }: X509Certificate): boolean {
-    const now = this.#now();
-    return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
-  }
+function isCurrent({ validFrom, validTo }: X509Certificate, now: number): boolean {
+  return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
 }
 
 function issued(leaf: X509Certificate, authority: X509Certificate): boolean {

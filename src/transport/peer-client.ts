@@ -54,11 +54,6 @@ export function originOf({ host, port, tls }: WireTarget): string {
   return `${tls === null ? "http" : "https"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** For node:tls. The own certificate is for a proxy that asks for one. */
-export function clientTls({ cert, key, ca }: PeerTls) {
-  return { ...(cert === "" ? {} : { cert, key }), ca, rejectUnauthorized: true };
-}
-
 export function unreachable(target: WireTarget, why: unknown): Fault {
   const reason = why instanceof Error ? why.message : String(why);
   const detail = `Cannot reach peer port ${originOf(target)}: ${reason}`;

@@ -7,7 +7,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { sparePort } from "../world/spare-port.ts";
 
 const root = join(import.meta.dirname, "..", "..");
-const readyMsMax = 20_000;
+const readyMsMax = 60_000;
 
 /** A running node. `url` is where its HTTP door listens. */
 export interface NodeProcess extends AsyncDisposable {

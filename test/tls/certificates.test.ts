@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -76,6 +76,31 @@ test("certificates are renewed after 60 days, also when the voter was away, and 
   });
   await renamed.open(alone);
   expect([voter, renamed].map(({ cert }) => hasNames(cert, ["b.example"]))).toEqual([false, true]);
+}, 60_000);
+
+test("a lost ca.pem does not cost the authority's key", async () => {
+  const needs = { ...handWorld(), log, names: ["a"], dir: join(folder, "lost"), ca: null };
+  const alone = { nodeId: 1, peers: () => [], ask: async () => null };
+  const first = new ClusterTls(needs);
+  await first.open(alone);
+  rmSync(join(needs.dir, "tls", "ca.pem"));
+  const refusal = await new ClusterTls(needs).open(alone).catch(String);
+  expect(readFileSync(join(needs.dir, "tls", "ca.key"), "utf8")).toBe(first.authorityKey!);
+  expect(refusal).toContain("ca.pem is missing");
+}, 60_000);
+
+test("no authority is made while a member has no key, with which it would ask for its certificate", async () => {
+  const tls = new ClusterTls({
+    ...handWorld(),
+    log,
+    names: ["a"],
+    dir: join(folder, "old"),
+    ca: null,
+  });
+  const keyless = { nodeId: 2, host: "h", port: 1 };
+  const peers = () => [keyless];
+  const refusal = await tls.open({ nodeId: 1, peers, ask: async () => null }).catch(String);
+  expect(refusal).toContain("node 2 has no key");
 }, 60_000);
 
 test("the authority's key is deleted only when a node that knows itself a voter has it", async () => {

@@ -15,6 +15,7 @@ for (const [flags, words] of [
   ["--secure --auth none", /does not go with/],
   ["--auth on --behind-proxy 10.0.0.1/33", /must be like/],
   ["--auth on --client-ca a", /needs TLS/],
+  ["--auth on --peer 127.0.0.1:1", /every user of this machine/],
   ["--tls-key a", /together/],
   ["--invite planted", /--invite-file FILE or RIVULET_INVITE/],
   ["--cluster-secret=planted", /--cluster-secret-file FILE/],

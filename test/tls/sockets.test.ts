@@ -32,11 +32,12 @@ async function port() {
     closed: () => undefined,
   });
   const at = { host: "127.0.0.1", port: sockets.port };
-  const ask = (options = {}) => {
+  const call = (options: object) => {
     const socket = connect({ ...at, ...options, ca: tls.ca }, () => socket.write("?"));
-    return heardOn(socket);
+    return socket;
   };
-  return { at, ask, timers, clock, [Symbol.dispose]: () => sockets.stop() };
+  const ask = (options = {}) => heardOn(call(options));
+  return { at, call, ask, timers, clock, [Symbol.dispose]: () => sockets.stop() };
 }
 
 function heardOn(socket: Socket): Promise<string> {
@@ -53,6 +54,23 @@ test("only a certificate of the clients' authority gives a subject", async () =>
     expect(await server.ask({ maxVersion })).toBe("null");
   }
   expect(server.timers.size).toBe(0);
+}, 30_000);
+
+test("a resumed session has the subject of its first connection, or none", async () => {
+  using server = await port();
+  for (const [authority, subject] of Object.entries({ clients: "CN=node", server: "null" })) {
+    let session: Buffer | undefined;
+    const reused: boolean[] = [];
+    for (let i = 0; i < 2; i += 1) {
+      const socket = server.call({ ...tlsOf(authority), maxVersion: "TLSv1.2", session });
+      socket.once("secureConnect", () => {
+        session = socket.getSession();
+        reused.push(socket.isSessionReused());
+      });
+      expect(await heardOn(socket)).toBe(subject);
+    }
+    expect(reused).toEqual([false, true]);
+  }
 }, 30_000);
 
 test("at the HTTP door a certificate is a principal, but not beside a key or for a foreign page", async () => {

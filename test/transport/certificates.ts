@@ -63,6 +63,17 @@ export function chainedTls({ link }: { readonly link: "authority" | "node" }): P
   };
 }
 
+/** An X.509 version 1 certificate for localhost that names that authority as its issuer, and is signed by its own key. */
+export function forgedTls(authority: string): PeerTls {
+  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const issuer = { name: `authority ${authority}`, key: privateKey };
+  return {
+    cert: certificate({ subject: "localhost", publicKey, issuer, extensions: [] }),
+    key: privateKey.export({ type: "pkcs8", format: "pem" }),
+    ca: tlsOf(authority).ca,
+  };
+}
+
 // DER: type, length, content.
 
 const der = (type: number, ...parts: readonly Uint8Array[]): Buffer => {
@@ -113,8 +124,9 @@ function certificate(options: {
 }): string {
   const { subject, publicKey, issuer, extensions } = options;
   const day = 86_400_000;
+  const ofVersion3 = (part: Buffer) => (extensions.length === 0 ? Buffer.of() : part);
   const toBeSigned = sequence(
-    der(0xa0, der(0x02, Buffer.of(2))),
+    ofVersion3(der(0xa0, der(0x02, Buffer.of(2)))),
     // A positive number of 16 bytes.
     der(0x02, Buffer.of(1), randomBytes(15)),
     ecdsaWithSha256,
@@ -122,7 +134,7 @@ function certificate(options: {
     sequence(timeOf(Date.now() - day), timeOf(Date.now() + 30 * day)),
     nameOf(subject),
     publicKey.export({ type: "spki", format: "der" }),
-    der(0xa3, sequence(...extensions)),
+    ofVersion3(der(0xa3, sequence(...extensions))),
   );
   const signature = sign("sha256", toBeSigned, issuer.key);
   const base64 = sequence(toBeSigned, ecdsaWithSha256, bits(signature)).toString("base64");

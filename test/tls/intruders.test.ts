@@ -1,0 +1,87 @@
+import { expect, test } from "bun:test";
+import { readFileSync, statSync } from "node:fs";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { createServer } from "node:tls";
+import { parseAddress } from "../../src/address.ts";
+import { refusalOf } from "../../src/errors.ts";
+import { lockFolder } from "../../src/journal/folder-lock.ts";
+import { newNodeKey } from "../../src/node-key.ts";
+import { parseInvitation } from "../../src/tls/invitation.ts";
+import { newKeyPair } from "../../src/tls/x509.ts";
+import { askToJoin } from "../../src/transport/ask-to-join.ts";
+import { systemWorld as world } from "../../src/world.ts";
+import { until } from "../node/cluster-processes.ts";
+import { chainedTls, forgedTls, tlsOf } from "../transport/certificates.ts";
+import { onDeno, SecureMember } from "./secure-cluster.ts";
+
+test("a refused key opens nothing, and a join cannot carry another command", async () => {
+  await using a = new SecureMember();
+  await using b = new SecureMember();
+  await a.start("--secure --peer PEER");
+  const invitation = await a.cli("cluster invite");
+  await b.start("--peer PEER", { env: { RIVULET_INVITE: invitation } });
+  await b.process.killHard();
+  const read = (name: string) => readFileSync(b.file(name), "utf8");
+  const { clusterId } = JSON.parse(read("identity.json")) as { clusterId: string };
+  const [ca, key] = [read("tls/ca.pem"), newNodeKey()];
+  const asker = { world, address: parseAddress(a.at.peer)!, tls: { ca, cert: "", key: "" }, key };
+  const codeFor = async (request: object, own = parseInvitation(invitation)!.secret) => {
+    const asked = askToJoin({ ...asker, invitations: { own }, request, timeoutMs: 60_000 });
+    return ((await asked.catch(refusalOf)) as { code?: string }).code;
+  };
+
+  const row = { clusterId, version: "1", key: key.publicKey, peer: { host: "h", port: 0 } };
+  const moved = { ...row, nodeId: 2 };
+  await until("the refusal", async () => (await codeFor({ moved })) === "invalid_request", 60_000);
+  const certify = { publicKey: newKeyPair().publicKey, names: ["localhost"] };
+  const certificate = await codeFor({ certify }, "");
+
+  await codeFor({ ...row, requestId: "12345678", kind: "removeNode", nodeId: 2 });
+  const { nodes } = JSON.parse(await a.cli("cluster status --json")) as { nodes: unknown[] };
+  expect({ certificate, nodes: nodes.length }).toEqual({
+    certificate: "peer_authentication_failed",
+    nodes: 2,
+  });
+}, 180_000);
+
+test("Deno, which believes any certificate on a resumed session, refuses --client-ca", async () => {
+  const child = Bun.spawn([...onDeno, "config", "--secure", "--client-ca", "a"], {
+    stderr: "pipe",
+  });
+  expect(await new Response(child.stderr).text()).toContain("--client-ca needs Bun");
+  expect(await child.exited).toBe(2);
+}, 60_000);
+
+test("on Deno a node says nothing to a peer whose certificate only names the authority", async () => {
+  const peers = {
+    real: tlsOf("cluster"),
+    chained: chainedTls({ link: "authority" }),
+    forged: forgedTls("cluster"),
+  };
+  const heard = new Set<string>();
+  const targets: [number, string][] = [];
+  using servers = new DisposableStack();
+  for (const [name, { cert, key, ca }] of Object.entries(peers)) {
+    const server = createServer({ cert, key, ALPNProtocols: ["h2", "http/1.1"] }, (socket) => {
+      socket.on("error", () => undefined);
+      socket.once("data", () => {
+        heard.add(name);
+        socket.destroy();
+      });
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    servers.defer(() => void server.close());
+    targets.push([(server.address() as AddressInfo).port, ca]);
+  }
+  const script = join(import.meta.dirname, "call-peers.ts");
+  await Bun.spawn([...onDeno.slice(0, -1), script, JSON.stringify(targets)]).exited;
+  expect([...heard]).toEqual(["real", "chained"]);
+}, 120_000);
+
+test("other users of the machine cannot read a new data folder", async () => {
+  await using node = new SecureMember();
+  const locked = lockFolder(node.file("new"));
+  if ("lock" in locked) locked.lock.release();
+  expect(statSync(node.file("new")).mode & 0o077).toBe(0);
+});
