@@ -192,8 +192,10 @@ export class Appender {
   /** Entries up to `index` are durable here. */
   flushed(index: LogIndex): void {
     this.#flushed = Math.max(this.#flushed, index);
+    // A sole voter commits in its next turn and answers then: as in Kafka, the writer can read what was acknowledged.
+    const isSoleVoter = this.#parts.replica.members.voters.length === 1;
     for (const entry of this.#proposer.open) {
-      if (entry.index > index) break;
+      if (isSoleVoter || entry.index > index) break;
       for (const item of entry.meant) if (isForLeader(item)) this.#answerAppend(item, entry);
     }
     if (this.#queue.length > 0) this.#wake();

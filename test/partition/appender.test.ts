@@ -143,3 +143,18 @@ test("the node's own records take no room from others, and are not refused for t
   appender.lost(logIndex(1), refuse("not_leader_or_follower", "deposed"));
   expect(counted.filter((bytes) => bytes < 0)).toEqual([]);
 });
+
+test("acks=leader does not wait for other voters", () => {
+  const appender = appenderOver({
+    ...stub,
+    members: { voters: [1, 2] },
+    logStart: { offset: 0 },
+    propose: () => ({ ok: true, index: 1, term: 1, time: 1_000 }),
+  });
+  const heard: boolean[] = [];
+  const batch = batchOf({ values: ["a"] });
+  appender.submit({ batch, acks: "leader" }, ({ ok }) => void heard.push(ok));
+  for (let turns = 0; turns < 10; turns += 1) appender.propose();
+  appender.flushed(logIndex(1));
+  expect(heard).toEqual([true]);
+});

@@ -95,6 +95,16 @@ describe("append()", () => {
     }
   });
 
+  test("is readable when a sole voter answers acks=leader", async () => {
+    const bench = new Bench();
+    const { partition } = bench;
+    const highWatermark = new Promise<number>((resolve) => {
+      const batch = batchOf({ values: ["a", "b"] });
+      partition.submit({ batch, acks: "leader" }, () => resolve(partition.bounds().highWatermark));
+    });
+    expect(await bench.world.until(highWatermark)).toBe(2);
+  });
+
   test("answers acks=none at once", async () => {
     const bench = new Bench();
     await bench.append({ values: ["a"] });
