@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
 import { startBroker } from "../../src/testing/index.ts";
+import { WireClient } from "./wire-client.ts";
 
 const broker = await startBroker();
 afterAll(() => broker[Symbol.asyncDispose]());
@@ -25,3 +26,43 @@ test("what kafkajs writes is read over HTTP at the offsets that it was told", as
     [1, "o-1", null],
   ]);
 });
+
+test.each([
+  [false, false],
+  [true, false],
+  [false, true],
+])(
+  "DescribeConfigs gives what is asked for (synonyms: %p, documentation: %p)",
+  async (includeSynonyms, includeDocumentation) => {
+    await using client = await WireClient.connect(broker.kafka);
+    const name = "num.partitions";
+    const resources = [{ resourceType: 4, resourceName: "1", configurationKeys: [name] }];
+    const body = { resources, includeSynonyms, includeDocumentation };
+    const config = {
+      synonyms: includeSynonyms ? [{ name }] : [],
+      documentation: includeDocumentation ? "" : null,
+    };
+    const told = await client.ask({ name: "DescribeConfigs", version: 4, body });
+    expect(told).toMatchObject({ results: [{ configs: [config] }] });
+  },
+);
+
+test("a member that joins with a rebalance timeout of 0 has time for its SyncGroup", async () => {
+  await using client = await WireClient.connect(broker.kafka);
+  const ask = (name: string, body: Record<string, unknown>) =>
+    client.ask({ name, version: 2, body });
+  const join = (groupId: string) =>
+    ask("JoinGroup", {
+      groupId,
+      sessionTimeoutMs: 30_000,
+      rebalanceTimeoutMs: 0,
+      protocolType: "test",
+      protocols: [{ name: "any", metadata: new Uint8Array() }],
+    });
+  await ask("FindCoordinator", { key: "billing" });
+  const { memberId, generationId } = await join("billing");
+  // Another group's first join ends by a timer: those that were due before it have fired by then.
+  await join("shipping");
+  const synced = await ask("SyncGroup", { groupId: "billing", memberId, generationId });
+  expect(synced).toMatchObject({ errorCode: 0 });
+}, 30_000);

@@ -53,7 +53,8 @@ export const joinGroup = api({
       // The group keeps it, the request's memory is given back.
       protocols: protocols.map(({ name, metadata }) => ({ name, metadata: metadata.slice() })),
       sessionTimeoutMs,
-      rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
+      // kafkajs encodes a missing timeout as 0, which would remove the member before its SyncGroup arrives.
+      rebalanceTimeoutMs: rebalanceTimeoutMs <= 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
       reason,
       mustKnowId: call.version >= 4,
       maySkipAssignment: call.version >= 9,

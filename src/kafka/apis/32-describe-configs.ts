@@ -43,7 +43,7 @@ export const describeConfigs = api({
       }),
     }),
   },
-  handle: async ({ resources }, call) => ({
+  handle: async ({ resources, includeSynonyms, includeDocumentation }, call) => ({
     results: await call.budget.each(
       await distinct(resources, (one) => `${one.resourceType}/${one.resourceName}`, call.budget),
       async ({ resourceType: type, resourceName: name, configurationKeys: keys }) => {
@@ -54,7 +54,12 @@ export const describeConfigs = api({
         if ("error" in found)
           return { ...resource, errorCode: found.error, errorMessage: found.detail, configs: [] };
         const named = new Set(keys);
-        const configs = named.size === 0 ? found : found.filter((one) => named.has(one.name));
+        const wanted = named.size === 0 ? found : found.filter((one) => named.has(one.name));
+        const configs = wanted.map((one) => ({
+          ...one,
+          synonyms: includeSynonyms ? one.synonyms : [],
+          documentation: includeDocumentation ? one.documentation : null,
+        }));
         return { ...resource, errorCode: 0, configs };
       },
       // A topic has some thirty configs.
