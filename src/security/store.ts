@@ -1,6 +1,7 @@
 // Where the security tables are kept: in the cluster's metadata, or in memory for a door without a node.
 //
-// Promise: a change settles when every member has applied it, or names those that did not say so within hearMs.
+// Promise: a change settles when every member has applied it and would know it after a crash, or names those that did not
+// say so within hearMs.
 
 import type { Controller } from "../cluster/controller.ts";
 import { SecurityState, type RowChange } from "../cluster/security-state.ts";
@@ -58,9 +59,14 @@ export function clusterStore(member: Member): SecurityStore {
   };
 }
 
-async function unheard({ controller: { state, replica }, calls }: Member): Promise<number[]> {
+async function unheard({ controller, calls }: Member): Promise<number[]> {
+  const { state, replica } = controller;
   const others = [...state.nodes.keys()].filter((nodeId) => nodeId !== replica.identity.nodeId);
-  const question = { verb, head: state.security.epoch, timeoutMs: 2 * hearMs };
+  if (others.length === 0) return [];
+  // A commit index reaches the disk only with the next write, and a node that restarts without a majority applies
+  // nothing beyond it. This empty change is that write.
+  if (!(await controller.submit({ kind: "changeSecurity", changes: [] })).ok) return others;
+  const question = { verb, head: controller.state.security.epoch, timeoutMs: 2 * hearMs };
   const answers = await Promise.all(
     others.map(async (to) => await calls?.call({ ...question, to }).catch(() => undefined)),
   );

@@ -91,3 +91,16 @@ test("three nodes: the mode and a revocation hold everywhere, or the answer says
   const ready = await three.send(three.security.localKey, "GET /readyz");
   expect(await ready.text()).toContain("has not heard the controller");
 }, 120_000);
+
+test("a node confirms a change only after a later entry, which takes its commit index to the disk", async () => {
+  await using one = await startMember({ mode: "on" });
+  await using two = await startMember({ mode: "on" }, one.url);
+  const seen: unknown[] = [];
+  two.security.onChange(() => void seen.push(two.security.rows(facts).get("try")));
+  let tries = 0;
+  await until(async () => {
+    const changed = await one.security.change([facts.put("try", String(++tries))]);
+    return changed.ok && changed.unheard.length === 0;
+  }, "a change that both confirm");
+  expect(seen.slice(-2)).toEqual([String(tries), String(tries)]);
+}, 120_000);
