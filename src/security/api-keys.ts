@@ -48,6 +48,9 @@ export function newKeyText(world: World, id: string): string {
   return `${apiKeyPrefix}${id}_${hex(world.randomBytes(32))}`;
 }
 
+/** Whether it has the form of a key; a password may begin like one. */
+export const isKeyText = (text: string): boolean => /^rv_[\da-z]+_[\da-f]{64}$/.test(text);
+
 /** Digests may be compared with ===: how much of one matches tells nothing of the key. */
 export const digestOf = (key: string): string => hash("sha256", key, "base64");
 

@@ -62,6 +62,28 @@ test.each<[string, SASLOptions]>([
   await admin.disconnect();
 });
 
+test("kafkajs goes on when it logs in before every request, as it does near a session's end", async () => {
+  await using brief = await startSaslNode({ settings: { "connections.max.reauth.ms": "60000" } });
+  const admin = new Kafka({
+    brokers: [brief.kafkaTls],
+    ssl: { ca: brief.ca },
+    sasl: { mechanism: "plain", username: "admin", password: brief.admin },
+    reauthenticationThreshold: 60_000,
+    connectionTimeout: 20_000,
+    logLevel: logLevel.NOTHING,
+  }).admin();
+  await admin.connect();
+  for (let n = 0; n < 3; n += 1) expect(await admin.listTopics()).toBeArray();
+  await admin.disconnect();
+}, 30_000);
+
+test("PLAIN takes a password that begins like an API key", async () => {
+  await node.addUser("camper", "rv_park_password");
+  await using client = await node.connect();
+  await client.ask(handshake("PLAIN"));
+  expect((await client.ask(authenticate("\0camper\0rv_park_password")))["errorCode"]).toBe(0);
+});
+
 test("an unknown user and a wrong password hear the same, and nothing more", async () => {
   for (const user of ["ann", "nobody"]) {
     await using client = await node.connect();

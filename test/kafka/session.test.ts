@@ -50,14 +50,24 @@ test.each([
   },
 );
 
-test("a connection keeps its principal and mechanism, and logs in again once a second", async () => {
-  const [other, changed, hasty] = [open(), open(), open()];
-  for (const one of [other, changed, hasty, hasty]) await one.logIn("ann");
+test("a connection keeps its principal and mechanism", async () => {
+  const [other, changed] = [open(), open()];
+  for (const one of [other, changed]) await one.logIn("ann");
   const [round] = await Promise.all([other.logIn("admin"), other.world.run(200)]);
   expect(round).toMatchObject({ code: "authentication_failed" });
   expect(other.ask).toThrow("not logged in");
   expect(changed.session.handshake("PLAIN", "wrapped")).toBe(34);
-  expect(hasty.session.handshake("OAUTHBEARER", "wrapped")).toBe(34);
+});
+
+test("a connection logs in again at most ten times a second", async () => {
+  const { world, logIn, ask } = open();
+  await logIn("ann");
+  await logIn("ann");
+  void logIn("ann");
+  await world.run(99);
+  expect(ask).toThrow("not logged in");
+  await world.run(2);
+  ask();
 });
 
 test("a stranger has a short time to log in", async () => {
@@ -70,7 +80,7 @@ test("a stranger has a short time to log in", async () => {
 test("a failure is told after 100 ms", async () => {
   const { world, session, send } = open();
   session.handshake("PLAIN", "wrapped");
-  void send("\0ann\0rv_wrong");
+  void send(`\0ann\0rv_wrong_${"0".repeat(64)}`);
   await world.run(99);
   expect(session.failure).toBeNull();
   await world.run(2);

@@ -1,7 +1,7 @@
 // PLAIN (RFC 4616): an API key as the password, or the name and password of a SCRAM user.
 
 import { decodeUtf8 } from "../../bytes/unicode.ts";
-import { apiKeyPrefix } from "../../security/api-keys.ts";
+import { isKeyText } from "../../security/api-keys.ts";
 import { decoyCredential, isPasswordOf } from "../../security/scram.ts";
 import { userAccount } from "../../security/scram-users.ts";
 import type { Security } from "../../security/security.ts";
@@ -27,7 +27,7 @@ export function plain(security: Security): SaslMechanism {
         { host, mechanism },
         "PLAIN takes a user and a password, and no other user to act as",
       );
-    if (password.startsWith(apiKeyPrefix)) return byKey(security, { user, password, host });
+    if (isKeyText(password)) return byKey(security, { user, password, host });
     const step = queue.then(() => byPassword(security, { user, password, host }));
     queue = step.catch(() => undefined);
     return step;

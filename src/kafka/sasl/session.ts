@@ -18,8 +18,9 @@ import type { SaslMechanism, SaslRound } from "./mechanism.ts";
 
 /** connection.failed.authentication.delay.ms of Kafka. Counted from the request, it also hides how long the check took. */
 const failureDelayMs = 100;
-/** As in Kafka, from the second login of a connection on. */
-const loginIntervalMsMin = 1_000;
+/** From the second login of a connection on. A faster one waits, where Kafka refuses it: in the last seconds of a token,
+ *  kafkajs and franz-go log in before every request. */
+const loginIntervalMsMin = 100;
 
 /** "raw": after SaslHandshake 0 the messages come without Kafka's headers. */
 type Framing = "raw" | "wrapped";
@@ -46,7 +47,7 @@ export class Session {
   /** These three in monotonic ms. */
   readonly #loginDueAt: number;
   #endsAt = Infinity;
-  #renewedAt = -Infinity;
+  #renewsAt = -Infinity;
 
   constructor(logins: Logins, wire: Pick<Wire, "remoteAddress" | "secured">) {
     this.#logins = logins;
@@ -118,7 +119,8 @@ export class Session {
   handshake(name: string, framing: Framing): number {
     const mechanism = this.#refuseHandshake(name, framing) ?? this.#find(name);
     if ("ok" in mechanism) return errorCode((this.failure = mechanism));
-    if (this.#mechanism !== null) this.#renewedAt = this.#now;
+    if (this.#mechanism !== null)
+      this.#renewsAt = Math.max(this.#now, this.#renewsAt + loginIntervalMsMin);
     this.#login = {
       mechanism,
       framing,
@@ -129,13 +131,11 @@ export class Session {
 
   /** One at a time. Throws ConnectionEnd where a later login may succeed: clients give up for good at an error code. */
   async authenticate(message: Uint8Array): Promise<Round | Refusal> {
+    if (this.#now < this.#renewsAt) await this.#until(this.#renewsAt);
     const failAt = this.#now + failureDelayMs;
     const round = await this.#round(message);
     if (round.ok) return round;
-    const { world } = this.#logins.security;
-    await new Promise<void>(
-      (resolve) => void world.setTimer(Math.max(0, failAt - this.#now), resolve),
-    );
+    await this.#until(failAt);
     if (codes[round.code].retryable) throw new ConnectionEnd(round.detail);
     return (this.failure = round);
   }
@@ -184,9 +184,7 @@ export class Session {
       return illegal(
         `A connection logs in again by SaslHandshake 1 and its first mechanism, ${this.#mechanism.name}`,
       );
-    return this.#now < this.#renewedAt + loginIntervalMsMin
-      ? illegal("A connection may log in again once a second")
-      : null;
+    return null;
   }
 
   #find(name: string): SaslMechanism | Refusal {
@@ -204,6 +202,11 @@ export class Session {
   #become(credential: Credential): void {
     this.#caller = callerOf(credential, this.#caller.host);
     this.#logins.security.loggedIn(this.#caller);
+  }
+
+  #until(at: number): Promise<void> {
+    const { world } = this.#logins.security;
+    return new Promise((resolve) => void world.setTimer(Math.max(0, at - this.#now), resolve));
   }
 
   get #isShutOut(): boolean {
