@@ -43,7 +43,7 @@ function credentialOf(
       "ticket" in route.query ? new URLSearchParams(context.search).get("ticket") : null;
     if (ticket !== null) return check(ticket, "ticket");
     const cookie = isOwnPage(context) ? cookieOf({ services, context }, "session") : undefined;
-    if (cookie === undefined) return byCertificate(context);
+    if (cookie === undefined) return byCertificate(services, context);
     const session = check(cookie, "session");
     return session instanceof Promise ? session.then(orLoggedOut) : orLoggedOut(session);
   }
@@ -53,12 +53,12 @@ function credentialOf(
 }
 
 /** A browser shows its certificate whichever page makes the request, so it does not count for other sites' pages. */
-function byCertificate(context: RequestContext): Authenticated {
-  const subject = context.request.secured?.subject ?? null;
-  if (subject === null) return anonymous;
+function byCertificate({ security }: Services, context: RequestContext): Authenticated {
+  const certified = certificateCredential(context.request.secured, security.world);
+  if (certified === null) return anonymous;
   const { origin, "sec-fetch-site": site = "none" } = context.headers;
   const isOfNoPage = origin === undefined && site === "none";
-  return isOfNoPage || isOwnPage(context) ? certificateCredential(subject) : anonymous;
+  return isOfNoPage || isOwnPage(context) ? certified : anonymous;
 }
 
 /** A browser sends its cookie unasked: one that has ended must not keep it from the login. */

@@ -2,7 +2,7 @@
 //
 //   user name = the token's id = a hash of its HMAC        password = the HMAC in base64, by SCRAM with tokenauth=true
 //
-// Promise: a token ends with the API key or password that asked for it, so a thief gains no time by it. Unlike Kafka's, the
+// Promise: a token ends with the API key, password or certificate that asked for it, so a thief gains no time by it. Unlike Kafka's, the
 // "HMAC" is random and is not kept: no copy of the metadata can log in. Left to others: who may make or see one (the APIs).
 
 import { Buffer } from "node:buffer";
@@ -79,7 +79,7 @@ export async function createToken(
   )
     return refuse("policy_violation", `A user may have ${tokensPerRequesterMax} delegation tokens`);
   const issuedAt = world.now();
-  const maxAt = issuedAt + bounded(lifetimeMs, lifetimeMsMax);
+  const maxAt = Math.min(issuedAt + bounded(lifetimeMs, lifetimeMsMax), caller.expiresAt);
   const shown = {
     id: idOf(hmac),
     owner,

@@ -1,6 +1,7 @@
 // Principals with a meaning of their own, and which names a credential may be made for.
 
 import { anonymous, type Caller, type Credential } from "../authorize.ts";
+import type { World } from "../world.ts";
 
 /** In an ACL: whoever has proved who they are. It does not include User:ANONYMOUS. */
 export const everyUser = "User:*";
@@ -16,11 +17,18 @@ export function principalOf(name: string): string {
   return name.startsWith("User:") ? name : `User:${name}`;
 }
 
-/** Of a verified client certificate with this subject (RFC 2253). */
-export function certificateCredential(subject: string): Credential {
+/** Of a connection's client certificate; null: it has none, or an expired one. TLS checks the date only in a full handshake,
+ *  which an open connection and a resumed session outlast. */
+export function certificateCredential(
+  secured: { readonly subject: string | null; readonly expiresAt?: number } | undefined,
+  world: Pick<World, "now">,
+): Credential | null {
+  const { subject = null, expiresAt = Infinity } = secured ?? {};
+  const isRevoked = (): boolean => world.now() >= expiresAt;
+  if (subject === null || isRevoked()) return null;
   // Names with "@" belong to OIDC providers; RFC 2253 may write any character by its number.
   const principal = `User:${subject.replaceAll("@", "\\40")}`;
-  return { ...anonymous, principal, mechanism: "certificate" };
+  return { ...anonymous, principal, mechanism: "certificate", expiresAt, isRevoked };
 }
 
 /** No ACL applies to them. */

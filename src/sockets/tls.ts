@@ -26,6 +26,8 @@ export interface ServerTls {
 export interface Secured {
   /** Of the client's certificate as in RFC 2253, "CN=billing,O=shop"; null: it showed none that `clientCa` has issued. */
   readonly subject: string | null;
+  /** Of that certificate, ms since the Unix epoch. */
+  readonly expiresAt?: number;
 }
 
 export const handshakeLimits = {
@@ -70,9 +72,11 @@ export function contextOf({ cert, key, clientCa }: ServerTls): TlsOptions {
 export function securedOf(socket: TLSSocket): Secured {
   const isVerified = "Bun" in globalThis && socket.authorized;
   const raw = isVerified ? socket.getPeerCertificate()?.raw : undefined;
+  const certificate = raw === undefined ? null : new X509Certificate(raw);
+  if (!certificate?.subject) return { subject: null };
   // One attribute a line, already escaped, in the certificate's order; RFC 2253 has the last one first.
-  const lines = raw === undefined ? "" : (new X509Certificate(raw).subject ?? "");
-  return { subject: lines === "" ? null : lines.split("\n").toReversed().join(",") };
+  const subject = certificate.subject.split("\n").toReversed().join(",");
+  return { subject, expiresAt: Date.parse(certificate.validTo) };
 }
 
 /** A TLS socket is another object than the one that was accepted: both have this name. */

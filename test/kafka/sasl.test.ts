@@ -2,6 +2,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
+import { X509Certificate } from "node:crypto";
 import { Kafka, logLevel, type SASLOptions } from "kafkajs";
 import { anonymous } from "../../src/authorize.ts";
 import { limits } from "../../src/limits.ts";
@@ -156,6 +157,15 @@ test("a certificate of the clients' CA is a login, one of the nodes' CA is none"
   await using other = await node.connect(tlsOf("kafka"));
   await expectShutOut(other);
 });
+
+test("a certificate's credential expires with it", async () => {
+  const [server, client] = [tlsOf("kafka"), tlsOf("clients")];
+  await using secure = await startSecureNode({ tls: { ...server, clientCa: client.ca } });
+  const answer = await fetch(`${secure.url}/v1/whoami`, { tls: { ...client, ca: server.ca } });
+  expect(await answer.json()).toMatchObject({
+    expiresAt: Date.parse(new X509Certificate(client.cert).validTo),
+  });
+}, 30_000);
 
 test("a stranger cannot make the node hold a large request", async () => {
   await using client = await node.connect();

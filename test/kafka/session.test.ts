@@ -6,6 +6,7 @@ import { anonymous } from "../../src/authorize.ts";
 import { Logins } from "../../src/kafka/sasl/logins.ts";
 import { Session } from "../../src/kafka/sasl/session.ts";
 import { limits } from "../../src/limits.ts";
+import { createToken } from "../../src/security/delegation-tokens.ts";
 import { Security } from "../../src/security/security.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { bearerMessage } from "./sasl-client.ts";
@@ -68,6 +69,23 @@ test("a connection logs in again at most ten times a second", async () => {
   expect(ask).toThrow("not logged in");
   await world.run(2);
   ask();
+});
+
+test("a certificate's expiry ends its connection, its resumed sessions and its delegation tokens", async () => {
+  const { world, security } = open();
+  const secured = { subject: "CN=ann", expiresAt: world.now() + 1_000 };
+  const connect = () =>
+    new Session(new Logins(security, Infinity), { remoteAddress: "::1", secured });
+  const session = connect();
+  const wanted = { owner: "User:CN=ann", renewers: [], lifetimeMs: -1 };
+  expect(await createToken(security, session.caller, wanted)).toMatchObject({
+    token: { maxAt: secured.expiresAt },
+  });
+  expect(session.isOver).toBe(false);
+  await world.run(1_001);
+  expect(session.isOver).toBe(true);
+  expect(() => session.admit(apiNamed("Metadata"))).toThrow("expired");
+  expect(connect().isStranger).toBe(true);
 });
 
 test("a stranger has a short time to log in", async () => {

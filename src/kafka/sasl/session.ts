@@ -54,8 +54,8 @@ export class Session {
     this.#wire = wire;
     this.#caller = callerOf(anonymous, wire.remoteAddress);
     this.#loginDueAt = this.#now + limits.kafkaLoginMsMax;
-    const subject = wire.secured?.subject ?? null;
-    if (subject !== null) this.#become(certificateCredential(subject));
+    const certified = certificateCredential(wire.secured, logins.security.world);
+    if (certified !== null) this.#become(certified);
   }
 
   get caller(): Caller {
