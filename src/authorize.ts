@@ -119,5 +119,7 @@ export function callerOf(
 
 /** Whose idempotency keys and group tokens these are: two subjects of one principal must not share receipts. */
 export function ownerOf({ principal, subject }: Credential): string {
+  // Stored key hashes and issued group tokens cover this name. With another, a retry across an upgrade would be written twice.
+  if (principal === anonymous.principal && subject === null) return "anonymous";
   return subject === null ? principal : JSON.stringify([principal, subject]);
 }

@@ -458,3 +458,21 @@ describe("POST .../webhook", () => {
     expect(await values("GET /v1/topics/t/records")).toEqual([""]);
   });
 });
+
+test("idempotency keys without a credential keep the owner under which earlier versions stored them", async () => {
+  const owners: unknown[] = [];
+  const door = await openDoor({}, (broker) => {
+    const produce: Broker["records"]["produce"] = (request) => {
+      owners.push(request.idempotency?.principal);
+      return broker.records.produce(request);
+    };
+    return overriding(broker, { records: { produce } });
+  });
+  await door.ask(
+    "POST /v1/topics/t/records",
+    { records: [{ value: "x" }] },
+    { "idempotency-key": "k" },
+  );
+  expect(owners).toEqual(["anonymous"]);
+  await door.close();
+});
