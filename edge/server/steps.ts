@@ -46,7 +46,7 @@ export class Steps {
   }
 
   /** What `ask` answers for all of these partitions, in order. Many are asked a few in each step, and no step waits for the answers
-   *  of those before. */
+   *  of those before. Settles after all steps, also if one throws: the caller may then release what it lent them. */
   overPartitions<Asked, Answer>(
     address: string,
     all: readonly Asked[],
@@ -56,7 +56,7 @@ export class Steps {
     const answers: Promise<readonly Answer[]>[] = [];
     for (let at = 0; at < all.length; at += partitionsPerStep)
       answers.push(this.next(address).then(() => ask(all.slice(at, at + partitionsPerStep))));
-    return Promise.all(answers).then((parts) => parts.flat());
+    return Promise.allSettled(answers).then(async () => (await Promise.all(answers)).flat());
   }
 
   readonly #go = (): void => {

@@ -47,3 +47,14 @@ test("many partitions are asked a few in each step, without a wait for answers, 
   expect(await answers).toEqual(all);
   expect(done).toEqual([64, "b", 64, 22]);
 });
+
+test("a step that throws is reported after the other steps, which still use the caller's batches", async () => {
+  const all = Array.from({ length: 150 }, (_, i) => i);
+  let asked = 0;
+  const answers = new Steps(systemWorld).overPartitions("a", all, async (some) => {
+    asked += some.length;
+    if (some.includes(0)) throw new Error("failed");
+    return some;
+  });
+  expect(await answers.catch(() => asked)).toBe(150);
+});
