@@ -65,6 +65,8 @@ export function verifyFolder(
   }
 }
 
+const noRecords = { index: null, baseOffset: null, offsetCount: 0 } as const;
+
 class Verification {
   readonly #dir: string;
   readonly #onProgress: (progress: VerifyProgress) => void;
@@ -164,15 +166,13 @@ class Verification {
   #place(file: string, head: RowHead, detail: string): Damage {
     const logId = this.#logIds.get(head.log) ?? null;
     const place = { file, replica: localReplicaId(head.log), logId, detail };
-    if (entryKindOf(head.kind) === null)
-      return { ...place, index: null, baseOffset: null, offsetCount: 0 };
+    if (entryKindOf(head.kind) === null) return { ...place, ...noRecords };
     const { index, baseOffset, offsetCount } = head;
     return { ...place, index, baseOffset, offsetCount };
   }
 
   #fileDamage(file: string, detail: string): void {
-    const nobody = { replica: null, logId: null, index: null, baseOffset: null };
-    this.#damage.push({ file, ...nobody, offsetCount: 0, detail });
+    this.#damage.push({ file, replica: null, logId: null, ...noRecords, detail });
   }
 
   /** A node that stops while it seals, merges or compacts leaves a segment without a head. That is damage only if something is missing. */
@@ -187,8 +187,12 @@ class Verification {
       if (isComplete)
         this.#harmless.push(`${file} is unfinished or unreadable, and nothing in it is needed`);
       else this.#fileDamage(file, detail);
-    if (this.#unreadable.size === 0)
-      this.#damage.push(...holes.map((hole) => sealedDamage("segments", hole)));
+    if (this.#unreadable.size > 0) return;
+    for (const hole of holes) this.#damage.push(sealedDamage("segments", hole));
+    for (const { replica, logId, state } of logs.filter((log) => !hasState(log))) {
+      const detail = `its saved state at entry ${state!.index} is missing or incomplete`;
+      this.#damage.push({ file: "segments", replica, logId, ...noRecords, detail });
+    }
   }
 
   #verifySegment(files: SegmentFiles, name: string): void {
@@ -234,8 +238,7 @@ class Verification {
       if (partSum(seed, part) === part.sum) continue;
       const detail = `part ${part.part} of the state at entry ${of.index} fails its sum`;
       const place = { file: `segments/${name}.db`, replica: localReplicaId(log) };
-      const nowhere = { index: null, baseOffset: null, offsetCount: 0 };
-      this.#damage.push({ ...place, logId, ...nowhere, detail });
+      this.#damage.push({ ...place, logId, ...noRecords, detail });
     }
   }
 }

@@ -1,19 +1,35 @@
 // Damage on real files of a cluster is fetched again from a peer.
 
 import { expect, test } from "bun:test";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
+import { controllerLogId } from "../../src/cluster/controller.ts";
 import { verifyFolder } from "../../src/journal/verify.ts";
 import { json, threeNodes, until, type ClusterMember } from "./cluster-processes.ts";
 
 const command = [process.execPath, join(import.meta.dir, "../durability/small-files-node.ts")];
-const values = Array.from({ length: 40 }, (_, i) => `record-${i}-${"x".repeat(100_000)}`);
+const valueAt = (offset: number) => `record-${offset}-${"x".repeat(100_000)}`;
 
-function segmentWith({ data }: ClusterMember, text: string): string | undefined {
+/** Oldest first, without the newest two, which may be unfinished or hold the partition's saved state. */
+function segmentsOf({ data }: ClusterMember): string[] {
   const folder = join(data, "journal/segments");
-  const files = readdirSync(folder).map((name) => join(folder, name));
-  return files.find((file) => readFileSync(file).includes(text));
+  const names = existsSync(folder) ? readdirSync(folder).sort().slice(0, -2) : [];
+  return names.map((name) => join(folder, name));
+}
+
+const holds = (text: string) => (file: string) => readFileSync(file).includes(text);
+
+/** One with nothing of the metadata: that loss has the node replace its replica of the metadata before it serves. */
+function segmentToLose(member: ClusterMember): string | undefined {
+  return segmentsOf(member).find(
+    (file) => !holds(controllerLogId)(file) && !holds("record-3-")(file),
+  );
+}
+
+/** Only the active flat file and the spare one are left. */
+function isSealed({ data }: ClusterMember): boolean {
+  return readdirSync(join(data, "journal")).filter((name) => name.startsWith("wal-")).length <= 2;
 }
 
 function hasOnDisk({ data }: ClusterMember, text: string): boolean {
@@ -26,24 +42,26 @@ test("a flipped bit and a lost segment are mended from peers, and the replica st
   await using cluster = await threeNodes({ command });
   const [first, second] = cluster.members;
   const client = connect(first.url);
-  for (const [offset, value] of values.entries()) {
-    await client.send("t", [{ value }]);
+  let written = 0;
+  while (segmentToLose(second) === undefined) {
+    const offset = written++;
+    await client.send("t", [{ value: valueAt(offset) }]);
     // A follower that lags writes many records in one flush, and so into one segment.
     await until("its copy", async () => hasOnDisk(second, `record-${offset}-`));
+    await until("sealing", async () => isSealed(second));
   }
   const incarnations = async () => {
     const { items } = await json(`${first.url}/v1/cluster/partitions?topic=t`);
     return JSON.stringify(items[0].members, ["nodeId", "incarnation"]);
   };
   const before = await incarnations();
-  await until("sealing", async () => segmentWith(second, "record-30-") !== undefined);
   await second.process.stop();
-  const flipped = segmentWith(second, "record-3-")!;
+  rmSync(segmentToLose(second)!);
+  const flipped = segmentsOf(second).find(holds("record-3-"))!;
   const bytes = readFileSync(flipped);
   // SQLite leaves stale copies of a row in pages that it has split.
   while (bytes.includes("record-3-")) bytes[bytes.indexOf("record-3-")] ^= 1;
   writeFileSync(flipped, bytes);
-  rmSync(segmentWith(second, "record-15-")!);
   expect(verifyFolder(second.data)).toMatchObject({
     damage: [{ detail: "no segment has them" }, { baseOffset: 3 }],
   });
@@ -65,11 +83,11 @@ test("a flipped bit and a lost segment are mended from peers, and the replica st
 
   await cluster.restart(second);
   for (const other of cluster.members) if (other !== second) await other.process.killHard();
-  for (const [offset, value] of values.slice(0, 30).entries()) {
+  for (let offset = 0; offset < written - 1; offset++) {
     const path = `/v1/topics/t/partitions/0/records?offset=${offset}&maxRecords=1`;
     const { records } = await json(second.url + path, {
       headers: { "rivulet-consistency": "local" },
     });
-    expect(records[0].value === value).toBe(true);
+    expect(records[0].value === valueAt(offset)).toBe(true);
   }
 }, 180_000);
