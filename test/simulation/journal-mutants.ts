@@ -164,12 +164,18 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/journal-faults.test.ts",
   },
   {
+    id: "damage spreads to the other logs of its file",
+    file: "src/journal/flat-source.ts",
+    find: "blocksIn(range, leaveOut),",
+    replace: "blocksIn(damage.length > 0 ? { ...range, entries: [] } : range, leaveOut),",
+    faults: ["bit-flip"],
+  },
+  {
     id: "damage spreads to the entries behind it",
     file: "src/journal/flat-source.ts",
     find: "else leaveOut(damagedEntry(head, problem));",
     replace:
       "else { const end = entries.at(-1).head; leaveOut({ ...damagedEntry(head, problem), lastIndex, nextOffset: end.baseOffset + end.offsetCount }); break; }",
-    faults: ["bit-flip"],
     test: "test/journal/journal-faults.test.ts",
   },
   {
