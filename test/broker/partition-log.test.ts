@@ -19,7 +19,7 @@ const bounds = {
 };
 
 /** A follower on node 1 whose rows are damaged, and the leader on node 2 whose are not. */
-function damagedFollower(): {
+function damagedFollower(boundsHere = bounds): {
   readonly log: PartitionLog;
   readonly asked: string[];
   readonly world: VirtualWorld;
@@ -45,7 +45,7 @@ function damagedFollower(): {
     isConfirmedLeader: false,
     leads: false,
     replica: { highWatermark: 1, role: { leaderId: 2 } },
-    bounds: () => bounds,
+    bounds: () => boundsHere,
     fetch: () => refuse("storage_damaged", "row 7 is damaged"),
     onAdvance: () => () => undefined,
   };
@@ -76,11 +76,17 @@ test("readers of one turn share a question to the leader, and nobody joins one t
 });
 
 test("without a replica here, an advance that another reader learns of wakes those who wait", async () => {
-  const { log, world } = damagedFollower();
+  const { log, world } = damagedFollower({ ...bounds, highWatermark: 0, lastStableOffset: 0 });
   log.host(null);
   log.finder.moved(3, 2);
   let wakes = 0;
   log.onWake(() => (wakes += 1));
   await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
   expect(wakes).toBe(1);
+});
+
+test("a log whose replica was dropped does not look empty until its leader is heard", () => {
+  const { log } = damagedFollower();
+  log.host(null);
+  expect(log.bounds()).toEqual(bounds);
 });
