@@ -66,7 +66,7 @@ export async function mintToken(privateKey: string, options: TokenOptions): Prom
 export type TokenSource = (refused?: string) => string | Promise<string>;
 
 /** For connect()'s `token`: keeps what `obtain` gives until 30 s before it expires, or until a node refuses it. Requests at
- *  the same time share one call. An open consume() goes on with the next token where it was. */
+ *  the same time share one call, so give it a timeout. An open consume() goes on with the next token where it was. */
 export function renewing(obtain: () => string | Promise<string>): TokenSource {
   let token = "";
   let renewAt = 0;

@@ -193,9 +193,9 @@ export class Transport {
     if (isAborted(signal)) throw signal?.reason;
     const { token } = this.#options;
     if (typeof token !== "function") return await this.#send(ask, url, { signal, bearer: token });
-    const bearer = await token();
+    const bearer = await unlessAborted(token(), signal);
     const response = await this.#send(ask, url, { signal, bearer });
-    const renewed = response.status === 401 ? await token(bearer) : bearer;
+    const renewed = response.status === 401 ? await unlessAborted(token(bearer), signal) : bearer;
     if (renewed === bearer) return response;
     await response.body?.cancel();
     return await this.#send(ask, url, { signal, bearer: renewed });
@@ -240,6 +240,16 @@ function unsendable(headers: Readonly<Record<string, string>>): RivuletError | n
     }
   }
   return null;
+}
+
+/** A token source that hangs must not outlast the attempt. */
+function unlessAborted(token: string | Promise<string>, signal?: AbortSignal): Promise<string> {
+  const link = new LinkedSignal([signal]);
+  return new Promise<string>((resolve, reject) => {
+    Promise.resolve(token).then(resolve, reject);
+    signal?.throwIfAborted();
+    link.signal.addEventListener("abort", () => reject(link.signal.reason));
+  }).finally(() => link.release());
 }
 
 const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted === true;

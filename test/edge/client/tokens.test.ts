@@ -38,6 +38,13 @@ test.each([
   expect(calls).toBe(wanted);
 });
 
+test("a request whose token never comes ends with its signal", async () => {
+  const leaving = new AbortController();
+  const token = () => new Promise<string>(() => queueMicrotask(() => leaving.abort("left")));
+  const { client } = scripted([], { token, signal: leaving.signal });
+  expect(await client.fetch("/v1/topics").catch(String)).toBe("left");
+});
+
 test("a refused token is renewed once", async () => {
   let calls = 0;
   const { client, asked } = scripted([refused, refused], { token: renewing(() => `t${++calls}`) });
