@@ -373,9 +373,9 @@ export class Controller implements StateMachine {
     const before = this.#state;
     this.#state = state;
     this.#levels.follow(state.level);
-    // At the start nobody has seen the former state.
-    if (before.nodes.size > 0)
-      for (const change of changesBetween(before, state)) this.#tell(change);
+    // At the start nobody has seen the former state. Who caches rights is told all the same.
+    if (before.nodes.size === 0) this.#tell({ kind: "security" });
+    else for (const change of changesBetween(before, state)) this.#tell(change);
   }
 
   /** The leader may be a node that joined while this one was away. */

@@ -75,7 +75,7 @@ export function securedOf(socket: TLSSocket): Secured {
   const certificate = raw === undefined ? null : new X509Certificate(raw);
   if (!certificate?.subject) return { subject: null };
   // One attribute a line, already escaped, in the certificate's order; RFC 2253 has the last one first.
-  const subject = certificate.subject.split("\n").toReversed().join(",");
+  const subject = certificate.subject.split("\n").toReversed().join(",").replaceAll(" + ", "+");
   return { subject, expiresAt: Date.parse(certificate.validTo) };
 }
 
