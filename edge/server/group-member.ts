@@ -6,6 +6,7 @@
 // where the group stands. Left to others: the group's rules (the coordinator), records (group-page.ts).
 
 import { ownerOf } from "../../src/authorize.ts";
+import { topicsToForbid } from "../../src/broker/forbidden-topics.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
@@ -271,13 +272,24 @@ export class GroupMember {
     });
   }
 
-  #ask(of: {
+  async #ask(of: {
     readonly done: readonly Held[];
     readonly owned: readonly OfTopic<number>[];
   }): Promise<AnswerOf<"poll">> {
     const done = offsetsOf(of.done);
     const owned = of.owned.map(({ topicId, partitions }) => ({ topicId, partitions }));
-    return askGroup(this.#call, { ...this.#words(), kind: "poll", done, owned });
+    const call = this.#call;
+    const answer = await askGroup(call, { ...this.#words(), kind: "poll", done, owned });
+    if (!answer.ok) return answer;
+    const topics = topicsToForbid(
+      answer,
+      (topicId) => call.services.broker.topics.withId(topicId)?.name,
+      (name) => call.may("read", { type: "topic", name }),
+    );
+    const who = { groupId: call.group, memberId: this.#memberId };
+    // If this is refused, the next poll tries again.
+    if (topics !== null) await askGroup(call, { kind: "forbidTopics", ...who, topics });
+    return answer;
   }
 
   #words(): RequestOf<"consumerHeartbeat"> {

@@ -75,7 +75,7 @@ export function auditMove(
 ): void {
   for (const { topic, partitions } of topics) {
     const offsets = Object.fromEntries(partitions.map((one) => [one.partition, one.offset]));
-    services.security.audit.changed(caller, "offsets.move", { group, topic, offsets });
+    services.security.audit.movedOffsets(caller, group, { topic, offsets });
   }
 }
 

@@ -82,12 +82,13 @@ async function finish(call: RouteContext<typeof callbackQuery>): Promise<HttpAns
   const { provider, secret, next } = Object.fromEntries(
     new URLSearchParams(cookieOf(call, "login")),
   );
-  const refused = secret && provider === call.name ? security.failures.refusal(host) : otherLogin;
+  const refused =
+    secret && provider === call.name ? security.failures.refusal(host, "oidc") : otherLogin;
   if (refused !== null) return call.refuse(refused);
   const redirectUrl = reachedAt(call.context) + callbackPath(provider);
   const user = await security.tokens.oidc.finish({ provider, secret, redirectUrl }, call.query);
   if ("ok" in user) {
-    security.loginFailed({ host, request, mechanism: "oidc" });
+    security.loginFailed({ host, request, mechanism: "oidc" }, "oidc");
     // Who has pressed Cancel at the provider gets the login page again.
     return call.query.code === undefined
       ? redirect(call.context, "/console/login?refused=1")

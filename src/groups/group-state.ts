@@ -159,6 +159,7 @@ export const blankMember: MemberState = {
     classicMemberMetadata: null,
     sessionTimeoutMs: -1,
     skipsInternalTopics: false,
+    forbiddenTopics: [],
   },
   target: [],
   current: {

@@ -25,7 +25,13 @@ import {
   leaveAsClassic,
   syncAsClassic,
 } from "./consumer/classic-members.ts";
-import { consumerHeartbeat, epochs, faultOf, sessionMs } from "./consumer/consumer-heartbeat.ts";
+import {
+  consumerHeartbeat,
+  epochs,
+  faultOf,
+  forbidTopics,
+  sessionMs,
+} from "./consumer/consumer-heartbeat.ts";
 import { convertToConsumer, removal } from "./consumer/conversion.ts";
 import { fencedPoll, newlyDone } from "./consumer/done-offsets.ts";
 import { leaveConsumerGroup, removeMembers } from "./consumer/leaving.ts";
@@ -128,6 +134,8 @@ function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
       return turn.answer(ticket, heartbeat(turn, request));
     case "consumerHeartbeat":
       return turn.answer(ticket, heartbeatOfConsumer(turn, request));
+    case "forbidTopics":
+      return turn.answer(ticket, forbidTopics(turn, request));
     case "poll":
       return turn.answer(ticket, poll(turn, request));
     case "commitOffsets":

@@ -121,6 +121,8 @@ export const recordTypes = {
       sessionTimeoutMs: int32({ tag: 10_000, default: -1 }),
       /** Its pattern finds no topic whose name begins with `__`: a fetch loop would read its own commits for ever. */
       skipsInternalTopics: bool({ tag: 10_001 }),
+      /** Its pattern finds these, but it has no right to them. */
+      forbiddenTopics: list(string(), { tag: 10_002 }),
     },
     version: 0,
     flexible: 0,

@@ -209,7 +209,14 @@ interface Exchanges {
       readonly heartbeatIntervalMs: number;
       /** null: as told before. */
       readonly assignment: readonly OwnedByMember[] | null;
+      /** As in the member's record; left out: it has no pattern. */
+      readonly forbiddenTopics?: readonly string[];
     };
+  };
+  /** From a door: all topics that the member's pattern must not bring it from now on. */
+  forbidTopics: {
+    request: { readonly memberId: string; readonly topics: readonly string[] };
+    answer: object;
   };
   /** A fetch loop's one request: what it has done, that it is there, and what it has from now on. An older epoch is good
    *  while nothing that was done went to somebody else. */

@@ -39,6 +39,7 @@ export function consumerMemberBytes({ metadata }: Pick<MemberState, "metadata">)
   return (
     namesBytes([clientId, clientHost, instanceId, rackId, subscribedTopicRegex]) +
     namesBytes(metadata.subscribedTopicNames) +
+    namesBytes(metadata.forbiddenTopics) +
     protocolsBytes(metadata.classicMemberMetadata?.supportedProtocols ?? [])
   );
 }

@@ -3,6 +3,7 @@
 //   changes, allowed create / alter / delete             always
 //   logins                                               a principal's first hundred in a minute; then counted by
 //                                                        subject and host
+//   offsets set by somebody who is no member             the same; counted by group
 //   other allowed actions                                the first in a minute for each principal, action and resource
 //   denials and failed logins                            a principal's first ten in a minute; then one line for each
 //                                                        action and resource at the minute's end, with a count
@@ -52,7 +53,7 @@ interface Question {
 
 const minuteMs = 60_000;
 /** Of one principal in a minute. */
-const inFull = { denials: 10, logins: 100 } as const;
+const inFull = { denials: 10, logins: 100, moves: 100 } as const;
 /** Different lines of one principal in a minute; all further ones are counted in one. */
 const linesMax = { counted: 20, allowed: 10_000, allowedAnonymous: 100 } as const;
 /** Of a text that a caller chose. */
@@ -65,6 +66,7 @@ const shareMax = { allowed: 0.25, changes: 0.5 } as const;
 interface Tally {
   denials: number;
   logins: number;
+  moves: number;
   readonly allowed: Set<string>;
   readonly counted: Map<string, { readonly event: AuditEvent; count: number }>;
 }
@@ -127,6 +129,14 @@ export class Audit {
     this.#write(eventOf(by, { type: "change", subject: change, data: { change, details } }));
   }
 
+  /** Bounded, unlike other changes: it needs only `read`, and a consumer that assigns itself does it with every commit. */
+  movedOffsets(by: Caller, group: string, more: object): void {
+    const change = "offsets.move";
+    const details = { group: group.slice(0, textCharsMax), ...more };
+    const event = eventOf(by, { type: "change", subject: change, data: { change, details } });
+    this.#bounded("moves", by.principal, `${change} ${details.group}`, event);
+  }
+
   loggedIn(caller: Caller): void {
     const data = { allowed: true };
     const event = eventOf(caller, { type: "authentication", subject: "login", data });
@@ -166,6 +176,7 @@ export class Audit {
       this.#tallies.set(principal, {
         denials: 0,
         logins: 0,
+        moves: 0,
         allowed: new Set(),
         counted: new Map(),
       });

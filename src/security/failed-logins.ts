@@ -1,19 +1,26 @@
 // Failed logins by source address: a stranger must not guess passwords, or have signatures verified, at full speed.
 //
-// Promise: only failures count, so a thousand clients behind one address pass; memory is bounded.
+// Promise: only failures count, so a thousand clients behind one address pass; one client with a wrong credential locks out
+// no other user's password and no OIDC login; memory is bounded.
 
+import { murmur2 } from "../bytes/murmur2.ts";
+import { encodeUtf8 } from "../bytes/unicode.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
 import { networkOf } from "./hosts.ts";
 
-/** An address may fail `burst` times at once, then once in each interval. */
-const burst = 50;
-const intervalMs = 100;
-const addressesMax = 10_000;
+/** The password of a name (known or not, so that the limit does not tell which), an OIDC callback, or a key or token. */
+export type Attempt = { readonly user: string } | "oidc" | "other";
+
+/** As many failures as this time allows may come at once. */
+const burstMs = 5_000;
+/** Between failures after that. `passwords`: of all names at one address together. */
+const intervalsMs = { each: 100, passwords: 25 } as const;
+const countersMax = 20_000;
 
 export class FailedLogins {
   readonly #world: World;
-  /** By network, the latest failure last: when all its failures are forgiven, monotonic ms. */
+  /** By counter, the latest failure last: when all its failures are forgiven, monotonic ms. */
   readonly #clearAt = new Map<string, number>();
 
   constructor(world: World) {
@@ -21,19 +28,33 @@ export class FailedLogins {
   }
 
   /** Asked before a costly check. null: the address may try. */
-  refusal(host: string): Refusal | null {
-    const clearAt = this.#clearAt.get(networkOf(host)) ?? -Infinity;
-    const waitMs = clearAt - this.#world.monotonic() - (burst - 1) * intervalMs;
+  refusal(host: string, attempt: Attempt = "other"): Refusal | null {
+    const ends = countersOf(host, attempt).map(
+      ([key, intervalMs]) => (this.#clearAt.get(key) ?? -Infinity) + intervalMs,
+    );
+    const waitMs = Math.max(...ends) - this.#world.monotonic() - burstMs;
     if (waitMs <= 0) return null;
     const detail = "Too many logins from this address have failed";
     return refuse("too_many_failed_logins", detail, { retryAfterMs: Math.ceil(waitMs) });
   }
 
-  count(host: string): void {
-    const [network, now] = [networkOf(host), this.#world.monotonic()];
-    const clearAt = Math.max(this.#clearAt.get(network) ?? now, now) + intervalMs;
-    this.#clearAt.delete(network);
-    this.#clearAt.set(network, Math.min(clearAt, now + 2 * burst * intervalMs));
-    if (this.#clearAt.size > addressesMax) this.#clearAt.delete(this.#clearAt.keys().next().value!);
+  count(host: string, attempt: Attempt = "other"): void {
+    const now = this.#world.monotonic();
+    for (const [key, intervalMs] of countersOf(host, attempt)) {
+      const clearAt = Math.max(this.#clearAt.get(key) ?? now, now) + intervalMs;
+      this.#clearAt.delete(key);
+      this.#clearAt.set(key, Math.min(clearAt, now + 2 * burstMs));
+      if (this.#clearAt.size > countersMax)
+        this.#clearAt.delete(this.#clearAt.keys().next().value!);
+    }
   }
+}
+
+function countersOf(host: string, attempt: Attempt): [key: string, intervalMs: number][] {
+  const network = networkOf(host);
+  if (typeof attempt === "string") return [[`${network} ${attempt}`, intervalsMs.each]];
+  return [
+    [`${network} ${murmur2(encodeUtf8(attempt.user))}`, intervalsMs.each],
+    [`${network} passwords`, intervalsMs.passwords],
+  ];
 }

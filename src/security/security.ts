@@ -16,7 +16,7 @@ import { aclTable } from "./acls.ts";
 import { apiKeyPrefix, checkApiKey, digestOf, newKeyText } from "./api-keys.ts";
 import { Audit, changesSomething, type AuditSink, type FailedLogin } from "./audit.ts";
 import { facts, isWeaker, type AuthMode, type AuthOptions } from "./auth-mode.ts";
-import { FailedLogins } from "./failed-logins.ts";
+import { FailedLogins, type Attempt } from "./failed-logins.ts";
 import type { Freshness } from "./freshness.ts";
 import { localUser, theNode } from "./principals.ts";
 import { quotaTable } from "./quota-table.ts";
@@ -149,8 +149,8 @@ export class Security {
     this.audit.loggedIn(caller);
   }
 
-  loginFailed(login: FailedLogin): void {
-    this.failures.count(login.host);
+  loginFailed(login: FailedLogin, attempt?: Attempt): void {
+    this.failures.count(login.host, attempt);
     this.audit.loginFailed(login);
   }
 

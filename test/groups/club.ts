@@ -76,6 +76,7 @@ const usual: { readonly [K in RequestKind]: object } = {
   commitOffsets: { memberId: "", generation: -1, instanceId: null, knowsEpochs: true },
   fetchOffsets: { memberId: null, memberEpoch: -1, topics: null },
   deleteOffsets: {},
+  forbidTopics: {},
   describeGroup: {},
   describeConfigs: {},
   alterConfigs: { validateOnly: false },

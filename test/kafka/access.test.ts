@@ -235,9 +235,21 @@ test("a pattern brings a member the topics that it may describe, also later", as
   expect(
     JSON.stringify(await client.ask(asked("ConsumerGroupDescribe", { groupIds: ["x-pattern"] }))),
   ).not.toContain('"hidden"');
+  await until("the hidden topic to be free for other members", async () => {
+    const { errorCode, memberEpoch } = await client.ask({
+      name: "ConsumerGroupHeartbeat",
+      version: 1,
+      body: { groupId: "x-pattern", memberId: "m", ...state },
+    });
+    expect(errorCode).toBe(0);
+    state = { memberEpoch };
+    const answer = await node.send(node.admin, "GET /v1/groups/x-pattern");
+    const group = await answer.text();
+    return /"state":"stable"/i.test(group) && !group.includes('"hidden"');
+  });
   await node.allow(`user-${users}`, "read", "topic", "hidden");
-  expect(await assigned()).toEqual(["hidden", "x"]);
-});
+  await until("both topics", async () => String(await assigned()) === "hidden,x");
+}, 60_000);
 
 const reads = () =>
   security.allows({ ...anonymous, principal: "User:z" }, "read", {

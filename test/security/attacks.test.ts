@@ -1,13 +1,16 @@
 // What callers with few rights have tried against the others.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { mediaTypes } from "../../edge/contract/names.ts";
 import { tokenText } from "../../edge/server/group-token.ts";
 import { anonymous } from "../../src/authorize.ts";
+import { plain } from "../../src/kafka/sasl/plain.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { AuditQueue } from "../../src/security/audit-queue.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { alterUser, credentialsOfPassword } from "../../src/security/scram-users.ts";
 import { Security } from "../../src/security/security.ts";
+import { until } from "../node/cluster-processes.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { aclOf } from "./secure-node.ts";
 import { startShop } from "./shop.ts";
@@ -77,3 +80,58 @@ test.each(["read", "delete"] as const)(
   },
   30_000,
 );
+
+test("a member with a pattern leaves what it may not read to the others, until it may", async () => {
+  await shop.allow("narrow", "read", "group", "mixed");
+  const keys = [await shop.keyOf("narrow"), shop.admin];
+  const tokens: string[] = [];
+  async function share(key: string, at: number): Promise<number> {
+    const body = at in tokens ? { token: tokens[at] } : { pattern: "orders" };
+    const { token, assignment } = await shop.ask<{
+      token: string;
+      assignment: { partitions: number[] }[];
+    }>(key, "POST /v1/groups/mixed/poll", { ...body, waitMs: 0 });
+    tokens[at] = token;
+    return assignment.flatMap(({ partitions }) => partitions).length;
+  }
+  const shares = (wanted: string) =>
+    until(
+      `shares of ${wanted}`,
+      async () => `${await share(keys[0], 0)} and ${await share(keys[1], 1)}` === wanted,
+    );
+  await shares("0 and 2");
+  await shop.allow("narrow", "read", "topic", "orders");
+  await shares("1 and 1");
+}, 60_000);
+
+test("a neighbour's wrong key or password locks out no other user, and guessing stays limited", async () => {
+  const [world, host] = [new VirtualWorld(), "192.0.2.1"];
+  const security = new Security({ world, auth: { mode: "on" } });
+  const put = await credentialsOfPassword("right", world);
+  await alterUser(security, theNode, { name: "ann", put, remove: [] });
+  async function login(user: string, password = "wrong"): Promise<string> {
+    const step = await plain(security).begin(Buffer.from(`\0${user}\0${password}`), host);
+    return "ok" in step ? step.code : "passed";
+  }
+  for (let i = 0; i < 50; i += 1) expect(await login("bob")).toBe("authentication_failed");
+  for (let i = 0; i < 300; i += 1) {
+    await security.authenticate("garbage", host);
+    expect(await login("bob")).toBe("too_many_failed_logins");
+  }
+  expect(await login("ann", "right")).toBe("passed");
+  expect(security.failures.refusal(host, "oidc")).toBeNull();
+  for (let i = 0; i < 150; i += 1) await login(`user-${i}`);
+  expect(await login("ann", "right")).toBe("too_many_failed_logins");
+}, 60_000);
+
+test("commits from outside a group make few audit lines, and all are counted", async () => {
+  const offsets = [{ topic: "orders", partition: 0, offset: 0 }];
+  const commit = () => shop.ask(shop.admin, "POST /v1/groups/outside/offsets", { offsets });
+  shop.security.audit.flush();
+  using add = spyOn(AuditQueue.prototype, "add");
+  for (let i = 0; i < 12; i += 1) await Promise.all(Array.from({ length: 10 }, commit));
+  shop.security.audit.flush();
+  const moves = add.mock.calls.flat().filter(({ subject }) => subject === "offsets.move");
+  expect(moves).toHaveLength(101);
+  expect(moves[100].data).toMatchObject({ count: 20, details: { group: "outside" } });
+}, 60_000);

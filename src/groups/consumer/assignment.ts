@@ -26,10 +26,14 @@ export function wantedTopics(group: ConsumerState, { metadata }: MemberState): R
 
 function foundBy(
   { patterns }: ConsumerState,
-  { subscribedTopicRegex: pattern, skipsInternalTopics }: MemberState["metadata"],
+  { subscribedTopicRegex: pattern, skipsInternalTopics, forbiddenTopics }: MemberState["metadata"],
 ): readonly string[] {
   const found = patterns.get(pattern ?? "")?.topics ?? [];
-  return skipsInternalTopics ? found.filter((name) => !name.startsWith("__")) : found;
+  if (!skipsInternalTopics && forbiddenTopics.length === 0) return found;
+  const forbidden = new Set(forbiddenTopics);
+  return found.filter(
+    (name) => !forbidden.has(name) && !(skipsInternalTopics && name.startsWith("__")),
+  );
 }
 
 /** Topics that somebody wants and that there are. */

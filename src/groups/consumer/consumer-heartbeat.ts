@@ -9,6 +9,7 @@ import { refuse, type Refusal } from "../../errors.ts";
 import { noPlaceForMember, tooMuchSaid } from "../bounds.ts";
 import { settingsOf } from "../group-configs.ts";
 import {
+  blankConsumer,
   blankMember,
   groupState,
   memberRecords,
@@ -91,7 +92,27 @@ export function consumerHeartbeat(
     // A poll may wait for one interval, and its caller for another before it speaks again.
     heartbeatIntervalMs: Math.min(heartbeatMs(turn, groupId), Math.floor(timeoutMs / 3)),
     assignment: mustTell(request, before, after) ? assignmentOf(after) : null,
+    ...(pattern !== "" && { forbiddenTopics: metadata.forbiddenTopics }),
   };
+}
+
+/** Partitions of these topics go to other members. The member's own epoch moves only when it speaks again. */
+export function forbidTopics(
+  turn: Turn,
+  { groupId, memberId, topics }: RequestOf<"forbidTopics">,
+): AnswerOf<"forbidTopics"> {
+  const group = consumerState(turn, groupId) ?? blankConsumer;
+  const member = memberOf(group, { groupId, memberId, instanceId: null });
+  if ("ok" in member) return member;
+  const forbiddenTopics = topics.filter((name) => turn.topics.named(name)).sort();
+  if (isEqual(forbiddenTopics, member.metadata.forbiddenTopics)) return { ok: true };
+  const metadata = { ...member.metadata, forbiddenTopics };
+  const fault = sizeFault(turn, group, { groupId, memberId, metadata });
+  if (fault !== null) return fault;
+  turn.write([{ type: "consumerMember", key: { groupId, memberId }, value: metadata }]);
+  refresh(turn, groupId, `the topics that ${memberId} may read changed`);
+  assignWhenDue(turn, groupId);
+  return { ok: true };
 }
 
 /** Why the member may not say so much about itself; null: it may. */
@@ -229,6 +250,7 @@ function updated(before: MemberState["metadata"], request: Heartbeat): MemberSta
     classicMemberMetadata: null,
     sessionTimeoutMs: sessionTimeoutMs < 0 ? before.sessionTimeoutMs : sessionTimeoutMs,
     skipsInternalTopics: request.skipsInternalTopics ?? before.skipsInternalTopics,
+    forbiddenTopics: before.forbiddenTopics,
   };
 }
 
@@ -273,12 +295,30 @@ export function reconcile(
     wanted.has(turn.topics.withId(topicId)?.name ?? ""),
   );
   const free = (missing: TopicPartitions) => withoutTaken(group, memberId, missing);
-  const next = reconciled(current, { epoch, target, owned: how.owned, free });
+  const owned = how.owned ?? ownedAtMost(turn, member);
+  const next = reconciled(current, { epoch, target, owned, free });
   if (next === current) return member;
   turn.write([{ type: "memberAssignment", key, value: next }]);
   const isRevoking = next.state === memberStates.unrevoked;
   turn.remind("revoke", groupId, memberId, isRevoking ? member.metadata.rebalanceTimeoutMs : null);
   return { ...member, current: next };
+}
+
+/** A member is not told of forbidden topics, so it will never say that it gave them up. null: it may have anything. */
+function ownedAtMost(
+  { topics }: Turn,
+  { metadata, current }: MemberState,
+): readonly OwnedByMember[] | null {
+  if (metadata.forbiddenTopics.length === 0 || !metadata.subscribedTopicRegex) return null;
+  const forbidden = new Set(metadata.forbiddenTopics.map((name) => topics.named(name)?.topicId));
+  const all = [...current.assignedPartitions, ...current.partitionsPendingRevocation];
+  return Array.from(
+    Map.groupBy(
+      all.filter(({ topicId }) => !forbidden.has(topicId)),
+      ({ topicId }) => topicId,
+    ),
+    ([topicId, parts]) => ({ topicId, partitions: parts.flatMap(({ partitions }) => partitions) }),
+  );
 }
 
 export function sessionMs(turn: Turn, groupId: string, { metadata }: MemberState): number {

@@ -50,10 +50,7 @@ export const offsetCommit = api({
       // Whoever is no member moves the group from outside.
       if (answer.ok && commit.memberId === "" && commit.topics.length > 0) {
         const topics = commit.topics.slice(0, 20).map(({ topic }) => topic.slice(0, 255));
-        security.audit.changed(call.caller, "offsets.move", {
-          group: commit.groupId.slice(0, 255),
-          topics,
-        });
+        security.audit.movedOffsets(call.caller, commit.groupId, { topics });
       }
       return answer;
     }),

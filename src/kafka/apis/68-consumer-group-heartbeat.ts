@@ -1,5 +1,6 @@
 // A member of a consumer group joins, lives and leaves by one request, and the group assigns for it (KIP-848).
 
+import { topicsToForbid } from "../../broker/forbidden-topics.ts";
 import { api, type Call } from "../api.ts";
 import { longList } from "../request-lists.ts";
 import { errorCodes, groupErrorCode } from "../errors.ts";
@@ -65,7 +66,8 @@ export const consumerGroupHeartbeat = api({
       wantsAssignment: mode === "on" && toldAt.get(call.connection) !== epoch,
     });
     if (!answer.ok) return { errorCode: groupErrorCode(answer), errorMessage: answer.detail };
-    toldAt.set(call.connection, epoch);
+    if (await reportRights(call, groupId, answer)) toldAt.set(call.connection, epoch);
+    else toldAt.delete(call.connection);
     return {
       errorCode: 0,
       memberId: answer.memberId,
@@ -84,7 +86,24 @@ export const consumerGroupHeartbeat = api({
 /** The epoch of the ACLs by which a connection's member knows its assignment. */
 const toldAt = new WeakMap<object, number>();
 
-/** The coordinator knows no rights, so a pattern finds all topics. A member hears only of those that it may describe. */
+/** false: the coordinator did not take it, and the next heartbeat must try again. */
+async function reportRights(
+  call: Call,
+  groupId: string,
+  answer: Parameters<typeof topicsToForbid>[0],
+): Promise<boolean> {
+  const { services } = call;
+  const topics = topicsToForbid(
+    answer,
+    (topicId) => services.topicName(topicId),
+    (name) => call.allows("describe", { type: "topic", name }),
+  );
+  if (topics === null) return true;
+  const { memberId } = answer;
+  return (await services.groups.ask({ kind: "forbidTopics", groupId, memberId, topics })).ok;
+}
+
+/** A member hears only of topics that it may describe. */
 function isVisible(topicId: string, call: Call): boolean {
   const name = call.services.topicName(topicId);
   return name === null || call.allows("describe", { type: "topic", name });

@@ -2,6 +2,8 @@
 
 import type { Credential } from "../../authorize.ts";
 import { refuse, type Refusal } from "../../errors.ts";
+import type { FailedLogin } from "../../security/audit.ts";
+import type { Attempt } from "../../security/failed-logins.ts";
 import type { Security } from "../../security/security.ts";
 
 export interface SaslMechanism {
@@ -27,9 +29,9 @@ export const noReply = new Uint8Array(0);
 /** Counts and audits it. The default text is the same for an unknown user and a wrong password. */
 export function failedLogin(
   security: Security,
-  login: { readonly host: string; readonly mechanism: string; readonly name?: string },
+  { attempt, ...login }: FailedLogin & { readonly attempt?: Attempt },
   detail = "Invalid user name or password",
 ): Refusal {
-  security.loginFailed(login);
+  security.loginFailed(login, attempt);
   return refuse("authentication_failed", detail);
 }

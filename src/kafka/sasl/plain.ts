@@ -48,12 +48,13 @@ async function byKey(security: Security, { user, password, host }: Login): Promi
 }
 
 async function byPassword(security: Security, { user, password, host }: Login): Promise<SaslStep> {
-  const tooMany = security.failures.refusal(host);
+  const attempt = { user };
+  const tooMany = security.failures.refusal(host, attempt);
   if (tooMany !== null) return tooMany;
   const decoy = decoyCredential(user, "SCRAM-SHA-256", security.secret);
   const account =
     userAccount(security, user, "SCRAM-SHA-256") ?? userAccount(security, user, "SCRAM-SHA-512");
   if ((await isPasswordOf(account?.stored ?? decoy, password)) && account !== null)
     return { reply: noReply, credential: { ...account.credential, mechanism } };
-  return failedLogin(security, { host, mechanism, ...(account && { name: user }) });
+  return failedLogin(security, { host, mechanism, attempt, ...(account && { name: user }) });
 }

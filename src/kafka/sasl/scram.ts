@@ -27,13 +27,14 @@ export function scram(mechanism: ScramMechanism, security: Security): SaslMechan
     const serverNonce = Buffer.from(security.world.randomBytes(18)).toString("hex");
     const exchange = { first, credential: account?.stored ?? decoy, serverNonce };
     const next = (final: Uint8Array): SaslStep => {
-      const tooMany = security.failures.refusal(host);
+      const attempt = { user };
+      const tooMany = security.failures.refusal(host, attempt);
       if (tooMany !== null) return tooMany;
       const reply = serverFinal(exchange, decodeUtf8(final) ?? "");
       if (reply !== null && account !== null)
         return { reply: encodeUtf8(reply), credential: account.credential };
       // An unknown name is not audited: it may be a password in the wrong field.
-      return failedLogin(security, { host, mechanism, ...(account && { name: user }) });
+      return failedLogin(security, { host, mechanism, attempt, ...(account && { name: user }) });
     };
     return { reply: encodeUtf8(serverFirst(exchange)), next };
   }
