@@ -184,9 +184,10 @@ export class Stats implements StatsVerbs {
     };
   }
 
+  /** Each once: a wide topic that is named a thousand times must not cost a thousand times as much. */
   #topicsOf(names: readonly string[]): readonly Topic[] {
     const { topics } = this.#parts;
-    return names.map((name) => topics.byName(name)).filter((topic) => topic !== null);
+    return [...new Set(names)].map((name) => topics.byName(name)).filter((topic) => topic !== null);
   }
 
   #holds(logId: string): boolean {

@@ -39,6 +39,10 @@ test("one topic comes with the history of each partition", async () => {
   expect(both.json.items.map(({ topic }) => topic)).toEqual(["a", "b"]);
 });
 
+test("a topic that is named twice is looked at once", async () => {
+  expect((await node.ask("GET /v1/stats?topic=a&topic=a")).json.items).toHaveLength(1);
+});
+
 test("refuses what is not there, and too much", async () => {
   expect((await node.ask("GET /v1/stats?topic=none")).status).toBe(404);
   expect((await node.ask("GET /v1/stats/live?topic=none")).status).toBe(404);
