@@ -101,7 +101,7 @@ function reasonOf(thrown: unknown): string {
 
 /** The node's certificate was refused, as Node, Bun and Deno word it. Browsers do not say. */
 export const isUntrusted = ({ cause }: RivuletError): boolean =>
-  / certificate/.test(reasonOf(cause));
+  /(^| )(certificate|ERR_TLS_CERT_)/.test(reasonOf(cause));
 
 /** Nobody listens there, as Bun and Node tell it: nothing was sent. Browsers do not say. */
 function wasRefused(thrown: unknown): boolean {

@@ -9,7 +9,8 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { connect, type Fetch } from "../../edge/client/client.ts";
+import { isUntrusted } from "../../edge/client/attempt.ts";
+import { connect, RivuletError, type Fetch } from "../../edge/client/client.ts";
 import { parseAddress } from "../address.ts";
 import { codes, Fault } from "../errors.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
@@ -23,6 +24,8 @@ const pauseMs = 250;
 const askMsMax = 5_000;
 /** How often a person is told what is waited for. */
 const tellMs = 5_000;
+const untrustedHint =
+  ". Its certificate must be valid for that host, and trusted: give --ca FILE (that node's tls/ca.pem) or --ca sha256:HEX";
 
 export interface PeerPlace {
   readonly host: string;
@@ -159,7 +162,8 @@ async function askForCluster(
     return { ...(told as object | null), status: response.status };
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new Fault("node_unreachable", `No answer from ${url} (${why})`, { cause });
+    const hint = cause instanceof RivuletError && isUntrusted(cause) ? untrustedHint : "";
+    throw new Fault("node_unreachable", `No answer from ${url} (${why})${hint}`, { cause });
   } finally {
     timer.cancel();
   }

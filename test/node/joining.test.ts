@@ -102,6 +102,19 @@ describe("findMembers()", () => {
       expect(asked).toHaveLength(1);
     });
 
+  test.each([
+    ["unable to verify the first certificate", true],
+    ["certificate has expired", true],
+    ['ERR_TLS_CERT_ALTNAME_INVALID fetching "https://a/"', true],
+    ['ECONNRESET fetching "https://a/v1/topics/certificates"', false],
+  ])("names --ca only for a refused certificate: %s", async (message, isNamed) => {
+    const { joining, world } = setting(() => {
+      throw new Error(message);
+    });
+    const fault = (await settle(world, findMembers(joining))) as Fault;
+    expect(fault.message.includes("--ca")).toBe(isNamed);
+  });
+
   test("takes the next URL when one does not answer", async () => {
     const { joining, world, asked } = setting(nobody, cluster("a:1"));
     const urls = [url, "http://127.0.0.1:7481/"];
