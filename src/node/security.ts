@@ -15,31 +15,38 @@ import { clusterStore } from "../security/store.ts";
 import { Tokens, type TokenParts } from "../security/tokens.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
+import type { ClusterTls } from "./cluster-tls.ts";
 import { writeLocalKey } from "./local-key.ts";
 import type { Log } from "./logs.ts";
 
 export interface SecurityNeeds {
   readonly world: World;
   readonly log: Log;
-  readonly options: { readonly auth?: AuthOptions };
+  readonly options: { readonly auth?: AuthOptions; readonly clusterTls?: ClusterTls };
   /** null: it is alone, and began without auth. */
   readonly key: NodeKey | null;
   /** null: the store is in memory. */
   readonly opened: { readonly dir: string | null };
 }
 
+const keyMissing =
+  "this voter has no tls/ca.key. If that lasts over a minute, no reachable node has it, and none can join or renew its certificate: docs/tls.md";
+
 /** `calls`: null for a node that is alone. Throws Fault policy_violation. */
 export async function openSecurity(
-  { world, log, options: { auth = { mode: "off" } }, opened: { dir }, key }: SecurityNeeds,
+  { world, log, options, opened: { dir }, key }: SecurityNeeds,
   broker: LocalBroker,
   calls: Calls | null,
 ): Promise<Security> {
   const { controller } = broker;
+  const { auth = { mode: "off" }, clusterTls } = options;
   const { clusterId, nodeId } = broker.status();
   const source = `/rivulet/${clusterId}/nodes/${nodeId}`;
   const sink = new AuditQueue({ world, source, append: (events) => broker.appendAudit(events) });
   const security = new Security({ world, auth, sink, store: clusterStore({ controller, calls }) });
   if (isWeaker(auth.mode, security.clusterMode)) throw tooWeak(security.clusterMode);
+  const isVoter = () => controller.alone || controller.state.controllerVoters.includes(nodeId);
+  security.tlsWarning = () => (clusterTls?.authorityKey === null && isVoter() ? keyMissing : null);
   onceAuthBegins(security, () => {
     if (dir !== null) writeLocalKey(dir, security.localKey, log);
     security.tokens = new Tokens(security, tokenPartsOf(broker, key ?? newNodeKey()));

@@ -49,6 +49,8 @@ export class Security {
   tokens: Tokens | null = null;
   /** null: the node is alone, or auth is off. */
   freshness: Freshness | null = null;
+  /** About the certificates of --secure; null: all is well. */
+  tlsWarning: () => string | null = () => null;
 
   readonly #auth: AuthOptions;
   readonly #store: SecurityStore;
@@ -217,7 +219,7 @@ export class Security {
   /** What an operator should know, in words. */
   warnings(): readonly string[] {
     const audit = this.#sink?.failure && `the audit log cannot be written: ${this.#sink.failure}`;
-    return [this.freshness?.warning() ?? [], audit ?? []].flat();
+    return [this.freshness?.warning() ?? [], audit ?? [], this.tlsWarning() ?? []].flat();
   }
 
   /** Under the names that /metrics shows. */
@@ -266,7 +268,8 @@ export class Security {
     const unavailable = this.unavailable(caller);
     if (unavailable !== null) return denial(unavailable.code);
     // With auth on, ended() has stopped such a caller before.
-    if (this.#mode === "observe" && caller.isRevoked()) return denial("the credential was revoked");
+    if (this.#mode === "observe" && (caller.isRevoked() || this.world.now() >= caller.expiresAt))
+      return denial("the credential was revoked or has expired");
     if (caller.narrowed !== null && !covers(caller.narrowed, action, resource)) return notCovered;
     const decision = this.#acls.decide(caller, action, resource);
     if (decision.allowed || action !== "create") return decision;

@@ -19,15 +19,17 @@ test("while auth is observed, changing the cluster needs its ACL", async () => {
   expect((await node.send(key, "POST /v1/api-keys", { principal: "User:a" })).status).toBe(201);
 }, 30_000);
 
-test("nor does observing give away another user's delegation token, or heed a revoked key", async () => {
+test("nor does observing give away another user's delegation token, or heed a revoked or expired key", async () => {
   await using node = await startSecureNode({ auth: { mode: "observe" } });
   const ops = { ...anonymous, principal: "User:ops" };
   const revoked = { ...anonymous, principal: "User:admin", isRevoked: () => true };
+  const expired = { ...anonymous, principal: "User:admin", expiresAt: 1 };
   for (const ask of ["authorize", "allows"] as const) {
     expect(node.security[ask](ops, "create_tokens", { type: "user", name: "User:admin" })).toBe(
       false,
     );
-    expect(node.security[ask](revoked, "alter", theCluster)).toBe(false);
+    for (const ended of [revoked, expired])
+      expect(node.security[ask](ended, "alter", theCluster)).toBe(false);
   }
 }, 30_000);
 

@@ -58,9 +58,12 @@ test("--secure: the owner and a colleague get in, a stranger does not, and a res
   expect(await connect(url).consume("t").open().catch(String)).toContain("certificate");
   const { out: ca } = await colleague("cluster ca", fingerprint);
 
+  expect(await node.cli("status")).not.toContain("ca.key");
   await node.process.killHard();
   expect((await runLine(`start --insecure --data ${node.data}`)).code).toBe(2);
+  rmSync(node.file("tls/ca.key"));
   await node.start("");
+  expect(await node.cli("status")).toContain("has no tls/ca.key");
   expect((await colleague("consume t --until-end", fingerprint)).out).toBe("a\n");
   expect((await fetch(`${url}/v1/topics`, { tls: { ca } })).status).toBe(401);
   const headers = { authorization: `Bearer ${key}` };
