@@ -24,6 +24,7 @@ import { produce } from "./apis/00-produce.ts";
 import { Budget } from "./budget.ts";
 import {
   answerRaw,
+  isAcksZero,
   readHead,
   UnknownRequest,
   type Client,
@@ -83,6 +84,10 @@ interface Frame {
   readonly isWrite: boolean;
   /** Monotonic ms at which the debt is paid that its client had when its turn came. */
   mutedUntil: number;
+  /** It was whole before its session ended. */
+  cameInTime: boolean;
+  /** It has waited for a quota, or behind a request that did. */
+  wasMuted: boolean;
 }
 
 /** The place of one answer. */
@@ -93,7 +98,7 @@ interface Slot {
 export class Connection implements ListedConnection {
   readonly address: string;
   readonly #parts: ConnectionParts;
-  readonly #wire: Wire;
+  #wire: Pick<Wire, "write" | "pause" | "resume" | "end" | "terminate">;
   readonly #client: Client;
   readonly #session: Session;
   readonly #leaving = new AbortController();
@@ -115,6 +120,8 @@ export class Connection implements ListedConnection {
   /** A request ended the connection: what was answered before it is still sent. */
   #isOver = false;
   #isFirst = true;
+  /** Who has ended the socket. */
+  #endedBy: "node" | "client" | null = null;
   /** The next request waits for a quota. */
   #muted: Timer | null = null;
   /** Monotonic ms at which it has been silent for too long. */
@@ -173,7 +180,29 @@ export class Connection implements ListedConnection {
     this.#flush();
   }
 
-  /** The socket is gone. */
+  /** The socket is gone. A client with acks=0 takes its writes for done, so those that wait for a quota still run at its pace;
+   *  any other client sends them again. Until it calls `unlist`, the connection is counted and can be ended like any other. */
+  disconnected(unlist: () => void): void {
+    const isThrottled = this.#muted !== null || this.#waiting.at(0)?.wasMuted === true;
+    if (!isThrottled || this.#endedBy === "node") return unlist();
+    this.#endedBy = "client";
+    for (const frame of this.#waiting.splice(0))
+      if (frame.isWrite && isAcksZero(frame.slice.bytes)) this.#waiting.push(frame);
+      else this.#release(frame.slice);
+    if (this.#waiting.length === 0) return unlist();
+    if (this.#frame !== null) this.#release(this.#frame.slice);
+    this.#frame = null;
+    this.#wire = {
+      write: ({ length }) => length,
+      pause: () => undefined,
+      resume: () => undefined,
+      end: unlist,
+      terminate: unlist,
+    };
+    this.#flush();
+  }
+
+  /** Lets go of all that it holds. Idempotent. */
   closed(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -200,6 +229,7 @@ export class Connection implements ListedConnection {
 
   /** Others need the room. */
   drop(): void {
+    this.#endedBy ??= "node";
     this.#wire.terminate();
   }
 
@@ -235,7 +265,7 @@ export class Connection implements ListedConnection {
       ? this.#parts.slabs.allocate(length)
       : privateSlice(new Uint8Array(length));
     slice.bytes.set(this.#start.subarray(4));
-    this.#frame = { slice, isWrite, mutedUntil: Infinity };
+    this.#frame = { slice, isWrite, mutedUntil: Infinity, cameInTime: false, wasMuted: false };
     this.#hold(length);
     this.#frameBytes = 2;
     this.#startBytes = 0;
@@ -249,6 +279,7 @@ export class Connection implements ListedConnection {
     this.#frameBytes += taken;
     if (this.#frameBytes < slice.bytes.length) return taken;
     this.#frame = null;
+    frame.cameInTime = this.#session.leftMs > 0;
     this.#waiting.push(frame);
     this.#next();
     return taken;
@@ -259,6 +290,11 @@ export class Connection implements ListedConnection {
     this.#heldBytes += bytes;
     if (this.#heldBytes === 0 || this.#isClosed) this.#parts.incoming.leave(this);
     else this.#parts.incoming.take(this, this.#heldBytes);
+  }
+
+  #release(slice: Slice): void {
+    this.#hold(-slice.bytes.length);
+    slice.release();
   }
 
   /** Begins what may begin. */
@@ -288,6 +324,7 @@ export class Connection implements ListedConnection {
     if (frame.mutedUntil <= now) return false;
     this.#muted = this.#parts.setTimer(Math.min(frame.mutedUntil - now, muteMsMax), () => {
       this.#muted = null;
+      for (const one of this.#waiting) one.wasMuted = true;
       this.#silentAt = Math.max(this.#silentAt, this.#parts.now() + stalledMs);
       this.#next();
       this.#pace();
@@ -295,7 +332,7 @@ export class Connection implements ListedConnection {
     return true;
   }
 
-  async #answer({ slice, isWrite }: Frame, slot: Slot): Promise<void> {
+  async #answer({ slice, isWrite, cameInTime, wasMuted }: Frame, slot: Slot): Promise<void> {
     this.#parts.crowd.take(this);
     const bytes = isWrite ? slice.bytes.length : 0;
     this.#parts.pressure.add(bytes);
@@ -305,12 +342,11 @@ export class Connection implements ListedConnection {
       if (!this.#session.isRaw) head = readHead(slice.bytes);
       answer = await (head === null
         ? answerRaw(slice.bytes, this.#session)
-        : this.#parts.dispatcher.answer(head, slice, this.#client));
+        : this.#parts.dispatcher.answer(head, slice, this.#client, cameInTime && wasMuted));
     } catch (thrown) {
       answer = this.#fault(thrown, head);
     }
-    this.#hold(-slice.bytes.length);
-    slice.release();
+    this.#release(slice);
     this.#parts.pressure.remove(bytes);
     if (this.#isClosed) return answer === "end" ? undefined : answer.release();
     slot.answer = answer;
@@ -359,7 +395,8 @@ export class Connection implements ListedConnection {
     if (this.#waiting.at(0)?.isWrite === false) this.#parts.defer(() => this.#next());
     else this.#next();
     this.#pace();
-    if (this.#isEnding && this.isIdle) this.#wire.end();
+    const isDone = this.#isEnding || (this.#endedBy === "client" && this.#waiting.length === 0);
+    if (isDone && this.isIdle) this.#wire.end();
   }
 
   #send(): void {
@@ -393,6 +430,7 @@ export class Connection implements ListedConnection {
   }
 
   #close(): void {
+    this.#endedBy ??= "node";
     this.#silentAt = this.#parts.now() + lingerMs;
     this.#wire.end();
     this.closed();

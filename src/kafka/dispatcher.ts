@@ -86,6 +86,18 @@ export function readHead(bytes: Uint8Array): RequestHead {
   return { api, version: isKnown ? version : -1, correlationId, clientId, reader };
 }
 
+/** Of a Produce request, by its first two fields. false: also when they cannot be read. */
+export function isAcksZero(request: Uint8Array): boolean {
+  try {
+    const { api, version, reader } = readHead(request);
+    const transactionalIdBytes = version >= api.flexible ? reader.uvarint() - 1 : reader.int16();
+    if (transactionalIdBytes > 0) reader.string(transactionalIdBytes);
+    return reader.int16() === 0;
+  } catch {
+    return false;
+  }
+}
+
 export class Dispatcher {
   readonly #services: Services;
   readonly #long: LongRequests;
@@ -108,11 +120,16 @@ export class Dispatcher {
   }
 
   /** `frame` holds the request's bytes; the caller releases it when the promise settles. Throws what the handler throws,
-   *  and WireFault. */
-  async answer(head: RequestHead, frame: Slice, client: Client): Promise<Outgoing> {
+   *  and WireFault. `wasHeldBack`: as in Session.admit(). */
+  async answer(
+    head: RequestHead,
+    frame: Slice,
+    client: Client,
+    wasHeldBack = false,
+  ): Promise<Outgoing> {
     const { api, version, clientId, correlationId } = head;
     const { budget, session, handedOver: ahead } = client;
-    session.admit(api);
+    session.admit(api, wasHeldBack);
     const { caller } = session;
     const { security } = this.#services;
     if (version < 0) {

@@ -59,10 +59,11 @@ export class Listener {
     };
     this.#sockets = listen({
       open: (wire) => table.opened(new Connection(parts, wire)),
-      closed: (connection) => {
-        parts.strangers.leave(connection);
-        table.closed(connection);
-      },
+      closed: (connection) =>
+        connection.disconnected(() => {
+          parts.strangers.leave(connection);
+          table.closed(connection);
+        }),
     });
   }
 

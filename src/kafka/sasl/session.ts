@@ -3,7 +3,7 @@
 //   SaslHandshake -> round -> round -> logged in -> (before the session ends) SaslHandshake -> ...        KIP-368
 //                      \-> failed: answered after 100 ms, and the connection ends
 //
-// Promise: no request is served during a login, after a failed one, after the session's end or with a revoked credential.
+// Promise: no request is served during a login, after a failed one, with a revoked credential, or if it came after the session's end.
 // A stranger is served only where an ACL names User:ANONYMOUS. Left to others: what a caller may (src/security).
 
 import { anonymous, callerOf, ownerOf, type Caller, type Credential } from "../../authorize.ts";
@@ -101,15 +101,16 @@ export class Session {
     return this.#isShutOut ? this.#now >= this.#loginDueAt : this.#caller.isRevoked();
   }
 
-  /** Throws ConnectionEnd unless a request of this API may be served now. */
-  admit(api: Api): void {
+  /** Throws ConnectionEnd unless a request of this API may be served now. `wasHeldBack`: it came before the session
+   *  ended and then waited for a quota, so only its credential must still be valid. */
+  admit(api: Api, wasHeldBack = false): void {
     const { security } = this.#logins;
     if (security.mode === "off" || api.beforeLogin) return;
     if (this.#login !== null || this.#isShutOut)
       throw new ConnectionEnd(
         "The client has not logged in: it needs security.protocol=SASL_SSL and a credential",
       );
-    if (this.leftMs === 0)
+    if (this.leftMs === 0 && !wasHeldBack)
       throw new ConnectionEnd("The client did not log in again before its session ended");
     const ended = security.ended(this.#caller);
     if (ended !== null) throw new ConnectionEnd(ended.detail);

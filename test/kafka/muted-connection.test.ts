@@ -1,0 +1,144 @@
+// A connection whose requests wait for a quota, in virtual time.
+
+import { expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { anonymous } from "../../src/authorize.ts";
+import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { AnswerRoom } from "../../src/kafka/answer-room.ts";
+import { Connection } from "../../src/kafka/connection.ts";
+import type { Dispatcher } from "../../src/kafka/dispatcher.ts";
+import { Pressure } from "../../src/kafka/pressure.ts";
+import { Logins } from "../../src/kafka/sasl/logins.ts";
+import { Security } from "../../src/security/security.ts";
+import { ConnectionTable } from "../../src/sockets/connection-table.ts";
+import { Crowd } from "../../src/sockets/crowd.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { bearerMessage, handshake } from "./sasl-client.ts";
+import { requestBytes } from "./wire-client.ts";
+
+const ignore = () => undefined;
+const write = (acks = 0, version = 12) =>
+  requestBytes({
+    name: "Produce",
+    version,
+    body: { transactionalId: null, acks, timeoutMs: 1, topicData: [] },
+  });
+const login = requestBytes(handshake("OAUTHBEARER"));
+
+/** Logged in for 15 s, with three writes sent. Each write uses 10 s of the quota; `served` has the second of each. */
+async function open(tokenMs = Infinity) {
+  const world = new VirtualWorld(1);
+  const start = world.monotonic();
+  const security = new Security({ world, auth: { mode: "on" } });
+  const token = { isRevoked: false };
+  security.checkToken = () => ({
+    ...anonymous,
+    principal: "User:ann",
+    expiresAt: world.now() + tokenMs,
+    isRevoked: () => token.isRevoked,
+  });
+  const served: number[] = [];
+  let paidAt = start;
+  const dispatcher: Pick<Dispatcher, "mutedMs" | "answer"> = {
+    mutedMs: () => Math.max(0, paidAt - world.monotonic()),
+    async answer({ api }, _frame, { session }, wasHeldBack) {
+      session.admit(api, wasHeldBack);
+      if (api.beforeLogin) {
+        session.handshake("OAUTHBEARER", "wrapped");
+        await session.authenticate(Buffer.from(bearerMessage("ann")));
+      } else {
+        served.push(Math.round((world.monotonic() - start) / 1_000));
+        paidAt = world.monotonic() + 10_000;
+      }
+      return { parts: [], release: ignore };
+    },
+  };
+  const table = new ConnectionTable<Connection>(world, 1);
+  const [unsent, incoming] = [new Crowd(1e6), new Crowd(1e6)];
+  const close = (): void => connection.disconnected(() => table.closed(connection));
+  const connection = new Connection(
+    {
+      dispatcher: dispatcher as Dispatcher,
+      slabs: createSlabPool(),
+      crowd: table.crowd,
+      logins: new Logins(security, 15_000),
+      strangers: new Crowd(1),
+      unsent,
+      answerRoom: new AnswerRoom(unsent),
+      incoming,
+      pressure: new Pressure(1e6),
+      now: () => world.monotonic(),
+      defer: (fn) => world.defer(fn),
+      setTimer: (delayMs, fn) => world.setTimer(delayMs, fn),
+      httpUrl: () => "",
+      say: ignore,
+    },
+    {
+      remoteAddress: "::1",
+      localAddress: "::1",
+      localPort: 1,
+      secured: { subject: null },
+      write: ({ length }) => length,
+      pause: ignore,
+      resume: ignore,
+      shutdown: ignore,
+      end: close,
+      terminate: close,
+    },
+  );
+  table.opened(connection);
+  const send = (...requests: Buffer[]) => connection.data(new Uint8Array(Buffer.concat(requests)));
+  send(login, write(), write(0, 7), write());
+  await world.run(1);
+  return {
+    world,
+    table,
+    token,
+    served,
+    send,
+    close,
+    held: () => table.size + table.crowd.taken + incoming.taken,
+  };
+}
+
+test("whole writes with acks=0 outlive their client, at the quota's pace", async () => {
+  const { world, table, served, send, close, held } = await open();
+  send(write(1), write(-1, 7), login, write(), write().subarray(0, 12));
+  close();
+  await world.run(29_000);
+  expect(table.size).toBe(1);
+  await world.run(2_000);
+  expect([served, held()]).toEqual([[0, 10, 20, 30], 0]);
+});
+
+for (const state of ["open", "closed"])
+  test.each(["revocation", "expiry", "crowding", "stop"])(
+    `%s ends the waiting writes, with the socket ${state}`,
+    async (cause) => {
+      const { world, table, token, served, close, held } = await open(
+        cause === "expiry" ? 5_000 : Infinity,
+      );
+      if (state === "closed") close();
+      token.isRevoked = cause === "revocation";
+      if (cause === "stop") void table.stop(60_000);
+      const other = { address: "::2", drop: ignore };
+      if (cause === "crowding") table.crowd.take(other);
+      table.crowd.leave(other);
+      await world.run(11_000);
+      expect([served, held()]).toEqual([[0], 0]);
+    },
+  );
+
+test.each([
+  ["can log in again", [login, write()], [0, 10, 20, 30], 1],
+  ["must log in again", [write()], [0, 10, 20], 0],
+])(
+  "what came in time is served after the session's end, and the client %s",
+  async (_, late, seconds, connections) => {
+    const { world, table, served, send } = await open();
+    await world.run(16_000);
+    send(...late);
+    await world.run(20_000);
+    expect([served, table.size]).toEqual([seconds, connections]);
+  },
+);
