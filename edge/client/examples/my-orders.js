@@ -34,5 +34,5 @@ createServer(async ({ url, headers }, response) => {
     { do: "write", topic: "orders", key: customer },
   ];
   const wanted = { issuer: "shop-web", audience, subject: customer, may };
-  send("text/plain", await mintToken(privateKey, wanted));
+  return send("text/plain", await mintToken(privateKey, wanted));
 }).listen(PORT, "127.0.0.1", () => console.log(`http://127.0.0.1:${PORT}`));
