@@ -29,7 +29,7 @@ import {
   refuseOlderMetadata,
   serveMetadataEnd,
   type StartingNode,
-  type Withhold,
+  type FolderCheck,
 } from "../cluster/older-metadata.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
@@ -88,7 +88,7 @@ export interface BrokerOptions {
 }
 
 /** What makes this node one of several. */
-export interface PeerAccess extends Pick<ControllerAccess, "peerIds" | "wantedIncarnation"> {
+export interface PeerAccess extends FolderCheck, Pick<ControllerAccess, "wantedIncarnation"> {
   readonly calls: Calls;
   /** Whether packets reach the node now. */
   readonly reachable: (nodeId: number) => boolean;
@@ -101,7 +101,6 @@ export interface PeerAccess extends Pick<ControllerAccess, "peerIds" | "wantedIn
   readonly initialMembers?: InitialMembers;
   /** Connects with these nodes: for a node that has lost its metadata, and with it who joined. */
   readonly connect?: (peers: readonly Peer[]) => void;
-  readonly withhold?: Withhold;
   /** How often the cluster was recovered; left out: never. */
   readonly recovery?: number;
   /** Takes what this node has to do for a recovery: it starts anew by it. Left out: it cannot be recovered. */

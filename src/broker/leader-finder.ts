@@ -3,7 +3,7 @@
 //   now()    the replica here says (it hears its leader), else what an answer said last; null: unknown
 //   moved()  "I do not lead" or no connection: that node is passed over for a moment, the leader that it named is next
 //   find()   asks: the preferred replica first, so that a new log's first election is the one that the placement
-//            wants, then the replica here, else the other nodes of the assignment in turn
+//            wants, then the replica here, then the other nodes of the assignment in turn
 //
 // Promise: a search pauses between its rounds, however fast every answer comes; one search a partition at a time. A
 // wrong answer costs a refusal, never a wrong write: the node that is asked knows whether it leads.
@@ -153,18 +153,12 @@ export class LeaderFinder {
   async #askAround(): Promise<void> {
     const { assignments } = this.#parts;
     const nodes = assignments.of(this.logId).map(({ nodeId }) => nodeId);
-    const others = nodes.filter((nodeId) => nodeId !== this.#nodeId);
-    const isFirst = nodes[0] === this.#nodeId;
     const { here } = this;
-    if (here !== null && isFirst) await this.#askHere(here);
-    else if (here !== null) {
-      await this.#ask(nodes[0]);
-      if (this.now() === null) await this.#askHere(here);
-    } else {
-      for (const nodeId of others) {
-        await this.#ask(nodeId);
-        if (this.now() !== null) return;
-      }
+    // The others too: after a restore the replica here may know no voters, and theirs sleep until they are asked.
+    for (const nodeId of new Set([nodes[0], this.#nodeId, ...nodes])) {
+      if (nodeId !== this.#nodeId) await this.#ask(nodeId);
+      else if (here !== null) await this.#askHere(here);
+      if (this.now() !== null) return;
     }
   }
 

@@ -33,7 +33,15 @@ export interface StartingNode {
 }
 
 /** Keeps this node's replicas and that node's apart until `compare` resolves with true; ends this node when it rejects. */
-export type Withhold = (nodeId: number, compare: () => Promise<boolean>) => void;
+type Withhold = (nodeId: number, compare: () => Promise<boolean>) => void;
+
+export interface FolderCheck {
+  readonly withhold?: Withhold;
+  /** The nodes that this one keeps connections with. */
+  readonly peerIds?: () => readonly number[];
+  /** Hears why the folder is refused, before that is thrown. */
+  readonly onOlderFolder?: (why: Fault) => void;
+}
 
 interface MetadataEnd {
   readonly commit: number;
@@ -61,10 +69,7 @@ export function serveMetadataEnd(calls: Calls, journal: Journal): void {
  *  not here. `withhold` gets the learners that have not answered. */
 export async function refuseOlderMetadata(
   of: StartingNode,
-  {
-    withhold,
-    peerIds,
-  }: { readonly withhold?: Withhold; readonly peerIds?: () => readonly number[] },
+  { withhold, peerIds, onOlderFolder }: FolderCheck,
 ): Promise<void> {
   const own = metadataIn(of.journal);
   if (own === undefined || own.configuration === null) return;
@@ -72,14 +77,20 @@ export async function refuseOlderMetadata(
   if (voters.length !== 1 || nodeOf(voters[0]) !== of.nodeId) return;
   // Without learners it is just recovered, or a copy from that moment: most of its peers are expected to be dead.
   const until = of.world.monotonic() + (learners.length > 0 ? learnerMsMax : askMsMax);
+  const compare = async (to: number, by?: number): Promise<boolean> => {
+    const found = await compareWith(of, to, by);
+    if (!(found instanceof Fault)) return found;
+    onOlderFolder?.(found);
+    throw found;
+  };
   const ask = async (to: number): Promise<void> => {
-    if (!(await compareWith(of, to, until))) withhold?.(to, () => compareWith(of, to));
+    if (!(await compare(to, until))) withhold?.(to, () => compare(to));
   };
   await Promise.all([...new Set([...learners.map(nodeOf), ...(peerIds?.() ?? [])])].map(ask));
 }
 
-/** Whether the node has answered. */
-async function compareWith(of: StartingNode, to: number, until?: number): Promise<boolean> {
+/** Whether the node has answered; a Fault if it has more. */
+async function compareWith(of: StartingNode, to: number, until?: number): Promise<boolean | Fault> {
   const told = await askAtStart<MetadataEnd>(of, { to, verb, head: null }, until);
   if (told === null) return false;
   const { commit, stamp = null } = told;
@@ -91,7 +102,7 @@ async function compareWith(of: StartingNode, to: number, until?: number): Promis
     `Cannot use this folder: the metadata here ends at entry ${lastIndex}, and node ${to} has ${has}. Did it come back from an ` +
     `older copy? If the other nodes have a leader (rivulet cluster status --url URL), move this folder away and start with --join URL. ` +
     `If not, go on with what node ${to} has: rivulet cluster recover --accept-loss --url URL; then start this node again`;
-  throw new Fault("policy_violation", detail, { members: { nodeId: to } });
+  return new Fault("policy_violation", detail, { members: { nodeId: to } });
 }
 
 /** Term and time of the metadata's entry: a restored voter uses terms a second time. Null: it cannot be read here. */

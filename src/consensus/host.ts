@@ -283,6 +283,11 @@ export class Host implements ReplicaHost {
     this.#lookForDamageLater();
   }
 
+  /** A member calls that the transport does not know yet. */
+  onUnknown(nodeId: number): void {
+    this.#context.recollection?.onUnknown(nodeId);
+  }
+
   onBroken(nodeId: number, lane: Lane): void {
     if (lane === "append" || lane === "bulk") this.#unreachable(nodeId);
   }

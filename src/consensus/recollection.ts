@@ -67,6 +67,10 @@ export class Recollection {
     this.#disks.onUp(nodeId);
   }
 
+  onUnknown(nodeId: number): void {
+    this.#disks.onUnknown(nodeId);
+  }
+
   /** True when the packet was meant for this. */
   onPacket(packet: InPacket): boolean {
     if (packet.head[0] !== packetKinds.reach) return false;

@@ -62,7 +62,7 @@ export class Founding {
       `This address is known to cluster ${clusterId}: its node ${from} calls this node a member, but ${folder} was new. ` +
       "A cluster of its own would take writes that the others never see.\n" +
       "If the disk was lost, start it with --join URL, the URL of another node of that cluster: it takes everything from them.\n" +
-      "If a new cluster is meant, give it another --peer HOST:PORT.";
+      "If a new cluster is meant, give it an empty folder and another --peer HOST:PORT.";
     this.#fault = new Fault("policy_violation", detail, { members: { clusterId } });
     this.#sure.resolve();
     this.#called.resolve(this.#fault);

@@ -50,6 +50,7 @@ import { hasJournal, setFormerAside } from "./former-data.ts";
 import { writePeers } from "./known-peers.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork, PeerOptions } from "./peering.ts";
+import { forgetRefusal } from "./refused-folder.ts";
 import { peek, type Opened, type Storage } from "./storage.ts";
 
 export interface Membership {
@@ -179,8 +180,11 @@ async function join(
     const answer = await askMembers(joining, places, (place) => network.join(place, request, key));
     const { nodeId, clusterId, incarnation, recovery = 0, peers } = answer;
     const kept = dir === null ? null : setFormerAside(dir, world.now());
-    // Without their keys the next start would let none of them in.
-    if (dir !== null) writePeers(dir, peers);
+    if (dir !== null) {
+      // Without their keys the next start would let none of them in.
+      writePeers(dir, peers);
+      forgetRefusal(dir);
+    }
     const of = { nodeId, clusterId, controllerIncarnation: incarnation, unborn: true } as const;
     const identity = remember(dir, recovery === 0 ? of : { ...of, recovery });
     if (dir !== null) forgetRequest(dir);

@@ -487,6 +487,7 @@ function seatOf(
     peerIds: () => transport.links().map(({ nodeId }) => nodeId),
     wantedIncarnation: () => peers.wantedIncarnation,
     withhold: (other, compare) => void peers.withhold(other, compare),
+    onOlderFolder: (why) => peers.refuseFolder(why),
     disconnectReason: () => peers.disconnectReason,
     metrics: () => peers.metrics(),
     doubt: () => peers.founding?.doubt() ?? Promise.resolve(null),

@@ -12,9 +12,8 @@ import { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
 import type { InPacket, Lane, Peer, Transport, TransportEvents } from "../transport/transport.ts";
-import type { HostOptions } from "../consensus/host.ts";
+import type { Host, HostOptions } from "../consensus/host.ts";
 import { controllerLogId } from "../consensus/identity.ts";
-import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { renamed } from "../broker/metrics.ts";
 import { PeerList } from "../cluster/peer-list.ts";
@@ -34,6 +33,7 @@ import {
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork } from "./peering.ts";
+import { readRefusal, writeRefusal } from "./refused-folder.ts";
 
 export interface PeerSideNeeds {
   readonly world: World;
@@ -122,7 +122,7 @@ export class PeerSide {
   readonly #refusals = new Map<number, Fault>();
   /** Nodes to which the replicas here do not speak yet. */
   readonly #withheld = new Set<number>();
-  #host: ReplicaHost | null = null;
+  #host: Host | null = null;
   #known = "";
   /** The highest node id that has sent a packet; 0: none. */
   #newestSender = 0;
@@ -188,15 +188,22 @@ export class PeerSide {
     return renamed(numbers, peerMetricNames);
   }
 
-  /** Opens the peer port; from now on packets come in. */
-  async open(host: ReplicaHost, peers: readonly Peer[]): Promise<void> {
+  /** Opens the peer port; from now on packets come in. Rejects with Fault policy_violation if an earlier start refused the
+   *  folder. */
+  async open(host: Host, peers: readonly Peer[]): Promise<void> {
     this.#host = host;
     const heard = (nodeId: number): void => void this.#refusals.delete(nodeId);
     await this.transport.open(
       new PeerEventRouter(this.calls, host, heard, (from) => this.#onSender(from)),
     );
+    const refusal = this.#dir === null ? null : readRefusal(this.#dir);
+    if (refusal !== null) {
+      // Members may call to say that they were recovered since: then this node begins anew by itself.
+      await this.#listen();
+      throw refusal;
+    }
     if (isFounder(this.#identity)) this.founding = this.#found();
-    void this.founding?.refuted.then((why) => this.end({ why, next: "stop" }));
+    void this.founding?.refuted.then((why) => this.refuseFolder(why));
     this.transport.setPeers(peers);
     this.#first = peers;
   }
@@ -208,6 +215,18 @@ export class PeerSide {
 
   end(ending: Ending): void {
     this.#ended.resolve(ending);
+  }
+
+  /** Stops the node, at later starts too. */
+  refuseFolder(why: Fault): void {
+    try {
+      if (this.#dir !== null && !this.#closed) writeRefusal(this.#dir, why);
+    } catch (fault) {
+      this.#log.write("error", "Cannot mark the folder as refused: do not start it again", {
+        fault,
+      });
+    }
+    this.end({ why, next: "stop" });
   }
 
   /** See Withhold in cluster/older-metadata.ts. Never rejects. */
@@ -237,13 +256,15 @@ export class PeerSide {
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. */
   #onSender(from: number): void {
+    if (from > this.#newestSender && !this.transport.links().some(({ nodeId }) => nodeId === from))
+      this.#host?.onUnknown(from);
     this.#newestSender = Math.max(this.#newestSender, from);
     if (!this.#knowsNobody && !this.#hasForgotten(from)) return;
     const knows = this.#knowsNobody ? "knows of no other node" : "does not know it";
     const detail =
       `Node ${from} is a member of this cluster, and this folder ${knows}. Did it come back from an older copy? ` +
       "Move it aside: the others lack what was written to it since this start. Then start with an empty folder and --join URL";
-    this.end({ why: new Fault("policy_violation", detail), next: "stop" });
+    this.refuseFolder(new Fault("policy_violation", detail));
   }
 
   /** A removed node keeps its certificate of --secure, and must not be able to stop a member with it. */
@@ -275,11 +296,17 @@ export class PeerSide {
     }
     const { callMsMax } = this.#network;
     if (callMsMax === undefined || this.founding !== null || !this.#knowsNobody) return;
+    const ending = await this.#listen();
+    if (ending?.next === "stop") throw ending.why;
+  }
+
+  /** Waits as long as members need to call. Null: none has ended this node. */
+  async #listen(): Promise<Ending | null> {
     const silence = Promise.withResolvers<null>();
-    const timer = this.#world.setTimer(callMsMax, () => silence.resolve(null));
+    const timer = this.#world.setTimer(this.#network.callMsMax ?? 0, () => silence.resolve(null));
     const ending = await Promise.race([this.ended, silence.promise]);
     timer.cancel();
-    if (ending?.next === "stop") throw ending.why;
+    return ending;
   }
 
   #found(): Founding {
@@ -482,7 +509,7 @@ class PeerEventRouter implements TransportEvents {
 
   constructor(
     calls: RpcChannel,
-    host: ReplicaHost,
+    host: Host,
     heard: (nodeId: number) => void,
     onSender: (nodeId: number) => void,
   ) {

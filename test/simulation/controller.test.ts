@@ -120,3 +120,83 @@ test.each([
   },
   60_000,
 );
+
+test.each(["empty", "from before the join", "from before a topic"])(
+  "a first node that has refused a folder (%s) refuses it also while the other is down",
+  (age) => {
+    using site = new Site(1);
+    const first = site.add();
+    const backUpAfter = (ms: number) => (site.run(ms), first.backUp(), first.copies.at(-1)!);
+    const alone = backUpAfter(1_000);
+    const second = site.add();
+    const joined = backUpAfter(2_000);
+    site.await(first.broker!.topics.create({ name: "since" }));
+    site.run(1_000);
+    first.replaceFolder(age === "empty" ? null : age.endsWith("join") ? alone : joined);
+    first.start();
+    site.run(2_000);
+    const why = first.failure!.message;
+
+    second.kill();
+    first.start();
+    site.run(8_000);
+    expect(first.failure?.message).toStartWith(why);
+
+    // The way out that the message names is open.
+    second.start();
+    site.run(6_000);
+    site.await(second.broker!.cluster.recover(second.broker!.controller.state.clusterId!));
+    site.run(3_000);
+    if (age !== "from before a topic") first.pointAtOthers();
+    for (let starts = 0; starts < 2; starts += 1) {
+      first.kill();
+      first.start();
+      site.run(3_000);
+      expect(first.broker?.controller.state.names).toEqual(["since"]);
+    }
+  },
+  60_000,
+);
+
+test("a preferred replica that a restore has taken away wakes the other one", () => {
+  using site = new Site(1);
+  const clients = new Clients(site, new Ledger(site));
+  const [first, second] = [site.add(), site.add()];
+  site.run(3_000);
+  site.await(first.broker!.topics.create({ name: "t", replicas: [[1]] }));
+  second.backUp();
+  site.await(first.broker!.cluster.reassign([{ topic: "t", partition: 0, nodes: [2, 1] }]));
+  site.run(8_000);
+  first.kill();
+  second.replaceFolder(second.copies.at(-1)!);
+  for (const machine of site.machines) machine.start();
+  site.run(3_000);
+  const [place] = placesAt(second.broker!);
+  expect(site.await(clients.write(second.broker!, place))).toMatchObject({ offset: 0 });
+}, 60_000);
+
+test("a restored voter waits for the warning of a member that joined after the copy", () => {
+  using site = new Site(1);
+  const [first, second, third] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  first.backUp();
+  const fourth = site.add();
+  site.run(2_000);
+  site.await(first.broker!.cluster.removeNode(third.nodeId));
+  site.run(8_000);
+  for (const machine of [second, third]) machine.kill();
+  expect(site.await(first.broker!.topics.create({ name: "t" }))).toMatchObject({ name: "t" });
+  first.replaceFolder(first.copies.at(-1)!);
+  first.start();
+  site.run(1_500);
+  site.network.isolate(second.nodeId, [fourth.nodeId]);
+  second.start();
+  site.run(6_000);
+  site.network.heal();
+  site.run(8_000);
+  expect(site.brokers.map(({ controller }) => controller.state.names)).toEqual([
+    ["t"],
+    ["t"],
+    ["t"],
+  ]);
+}, 60_000);

@@ -67,4 +67,25 @@ export const nodeMutants: readonly Mutant[] = [
     replace: "void plan;",
     test: "test/broker/recovery.test.ts",
   },
+  {
+    id: "a refused folder serves at the next start",
+    file: "src/node/peer-side.ts",
+    find: "if (refusal !== null) {",
+    replace: "if (refusal === undefined) {",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a preferred replica asks no other for the leader",
+    file: "src/broker/leader-finder.ts",
+    find: "this.#nodeId, ...nodes]",
+    replace: "this.#nodeId, ...(here === null ? nodes : [])]",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a restored voter ignores a member that it does not know",
+    file: "src/node/peer-side.ts",
+    find: "this.#host?.onUnknown(from);",
+    replace: "void from;",
+    test: "test/simulation/controller.test.ts",
+  },
 ];

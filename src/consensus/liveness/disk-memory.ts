@@ -23,6 +23,8 @@ import { decodeReach, encodeReach, type Reach } from "./reach.ts";
 export const waitMs = 1_000;
 /** ... and for one that is connected: its word came late where many nodes shared a machine, and a vote was given. */
 export const busyMsMax = 3_000;
+/** ... and for a member that calls and is not known here yet: another peer has to tell its address and key first. */
+const unknownMsMax = 10_000;
 const bootIdMax = 2 ** 48;
 
 /** What this node knows of another one's disk. */
@@ -54,6 +56,9 @@ export class DiskMemory {
   readonly #heard = new Set<number>();
   /** What each was told last, as text. */
   readonly #told = new Map<number, string>();
+  /** Members that called before they were known here. */
+  readonly #unknown = new Set<number>();
+  readonly #startedAt: number;
   #timer: Timer | null = null;
   #patience: Timer | null = null;
   #waits: boolean;
@@ -63,6 +68,7 @@ export class DiskMemory {
     this.#options = options;
     const { world, holds } = options;
     this.#bootId = 1 + Math.floor(world.random() * bootIdMax);
+    this.#startedAt = world.monotonic();
     this.#waits = holds;
     if (holds) this.#waitFor(waitMs);
   }
@@ -77,6 +83,17 @@ export class DiskMemory {
     this.#told.delete(nodeId);
     this.#tell(nodeId, null);
     this.#timer ??= this.#options.world.setTimer(heartbeatMs, () => this.#heartbeat());
+  }
+
+  /** A member calls that joined after the folder was written. If that is an old copy, this member may be the only one to know. */
+  onUnknown(nodeId: number): void {
+    const { world, holds } = this.#options;
+    const leftMs = this.#startedAt + unknownMsMax - world.monotonic();
+    if (!holds || leftMs <= 0 || this.#heard.has(nodeId)) return;
+    this.#unknown.add(nodeId);
+    this.#waits = true;
+    this.#patience?.cancel();
+    this.#patience = world.setTimer(leftMs, () => this.#greeted());
   }
 
   /** False: the packet cannot be read. */
@@ -118,11 +135,15 @@ export class DiskMemory {
       this.#lost = true;
       this.#options.onLoss(from);
     }
+    const wasUnknown = this.#unknown.delete(from);
+    if (this.#unknown.size > 0) return;
     const peers = this.#options.transport.links();
     if (peers.every(({ nodeId }) => this.#heard.has(nodeId))) this.#greeted();
+    else if (wasUnknown) this.#waitFor(waitMs);
   }
 
   #waitFor(ms: number): void {
+    this.#patience?.cancel();
     this.#patience = this.#options.world.setTimer(ms, () => {
       const links = this.#options.transport.links();
       const isBusy = links.some(({ nodeId, connected }) => connected && !this.#heard.has(nodeId));

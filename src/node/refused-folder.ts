@@ -1,0 +1,28 @@
+// DIR/refused.txt: why the node stopped when it learned that its folder is older than its cluster.
+//
+// Only a peer can tell it so, and at the next start that peer may be down. Promise: the file is written before the node stops,
+// and stays until the node joins anew or a person deletes it. Left to others: refusing the start (peer-side.ts).
+
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { Fault } from "../errors.ts";
+import { readOrNull, writeWhole } from "./data-folder.ts";
+
+const refusalFile = (dir: string): string => join(dir, "refused.txt");
+
+/** Keeps the first reason. Throws what the disk does. */
+export function writeRefusal(dir: string, why: Fault): void {
+  if (readRefusal(dir) === null) writeWhole(dir, refusalFile(dir), `${why.message}\n`);
+}
+
+/** Null: the folder was never refused. */
+export function readRefusal(dir: string): Fault | null {
+  const why = readOrNull(refusalFile(dir));
+  if (why === null) return null;
+  const detail = `${why}An earlier start found this. To serve from this folder all the same, without the other nodes' data, delete ${refusalFile(dir)}`;
+  return new Fault("policy_violation", detail);
+}
+
+export function forgetRefusal(dir: string): void {
+  rmSync(refusalFile(dir), { force: true });
+}
