@@ -1,0 +1,29 @@
+/**
+ * What the doors ask the registry in order to encode, decode and validate records. Types only: importing this loads
+ * nothing.
+ */
+import type { SchemaSource } from "./format.ts";
+
+export interface FoundSchema {
+  readonly id: number;
+  /** Names the content in every context: the key for a cache of codecs. */
+  readonly guid: string;
+  readonly source: SchemaSource;
+}
+
+/**
+ * Checks no rights: that is the door's job. Methods reject with a retryable Fault while `_schemas` has no
+ * leader. "Not found" is only ever said after catching up with the leader.
+ */
+export interface SchemaLookup {
+  /** From memory if the id is known. `subject` chooses the context. */
+  byId(id: number, subject?: string): Promise<FoundSchema | undefined>;
+  byGuid(guid: string): Promise<FoundSchema | undefined>;
+  /** Sees every registration that was answered before the call, at the cost of a question to the leader. */
+  latest(subject: string): Promise<(FoundSchema & { readonly version: number }) | undefined>;
+  /** Whether a version of `subject` that is not deleted has this id. Yes is said from memory. */
+  hasId(subject: string, id: number): Promise<boolean>;
+}
+
+/** Loads the registry at the first call. */
+export type Schemas = () => Promise<SchemaLookup>;
