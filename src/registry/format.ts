@@ -1,9 +1,7 @@
-/**
- * What the registry needs of a schema language. Avro, Protobuf and JSON Schema each implement `Format`.
- *
- * A format is pure and synchronous. It runs in a Worker that is ended when a job takes too long, so what crosses
- * the border (`SchemaSource`, `Incompatibility`) is plain data, and parsed models never leave the thread.
- */
+// What the registry needs of a schema language. Avro, Protobuf and JSON Schema each implement `Format`.
+//
+// A format is pure and synchronous. It runs in a Worker that is ended when a job takes too long, so what crosses
+// the border (`SchemaSource`, `Incompatibility`) is plain data, and parsed models never leave the thread.
 
 export const SCHEMA_TYPES = ["AVRO", "JSON", "PROTOBUF"] as const;
 export type SchemaType = (typeof SCHEMA_TYPES)[number];

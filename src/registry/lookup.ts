@@ -1,7 +1,6 @@
-/**
- * What the doors ask the registry in order to encode, decode and validate records. Types only: importing this loads
- * nothing.
- */
+// What the doors ask the registry in order to encode, decode and validate records. Types only: importing this loads
+// nothing.
+
 import type { SchemaSource } from "./format.ts";
 
 export interface FoundSchema {

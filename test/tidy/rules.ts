@@ -37,7 +37,9 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/groups": ["src/coordinator", "src/schema", "src/bytes", "."],
   "src/transactions": ["src/coordinator", "src/schema", "."],
+  "src/registry": ["src/journal", "src/records", "src/bytes", "."],
   "src/broker": [
+    "src/registry",
     "src/transactions",
     "src/groups",
     "src/coordinator",
@@ -69,6 +71,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client"],
   "edge/server": [
+    "src/registry",
     "src/security",
     "edge/contract",
     "edge/http",
@@ -99,6 +102,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
+    "src/registry",
     "src/security",
     "src/bytes",
     "src/demo",
