@@ -1,0 +1,284 @@
+// Plain JSON to Avro's binary encoding, checked on the way.
+//
+//   long, decimal   a number, digit for digit           bytes, fixed   a string of U+0000 to U+00FF, as in Avro's JSON
+//   union           the value, or {"branch": value}     record         fields with a default may be left out
+//
+// Why our own: a library needs a walk like this one before it (unions, longs, decimals, paths), and bounds no sizes.
+
+import { Buffer } from "node:buffer";
+import { unreachable } from "../../assert.ts";
+import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
+import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
+import {
+  decimalOf,
+  isWrapped,
+  nameOf,
+  type AvroField,
+  type AvroRecord,
+  type AvroType,
+  type AvroUnion,
+} from "./schema.ts";
+
+const notFinite = new Set<unknown>(["NaN", "Infinity", "-Infinity"]);
+
+export class AvroEncoder {
+  #bytes = Buffer.alloc(1_024);
+  #at = 0;
+  /** In a default, a decimal is written as its bytes. */
+  #inDefault = false;
+
+  /** `value`: as exact-json.ts parses it. The bytes are borrowed until the next call. Throws Mismatch. */
+  encode(type: AvroType, value: unknown): Uint8Array {
+    this.#at = 0;
+    this.#write(type, value, 0);
+    return this.#bytes.subarray(0, this.#at);
+  }
+
+  /** Throws Mismatch. */
+  checkDefault(field: AvroField): void {
+    this.#at = 0;
+    this.#default(field, 0);
+  }
+
+  #write(type: AvroType, value: unknown, depth: number): void {
+    if (depth > valueDepthMax) throw new Mismatch(`is nested deeper than ${valueDepthMax}`);
+    if (!hasShape(type, value)) throw wrong(type, value);
+    switch (type.kind) {
+      case "null":
+        return;
+      case "boolean":
+        this.#reserve(1);
+        return void (this.#bytes[this.#at++] = value ? 1 : 0);
+      case "int":
+        return this.#int(numberOf(value));
+      case "long":
+        return this.#long(type, value);
+      case "float":
+        this.#reserve(4);
+        return void (this.#at = this.#bytes.writeFloatLE(numberOf(value), this.#at));
+      case "double":
+        this.#reserve(8);
+        return void (this.#at = this.#bytes.writeDoubleLE(numberOf(value), this.#at));
+      case "string":
+        return this.#string(value as string);
+      case "bytes":
+      case "fixed":
+        return this.#binary(type, value);
+      case "enum":
+        return this.#int(type.symbols.indexOf(value as string));
+      case "array":
+        return this.#block(type.items, [...(value as unknown[]).entries()], depth);
+      case "map":
+        return this.#block(type.values, Object.entries(value as object), depth);
+      case "record":
+        return this.#record(type, value as Record<string, unknown>, depth);
+      case "union":
+        return this.#union(type, value, depth);
+    }
+  }
+
+  /** The items of an array or a map. */
+  #block(type: AvroType, entries: readonly [string | number, unknown][], depth: number): void {
+    if (entries.length > 0) this.#int(entries.length);
+    for (const [step, item] of entries) {
+      try {
+        if (typeof step === "string") this.#string(step);
+        this.#write(type, item, depth + 1);
+      } catch (thrown) {
+        throw within(step, thrown);
+      }
+    }
+    this.#int(0);
+  }
+
+  #record({ name, fields }: AvroRecord, value: Record<string, unknown>, depth: number): void {
+    let given = 0;
+    for (const field of fields) {
+      try {
+        if (Object.hasOwn(value, field.name)) {
+          given += 1;
+          this.#write(field.type, value[field.name], depth + 1);
+        } else this.#default(field, depth + 1);
+      } catch (thrown) {
+        throw within(field.name, thrown);
+      }
+    }
+    const names = Object.keys(value);
+    if (names.length === given || this.#inDefault) return;
+    const unknown = names.find((one) => !fields.some((field) => field.name === one))!;
+    throw new Mismatch(`is not a field of ${name}`, pointerTo(unknown));
+  }
+
+  #default(field: AvroField, depth: number): void {
+    if (field.default === undefined) throw new Mismatch("is missing and has no default");
+    const before = this.#inDefault;
+    this.#inDefault = true;
+    try {
+      this.#write(field.type, field.default, depth);
+    } finally {
+      this.#inDefault = before;
+    }
+  }
+
+  /** The first reading that fits. If none does, the one that came furthest says why. */
+  #union(union: AvroUnion, value: unknown, depth: number): void {
+    const start = this.#at;
+    let furthest: Mismatch | undefined;
+    for (const { branch, wrapper } of readingsOf(union, value)) {
+      try {
+        this.#at = start;
+        this.#int(union.branches.indexOf(branch));
+        return this.#write(
+          branch,
+          wrapper === null ? value : Reflect.get(value as object, wrapper),
+          depth,
+        );
+      } catch (thrown) {
+        if (!(thrown instanceof Mismatch)) throw thrown;
+        if (wrapper !== null) within(wrapper, thrown);
+        if (furthest === undefined || stepsOf(thrown) > stepsOf(furthest)) furthest = thrown;
+      }
+    }
+    throw furthest ?? wrong(union, value);
+  }
+
+  #binary(type: AvroType, value: unknown): void {
+    const isDecimal = decimalOf(type) !== null && !(this.#inDefault && typeof value === "string");
+    const bytes = isDecimal ? decimalBytes(type, value) : Buffer.from(value as string, "latin1");
+    if (type.kind !== "fixed") this.#int(bytes.length);
+    else if (bytes.length !== type.size) throw wrong(type, value);
+    this.#reserve(bytes.length);
+    this.#at += bytes.copy(this.#bytes, this.#at);
+  }
+
+  #string(text: string): void {
+    if (!text.isWellFormed()) throw new Mismatch("is not well-formed Unicode");
+    const length = Buffer.byteLength(text);
+    this.#int(length);
+    this.#reserve(length);
+    this.#at += this.#bytes.write(text, this.#at);
+  }
+
+  /** Zigzag, then seven bits a byte. Exact below 2^52. */
+  #int(value: number): void {
+    this.#reserve(8);
+    let rest = value < 0 ? -2 * value - 1 : 2 * value;
+    for (; rest > 127; rest = Math.floor(rest / 128)) this.#bytes[this.#at++] = (rest & 127) | 128;
+    this.#bytes[this.#at++] = rest;
+  }
+
+  #long(type: AvroType, value: unknown): void {
+    if (typeof value === "number" && Math.abs(value) < 2 ** 52) return this.#int(value);
+    const long = scaled(digitsOf(value)!, 0);
+    if (long === null || BigInt.asIntN(64, long) !== long) throw wrong(type, value);
+    this.#reserve(10);
+    let rest = (long << 1n) ^ (long >> 63n);
+    for (; rest > 127n; rest >>= 7n) this.#bytes[this.#at++] = Number(rest & 127n) | 128;
+    this.#bytes[this.#at++] = Number(rest);
+  }
+
+  #reserve(count: number): void {
+    const end = this.#at + count;
+    if (end <= this.#bytes.length) return;
+    if (end > valueBytesMax)
+      throw new Mismatch(`makes the value longer than ${valueBytesMax} bytes`);
+    this.#bytes = Buffer.concat([this.#bytes], Math.min(2 * end, valueBytesMax));
+  }
+}
+
+/** The branches that a value may be of, the likeliest first; `wrapper`: the member that holds it. */
+function readingsOf(
+  union: AvroUnion,
+  value: unknown,
+): { branch: AvroType; wrapper: string | null }[] {
+  const plain = union.branches
+    .filter((branch) => hasShape(branch, value))
+    .map((branch) => ({ branch, wrapper: null }));
+  // A float would round what a later branch keeps.
+  if (plain.length > 1 && plain[0].branch.kind === "float") plain.push(plain.shift()!);
+  const names = isJsonObject(value) ? Object.keys(value) : [];
+  const branch = names.length === 1 && union.branches.find((one) => nameOf(one) === names[0]);
+  if (!branch) return plain;
+  const wrapped = { branch, wrapper: names[0] };
+  return isWrapped(union, branch) ? [wrapped, ...plain] : [...plain, wrapped];
+}
+
+/** Whether the value fits, without a look at its members. */
+function hasShape(type: AvroType, value: unknown): boolean {
+  switch (type.kind) {
+    case "null":
+      return value === null;
+    case "boolean":
+    case "string":
+      return typeof value === type.kind;
+    case "int":
+      return isNumber(value) && numberOf(value) === (numberOf(value) | 0);
+    case "long":
+      return isNumber(value) && Number.isInteger(numberOf(value));
+    case "float":
+      return isNumber(value) ? Number.isFinite(Math.fround(numberOf(value))) : notFinite.has(value);
+    case "double":
+      return isNumber(value) ? Number.isFinite(numberOf(value)) : notFinite.has(value);
+    case "bytes":
+    case "fixed":
+      return typeof value === "string"
+        ? !/[\u0100-\uffff]/.test(value)
+        : isNumber(value) && decimalOf(type) !== null;
+    case "enum":
+      return type.symbols.includes(value as string);
+    case "array":
+      return Array.isArray(value);
+    case "map":
+    case "record":
+      return isJsonObject(value);
+    case "union":
+      return true;
+    default:
+      return unreachable(type);
+  }
+}
+
+/** The unscaled number in two's complement, big-endian. */
+function decimalBytes(type: AvroType, value: unknown): Buffer {
+  const { precision, scale } = decimalOf(type)!;
+  const unscaled = scaled(digitsOf(value) ?? (value as string), scale);
+  if (unscaled === null || String(unscaled).replace("-", "").length > precision)
+    throw wrong(type, value);
+  let size = type.kind === "fixed" ? Math.min(type.size, 1_000) : 1;
+  while (BigInt.asIntN(8 * size, unscaled) !== unscaled) size += 1;
+  return Buffer.from(
+    BigInt.asUintN(8 * size, unscaled)
+      .toString(16)
+      .padStart(2 * size, "0"),
+    "hex",
+  );
+}
+
+/** The number times 10^scale; null unless that is an integer. */
+function scaled(text: string, scale: number): bigint | null {
+  const parts = /^(-?\d{1,1000})(?:\.(\d{1,1000}))?(?:e([+-]?\d{1,3}))?$/i.exec(text);
+  if (parts === null) return null;
+  const [digits, fraction] = [BigInt(parts[1] + (parts.at(2) ?? "")), parts.at(2) ?? ""];
+  const shift = BigInt(scale + Number(parts.at(3) ?? 0) - fraction.length);
+  if (shift >= 0n) return digits * 10n ** shift;
+  return digits % 10n ** -shift === 0n ? digits / 10n ** -shift : null;
+}
+
+const isNumber = (value: unknown): boolean => typeof value === "number" || isRawNumber(value);
+
+const numberOf = (value: unknown): number =>
+  typeof value === "number" ? value : Number(digitsOf(value) ?? value);
+
+const stepsOf = ({ path }: Mismatch): number => path.split("/").length;
+
+const wrong = (type: AvroType, value: unknown): Mismatch =>
+  new Mismatch(`must be ${wanted(type).slice(0, 300)}, got ${shown(value)}`);
+
+function wanted(type: AvroType): string {
+  const decimal = decimalOf(type);
+  if (decimal !== null) return `decimal(${decimal.precision},${decimal.scale})`;
+  if (type.kind === "union") return type.branches.map(wanted).join(" or ");
+  if (type.kind === "enum") return `one of ${type.symbols.join(", ")}`;
+  if (type.kind === "fixed") return `a string of ${type.size} characters up to U+00FF`;
+  return type.kind === "bytes" ? "a string of characters up to U+00FF" : nameOf(type);
+}

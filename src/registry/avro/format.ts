@@ -1,0 +1,69 @@
+// Avro as the registry sees it.
+
+import { InvalidSchema, type Format, type TagEdit } from "../format.ts";
+import { Mismatch } from "../codec.ts";
+import { printAvro } from "./canonical.ts";
+import { compareAvro } from "./compare.ts";
+import { AvroEncoder } from "./encode.ts";
+import { parseAvro } from "./parse.ts";
+import {
+  namespaceOf,
+  simpleName,
+  type AvroField,
+  type AvroSchema,
+  type NamedType,
+  type Properties,
+} from "./schema.ts";
+
+export const avro: Format<AvroSchema> = {
+  parse: parseAvro,
+  // As at Confluent, only who asks for normalisation has defaults checked.
+  validate: (schema, { normalize }) => (normalize ? checkDefaults(schema) : undefined),
+  canonical: (schema) => printAvro(schema),
+  normalized: (schema) => printAvro(schema, { sorted: true }),
+  formatted: (schema, format) =>
+    format === "resolved" ? printAvro({ ...schema, imported: new Set() }) : undefined,
+  compare: ({ reader, writer }, options) =>
+    compareAvro({ reader: reader.root, writer: writer.root }, options),
+  fieldNames: ({ root }) => (root.kind === "record" ? root.fields.map(({ name }) => name) : []),
+  tagged,
+};
+
+function checkDefaults({ named }: AvroSchema): void {
+  const encoder = new AvroEncoder();
+  for (const type of named.values())
+    for (const field of type.kind === "record" ? type.fields : []) {
+      try {
+        if (field.default !== undefined) encoder.checkDefault(field);
+      } catch (thrown) {
+        if (!(thrown instanceof Mismatch)) throw thrown;
+        throw new InvalidSchema(
+          `Invalid default for field ${field.name}${thrown.path}: it ${thrown.message}`,
+        );
+      }
+    }
+}
+
+function tagged(schema: AvroSchema, edits: readonly TagEdit[]): string {
+  const replaced = new Map<NamedType | AvroField, Properties>();
+  for (const edit of edits) {
+    const entity = entityOf(schema, edit);
+    if (entity === undefined)
+      throw new InvalidSchema(`No matching path '${edit.entityPath}' found in the schema`);
+    const { "confluent:tags": old, ...others } = replaced.get(entity) ?? entity.properties;
+    const all = new Set([...(Array.isArray(old) ? (old as string[]) : []), ...edit.add]);
+    const tags = [...all].filter((tag) => !edit.remove.includes(tag));
+    replaced.set(entity, tags.length === 0 ? others : { ...others, "confluent:tags": tags });
+  }
+  return printAvro(schema, { replaced });
+}
+
+function entityOf({ named, imported }: AvroSchema, { entityType, entityPath }: TagEdit) {
+  const path = entityPath.replace(/^\./, "");
+  const name = entityType === "sr_record" ? path : namespaceOf(path);
+  const type = named.get(name) ?? [...named.values()].find((one) => simpleName(one.name) === name);
+  if (type?.kind !== "record" || imported.has(type.name)) return undefined;
+  return entityType === "sr_record"
+    ? type
+    : type.fields.find((field) => field.name === simpleName(path));
+}

@@ -1,0 +1,35 @@
+// What turns JSON into a schema's data and back. One for each format; all run in a Worker, because a stranger's schema or
+// data may take any time.
+
+/** Both methods throw Mismatch. */
+export interface Codec {
+  /** What follows the schema's id in a record. `json` is well-formed. The bytes are borrowed until the next call. */
+  encode(json: string): Uint8Array;
+  /** JSON text. */
+  decode(payload: Uint8Array): string;
+}
+
+/** Of one value, as data or as JSON. A few bytes of Avro can stand for a list of 2^60 nulls. */
+export const valueBytesMax = 16 * 1_048_576;
+export const valueDepthMax = 200;
+
+/** A value that does not fit its schema. The message goes on from the value's name: "must be a string, got 5". */
+export class Mismatch extends Error {
+  override readonly name = "Mismatch";
+  /** JSON Pointer (RFC 6901) of the part that does not fit. */
+  path: string;
+
+  constructor(message: string, path = "") {
+    super(message);
+    this.path = path;
+  }
+}
+
+/** What was thrown for a member or an item, as its parent throws it on. */
+export function within(step: string | number, thrown: unknown): unknown {
+  if (thrown instanceof Mismatch) thrown.path = pointerTo(step) + thrown.path;
+  return thrown;
+}
+
+export const pointerTo = (step: string | number): string =>
+  `/${String(step).slice(0, 100).replaceAll("~", "~0").replaceAll("/", "~1")}`;

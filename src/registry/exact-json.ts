@@ -1,0 +1,43 @@
+// JSON whose numbers keep their digits: a long has 19 of them, a double holds 15.
+
+/** A number as it was written. JSON.stringify writes it so again. */
+export interface RawNumber {
+  readonly rawJSON: string;
+}
+
+const json = JSON as JSON & {
+  rawJSON(text: string): RawNumber;
+  isRawJSON(value: unknown): boolean;
+};
+
+export const isRawNumber = (value: unknown): value is RawNumber => json.isRawJSON(value);
+
+export const isJsonObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === "object" && value !== null && !Array.isArray(value) && !isRawNumber(value);
+
+/** JSON.parse, but a number that would be printed otherwise than it was written becomes what `keep` makes of its text. */
+export function parseExact(
+  text: string,
+  keep = (source: string): unknown => json.rawJSON(source),
+): unknown {
+  return JSON.parse(text, (_name, value: unknown, context?: { source: string }) =>
+    typeof value === "number" && String(value) !== context!.source ? keep(context!.source) : value,
+  );
+}
+
+/** parseExact(), at the speed of JSON.parse where no number can lose a digit. */
+export function parseData(text: string, keep?: (source: string) => unknown): unknown {
+  return /[\d.]{16}/.test(text) ? parseExact(text, keep) : JSON.parse(text);
+}
+
+/** The text of a number; null for any other value. */
+export function digitsOf(value: unknown): string | null {
+  if (typeof value === "number") return String(value);
+  return isRawNumber(value) ? value.rawJSON : null;
+}
+
+/** A value for a message. */
+export function shown(value: unknown): string {
+  const text = JSON.stringify(value) ?? "nothing";
+  return text.length > 60 ? `${text.slice(0, 60)}...` : text;
+}
