@@ -28,6 +28,11 @@ export interface World {
   defer(fn: () => void): void;
 }
 
+/** Resolves after at least `ms`. */
+export function sleep(world: Pick<World, "setTimer">, ms: number): Promise<void> {
+  return new Promise((resolve) => void world.setTimer(ms, resolve));
+}
+
 /** The same world with another wall clock. */
 export function withWallClock(world: World, now: () => number): World {
   return {

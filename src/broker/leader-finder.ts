@@ -10,7 +10,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { leaderCall } from "./partition-verbs.ts";
@@ -189,7 +189,7 @@ export class LeaderFinder {
   #pause(): Promise<void> {
     const { world } = this.#parts;
     const ms = pauseMs * (1 + world.random());
-    return new Promise((resolve) => void world.setTimer(ms, resolve));
+    return sleep(world, ms);
   }
 
   async #atMost(ms: number, work: Promise<Refusal | null>): Promise<Refusal | null> {

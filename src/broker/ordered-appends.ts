@@ -188,7 +188,7 @@ function ask(peers: PeerCalls, asked: Asked, append: LogAppend): Promise<AppendO
   const isPlain = (conditions ?? idempotency ?? verification) === undefined;
   const question = isPlain ? plain : { ...plain, conditions, idempotency, verification };
   batch.retain();
-  const body = { body: [batch.bytes], release: () => batch.release() };
+  const body = { body: [batch.bytes], release: () => batch.release(), flow: asked.logId };
   return peers.ask(appendCall, question, asked, body);
 }
 

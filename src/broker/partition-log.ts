@@ -393,6 +393,7 @@ export class PartitionLog {
   /** Without a replica here, whichever answer tells of an advance first must wake: the next one brings no news. */
   #heard(bounds: PartitionBounds): void {
     const before = this.#leaderBounds;
+    if (before !== null && isOlder(bounds, before)) return;
     this.#leaderBounds = bounds;
     const hasMoved =
       before === null ||
@@ -410,6 +411,11 @@ export class PartitionLog {
   #wake(): void {
     for (const wake of this.#wakes) wake();
   }
+}
+
+/** A long answer may arrive after a short one that the same leader gave later. */
+function isOlder(one: PartitionBounds, other: PartitionBounds): boolean {
+  return one.leaderEpoch === other.leaderEpoch && one.highWatermark < other.highWatermark;
 }
 
 function outOfRange(offset: number, bounds: PartitionBounds): Refusal {

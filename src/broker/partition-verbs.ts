@@ -141,7 +141,8 @@ export const verbs = {
     name: "delete-records",
     question: shape({ before: offset }),
     answer: shape({ ok: yes, logStartOffset: offset }),
-    repeatable: always,
+    // "All there is" would also take what was written since the first try.
+    repeatable: ({ before }) => before >= 0,
     run: (partition, { before }) => partition.deleteRecords(before),
   }),
   countOfKey: row<KeyQuestion, Ok<{ readonly count: number }>>({

@@ -40,7 +40,7 @@ export class PeerCalls {
     call: CallShape<Question, Answer>,
     question: Question,
     { to, logId, timeoutMs }: Asked,
-    more: Pick<CallRequest, "body" | "release" | "signal"> = {},
+    more: Pick<CallRequest, "body" | "release" | "flow" | "signal"> = {},
   ): Promise<Answer | Refusal> {
     const { counters } = this;
     counters.forwarded += 1;
@@ -55,6 +55,7 @@ export class PeerCalls {
         timeoutMs,
         body: more.body,
         release: more.release,
+        flow: more.flow,
         signal,
       });
       const refusal = refusalIn(answer.head);

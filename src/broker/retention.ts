@@ -7,6 +7,7 @@
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { TopicSettings } from "../cluster/topic-settings.ts";
 import type { Controller } from "../cluster/controller.ts";
+import { topicIdOf } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Timer, World } from "../world.ts";
@@ -121,9 +122,4 @@ async function forgetDropped({ controller, journal, nodeId }: RetentionParts): P
     .map(({ topicId }) => topicId)
     .filter((topicId) => !held.has(topicId));
   if (topicIds.length > 0) await controller.submit({ kind: "forgetTopics", topicIds, nodeId });
-}
-
-/** "<topicId>/<partition>" -> topicId. */
-function topicIdOf(logId: string): string {
-  return logId.slice(0, Math.max(0, logId.lastIndexOf("/")));
 }

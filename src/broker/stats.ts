@@ -8,6 +8,7 @@
 // (written-history.ts).
 
 import type { Controller } from "../cluster/controller.ts";
+import { topicIdOf } from "../consensus/identity.ts";
 import { limits } from "../limits.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
@@ -205,7 +206,7 @@ export class Stats implements StatsVerbs {
   #seriesOf(partition: Partition): string | null {
     const { logId } = partition;
     if (!this.#lookHowWide()) return logId;
-    return partition.isConfirmedLeader ? logId.slice(0, logId.lastIndexOf("/")) : null;
+    return partition.isConfirmedLeader ? topicIdOf(logId) : null;
   }
 
   #told(names: readonly string[], step: Step): NodeCounts {

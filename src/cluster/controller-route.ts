@@ -13,7 +13,7 @@ import type { Replica } from "../consensus/replica.ts";
 import { refuse, refusalOf, type Code, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { CallResult, Calls, IncomingCall } from "../transport/calls.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import type { Applied, Change } from "./cluster-state.ts";
 import { decodeCommand, encodeCommand, isRepeatable, type Command } from "./commands.ts";
 
@@ -103,7 +103,7 @@ export class ControllerRoute {
       if (!outcome.ok) this.#named = Number(outcome.members?.leader ?? 0);
       if (outcome.ok || !mayTryAgain(outcome, command)) return outcome;
       if (deadline - world.monotonic() <= pause) return this.#inVain(outcome);
-      await this.#pause(pause * (0.5 + world.random() / 2));
+      await sleep(this.#access.world, pause * (0.5 + world.random() / 2));
       pause = Math.min(pause * 2, pauseMs.max);
     }
   }
@@ -195,10 +195,6 @@ export class ControllerRoute {
     const members = { ...last.members, votersReachable: up, voters: nodes.length };
     const code = last.sideEffects === "none" ? "not_leader_or_follower" : "request_timed_out";
     return refuse(code, detail, { sideEffects: last.sideEffects, members });
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#access.world.setTimer(ms, resolve));
   }
 }
 

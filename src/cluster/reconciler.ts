@@ -14,7 +14,7 @@
 import { unreachable } from "../assert.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../consensus/replica.ts";
-import type { World, Timer } from "../world.ts";
+import { sleep, type World, type Timer } from "../world.ts";
 import { isGone, placeOf } from "./initial-members.ts";
 import type { Change } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
@@ -270,7 +270,7 @@ export class Reconciler {
       floor = replica.commitIndex;
       if (step.kind === "wait") {
         if (!step.active && world.monotonic() > silenceEnd) return;
-        await this.#pause(pause);
+        await sleep(this.#parts.world, pause);
         pause = Math.min(pause * 1.5, lookMs.max);
         continue;
       }
@@ -311,7 +311,7 @@ export class Reconciler {
       .filter((member) => progressOf(replica.progress(), member)?.active === true)
       .map(({ nodeId }) => (this.#removalNotices.get(nodeId) ?? -Infinity) + removalNoticeMs - now);
     const wait = Math.max(0, ...waits);
-    if (wait > 0) await this.#pause(wait);
+    if (wait > 0) await sleep(this.#parts.world, wait);
   }
 
   #goal(logId: string): Goal | null {
@@ -410,9 +410,5 @@ export class Reconciler {
       for (const [partition, { settled, removing }] of moves)
         if (!settled || removing.length > 0) this.#look(`${topicId}/${partition}`);
     }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#parts.world.setTimer(ms, resolve));
   }
 }

@@ -5,7 +5,7 @@
 
 import { Fault, type Code, type Refusal } from "../errors.ts";
 import { firstRange } from "../levels.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import type { Command, NodeInfo } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import { uuidV4 } from "./uuid.ts";
@@ -65,7 +65,7 @@ async function register(of: Registration, { evenIfKnown = false } = {}): Promise
   while (isDue()) {
     const outcome = await controller.submit({ kind: "registerNode", nodeId, ...told });
     if (outcome.ok || isFinal(outcome)) return;
-    await new Promise<void>((resolve) => void world.setTimer(againMs, resolve));
+    await sleep(world, againMs);
   }
 }
 

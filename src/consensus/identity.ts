@@ -43,3 +43,8 @@ export function nodeOf(raftId: number): number {
 
 /** The log of the cluster's metadata, of which every node has a replica. */
 export const controllerLogId = "controller";
+
+/** Of a partition's log id, "<topicId>/<partition>"; of any other, "". */
+export function topicIdOf(logId: string): string {
+  return logId.slice(0, Math.max(0, logId.lastIndexOf("/")));
+}

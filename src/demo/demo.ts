@@ -7,7 +7,7 @@ import { connect, RivuletError, type Client } from "../../edge/client/client.ts"
 import { limits } from "../limits.ts";
 import { startCluster, type TestCluster } from "../testing/test-cluster.ts";
 import type { TestNode } from "../testing/test-node.ts";
-import { systemWorld } from "../world.ts";
+import { sleep, systemWorld } from "../world.ts";
 import { commitPast, ShopProducer } from "./past.ts";
 import { shopGroups, shopTopics, type ShopGroup } from "./shop.ts";
 
@@ -72,7 +72,7 @@ async function openShop(
 
 /** A node believes a leap of its clock of over a minute only when the others' heartbeats tell the same time. */
 async function moveClock({ nodes }: TestCluster, set: () => void): Promise<void> {
-  for (set(); nodes.some(isDoubted); set()) await pause(10);
+  for (set(); nodes.some(isDoubted); set()) await sleep(systemWorld, 10);
 }
 
 function isDoubted({ running }: TestNode): boolean {
@@ -104,13 +104,10 @@ function member(client: Client, { name, topics, rate }: ShopGroup, number: numbe
 
 async function repeat(step: Step, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    const due = pause(stepMs);
+    const due = sleep(systemWorld, stepMs);
     await step().catch((thrown: unknown) => {
       if (!signal.aborted && !(thrown instanceof RivuletError)) throw thrown;
     });
     await due;
   }
 }
-
-const pause = (ms: number) =>
-  new Promise<void>((resolve) => void systemWorld.setTimer(ms, resolve));

@@ -6,6 +6,7 @@
 import type { FetchRequest, FetchResponse } from "../broker/broker.ts";
 import type { Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
+import { sleep } from "../world.ts";
 import type { Call } from "./api.ts";
 import { stepsPerTurn } from "./budget.ts";
 import { portions } from "./request-lists.ts";
@@ -74,7 +75,7 @@ async function wait(asked: Asked, { services }: Call): Promise<Fetched | null> {
   if (!("ok" in waited) || waited.code !== "overloaded") return waited;
   // Too many wait already. A consumer that is refused asks again at once: this one hears of new records a little later.
   const pauseMs = Math.min(asked.maxWaitMs, crowdedWaitMs);
-  await new Promise<void>((resolve) => void services.world.setTimer(pauseMs, resolve));
+  await sleep(services.world, pauseMs);
   return null;
 }
 

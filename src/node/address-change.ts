@@ -13,7 +13,7 @@ import type { ClusterState } from "../cluster/cluster-state.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork } from "./peering.ts";
 
@@ -45,7 +45,7 @@ export interface Telling {
 export async function announceAddress(telling: Telling): Promise<void> {
   const { world, log, network, news, key, peers, isOver } = telling;
   for (let turn = 0; peers.length > 0; turn += 1) {
-    await new Promise<void>((resolve) => void world.setTimer(pauseMs, resolve));
+    await sleep(world, pauseMs);
     if (isOver()) return;
     const { nodeId, host, port } = peers[turn % peers.length];
     const answer = await network.join({ host, port }, news, key).catch((fault: unknown) => fault);

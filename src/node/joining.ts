@@ -14,7 +14,7 @@ import { connect, RivuletError, type Fetch } from "../../edge/client/client.ts";
 import { parseAddress } from "../address.ts";
 import { codes, Fault } from "../errors.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import { readOrNull, writeWhole } from "./data-folder.ts";
 import type { Log } from "./logs.ts";
 
@@ -116,7 +116,7 @@ export async function withPatience<T>(
         toldAt = now;
         log.write("info", "Waiting for the cluster", { join: urls, why: fault.message });
       }
-      await new Promise<void>((resolve) => void world.setTimer(pauseMs, resolve));
+      await sleep(world, pauseMs);
     }
   }
 }

@@ -10,6 +10,7 @@
 
 import { assert } from "../assert.ts";
 import type { SlabPool } from "../bytes/slab.ts";
+import { topicIdOf } from "../consensus/identity.ts";
 import { Proposer, type Proposal } from "../consensus/proposer.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
@@ -68,6 +69,7 @@ export class Appender {
   #flushed = 0;
   #nextOffset = 0;
   #wakeWanted = false;
+  #topicId: string | null = null;
 
   constructor(parts: AppenderParts) {
     this.#parts = parts;
@@ -433,8 +435,8 @@ export class Appender {
   }
 
   #hashOf({ principal, key }: Pick<KeyQuestion, "principal" | "key">): Uint8Array {
-    const { logId } = this.#parts.replica;
-    return keyHashOf({ principal, key, topic: logId.slice(0, logId.lastIndexOf("/")) });
+    this.#topicId ??= topicIdOf(this.#parts.replica.logId);
+    return keyHashOf({ principal, key, topic: this.#topicId });
   }
 }
 

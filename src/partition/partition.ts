@@ -149,9 +149,10 @@ export class Partition {
     return role.leaderId === identity.nodeId;
   }
 
-  /** It leads and has everything that was committed before; or it is the only voter, whose reads need no term. */
+  /** It leads and has everything that was committed before; or it is the only replica, which has
+   *  committed its tail when it was opened. */
   get isConfirmedLeader(): boolean {
-    return this.replica.ready || (this.replica.members.voters.length === 1 && this.leads);
+    return this.replica.ready || (isAlone(this.replica) && this.leads);
   }
 
   /** Live batch bytes on this node. */
@@ -458,7 +459,7 @@ class PartitionMachine implements StateMachine {
 
   onReady(_term: Term): void {
     this.#begin();
-    if (this.#replica !== null && this.#replica.members.voters.length > 1) this.#wake();
+    if (this.#replica !== null && !isAlone(this.#replica)) this.#wake();
   }
 
   onTurn(): void {
@@ -497,4 +498,8 @@ class PartitionMachine implements StateMachine {
   #wake(): void {
     for (const wake of this.#wakes) wake();
   }
+}
+
+function isAlone({ members }: Replica): boolean {
+  return members.voters.length + members.learners.length === 1;
 }

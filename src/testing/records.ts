@@ -1,7 +1,7 @@
 // Records as tests write and read them, over the HTTP door.
 
 import { fetchFrom } from "./fetch.ts";
-import { systemWorld } from "../world.ts";
+import { sleep, systemWorld } from "../world.ts";
 
 export interface TestRecord {
   readonly partition: number;
@@ -62,7 +62,7 @@ export async function readTopic(
       page === null ||
       page.partitions.every((one) => one.nextOffset >= (one.lastStableOffset ?? one.highWatermark));
     if (options.enough(records) || (atEnd && leftMs === 0)) return records;
-    if (page === null) await pause(10);
+    if (page === null) await sleep(systemWorld, 10);
   }
 }
 
@@ -89,6 +89,3 @@ async function readPage(
 function withJson(record: Omit<TestRecord, "json">): TestRecord {
   return { ...record, json: () => JSON.parse(record.value ?? "null") as unknown };
 }
-
-const pause = (ms: number): Promise<void> =>
-  new Promise((resolve) => void systemWorld.setTimer(ms, resolve));

@@ -7,7 +7,7 @@ import {
   type Receipt,
   type TopicOptions,
 } from "../../edge/client/client.ts";
-import { systemWorld } from "../world.ts";
+import { sleep, systemWorld } from "../world.ts";
 import { fetchFrom } from "./fetch.ts";
 import { readTopic, type ReadOptions, type TestRecord } from "./records.ts";
 
@@ -90,7 +90,7 @@ export abstract class TestClient {
         const what = found === null ? "there is no such group" : `it has ${found}`;
         throw new Error(`Waited ${timeoutMs} ms for ${group} to have ${lag} records left: ${what}`);
       }
-      await new Promise((resolve) => void systemWorld.setTimer(lookMs, () => resolve(null)));
+      await sleep(systemWorld, lookMs);
     }
   }
 

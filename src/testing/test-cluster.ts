@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { votersWanted } from "../cluster/voters.ts";
 import { MemoryMeeting } from "../node/memory-peers.ts";
 import { MemoryNetwork } from "../transport/memory-network.ts";
-import { systemWorld, withWallClock } from "../world.ts";
+import { sleep, systemWorld, withWallClock } from "../world.ts";
 import { TestClient } from "./test-client.ts";
 import { TestNode } from "./test-node.ts";
 
@@ -213,6 +213,6 @@ async function soon<T>(what: string, look: () => T | null | Promise<T | null>): 
     if (found !== null) return found;
     if (systemWorld.monotonic() > until)
       throw new Error(`Waited ${waitMsMax} ms in vain for ${what}`);
-    await new Promise<void>((resolve) => void systemWorld.setTimer(lookMs, resolve));
+    await sleep(systemWorld, lookMs);
   }
 }

@@ -14,6 +14,8 @@ export interface CallRequest {
    *  nothing takes nothing either. */
   readonly body?: readonly Uint8Array[];
   readonly release?: () => void;
+  /** Questions of one flow arrive in the order of call(). Left out: a short question may pass a long one. */
+  readonly flow?: string;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }

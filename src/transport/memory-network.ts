@@ -4,7 +4,7 @@
 //   direction a->b    lane  [packet, packet, ...]  each due at its time, in order     --> b.onPacket()
 //                     held while the direction is cut or clogged; broken after stallMs of that, as the watchdog does
 //
-// It behaves like TCP: packets of a lane are late, never out of order, never twice; what is lost is told to its sender
+// It behaves like TCP: packets of a flow are late, never out of order, never twice; what is lost is told to its sender
 // by onBroken(). Promise: everything follows from the World (its clock, its random numbers), so one seed is one course
 // of events. Bytes are copied at delivery and the copy is poisoned when onPacket() returns: who uses bytes after
 // release(), or keeps a borrowed packet, sees it at once. Left to others: which faults to inject, and when.

@@ -1,6 +1,6 @@
 // One node's end of the network in memory: its links to the peers, and the packets that wait on them.
 //
-// Promise: transport.ts, to the letter: lanes in order, release() once, onBroken() before onDown(), no event after
+// Promise: transport.ts, to the letter: flows in order, release() once, onBroken() before onDown(), no event after
 // close() or kill(). Left to others: faults and the other ends (memory-network.ts).
 
 import { assert } from "../assert.ts";
@@ -200,6 +200,14 @@ interface LaneQueue {
 
 const empty = (): LaneQueue => ({ waiting: [], bytes: 0, pumpAt: Infinity });
 
+/** A short packet passes long ones of other flows that were sent with it, as it does between their fragments on a real lane. */
+function placeFor(waiting: readonly Waiting[], { packet, size, sentAt }: Waiting): number {
+  if (size > limits.fragmentBytesMax) return waiting.length;
+  const staysAhead = (one: Waiting): boolean =>
+    one.size <= limits.fragmentBytesMax || one.packet.flow === packet.flow || one.sentAt < sentAt;
+  return waiting.findLastIndex(staysAhead) + 1;
+}
+
 /** The connection from one node to another. */
 class MemoryLink {
   readonly #network: MemoryNetwork;
@@ -250,7 +258,9 @@ class MemoryLink {
     // Not before those ahead of it, whenever it is due: the queue is emptied from its front.
     const dueAt = sentAt + this.#network.travelMs(nodeId, this.#to);
     const lost = loss > 0 && this.#network.world.random() < loss;
-    queue.waiting.push({ packet, size, sentAt, dueAt, lost });
+    const next = { packet, size, sentAt, dueAt, lost };
+    const at = placeFor(queue.waiting, next);
+    queue.waiting.splice(at, 0, next);
     queue.bytes += size;
     this.#schedule(lane);
   }

@@ -34,7 +34,7 @@ import type {
 import { unpackFromPeer } from "./message-pack.ts";
 import { bytesOf } from "./packet.ts";
 import type { PeerLog } from "./peer-log.ts";
-import type { InPacket, Lane, Transport, TransportEvents } from "./transport.ts";
+import type { InPacket, Lane, OutPacket, Transport, TransportEvents } from "./transport.ts";
 
 export interface CallsOptions {
   readonly world: World;
@@ -157,7 +157,8 @@ class LaneCalls implements RpcChannel {
         call.released = true;
         call.ended?.();
       };
-      if (!this.#send(to, message, [head, ...body], release)) call.reject(this.#unsent(to, verb));
+      const packet = { body: [head, ...body], release, flow: request.flow };
+      if (!this.#send(to, message, packet)) call.reject(this.#unsent(to, verb));
     });
   }
 
@@ -254,9 +255,9 @@ class LaneCalls implements RpcChannel {
     bytes: number,
     promise: { resolve(answer: CallAnswer): void; reject(fault: Fault): void },
   ): Outgoing {
-    const { to, verb, timeoutMs, signal } = request;
+    const { to, verb, timeoutMs, signal, flow } = request;
     const giveUp = (why: string): void => {
-      this.#send(to, { kind: "cancel", id, verb: "", headLength: 0 }, []);
+      this.#send(to, { kind: "cancel", id, verb: "", headLength: 0 }, { body: [], flow });
       const detail = `Call ${verb} of node ${to} was given up: ${why}`;
       call.reject(new Fault("request_timed_out", detail, { sideEffects: "unknown" }));
     };
@@ -379,7 +380,7 @@ class LaneCalls implements RpcChannel {
     }
     const message: CallMessage = { kind: "answer", id, verb: "", headLength: headBytes.length };
     // An answer that cannot leave is lost: the asker is told as soon as something can.
-    if (!this.#send(from, message, [headBytes, ...body], release)) this.#untold.add(from);
+    if (!this.#send(from, message, { body: [headBytes, ...body], release })) this.#untold.add(from);
   }
 
   #refuse({ from }: InPacket, id: number, fault: Fault): void {
@@ -391,7 +392,7 @@ class LaneCalls implements RpcChannel {
     if (!(thrown instanceof Fault))
       this.#log?.write("error", "A call failed", { from: to, cause: thrown });
     const message: CallMessage = { kind: "fault", id, verb: "", headLength: 0 };
-    if (!this.#send(to, message, [encodeFault(refusalOf(thrown))])) this.#untold.add(to);
+    if (!this.#send(to, message, { body: [encodeFault(refusalOf(thrown))] })) this.#untold.add(to);
   }
 
   // Both.
@@ -400,8 +401,7 @@ class LaneCalls implements RpcChannel {
   #send(
     to: number,
     message: CallMessage,
-    body: readonly Uint8Array[],
-    release?: () => void,
+    { body, release, flow = message.id }: Omit<OutPacket, "head">,
   ): boolean {
     if (this.#closed || (this.#untold.has(to) && !this.#tellLost(to))) {
       release?.();
@@ -409,7 +409,7 @@ class LaneCalls implements RpcChannel {
     }
     // A long call lets others pass, what belongs to it keeps its order.
     const head = encodeCallMessage(message);
-    return this.#transport.send(to, "call", { head, body, release, flow: message.id });
+    return this.#transport.send(to, "call", { head, body, release, flow });
   }
 
   /** Says that packets to this node were lost; kept in mind until it is said. */

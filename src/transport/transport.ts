@@ -5,7 +5,7 @@
 //   append   appends and their answers, calls                   one connection
 //   bulk     catching up, snapshots                             a connection of its own
 //
-// Promise: packets of one lane to one node arrive in the order of send(), each once or not at all; what a broken
+// Promise: packets of one lane and flow to one node arrive in the order of send(), each once or not at all; what a broken
 // connection swallowed is told by onBroken(), never sent twice; every queue has a bound. Identity of both ends
 // (cluster, node, incarnation of the process) was checked before onPacket(). Left to others: what a packet means.
 

@@ -90,3 +90,11 @@ test("a log whose replica was dropped does not look empty until its leader is he
   log.host(null);
   expect(log.bounds()).toEqual(bounds);
 });
+
+test("an answer that comes late does not take the high watermark back", async () => {
+  const { log, world } = damagedFollower({ ...bounds, highWatermark: 2, lastStableOffset: 2 });
+  log.host(null);
+  log.finder.moved(3, 2);
+  await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
+  expect(log.bounds().highWatermark).toBe(2);
+});

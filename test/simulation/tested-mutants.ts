@@ -5,6 +5,34 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
+    id: "a follower must reach each sample within one tick",
+    file: "src/consensus/liveness/member-lag.ts",
+    find: "match >= (this.#members.get(id)?.next.lastIndex ?? 0)",
+    replace: "true",
+    test: "test/broker/slow-links.test.ts",
+  },
+  {
+    id: "a small forwarded append passes a large one",
+    file: "src/broker/ordered-appends.ts",
+    find: ", flow: asked.logId",
+    replace: "",
+    test: "test/broker/slow-links.test.ts",
+  },
+  {
+    id: "a deletion of all records is repeated",
+    file: "src/broker/partition-verbs.ts",
+    find: "before >= 0",
+    replace: "true",
+    test: "test/broker/slow-links.test.ts",
+  },
+  {
+    id: "a sole voter with a learner reads before its tail is committed",
+    file: "src/partition/partition.ts",
+    find: " + members.learners.length",
+    replace: "",
+    test: "test/broker/slow-links.test.ts",
+  },
+  {
     id: "a coordinator answers before the commit of what it saw",
     file: "src/coordinator/coordinator.ts",
     find: "    if (newest === undefined) this.#tell(decision);",

@@ -15,7 +15,7 @@ import type { Producer } from "../transactions.ts";
 import { unknownPartition, unknownTopic } from "../unknown-names.ts";
 import { codes, refuse, type Code, type Refusal } from "../../errors.ts";
 import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
-import type { World } from "../../world.ts";
+import { sleep, type World } from "../../world.ts";
 import type { Condition } from "./atomic.ts";
 import type { Written, WrittenBatch } from "./layout.ts";
 import { about, type AtomicNeeds, type Plan, type PlannedPart } from "./plan.ts";
@@ -201,7 +201,7 @@ export async function retryUntil<A extends Answer>(
     const answer = await ask();
     if (answer.ok || !codes[answer.code].retryable || lastingCodes.has(answer.code)) return answer;
     if (world.monotonic() >= deadline) return answer;
-    await new Promise<void>((resolve) => void world.setTimer(retryMs, resolve));
+    await sleep(world, retryMs);
   }
 }
 

@@ -84,10 +84,6 @@ export function batchPieces(columns: Uint8Array, entries: readonly Entry<Payload
   return pieces;
 }
 
-export function releaseBatches(entries: readonly Entry<Payload>[]): void {
-  for (const { data } of entries) data?.batch?.release();
-}
-
 function payloadOf(entry: Entry<Payload>): Payload {
   const { data } = entry;
   assert(

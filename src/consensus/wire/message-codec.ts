@@ -23,12 +23,12 @@ import type { SlabPool } from "../../bytes/slab.ts";
 import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
 import { offset, type Offset } from "../../quantities.ts";
 import type { InPacket, OutPacket } from "../../transport/transport.ts";
-import { batchPieces, columnsOf, readEntries, releaseBatches } from "./entry-codec.ts";
+import { batchPieces, columnsOf, readEntries } from "./entry-codec.ts";
 import { logIdCharsMax, readLogId, writeLogId } from "./log-id.ts";
 import { nodeOf } from "../identity.ts";
 import { packetKinds } from "./packet-kinds.ts";
 import { malformed, refusePacket, type PacketRefusal } from "./packet-refusal.ts";
-import type { Payload } from "../payload.ts";
+import { releaseBatches, type Payload } from "../payload.ts";
 import { describeSnapshot, readSnapshot } from "./snapshot-columns.ts";
 
 export interface DecodedMessage {

@@ -11,6 +11,7 @@ import { codes, refuse, type Refusal } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { certificateCredential } from "../../security/principals.ts";
 import type { Wire } from "../../sockets/listen.ts";
+import { sleep } from "../../world.ts";
 import { ConnectionEnd, type Api } from "../api.ts";
 import { errorCode } from "../errors.ts";
 import type { Logins } from "./logins.ts";
@@ -207,7 +208,7 @@ export class Session {
 
   #until(at: number): Promise<void> {
     const { world } = this.#logins.security;
-    return new Promise((resolve) => void world.setTimer(Math.max(0, at - this.#now), resolve));
+    return sleep(world, Math.max(0, at - this.#now));
   }
 
   get #isShutOut(): boolean {
