@@ -33,6 +33,11 @@ export function sleep(world: Pick<World, "setTimer">, ms: number): Promise<void>
   return new Promise((resolve) => void world.setTimer(ms, resolve));
 }
 
+/** Resolves at the end of this turn of the event loop, so that others are served. */
+export function nextTurn(world: Pick<World, "defer">): Promise<void> {
+  return new Promise((resolve) => world.defer(resolve));
+}
+
 /** The same world with another wall clock. */
 export function withWallClock(world: World, now: () => number): World {
   return {

@@ -203,6 +203,7 @@ const clusterNode = answer({
   registeredAt: timestampSchema,
   replicas: { ...count, description: "Partitions of which it is to have a replica" },
   leads: { ...count, description: "Partitions that it leads, as far as is known" },
+  tripMs: { type: ["number", "null"], description: "Round trip from the node that was asked" },
   clockAheadMs: {
     type: ["integer", "null"],
     description: "Its clock against the nodes' median; beyond a minute nothing expires by it",

@@ -278,6 +278,8 @@ export interface ClusterNode {
   /** How far its clock is ahead of the nodes' median, ms; null: the answering node has not heard. Beyond a minute
    *  either way nothing expires by it. */
   readonly clockAheadMs: number | null;
+  /** Round trip from the answering node, ms; null: not measured yet. */
+  readonly tripMs: number | null;
 }
 
 /** One log of which a replica is open on this node, in numbers. */

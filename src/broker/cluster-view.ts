@@ -9,6 +9,7 @@ import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import type { NodeState } from "../cluster/cluster-state.ts";
+import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
@@ -46,6 +47,7 @@ export interface ClusterViewParts {
   /** Whether packets reach a node now, or it is this one. */
   readonly reachable: (nodeId: number) => boolean;
   readonly clock: ReplicaHost["clock"];
+  readonly trips: TripTimes;
 }
 
 interface Place {
@@ -170,7 +172,7 @@ export class ClusterView {
   }
 
   nodes(): readonly Omit<ClusterNode, "leads">[] {
-    const { controller, reachable, clock, nodeId: own } = this.#parts;
+    const { controller, reachable, clock, trips, nodeId: own } = this.#parts;
     const { state } = controller;
     return [...state.nodes.values()]
       .sort((a, b) => a.nodeId - b.nodeId)
@@ -178,6 +180,7 @@ export class ClusterView {
         ...shownOf(node),
         state: reachable(node.nodeId) ? ("up" as const) : ("down" as const),
         replicas: state.load(node.nodeId).replicas,
+        tripMs: trips.tripMs(node.nodeId),
         clockAheadMs: node.nodeId === own ? clock.aheadMs : clock.peerAheadMs(node.nodeId),
       }));
   }
@@ -216,7 +219,7 @@ export class ClusterView {
 
 function shownOf(
   node: NodeState,
-): Omit<ClusterNode, "state" | "replicas" | "leads" | "clockAheadMs"> {
+): Omit<ClusterNode, "state" | "replicas" | "leads" | "tripMs" | "clockAheadMs"> {
   const { nodeId, version, levels, http, peer, region, kafka, registeredAt } = node;
   const address = peer === null ? null : addressText(peer);
   return { nodeId, version, levels, http, peer: address, region, kafka, registeredAt };

@@ -18,7 +18,7 @@ import {
   type ReadResult,
 } from "../journal/journal.ts";
 import { logIndex, type LogIndex, type LocalReplicaId } from "../quantities.ts";
-import type { World } from "../world.ts";
+import { nextTurn, type World } from "../world.ts";
 import { logStartOf } from "./payload.ts";
 import type { StateMachine } from "./replica.ts";
 import { openFirst, partsToStore, type NumberedPart } from "./state-parts.ts";
@@ -118,7 +118,7 @@ export class Applier {
       while (!this.#restored) await this.#restore();
       if (this.loaded) return;
       await this.#replayPage();
-      await this.#nextTurn();
+      await nextTurn(this.#parts.world);
       if (this.#stopped !== null) throw this.#stopped;
     }
   }
@@ -229,10 +229,6 @@ export class Applier {
     }
     this.#parts.machine.apply(entries);
     this.#applied = entries.at(-1)!.index;
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#parts.world.defer(resolve));
   }
 }
 

@@ -14,8 +14,9 @@
 
 import type { RawNode } from "../../raft/index.ts";
 import type { LocalReplicaId } from "../quantities.ts";
-import { campaignRank } from "./liveness/election-throttle.ts";
+import { campaignSpreadMs, campaignRank } from "./liveness/election-throttle.ts";
 import { nodeOf } from "./identity.ts";
+import { nearMs } from "./liveness/round-trips.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import type { Configurations } from "./configurations.ts";
 import { hasQuorum } from "./liveness/quiescence.ts";
@@ -23,8 +24,6 @@ import type { ReplicaContext } from "./replica-context.ts";
 import { successorOf } from "./liveness/successor.ts";
 import { StandIn } from "./stand-in.ts";
 
-/** The first voters are where the controller spreads leaders to, and votes do not split. */
-const delayMsMax = 150;
 /** At most so often for being used: elections that fail are repeated by the core's own timeout. */
 const pauseMs = 1_000;
 /** Whoever has reached a new term is its leader soon. Who campaigned within this time would take that one's votes away:
@@ -78,9 +77,10 @@ export class ElectionTrigger {
     const { core } = node;
     if (core.role !== "follower") return null;
     this.#overTerm = core.term;
+    const former = nodeOf(core.lead);
     driver.guarded(() => node.forgetLeader());
     changed();
-    return core.promotable() ? this.#pace() : null;
+    return core.promotable() ? this.#pace(former) : null;
   }
 
   /** A node is heard again: the replica's rank where it knows no leader and hears a quorum now; null: nothing follows.
@@ -117,11 +117,25 @@ export class ElectionTrigger {
     return liveness !== null && hasQuorum(node, (nodeId) => liveness.live(nodeId));
   }
 
-  #pace(): number | null {
+  /** Leaders stand near their writers, so the voters near the former leader's node come first; 0: there was none. */
+  #pace(former = 0): number | null {
     const { logId, raftId } = this.#parts;
     const left = this.#left();
-    this.#paced = left.includes(raftId) ? campaignRank(logId, raftId, left) : null;
-    return this.#paced;
+    if (!left.includes(raftId)) return (this.#paced = null);
+    const near = this.#nearest(left, former);
+    const far = left.filter((id) => !near.includes(id));
+    return (this.#paced = near.includes(raftId)
+      ? campaignRank(logId, raftId, near)
+      : near.length + campaignRank(logId, raftId, far));
+  }
+
+  /** With a wide margin, so that all nodes find the same ones. */
+  #nearest(voters: readonly number[], nodeId: number): readonly number[] {
+    const { liveness } = this.#parts.context;
+    const trips = voters.map((id) => liveness?.tripBetween(nodeOf(id), nodeId) ?? null);
+    if (!trips.every((ms) => ms !== null)) return voters;
+    const msMax = 1.3 * Math.min(...trips) + nearMs;
+    return voters.filter((_, at) => trips[at] <= msMax);
   }
 
   /** Voters whose nodes live, this one among them if it is a voter; ascending. */
@@ -162,7 +176,9 @@ export class ElectionTrigger {
       this.#campaign(node);
       return;
     }
-    const waitMs = (rank - 1 + world.random()) * delayMsMax;
+    // Between far nodes even the second must wait until the first one's request can have arrived.
+    const stepMs = context.liveness?.candidateStepMs ?? campaignSpreadMs;
+    const waitMs = rank * stepMs - (1 - world.random()) * campaignSpreadMs;
     world.setTimer(waitMs, () => {
       if (driver.node === node && isLeaderless(node)) this.#campaign(node);
     });

@@ -17,9 +17,10 @@ import { Fault } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { Levels } from "../levels.ts";
 import type { LocalReplicaId } from "../quantities.ts";
-import type { World } from "../world.ts";
+import { nextTurn, type World } from "../world.ts";
 import { AppendQuota } from "./append-quota.ts";
 import { CatchUp } from "./catch-up.ts";
+import { timeoutMs } from "./liveness/round-trips.ts";
 import { createSuccessor, newestReplicas } from "./successor-replica.ts";
 import { HostedReplica } from "./hosted-replica.ts";
 import { DamageReports, type KeepBatches } from "./damage-reports.ts";
@@ -57,8 +58,6 @@ import { Mending } from "./mending.ts";
 const closeMsMax = 5_000;
 /** Replicas served in one turn of the event loop; the others wait for the next. */
 const replicasPerTurn = 256;
-/** Raft's tick: an election timeout is 10 to 20 of them, which outlives the pauses of a virtual machine. */
-const tickMs = 100;
 /** How often it is looked whether reads met damage. */
 const damageMs = 500;
 /** The owner hears of a log that is wanted here at most so often, and of so many at a time. */
@@ -215,6 +214,14 @@ export class Host implements ReplicaHost {
   /** The node's heartbeats were heard lately: it runs, and the path from it is open. Of this node itself: false. */
   lives(nodeId: number): boolean {
     return this.#context.liveness?.live(nodeId) ?? false;
+  }
+
+  tripMs(nodeId: number): number | null {
+    return this.tripBetween(this.#context.nodeId, nodeId);
+  }
+
+  tripBetween(from: number, to: number): number | null {
+    return from === to ? 0 : (this.#context.liveness?.tripBetween(from, to) ?? null);
   }
 
   logIds(): readonly string[] {
@@ -489,6 +496,7 @@ export class Host implements ReplicaHost {
     this.#ticking.add(replica);
     if (this.#ticks || this.#closing !== null) return;
     this.#ticks = true;
+    const tickMs = timeoutMs("tick", this.#context.liveness?.longestTripMs);
     this.#context.world.setTimer(tickMs, () => {
       this.#ticks = false;
       this.#tick();
@@ -564,10 +572,12 @@ export class Host implements ReplicaHost {
     for (const replica of replicas) {
       while (!replica.idle) {
         await replica.settled();
-        await this.#nextTurn();
+        await nextTurn(this.#context.world);
       }
     }
-    await this.#saveAll(replicas.filter((replica) => replica.states.unsaved));
+    // Best effort: what is not saved is replayed at the next start.
+    const unsaved = replicas.filter(({ states }) => states.unsaved);
+    await Promise.allSettled(unsaved.map(({ states }) => states.save()));
   }
 
   async #within(ms: number, work: Promise<void>): Promise<void> {
@@ -575,15 +585,6 @@ export class Host implements ReplicaHost {
     const timer = this.#context.world.setTimer(ms, resolve);
     await Promise.race([work, late]);
     timer.cancel();
-  }
-
-  /** Best effort: what is not saved is replayed at the next start. */
-  async #saveAll(replicas: readonly HostedReplica[]): Promise<void> {
-    await Promise.allSettled(replicas.map((replica) => replica.states.save()));
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#context.world.defer(resolve));
   }
 
   #assertOpen(): void {

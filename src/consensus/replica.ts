@@ -12,6 +12,7 @@ import type { Slice } from "../bytes/slab.ts";
 import type { InPacket, Lane } from "../transport/transport.ts";
 import type { ReplicaIdentity } from "./identity.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
+import type { TripTimes } from "./liveness/round-trips.ts";
 
 /** An entry before the core gave it index and term. The host stamps `time`. */
 export interface EntryDraft {
@@ -193,7 +194,7 @@ export interface Replica {
 }
 
 /** Creates, recovers and ends replicas on this node. */
-export interface ReplicaHost {
+export interface ReplicaHost extends TripTimes {
   /** In which formats this node writes: for all who write into its replicas' logs, or to other nodes. */
   readonly levels: Levels;
   /** A new replica. Without `initialMembers`: of a log whose only voter is this node, in its first incarnation. */

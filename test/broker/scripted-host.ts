@@ -125,6 +125,8 @@ export class ScriptedHost implements ReplicaHost {
   refusal: Refusal | null = null;
   now = (): number => 1_000;
   unfit: string | null = null;
+  readonly tripMs = () => null;
+  readonly tripBetween = () => null;
   readonly clock = { now: () => this.now(), fault: null, aheadMs: 0, peerAheadMs: () => null };
 
   /** `logs` of an earlier host: a restart. */

@@ -349,6 +349,8 @@ function watch(
     onDown: (node) => host.onDown(node),
     remove: (logId) => host.remove(logId),
     close: () => host.close(),
+    tripMs: () => null,
+    tripBetween: () => null,
     metrics: () => host.metrics(),
   };
 }

@@ -5,6 +5,20 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
+    id: "timeouts do not follow the trips",
+    file: "src/consensus/liveness/round-trips.ts",
+    find: "trips * Math.min(tripMs, tripMsMax)",
+    replace: "trips",
+    test: "test/broker/round-trips.test.ts",
+  },
+  {
+    id: "any voter campaigns first",
+    file: "src/consensus/election-trigger.ts",
+    find: "this.#pace(former)",
+    replace: "this.#pace()",
+    test: "test/broker/round-trips.test.ts",
+  },
+  {
     id: "a follower must reach each sample within one tick",
     file: "src/consensus/liveness/member-lag.ts",
     find: "match >= (this.#members.get(id)?.next.lastIndex ?? 0)",

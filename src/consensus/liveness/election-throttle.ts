@@ -10,10 +10,11 @@
 // then.
 
 import { crc32c } from "../../bytes/crc32c.ts";
+import { timeoutMs } from "./round-trips.ts";
 
-/** From one rank to the next, ms, or as long as the elections of a rank take together. The wait is drawn from
+/** From one rank to the next among near nodes, ms, or as long as the elections of a rank take together. The wait is drawn from
  *  [rank * spread, rank * spread + jitter). */
-export const campaignSpreadMs = 150;
+export const campaignSpreadMs = timeoutMs("candidateStep");
 /** Least jitter, ms: nodes that do not agree on the ranks would else meet at the same moment. Drawn from a whole
  *  spread, a lone log waited 75 ms more, and its second was sometimes as soon as its first. */
 export const campaignJitterMs = 20;
@@ -35,11 +36,13 @@ const encoder = new TextEncoder();
 
 export class ElectionThrottle<T> {
   readonly #random: () => number;
+  readonly #stepMs: () => number;
   /** Slot (time / slotMs) of each waiting one. */
   readonly #slotOf = new Map<T, number>();
   readonly #slots = new Map<number, Set<T>>();
 
-  constructor(random: () => number) {
+  constructor(random: () => number, stepMs = () => campaignSpreadMs) {
+    this.#stepMs = stepMs;
     this.#random = random;
   }
 
@@ -51,7 +54,7 @@ export class ElectionThrottle<T> {
   add(waiting: T, nowMs: number, { rank, among }: { rank: number; among: number }): void {
     if (this.#slotOf.has(waiting)) return;
     const electionsMs = among * electionMs;
-    const spreadMs = Math.max(campaignSpreadMs, electionsMs);
+    const spreadMs = Math.max(this.#stepMs(), electionsMs);
     const jitterMs = Math.max(campaignJitterMs, electionsMs);
     const slot = Math.ceil((nowMs + rank * spreadMs + this.#random() * jitterMs) / slotMs);
     this.#slotOf.set(waiting, slot);

@@ -14,12 +14,12 @@
 // (leader-table.ts), what the replicas do about it (host).
 
 import type { Heartbeat, LedSum } from "./heartbeat.ts";
+import { RoundTrips, timeoutMs } from "./round-trips.ts";
 
 /** Between two heartbeats, ms. */
 export const heartbeatMs = 150;
-/** A node that was not heard for this long, in waking time, is taken for gone, ms. Outlives the pauses of 450 ms that
- *  virtual machines make, with two heartbeats to spare. */
-export const silentMs = 1_000;
+/** A node that was not heard for this long, in waking time, is taken for gone, ms; a far one after five trips. */
+export const silentMs = timeoutMs("silence");
 /** A tick that comes later than this has been a stall of our own; the rest of it counts for nothing. */
 const wakingMsMax = 2 * heartbeatMs;
 /** Differing sums must last this many heartbeats before they are asked about: leaders change while heartbeats travel.
@@ -29,6 +29,8 @@ const differingBeatsMin = 2;
 const questionBeatsMax = 32;
 /** Heartbeats whose time of sending is remembered, far more than fit into silentMs. */
 const sentKept = 64;
+/** Every so many heartbeats carry this node's trips. */
+const tripsEveryBeats = 8;
 
 export interface DetectorActions {
   /** Nodes that are gone: whatever replicas they led has no leader now. */
@@ -58,6 +60,8 @@ interface Peer {
   heartbeat: Heartbeat | null;
   /** In waking time. */
   heardAt: number;
+  /** The same moment, monotonic. */
+  heardAtMs: number;
   /** When the newest of our heartbeats that it echoed was sent, in waking time. */
   hearsUsSince: number;
   differing: number;
@@ -75,6 +79,7 @@ export interface FailureDetectorOptions {
 }
 
 export class FailureDetector {
+  readonly trips = new RoundTrips();
   readonly #bootId: number;
   readonly #peers = new Map<number, Peer>();
   /** Waking time, ms, and when it was counted last. */
@@ -83,6 +88,8 @@ export class FailureDetector {
   #sequence = 0;
   /** Waking time at which heartbeat n was sent, at n % sentKept. */
   readonly #sentAt: number[] = Array.from({ length: sentKept }, () => -Infinity);
+  /** The same moments, monotonic. */
+  readonly #sentAtMs = [...this.#sentAt];
 
   constructor({ bootId, nowMs }: FailureDetectorOptions) {
     this.#bootId = bootId;
@@ -95,6 +102,7 @@ export class FailureDetector {
     for (const [node, peer] of this.#peers) {
       if (nodeIds.includes(node)) continue;
       this.#peers.delete(node);
+      this.trips.forget(node);
       if (peer.live) silent.push(node);
     }
     for (const node of nodeIds) if (!this.#peers.has(node)) this.#peers.set(node, newPeer());
@@ -107,9 +115,10 @@ export class FailureDetector {
     this.#countedAt = nowMs;
     this.#sequence += 1;
     this.#sentAt[this.#sequence % sentKept] = this.#awake;
+    this.#sentAtMs[this.#sequence % sentKept] = nowMs;
     const silent: number[] = [];
     for (const [node, peer] of this.#peers) {
-      if (!peer.live || this.#awake - peer.heardAt < silentMs) continue;
+      if (!peer.live || this.#awake - peer.heardAt < this.#silenceMs(node)) continue;
       this.#end(peer);
       silent.push(node);
     }
@@ -131,6 +140,14 @@ export class FailureDetector {
     };
   }
 
+  /** What a heartbeat that leaves now tells for the measuring of trips. */
+  timingFor(node: number, nowMs: number): Pick<Heartbeat, "heldMs" | "trips"> {
+    return {
+      heldMs: nowMs - (this.#peers.get(node)?.heardAtMs ?? nowMs),
+      trips: this.#sequence % tripsEveryBeats === 0 ? [...this.trips.own] : [],
+    };
+  }
+
   /** A heartbeat of a peer. `believed`: what is believed here to be led by it. One of an unknown node, or one that is
    *  not newer than the last, changes nothing. */
   hear(from: number, heartbeat: Heartbeat, { believed, nowMs }: Heard): DetectorActions {
@@ -145,7 +162,9 @@ export class FailureDetector {
     peer.live = true;
     peer.heartbeat = heartbeat;
     peer.heardAt = awake;
-    this.#hearEcho(peer, heartbeat);
+    peer.heardAtMs = nowMs;
+    this.#hearEcho(from, peer, heartbeat);
+    if (heartbeat.trips?.[0] !== undefined) this.trips.told(from, heartbeat.trips);
     const ask = this.#differs(peer, { theirs: heartbeat.led, ours: believed, atOnce: restored });
     return {
       silent: restarted ? [from] : [],
@@ -171,7 +190,7 @@ export class FailureDetector {
   active(node: number, nowMs: number): boolean {
     const peer = this.#peers.get(node);
     if (peer === undefined || !peer.live) return false;
-    return this.#awakeAt(nowMs) - peer.hearsUsSince < silentMs;
+    return this.#awakeAt(nowMs) - peer.hearsUsSince < this.#silenceMs(node);
   }
 
   /** Lives and says that it can lead. */
@@ -192,6 +211,10 @@ export class FailureDetector {
     }));
   }
 
+  #silenceMs(node: number): number {
+    return timeoutMs("silence", this.trips.own.get(node));
+  }
+
   #awakeAt(nowMs: number): number {
     return this.#awake + Math.max(0, Math.min(nowMs - this.#countedAt, wakingMsMax));
   }
@@ -202,10 +225,12 @@ export class FailureDetector {
     peer.asked = null;
   }
 
-  #hearEcho(peer: Peer, { echoBootId, echoSequence }: Heartbeat): void {
+  #hearEcho(from: number, peer: Peer, { echoBootId, echoSequence, heldMs }: Heartbeat): void {
     const known = echoSequence > this.#sequence - sentKept && echoSequence <= this.#sequence;
     if (echoBootId !== this.#bootId || echoSequence < 1 || !known) return;
     peer.hearsUsSince = Math.max(peer.hearsUsSince, this.#sentAt[echoSequence % sentKept]);
+    if (heldMs === undefined) return;
+    this.trips.sampled(from, peer.heardAtMs - this.#sentAtMs[echoSequence % sentKept] - heldMs);
   }
 
   /** True when it is time to ask: a difference that lasts; the same one again after twice as long each time. */
@@ -246,6 +271,7 @@ function newPeer(): Peer {
     live: false,
     heartbeat: null,
     heardAt: -Infinity,
+    heardAtMs: 0,
     hearsUsSince: -Infinity,
     differing: 0,
     questionAt: differingBeatsMin,

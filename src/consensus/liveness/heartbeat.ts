@@ -1,19 +1,20 @@
 // A heartbeat: what one node tells another every 150 ms, whatever else happens, on the control lane.
 //
 //   head   | packet kind | flags | boot | sequence | echo's boot | echo's sequence | led: count, sum a, sum b | flush age | stall |
-//   body   | time |                                  left out by a former version, which passes over it when it comes
+//   body   | time | held, us | count | node, trip in us | ...      may end early; what follows is passed over
 //
 // It stands for the heartbeats of all replicas that the sender leads and the receiver hosts (leader-table.ts: the sums),
 // echoes the receiver's own last heartbeat, so that each side knows whether it is heard, and tells the time
 // (agreed-clock.ts).
-// Promise: under 80 bytes, however
-// many replicas there are; what is read back equals what was written; anything else is refused. Left to others: what
+// Promise: under 80 bytes and a few a peer,
+// however many replicas there are; what is read back equals what was written; anything else is refused. Left to others: what
 // follows from it (failure-detector.ts).
 
 import { VarintReader, writeVarlong } from "../../bytes/varint.ts";
 import type { InPacket } from "../../transport/transport.ts";
 import { packetKinds } from "../wire/packet-kinds.ts";
 import { malformed, type PacketRefusal } from "../wire/packet-refusal.ts";
+import type { Trip } from "./round-trips.ts";
 
 /** Sum over a set of leaderships; two equal ones stand for equal sets (64 bits of hash and the count). */
 export interface LedSum {
@@ -41,6 +42,10 @@ export interface Heartbeat {
   readonly appendStalledMs: number;
   /** The sender's wall clock, ms; null: it does not tell. */
   readonly time: number | null;
+  /** How long ago the sender heard the heartbeat that it echoes, ms; only with `time`. */
+  readonly heldMs?: number;
+  /** The sender's round trips; told now and then, and only with `heldMs`. */
+  readonly trips?: readonly Trip[];
 }
 
 const healthyFlag = 1;
@@ -48,13 +53,16 @@ const beatBytesMax = 2 + 9 * 10;
 
 /** Owned by the caller. */
 export function encodeHeartbeat(heartbeat: Heartbeat): Pick<InPacket, "head" | "body"> {
-  return { head: encodeHead(heartbeat), body: encodeTime(heartbeat.time) };
+  return { head: encodeHead(heartbeat), body: encodeBody(heartbeat) };
 }
 
-function encodeTime(time: number | null): Uint8Array {
+function encodeBody({ time, heldMs, trips = [] }: Heartbeat): Uint8Array {
   if (time === null) return new Uint8Array(0);
-  const bytes = new Uint8Array(10);
-  return bytes.slice(0, writeVarlong(bytes, 0, time));
+  const told = trips.flatMap(([nodeId, ms]) => [nodeId, ms * 1_000]);
+  const values = heldMs === undefined ? [time] : [time, heldMs * 1_000, trips.length, ...told];
+  const bytes = new Uint8Array(10 * values.length);
+  const end = values.reduce((at, value) => writeVarlong(bytes, at, Math.round(value)), 0);
+  return bytes.slice(0, end);
 }
 
 function encodeHead(heartbeat: Heartbeat): Uint8Array {
@@ -96,7 +104,7 @@ export function decodeHeartbeat({
     healthy: head[1] === healthyFlag,
     oldestFlushMs: reader.varlong(),
     appendStalledMs: reader.varlong(),
-    time: timeIn(body),
+    ...decodeBody(body),
   } as const;
   const { bootId, sequence, echoBootId, echoSequence, led, oldestFlushMs, appendStalledMs } =
     heartbeat;
@@ -107,10 +115,15 @@ export function decodeHeartbeat({
 }
 
 /** A later version may tell more behind it. */
-function timeIn(body: Uint8Array): number | null {
+function decodeBody(body: Uint8Array): Pick<Heartbeat, "time" | "heldMs" | "trips"> {
   const reader = new VarintReader(body, 0);
   const time = reader.varlong();
-  return reader.failed || time <= 0 ? null : time;
+  if (time <= 0) return { time: null };
+  const heldMs = reader.varlong() / 1_000;
+  const trips: Trip[] = [];
+  for (let left = reader.varlong(); left > 0 && !reader.failed; left -= 1)
+    trips.push([reader.varlong(), Math.max(0, reader.varlong() / 1_000)]);
+  return reader.failed || heldMs < 0 ? { time } : { time, heldMs, trips };
 }
 
 function isSum({ a, b }: LedSum): boolean {

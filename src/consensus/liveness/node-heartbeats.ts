@@ -25,6 +25,7 @@ import {
 } from "./failure-detector.ts";
 import { NodeHealth, type UnfitReason } from "./node-health.ts";
 import { packetKinds, type PacketWay } from "../wire/packet-kinds.ts";
+import type { RoundTrips } from "./round-trips.ts";
 
 export interface HeartbeatEvents {
   /** Replicas here believed in a leader of these logs that is gone, or says that it is none. */
@@ -90,6 +91,10 @@ export class NodeHeartbeats {
   /** Why it may not; null: it may. */
   get unfit(): UnfitReason | null {
     return this.#health.reason;
+  }
+
+  get trips(): RoundTrips {
+    return this.#detector.trips;
   }
 
   /** Heard lately. */
@@ -193,6 +198,7 @@ export class NodeHeartbeats {
       oldestFlushMs: this.#options.health().oldestFlushMs,
       appendStalledMs,
       time: this.#options.world.now(),
+      ...this.#detector.timingFor(nodeId, this.#options.world.monotonic()),
     });
     this.#counters.sent += 1;
     const { head, body } = encodeHeartbeat(heartbeat);

@@ -20,6 +20,7 @@ import { heartbeatMs, type PeerView } from "./failure-detector.ts";
 import type { UnfitReason } from "./node-health.ts";
 import { NodeHeartbeats } from "./node-heartbeats.ts";
 import type { NodeTable } from "./quiescence.ts";
+import { timeoutMs } from "./round-trips.ts";
 
 /** Leaderships that are offered at a time, and how long until the next are, ms. */
 const offersPerBeat = 256;
@@ -65,7 +66,10 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
   constructor(options: NodeLivenessOptions<R>) {
     this.#options = options;
     const { nodeId, world, transport, clock, health, find } = options;
-    this.#pace = new ElectionThrottle(() => world.random());
+    this.#pace = new ElectionThrottle(
+      () => world.random(),
+      () => this.candidateStepMs,
+    );
     this.#watch = new NodeHeartbeats({
       nodeId,
       world,
@@ -110,6 +114,23 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     return this.#watch.active(nodeId);
   }
 
+  /** As TripTimes tells it. */
+  tripBetween(from: number, to: number): number | null {
+    return from === to ? 0 : (this.#tripsOf(from)?.get(to) ?? this.#tripsOf(to)?.get(from) ?? null);
+  }
+
+  /** To a node that lives, ms. Cost: O(peers). */
+  get longestTripMs(): number {
+    let longest = 0;
+    for (const [nodeId, ms] of this.#watch.trips.own)
+      if (ms > longest && this.live(nodeId)) longest = ms;
+    return longest;
+  }
+
+  get candidateStepMs(): number {
+    return timeoutMs("candidateStep", this.longestTripMs);
+  }
+
   peers(): PeerView[] {
     return this.#watch.peers();
   }
@@ -151,6 +172,11 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
 
   metrics(): Readonly<Record<string, number>> {
     return { ...this.#watch.metrics(), consensus_campaigns_waiting: this.#pace.size };
+  }
+
+  #tripsOf(nodeId: number): ReadonlyMap<number, number> | undefined {
+    const { trips } = this.#watch;
+    return nodeId === this.#options.nodeId ? trips.own : trips.of(nodeId);
   }
 
   #onLeaderGone(logIds: readonly string[]): void {

@@ -1,0 +1,61 @@
+import { expect, test } from "bun:test";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+/** Node 1 leads four partitions. `trips`: between nodes 1 and 2, 1 and 3, 2 and 3, ms. */
+async function spread(trips: readonly number[]): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(3);
+  const broker = cluster.broker(1);
+  must(await cluster.until(broker.topics.create({ name: "t", partitions: 4 })));
+  for (const partition of partitions)
+    must(await cluster.until(broker.cluster.transferLeadership({ topic: "t", partition }, 1)));
+  for (const [at, [a, b]] of [
+    [1, 2],
+    [1, 3],
+    [2, 3],
+  ].entries()) {
+    const delay = { minMs: trips[at] / 2, maxMs: trips[at] / 2 };
+    cluster.network.delay(a, b, delay);
+    cluster.network.delay(b, a, delay);
+  }
+  await cluster.world.run(8_000);
+  return cluster;
+}
+
+const partitions = [0, 1, 2, 3];
+
+test("every node knows the trips between all nodes, and a pause does not change them", async () => {
+  const cluster = await spread([20, 81, 140]);
+  cluster.network.clog(1, 2);
+  await cluster.world.run(700);
+  cluster.network.unclog(1, 2);
+  await cluster.world.run(200);
+  for (const { host } of cluster.nodes) {
+    const trips = [host.tripBetween(1, 2), host.tripBetween(3, 1), host.tripBetween(2, 3)];
+    expect(trips).toEqual([20, 81, 140]);
+  }
+  expect(
+    cluster
+      .broker(1)
+      .cluster.nodes()
+      .map(({ tripMs }) => tripMs),
+  ).toEqual([0, 20, 81]);
+});
+
+test("the voter nearest to a lost leader takes over", async () => {
+  const cluster = await spread([200, 20, 200]);
+  cluster.node(1).crash();
+  await cluster.world.run(1_500);
+  expect(partitions.map((one) => cluster.leaderOf("t", one)?.nodeId)).toEqual([3, 3, 3, 3]);
+});
+
+test("nodes that are 1.2 s apart keep their leaders and take writes", async () => {
+  const cluster = await spread([1_200, 1_200, 1_200]);
+  await cluster.world.run(15_000);
+  const leaderEpoch = cluster.broker(1).cluster.leaderOf("t", 0)?.leaderEpoch;
+  for (const nodeId of [1, 2, 3])
+    expect(await cluster.until(cluster.append(nodeId, "t", ["v"]))).toMatchObject({
+      ok: true,
+      leaderEpoch,
+    });
+});
