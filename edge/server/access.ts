@@ -21,7 +21,13 @@ import { route, type Route } from "./route.ts";
 
 const none = { query: {}, headers: {} } as const;
 const listing = { ...none, method: "GET", action: "describe", resource: "cluster" } as const;
-const changing = { ...none, method: "POST", action: "alter", resource: "cluster" } as const;
+const changing = {
+  ...none,
+  method: "POST",
+  action: "alter",
+  resource: "cluster",
+  auditsItself: true,
+} as const;
 const made = { 201: { description: "The new key", shape: "ApiKeyMade" } } as const;
 const graceMsDefault = 3_600_000;
 

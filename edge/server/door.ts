@@ -14,6 +14,7 @@ import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { withoutKeySecrets } from "../../src/security/api-keys.ts";
 import { changesSomething } from "../../src/security/audit.ts";
 import { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
@@ -44,7 +45,7 @@ import { problemResponse } from "./problem.ts";
 import { producerRoutes } from "./producers.ts";
 import { quotaRoutes } from "./quotas.ts";
 import { readRoutes } from "./read.ts";
-import { withTopicIds, type Route } from "./route.ts";
+import { withTopicIds, type Route, type RouteFinder } from "./route.ts";
 import { openRouteBehind, wantsMore } from "./session.ts";
 import type { DoorOptions, Services } from "./services.ts";
 import { tailRoutes } from "./tail.ts";
@@ -135,8 +136,8 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     nextRequestId: requestIds(world),
     closing: closing.signal,
   };
-  const router = routerOf(routes);
-  const answer = (request: HttpRequest): Answering => enter(services, router, request);
+  const routeOf = routerOf(routes);
+  const answer = (request: HttpRequest): Answering => enter(services, routeOf, request);
   return {
     routes,
     answer,
@@ -154,25 +155,23 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
   };
 }
 
-type Routes = SmartRouter<Route>;
-
 /** Paths are matched as they were sent: "%2F" must not become a separator. */
-function routerOf(table: readonly Route[]): Routes {
-  const router: Routes = new SmartRouter({ routers: [new RegExpRouter(), new TrieRouter()] });
+function routerOf(table: readonly Route[]): RouteFinder {
+  const router = new SmartRouter<Route>({ routers: [new RegExpRouter(), new TrieRouter()] });
   for (const route of table) {
     router.add(route.method, route.path.replaceAll(/\{(\w+)\}/g, ":$1"), route);
   }
-  return router;
+  return (method, path) => router.match(method === "HEAD" ? "GET" : method, path)[0][0]?.[0];
 }
 
-function enter(services: Services, router: Routes, request: HttpRequest): Answering {
+function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): Answering {
   const context = openRequest(services, request);
-  const refused = refusedAtGate(services, context);
+  const refused = refusedAtGate(services, context, routeOf);
   if (refused !== null) return finish(services, context, { id: "gate", startedAt: 0 }, { refused });
-  const method = request.method === "HEAD" ? "GET" : request.method;
-  const [found] = router.match(method, context.path);
-  if (found.length > 0) return answerCaller(services, context, found[0][0]);
-  if (method !== "GET" || !isConsolePath(context.path)) return answerUnrouted(services, context);
+  const route = routeOf(request.method, context.path);
+  if (route !== undefined) return answerCaller(services, context, route);
+  if (!["GET", "HEAD"].includes(request.method) || !isConsolePath(context.path))
+    return answerUnrouted(services, context);
   const started = { id: "console", startedAt: 0 };
   return answerConsole(context).then(
     (response) => finish(services, context, started, { response }),
@@ -218,13 +217,13 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
   }
 }
 
-/** That it was allowed is in the audit log already; this says that it was done. Keys and ACLs tell of themselves. */
+/** That it was allowed is in the audit log already; this says that it was done. */
 function auditDone(
   { security }: Services,
   { caller, path, search }: RequestContext,
   route: Route,
 ): void {
-  if (changesSomething(route.action) && /^\/v1\/(?:topic|groups|cluster)/.test(path))
+  if (changesSomething(route.action) && route.auditsItself !== true)
     security.audit.changed(caller, route.id, { method: route.method, path, query: search });
 }
 
@@ -291,7 +290,7 @@ function logAnswer(
     traceparent: traceparentOf(context),
     method: context.request.method,
     // Somebody may give a whole API key where its id belongs.
-    path: context.path.replaceAll(/(rv_\w+_)[\da-f]{64}/g, "$1"),
+    path: withoutKeySecrets(context.path),
     status,
     ...(cause === undefined ? {} : { cause }),
   });

@@ -1,4 +1,4 @@
-// The gate: what is decided about a request before its route is known and before its body is read.
+// The gate: what is decided about a request before its caller is known and before its body is read.
 //
 //   URL and headers too long -> Host -> Origin -> (preflight answered here) -> the route
 //
@@ -13,13 +13,21 @@ import { anonymous, callerOf } from "../../src/authorize.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { respond } from "./response-headers.ts";
+import { parsePath } from "./route-context.ts";
+import type { RouteFinder } from "./route.ts";
 import type { Services } from "./services.ts";
 import { clipped } from "./validate.ts";
 import { reachedAt, type RequestContext } from "./request-context.ts";
 
 /** null: the request may go on. */
-export function refusedAtGate(services: Services, context: RequestContext): Refusal | null {
-  return tooLong(context) ?? foreignHost(services, context) ?? foreignOrigin(services, context);
+export function refusedAtGate(
+  services: Services,
+  context: RequestContext,
+  routeOf: RouteFinder,
+): Refusal | null {
+  return (
+    tooLong(context) ?? foreignHost(services, context) ?? foreignOrigin(services, context, routeOf)
+  );
 }
 
 function tooLong(context: RequestContext): Refusal | null {
@@ -49,13 +57,17 @@ function foreignHost({ options }: Services, { headers }: RequestContext): Refusa
   return refuse("misdirected_request", detail);
 }
 
-function foreignOrigin(services: Services, context: RequestContext): Refusal | null {
+function foreignOrigin(
+  services: Services,
+  context: RequestContext,
+  routeOf: RouteFinder,
+): Refusal | null {
   const { origin } = context.headers;
   if (origin === undefined || isOwnPage(context)) return null;
   const { corsOrigins } = services.options;
   const isListed = origin !== "*" && corsOrigins.includes(origin);
   // Never Allow-Credentials: the cookie is for this node's own pages.
-  if (isListed || (corsOrigins.includes("*") && isPublicRead(services, context))) {
+  if (isListed || (corsOrigins.includes("*") && isPublicRead(services, context, routeOf))) {
     context.ownHeaders["access-control-allow-origin"] = isListed ? origin : "*";
     context.ownHeaders["access-control-expose-headers"] = "*, Authorization";
     return null;
@@ -65,18 +77,19 @@ function foreignOrigin(services: Services, context: RequestContext): Refusal | n
 }
 
 /** Records of a topic that an ACL opens to strangers, asked for as a stranger. */
-function isPublicRead(
-  { security }: Services,
-  { request, path, search, headers }: RequestContext,
-): boolean {
-  const name = /^\/v1\/topics\/([\w.-]+)\/(?:tail|(?:partitions\/\d+\/)?records)$/.exec(path)?.[1];
+function isPublicRead(services: Services, context: RequestContext, routeOf: RouteFinder): boolean {
+  const { security } = services;
+  const { request, path, search, headers } = context;
   const method =
     request.method === "OPTIONS" ? headers["access-control-request-method"] : request.method;
-  if (security.mode !== "on" || name === undefined || (method !== "GET" && method !== "HEAD"))
-    return false;
+  if (security.mode !== "on" || (method !== "GET" && method !== "HEAD")) return false;
   if (headers["authorization"] !== undefined || new URLSearchParams(search).has("ticket"))
     return false;
-  return security.allows(callerOf(anonymous, request.address), "read", { type: "topic", name });
+  const route = routeOf(method, path);
+  const named = route?.anyOrigin && parsePath(services, context, route);
+  if (named === undefined || "ok" in named) return false;
+  const stranger = callerOf(anonymous, request.address);
+  return security.allows(stranger, "read", { type: "topic", name: named.topic });
 }
 
 /** A page that came from this node, by a name that it answers for. Browsers say so themselves, but not over plain HTTP

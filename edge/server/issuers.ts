@@ -21,7 +21,7 @@ const shows = {
   query: {},
   headers: {},
 } as const;
-const adds = { ...shows, method: "POST", action: "alter" } as const;
+const adds = { ...shows, method: "POST", action: "alter", auditsItself: true } as const;
 const removes = {
   ...adds,
   method: "DELETE",

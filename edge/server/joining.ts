@@ -60,6 +60,7 @@ export const joiningRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/cluster/invitations",
     summary: "A secret line with which nodes can join for an hour; a member has every right",
+    auditsItself: true,
     action: "alter",
     resource: "cluster",
     answers: { 201: { description: "The value for RIVULET_INVITE", shape: "Invitation" } },

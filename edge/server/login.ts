@@ -46,6 +46,7 @@ export const loginRoutes: readonly Route[] = [
     id: "logIn",
     method: "POST",
     summary: "Trade the bearer credential for a cookie that only this node's own pages can use",
+    quota: "request_percentage",
     answers: {
       200: {
         description: "For 8 hours, or until the credential ends",

@@ -384,7 +384,7 @@ function outcomesByPlace(placed: Placed, outcomes: readonly Outcome[]): readonly
 /** Lines behind it may have been appended in other partitions: then whoever writes them again writes them twice. */
 function failureOf(outcomes: readonly PlaceOutcome[], failed: number): Refusal {
   const refusal = outcomes[failed].of as Refusal;
-  const more = outcomes.slice(failed).some(({ of }) => of.ok);
+  const more = outcomes.slice(failed).some(({ of }) => of.ok || of.sideEffects === "unknown");
   return more ? { ...refusal, sideEffects: "unknown" } : refusal;
 }
 

@@ -89,7 +89,7 @@ function requestBody(route: Route): Json {
   const takesRecords = route.bodies?.[mediaTypes.lines] === "RecordWritten";
   return {
     ...(takesRecords ? { description: aboutRecords } : {}),
-    required: route.id !== "ensureTopic",
+    required: route.optionalBody !== true,
     content: Object.fromEntries(content),
   };
 }

@@ -3,7 +3,14 @@
 import { alterQuota, quotaTable } from "../../src/security/quota-table.ts";
 import { route, type Route } from "./route.ts";
 
-const ofQuotas = { path: "/v1/quotas", resource: "cluster", query: {}, headers: {} } as const;
+// A quota must not keep an administrator from removing it.
+const ofQuotas = {
+  path: "/v1/quotas",
+  quota: "exempt",
+  resource: "cluster",
+  query: {},
+  headers: {},
+} as const;
 
 export const quotaRoutes: readonly Route[] = [
   route({
@@ -23,6 +30,7 @@ export const quotaRoutes: readonly Route[] = [
     id: "alterQuota",
     method: "PATCH",
     summary: "Set rates of a user, a client id or both; null removes a rate",
+    auditsItself: true,
     action: "alter_configs",
     bodies: { "application/json": "QuotaChange" },
     answers: { 200: { description: "The quota afterwards", shape: "Quota" } },

@@ -184,6 +184,9 @@ export class ReadAnswer {
       // Pages without a wanted record come out of memory: others are to have their turn between them.
       await steps.next(context.request.address);
       if (this.#cancelled) return { ok: true, texts: [], over: true };
+      // While nothing is sent, a caller that has left cannot be told from one that has only closed its sending side.
+      if (this.#scannedBytes >= limits.scannedBytesMax && context.request.signal.aborted)
+        return abandoned;
     }
   }
 
@@ -256,6 +259,11 @@ export class ReadAnswer {
     return `{"error":${problem},"cursor":"${this.cursor}"}\n`;
   }
 }
+
+const abandoned = refuse(
+  "invalid_request",
+  "A long search ends when its caller closes its side of the connection",
+);
 
 const stopping = refuse("shutting_down", "The node is stopping; go on at the cursor", {
   retryAfterMs: 1_000,

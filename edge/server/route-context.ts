@@ -36,6 +36,7 @@ import { clipped } from "./validate.ts";
 /** Parameters of the path; "" and -1 where the route has none. */
 interface PathValues {
   readonly topic: string;
+  readonly topicId: string;
   readonly group: string;
   readonly partition: number;
   readonly node: number;
@@ -45,6 +46,7 @@ interface PathValues {
 
 const noPath: PathValues = {
   topic: "",
+  topicId: "",
   group: "",
   partition: -1,
   node: -1,
@@ -64,6 +66,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   readonly caller: Caller;
   /** The topic's name, also on routes by id. */
   readonly topic: string;
+  /** "" on routes by name. */
+  readonly topicId: string;
   readonly group: string;
   readonly partition: number;
   readonly node: number;
@@ -89,6 +93,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.header = parts.header as Parsed<H>;
     this.caller = context.caller;
     this.topic = parts.path.topic;
+    this.topicId = parts.path.topicId;
     this.group = parts.path.group;
     this.partition = parts.path.partition;
     this.node = parts.path.node;
@@ -134,6 +139,13 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     if (ended !== null || type === "named_in_body" || of !== undefined) return ended;
     const resource = resourceOf(type, this);
     return this.may(action, resource) ? null : this.forbidden(action, resource);
+  }
+
+  /** The topic of the path's id was deleted while the body came: its name may be another topic's by now. */
+  lostTopic(): Refusal | null {
+    const { topicId, services, context } = this;
+    if (topicId === "" || services.broker.topics.withId(topicId) !== null) return null;
+    return unknownId(services, context);
   }
 
   /** Calls `end` when the call has lapsed(), or `also` refuses; not after the answer was called. */
@@ -259,7 +271,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.context.request.body?.keep(bytes.length);
     if (!parsed.ok) return parsed;
     // The caller chose how long the body took.
-    const lapsed = this.lapsed();
+    const lapsed = this.lapsed() ?? this.lostTopic();
     if (lapsed !== null) return lapsed;
     const faults = faultsOf(shapes[shape], parsed.value, "body");
     if (faults.length === 0) return { ok: true, value: parsed.value as BodyTypes[S] };
@@ -360,7 +372,7 @@ function resourceOf(
 }
 
 /** Every parameter stands in one place: /v1/topics/{topic}/partitions/{partition}/..., /v1/cluster/nodes/{node} */
-function parsePath(
+export function parsePath(
   services: Services,
   context: RequestContext,
   route: Route,
@@ -378,15 +390,15 @@ function parsePath(
   if (isFence) return { ...noPath, transactionalId: name };
   if (route.path.includes("{name}")) return { ...noPath, name };
   if (route.path.includes("{group}")) return { ...noPath, group: name };
-  let topic = name;
+  let [topic, topicId] = [name, ""];
   if (route.path.startsWith("/v1/topic-ids/")) {
     const view = services.broker.topics.withId(name.toLowerCase());
     if (view === null) return unknownId(services, context);
-    topic = view.name;
+    [topic, topicId] = [view.name, view.topicId];
   }
-  if (!route.path.includes("{partition}")) return { ...noPath, topic };
+  if (!route.path.includes("{partition}")) return { ...noPath, topic, topicId };
   const partition = wholeNumber(segments[5], partitionSchema, "partition in the path");
-  return typeof partition === "number" ? { ...noPath, topic, partition } : partition;
+  return typeof partition === "number" ? { ...noPath, topic, topicId, partition } : partition;
 }
 
 function wholeNumber(text: string, schema: Schema, name: string): number | Refusal {

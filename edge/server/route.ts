@@ -6,6 +6,7 @@
 
 import type { Answering } from "../http/message.ts";
 import type { Action, Resource } from "../../src/authorize.ts";
+import type { RateName } from "../../src/security/quota-table.ts";
 import type { ShapeName } from "../contract/schemas.ts";
 import type { Schema } from "../contract/json-schema.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -64,6 +65,16 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   readonly byKey?: true;
   /** What it asks for is a leader's to do: a caller may want to be sent there (forwarding.ts). */
   readonly redirects?: true;
+  /** The audit log gets a line of the handler's own. Left out: the door writes one when a change has succeeded. */
+  readonly auditsItself?: true;
+  /** The rate whose debt it waits for, beside request_percentage. Left out: the byte rate of a write or of a topic's read;
+   *  a public route is exempt. */
+  readonly quota?: RateName | "exempt";
+  /** Under --cors-origin '*' any page may call it without a credential, for a topic that User:ANONYMOUS may read. */
+  readonly anyOrigin?: true;
+  /** It has no twin under /v1/topic-ids. */
+  readonly byNameOnly?: true;
+  readonly optionalBody?: true;
   readonly query: Q;
   /** Query parameters that are not declared are ignored instead of refused. */
   readonly takesAnyQuery?: true;
@@ -77,6 +88,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
 /** A declaration whose own types are forgotten: a row of the routing table. */
 export type Route = RouteDeclaration<Fields, Fields>;
 
+export type RouteFinder = (method: string, path: string) => Route | undefined;
+
 /** Checks the handler against its declaration, then forgets the types. */
 export function route<const Q extends Fields, const H extends Fields>(
   declaration: RouteDeclaration<Q, H>,
@@ -88,7 +101,7 @@ export function route<const Q extends Fields, const H extends Fields>(
 export function withTopicIds(routes: readonly Route[]): readonly Route[] {
   const byName = "/v1/topics/{topic}";
   const byId = routes
-    .filter((route) => route.path.startsWith(byName) && route.id !== "ensureTopic")
+    .filter((route) => route.path.startsWith(byName) && route.byNameOnly !== true)
     .map((route) => ({
       ...route,
       id: `${route.id}ById`,

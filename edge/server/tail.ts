@@ -49,6 +49,7 @@ export const tailRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/topics/{topic}/tail",
     summary: "Follow a topic live (server-sent events)",
+    anyOrigin: true,
     action: "read",
     resource: "topic",
     byKey: true,

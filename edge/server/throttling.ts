@@ -7,18 +7,17 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { RouteContext } from "./route-context.ts";
+import type { Route } from "./route.ts";
 
 const delayMsMax = 1_000;
-const changesPartitions = /^(createTopic|ensureTopic|addPartitions|deleteTopic)(ById)?$/;
 
 /** As route.handle(call), while there are quotas. */
 export async function handleThrottled(call: RouteContext): Promise<HttpAnswer> {
   const { route, caller } = call;
   const { quotas } = call.services.security;
-  // A quota must not fail a health check, nor keep an administrator from removing it.
-  const isFree = route.resource === "public" ? route.id !== "logIn" : route.path === "/v1/quotas";
-  if (isFree) return await route.handle(call);
-  const ms = delayOf(call, ratesOf(call));
+  const rate = route.quota ?? usualQuota(route);
+  if (rate === "exempt") return await route.handle(call);
+  const ms = delayOf(call, ["request_percentage", rate]);
   if (typeof ms !== "number") return call.refuse(ms);
   quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
   if (ms > 0) await pause(call, ms);
@@ -59,14 +58,11 @@ export function partitionsOf({
   return services.broker.topics.named(topic)?.partitions ?? 0;
 }
 
-function ratesOf(call: RouteContext): readonly RateName[] {
-  const { id, action, resource } = call.route;
-  const rates: RateName[] = ["request_percentage"];
-  if (action === "write") rates.push("producer_byte_rate");
-  if ((action === "read" && resource === "topic") || id === "pollGroup")
-    rates.push("consumer_byte_rate");
-  if (changesPartitions.test(id)) rates.push("controller_mutation_rate");
-  return rates;
+function usualQuota({ action, resource }: Route): RateName | "exempt" {
+  // A quota must not fail a health check.
+  if (resource === "public") return "exempt";
+  if (action === "write") return "producer_byte_rate";
+  return action === "read" && resource === "topic" ? "consumer_byte_rate" : "request_percentage";
 }
 
 function pause({ services }: RouteContext, ms: number): Promise<void> {

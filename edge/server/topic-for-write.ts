@@ -11,6 +11,8 @@ export function topicForWrite(
 ): TopicView | Refusal | Promise<TopicView | Refusal> {
   const { security, broker } = call.services;
   const { topics } = broker;
+  const lost = call.lostTopic();
+  if (lost !== null) return lost;
   if (security.mode === "off" && security.quotas.isEmpty) return topics.forWrite(call.topic);
   // A body may take long to come.
   if (topics.named(call.topic) !== null) return call.lapsed() ?? topics.forWrite(call.topic);

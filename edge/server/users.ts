@@ -39,6 +39,7 @@ export const userRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/users",
     summary: "Add a SCRAM user, or replace its password, which ends its connections",
+    auditsItself: true,
     action: "alter",
     bodies: { "application/json": "NewUser" },
     answers: {
@@ -71,6 +72,7 @@ export const userRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/users/{name}",
     summary: "Remove a SCRAM user and end its connections; its ACLs and API keys stay",
+    auditsItself: true,
     action: "alter",
     answers: { 200: { description: "Removed", shape: "ChangedUser" } },
     async handle(call) {

@@ -513,7 +513,7 @@ function answerOutcomes(
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   const { length } = placed.records;
   if (call.query.acks === "0") return call.json(202, { accepted: length });
-  call.services.metrics.recordsWritten += length;
+  for (const one of outcomes) if (one.ok) call.services.metrics.recordsWritten += one.recordCount;
   const failed = outcomes.filter((outcome) => !outcome.ok);
   const first = failed[0];
   const alike = failed.every((refusal) => refusal.code === first?.code);

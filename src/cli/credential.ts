@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { localKeyFile } from "../node/local-key.ts";
 import type { Options } from "../options.ts";
+import { keyIdOf } from "../security/api-keys.ts";
 import { Failure, reasonOf } from "./failure.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -20,7 +21,7 @@ export function credentialOf(options: Options, env: Terminal["env"]): string | u
 }
 
 /** Whether it is a local.key, which only the node that wrote it takes. */
-export const isLocalKey = (token = ""): boolean => token.startsWith("rv_local_");
+export const isLocalKey = (token = ""): boolean => keyIdOf(token) === "local";
 
 function readTokenFile(file: string): string {
   try {

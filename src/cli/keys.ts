@@ -1,6 +1,6 @@
 // rivulet keys: add, list, revoke, rotate.
 
-import type { ApiKey } from "../security/api-keys.ts";
+import { keyIdOf, type ApiKey } from "../security/api-keys.ts";
 import { principalOf } from "../security/principals.ts";
 import type { SigningKey } from "../security/signing-keys.ts";
 import { Client, segment } from "./client.ts";
@@ -75,7 +75,7 @@ async function printMade({ options, terminal }: Invocation, json: unknown): Prom
 }
 
 /** Of a whole key only the id goes into a URL. */
-const idOf = (text: string): string => /^rv_([^_]+)_/.exec(text)?.[1] ?? text;
+const idOf = (text: string): string => keyIdOf(text) ?? text;
 const pathOf = (text: string): string => `/v1/api-keys/${segment(idOf(text))}`;
 
 function dateText(ms: number | null): string {

@@ -48,8 +48,19 @@ export function newKeyText(world: World, id: string): string {
   return `${apiKeyPrefix}${id}_${hex(world.randomBytes(32))}`;
 }
 
+const keyForm = `${apiKeyPrefix}([\\da-z]{1,${2 * idBytes}})_[\\da-f]{64}`;
+const [wholeKey, anyKey] = [new RegExp(`^${keyForm}$`), new RegExp(keyForm, "g")];
+
+/** Also of a key that was cut short; null: it does not begin like one. */
+export const keyIdOf = (text: string): string | null =>
+  text.startsWith(apiKeyPrefix) ? text.split("_")[1] : null;
+
 /** Whether it has the form of a key; a password may begin like one. */
-export const isKeyText = (text: string): boolean => /^rv_[\da-z]+_[\da-f]{64}$/.test(text);
+export const isKeyText = (text: string): boolean => wholeKey.test(text);
+
+/** For logs: each key in the text ends after its id. */
+export const withoutKeySecrets = (text: string): string =>
+  text.replaceAll(anyKey, `${apiKeyPrefix}$1_`);
 
 /** Digests may be compared with ===: how much of one matches tells nothing of the key. */
 export const digestOf = (key: string): string => hash("sha256", key, "base64");

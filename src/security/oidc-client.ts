@@ -20,7 +20,8 @@ export interface Discovered {
   /** null: the provider serves machines only. */
   readonly authorizationUrl: string | null;
   readonly tokenUrl: string | null;
-  readonly keyIds: ReadonlySet<unknown>;
+  /** The id of each key, by its id and public numbers. */
+  readonly keyIds: ReadonlyMap<string, unknown>;
   readonly keys: JWTVerifyGetKey;
 }
 
@@ -43,12 +44,23 @@ export class OidcClient {
   async discover(keyId?: unknown): Promise<Discovered | Refusal> {
     const now = this.#world.monotonic();
     const known = now - this.#knownAt < freshMs ? this.#known : null;
-    if (known !== null && (keyId === undefined || known.keyIds.has(keyId))) return known;
+    if (known !== null && (keyId === undefined || [...known.keyIds.values()].includes(keyId)))
+      return known;
     if (this.#asked === null || now - this.#askedAt >= refreshMsMin) {
       this.#askedAt = now;
       this.#asked = this.#refresh().catch((thrown: unknown) => this.#known ?? this.#failed(thrown));
     }
     return await this.#asked;
+  }
+
+  /** Tells whether a key that may have verified a token has since been withdrawn. It goes by the keys known, and fetches
+   *  old ones anew in the background. */
+  withdrawalCheck({ keyIds }: Discovered, keyId: unknown): () => boolean {
+    const used = [...keyIds].filter(([, id]) => keyId === undefined || id === keyId);
+    return () => {
+      if (this.#world.monotonic() - this.#knownAt >= freshMs) void this.discover();
+      return used.some(([key]) => !this.#known?.keyIds.has(key));
+    };
   }
 
   /** The ID token for an authorization code, not verified yet. `secret` undefined: a public client. Never rejects. */
@@ -79,7 +91,7 @@ export class OidcClient {
       authorizationUrl: safeUrl(about["authorization_endpoint"]),
       tokenUrl: safeUrl(about["token_endpoint"]),
       keys: (await import("jose")).createLocalJWKSet(set),
-      keyIds: new Set(set.keys.map(({ kid }) => kid)),
+      keyIds: new Map(set.keys.map(({ kid, n, x }) => [`${kid} ${n ?? x}`, kid])),
     };
     this.#knownAt = this.#world.monotonic();
     return this.#known;

@@ -37,7 +37,10 @@ export class Oidc {
   async checkBearer(provider: Provider, text: string): Promise<Authenticated> {
     if (provider.audience === undefined) return wrongToken;
     const verified = await this.#verify(provider, text, provider.audience);
-    return verified.ok ? this.#userOf(provider, verified) : verified;
+    if (!verified.ok) return verified;
+    const { isWithdrawn } = verified;
+    const user = this.#userOf(provider, verified);
+    return "ok" in user ? user : { ...user, isRevoked: () => user.isRevoked() || isWithdrawn() };
   }
 
   /** Where the browser goes to log in. */
@@ -91,11 +94,25 @@ export class Oidc {
     return "ok" in user || !user.isRevoked() ? user : badToken("it was revoked");
   }
 
-  async #verify(provider: Provider, text: string, audience: string): Promise<Verified | Refusal> {
-    const found = await this.#clientOf(provider).discover((await peekJwt(text)).keyId);
+  async #verify(
+    provider: Provider,
+    text: string,
+    audience: string,
+  ): Promise<(Verified & { readonly isWithdrawn: () => boolean }) | Refusal> {
+    const client = this.#clientOf(provider);
+    const { keyId } = await peekJwt(text);
+    const found = await client.discover(keyId);
     if (!found.ok) return found;
     const times = { ttlMsMax: tokenTimes.ttlMsMax, now: this.#security.world.now() };
-    return await verifyJwt(text, { key: found.keys, issuer: provider.issuer, audience, ...times });
+    const verified = await verifyJwt(text, {
+      key: found.keys,
+      issuer: provider.issuer,
+      audience,
+      ...times,
+    });
+    return verified.ok
+      ? { ...verified, isWithdrawn: client.withdrawalCheck(found, keyId) }
+      : verified;
   }
 
   #userOf({ name, id, claim }: Provider, { claims, issuedAt, expiresAt }: Verified): Authenticated {

@@ -1,6 +1,6 @@
 // Bearer tokens and logins against a real OpenID provider.
 
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { OidcClient } from "../../src/security/oidc-client.ts";
 import { systemWorld } from "../../src/world.ts";
 import { clientSecret, startProvider } from "./provider.ts";
@@ -62,6 +62,18 @@ test("a bearer token is its user's at the provider, until the provider is remove
   await shop.ask(shop.admin, "DELETE /v1/oidc-providers/corp");
   expect(await whoIs(token)).toBe(401);
 });
+
+test("a token that was seen before ends when the provider withdraws its key", async () => {
+  await trust({ audience: "rivulet" });
+  const token = await provider.accessToken();
+  expect(await whoIs(token)).toBe("User:confidential@corp");
+  await provider.rotate();
+  const { world } = shop.security;
+  const monotonic = world.monotonic.bind(world);
+  using _later = spyOn(world, "monotonic").mockImplementation(() => monotonic() + 600_000);
+  const check = () => shop.security.tokens!.check(token, "127.0.0.1", "bearer");
+  while (!("ok" in (await check()))) await Bun.sleep(1);
+}, 30_000);
 
 test("an email names a user only when it is verified", async () => {
   await trust({ audience: "rivulet", claim: "email" });
