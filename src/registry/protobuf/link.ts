@@ -1,0 +1,139 @@
+// Reads a schema with all that it imports, from text or from descriptors, and links the files.
+
+import { Buffer } from "node:buffer";
+
+import {
+  create,
+  createFileRegistry,
+  fromBinary,
+  type DescFile,
+  type FileRegistry,
+} from "@bufbuild/protobuf";
+import {
+  FileDescriptorProtoSchema,
+  FileDescriptorSetSchema,
+  type FileDescriptorProto,
+} from "@bufbuild/protobuf/wkt";
+
+import { InvalidSchema, type SchemaSource } from "../format.ts";
+import { WorkLimit } from "../work-limit.ts";
+import { builtIn } from "./built-in.ts";
+import { decompile } from "./decompile.ts";
+import { describe, type Described } from "./describe.ts";
+import { isCustom, optionsOf, setOption, type OptionOwner } from "./options.ts";
+import { parseFile } from "./parse.ts";
+import { printFile } from "./print.ts";
+import type { FileNode, Option } from "./tree.ts";
+
+export interface ProtobufSchema {
+  readonly tree: FileNode;
+  readonly file: DescFile;
+  /** The file and all that it imports. */
+  readonly registry: FileRegistry;
+  /**
+   * Options that stand in the text but not in the descriptor, since no import defines them or their value does not fit.
+   * They are no reason to refuse a schema: they do not change its data, and people leave out what only a code generator needs.
+   */
+  readonly uninterpreted: ReadonlyMap<OptionOwner, readonly Option[]>;
+}
+
+/** The name that Confluent gives a schema's own file. */
+const rootName = "default";
+
+/** Throws `InvalidSchema`. Only the references that are imported are read, each once. */
+export function link(source: SchemaSource): ProtobufSchema {
+  try {
+    return new Linker(source).link(source.text);
+  } catch (cause) {
+    if (cause instanceof InvalidSchema || !(cause instanceof Error)) throw cause;
+    // The library throws plain errors for descriptors that make no sense.
+    throw new InvalidSchema(`Cannot read the Protobuf schema: ${cause.message}`, { cause });
+  }
+}
+
+class Linker {
+  readonly #references: ReadonlyMap<string, string>;
+  /** Each after those that it imports. */
+  readonly #files = new Map<string, FileDescriptorProto>();
+  readonly #begun = new Set([rootName]);
+  readonly #uninterpreted = new Map<OptionOwner, Option[]>();
+  readonly #limit = new WorkLimit("read the imports of the schema");
+
+  constructor({ references }: SchemaSource) {
+    this.#references = new Map(references.map(({ name, text }) => [name, text]));
+  }
+
+  link(text: string): ProtobufSchema {
+    const tree = parseFile(this.#sourceText(text));
+    const described = this.#describe(tree, rootName);
+    const registry = this.#registryWith(described.proto);
+    this.#setOptions(described, registry);
+    return {
+      tree,
+      registry,
+      file: registry.getFile(rootName)!,
+      uninterpreted: this.#uninterpreted,
+    };
+  }
+
+  /** No .proto text is also base64: every statement has a semicolon or a brace. */
+  #sourceText(text: string): string {
+    if (!/^[\w+/-]+=*$/.test(text.trim())) return text;
+    const proto = fromBinary(FileDescriptorProtoSchema, Buffer.from(text, "base64"));
+    if (proto.$unknown?.length)
+      throw new InvalidSchema(
+        "The schema is neither .proto text nor a FileDescriptorProto in base64",
+      );
+    for (const path of proto.dependency) this.#import(path);
+    const registry = this.#registryWith(proto);
+    return printFile(decompile(proto, (owner) => optionsOf(owner, registry)));
+  }
+
+  #describe(tree: FileNode, name: string): Described {
+    const visible = new Set(tree.imports.map(({ path }) => this.#import(path)));
+    for (const file of visible)
+      for (const index of file.publicDependency) visible.add(this.#import(file.dependency[index]));
+    const described = describe(tree, visible);
+    described.proto.name = name;
+    this.#setOptions(described);
+    return described;
+  }
+
+  #import(path: string): FileDescriptorProto {
+    const known = this.#files.get(path);
+    if (known) return known;
+    if (this.#begun.has(path)) throw new InvalidSchema(`Cannot import ${path}: it imports itself`);
+    this.#begun.add(path);
+    const found = this.#references.get(path) ?? builtIn(path);
+    if (found === undefined)
+      throw new InvalidSchema(
+        `Cannot import ${path}: register it, and add a reference of that name to the schema`,
+      );
+    const proto =
+      typeof found === "string"
+        ? this.#limit.nested(() => this.#describe(parseFile(this.#sourceText(found)), path).proto)
+        : found;
+    for (const dependency of proto.dependency) this.#import(dependency);
+    this.#files.set(path, proto);
+    return proto;
+  }
+
+  /** Without a registry the standard options, which linking needs; with one the custom options, which need linking. */
+  #setOptions({ sites, symbols }: Described, registry?: FileRegistry): void {
+    for (const site of sites) {
+      const due = site.options.filter((option) => isCustom(option) === (registry !== undefined));
+      const left = due.filter((option) => !setOption(site, option, { symbols, registry }));
+      if (left.length > 0)
+        this.#uninterpreted.set(site.owner, [
+          ...(this.#uninterpreted.get(site.owner) ?? []),
+          ...left,
+        ]);
+    }
+  }
+
+  #registryWith(proto: FileDescriptorProto): FileRegistry {
+    return createFileRegistry(
+      create(FileDescriptorSetSchema, { file: [...this.#files.values(), proto] }),
+    );
+  }
+}

@@ -1,0 +1,87 @@
+// Options between the syntax tree and a descriptor. Both ways lead through Protobuf's text format, which the library reads
+// and writes: `(a.b).c = 1` is `[a.b] { c: 1 }` there.
+
+import { create, createRegistry, mergeFromBinary, toBinary } from "@bufbuild/protobuf";
+import type { DescExtension, DescField, DescMessage, Message, Registry } from "@bufbuild/protobuf";
+import { fromText, toText } from "@bufbuild/protobuf/txtpb";
+import { file_google_protobuf_descriptor } from "@bufbuild/protobuf/wkt";
+
+import { parseTextFormat } from "./parse.ts";
+import { printValue } from "./print.ts";
+import type { Symbols } from "./symbols.ts";
+import type { Option, Value } from "./tree.ts";
+
+/** The descriptor of a file, message, field and so on. */
+export type OptionOwner = Message & { options?: Message };
+
+/** Options as they were written, and the descriptor that they belong to. */
+export interface OptionSite {
+  readonly owner: OptionOwner;
+  readonly options: readonly Option[];
+  readonly scope: string;
+}
+
+const descriptors = createRegistry(file_google_protobuf_descriptor);
+
+export const isCustom = ({ name }: Option): boolean => name.includes("(");
+
+/** Sets an option on the site's owner. False if nothing defines the option, or the value does not fit it. */
+export function setOption(
+  { owner, scope }: OptionSite,
+  option: Option,
+  { symbols, registry }: { readonly symbols: Symbols; readonly registry?: Registry },
+): boolean {
+  const path = option.name
+    .match(/\(.*?\)|\w+/g)!
+    .map((part) =>
+      part.startsWith("(")
+        ? `[${symbols.find(part.slice(1, -1), { scope, kinds: ["extension"] }) ?? ""}]`
+        : part,
+    );
+  const text = `${path.join("{")}: ${printValue(option.value)}${"}".repeat(path.length - 1)}`;
+  const schema = schemaOf(owner);
+  try {
+    const bytes = toBinary(schema, fromText(schema, text, { registry }));
+    mergeFromBinary(schema, (owner.options ??= create(schema)), bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The options of a descriptor; of the custom ones, those that `registry` defines. */
+export function optionsOf(owner: OptionOwner, registry: Registry | undefined): Option[] {
+  if (owner.options === undefined) return [];
+  const schema = schemaOf(owner);
+  const fieldOf = (
+    parent: DescMessage | undefined,
+    name: string,
+  ): DescField | DescExtension | undefined =>
+    name.startsWith("[")
+      ? registry?.getExtension(name.slice(1, -1))
+      : parent?.fields.find((field) => field.name === name);
+  // The text format repeats a field for each element; Confluent's text has a list.
+  const withLists = (value: Value, parent: DescMessage | undefined): Value => {
+    if (value.kind !== "message") return value;
+    const fields = Array.from(
+      Map.groupBy(value.fields, ({ name }) => name),
+      ([name, all]): Option => {
+        const field = fieldOf(parent, name);
+        const items = all.map((each) =>
+          withLists(each.value, field?.fieldKind === "map" ? undefined : field?.message),
+        );
+        const isList =
+          items.length > 1 || field?.fieldKind === "list" || field?.fieldKind === "map";
+        return { name, value: isList ? { kind: "list", items } : items[0] };
+      },
+    );
+    return { kind: "message", fields };
+  };
+  return parseTextFormat(toText(schema, owner.options, { registry })).map(({ name, value }) => ({
+    name: name.replace(/^\[(.*)\]$/, "($1)"),
+    value: withLists(value, fieldOf(schema, name)?.message),
+  }));
+}
+
+const schemaOf = (owner: OptionOwner): DescMessage =>
+  descriptors.getMessage(owner.$typeName)!.field.options.message!;
