@@ -66,12 +66,12 @@ class Linker {
   link(text: string): ProtobufSchema {
     const tree = parseFile(this.#sourceText(text));
     const described = this.#describe(tree, rootName);
-    const registry = this.#registryWith(described.proto);
-    this.#setOptions(described, registry);
+    const linked = this.#registryWith(described.proto);
+    this.#setOptions(described, linked);
     return {
       tree,
-      registry,
-      file: registry.getFile(rootName)!,
+      registry: linked,
+      file: linked.getFile(rootName)!,
       uninterpreted: this.#uninterpreted,
     };
   }

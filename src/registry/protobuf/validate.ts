@@ -18,7 +18,7 @@ import { fieldNumberMax, messagesIn, type FieldNode, type FileNode, type Range }
 type Claim = Range & { readonly by: string };
 
 /** Throws `InvalidSchema` for the first rule that is broken. */
-export function validate({ tree, file, registry }: ProtobufSchema): void {
+export function validate({ tree, file, registry: linked }: ProtobufSchema): void {
   checkSyntax(tree);
   for (const type of nestedTypes(file)) {
     if (type.kind === "message") checkMessage(type);
@@ -31,7 +31,7 @@ export function validate({ tree, file, registry }: ProtobufSchema): void {
     );
     demand(isAllowed, `${typeName}: ${extendee.typeName} has no extension range with ${number}`);
     demand(
-      registry.getExtensionFor(extendee, number)?.typeName === typeName,
+      linked.getExtensionFor(extendee, number)?.typeName === typeName,
       `${typeName}: another extension has the number ${number}`,
     );
   }
