@@ -26,6 +26,8 @@ export interface ServeOptions {
   readonly proxies?: readonly string[] | undefined;
   /** Half of the process's descriptors unless given. */
   readonly connectionsMax?: number;
+  /** Hears the address of each Kafka client that has come to the wrong port. */
+  readonly onKafkaClient?: ((address: string) => void) | undefined;
 }
 
 export interface Served {
@@ -43,6 +45,7 @@ export async function serve({
   port,
   tls,
   proxies = [],
+  onKafkaClient,
   world = systemWorld,
   connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
@@ -57,6 +60,7 @@ export async function serve({
     connectionsMax,
     heldBytesMax: limits.heldBytesMax,
     answer,
+    onKafkaClient,
   });
   let stopping: Promise<void> | null = null;
   const stop = (graceMs: number): Promise<void> => {

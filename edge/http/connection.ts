@@ -41,6 +41,7 @@ export interface ConnectionParts {
   readonly budget: TurnBudget;
   readonly date: DateText;
   readonly isStopping: () => boolean;
+  readonly onKafkaClient?: ((address: string) => void) | undefined;
 }
 
 export const waits = {
@@ -265,6 +266,7 @@ export class Connection implements Member {
     const input = this.#input === null ? null : withoutEmptyLines(this.#input);
     this.#input = input;
     if (input !== null && isHttp2(input)) return this.#refuseHttp2(input);
+    if (input !== null && isKafka(input)) return this.#refuseKafka();
     if (input === null) {
       this.dueAt = this.#parts.now() + waits.idleMs;
       return null;
@@ -303,6 +305,14 @@ export class Connection implements Member {
       return null;
     }
     if (answer !== null) this.#write(answer, answer.length);
+    this.#input = null;
+    this.close();
+    return null;
+  }
+
+  /** Without an answer: the client would read "HTTP" as a length of 1.2 GB, and Java's allocates it. */
+  #refuseKafka(): null {
+    this.#parts.onKafkaClient?.(this.address);
     this.#input = null;
     this.close();
     return null;
@@ -472,6 +482,11 @@ export class Connection implements Member {
 }
 
 const onlyHttp11 = "This port speaks HTTP/1.1";
+
+/** A Kafka client begins with a length below 64 KiB and an API key below 256. */
+function isKafka(input: Buffer): boolean {
+  return input[0] === 0 && input[1] === 0 && (input[4] ?? 0) === 0;
+}
 
 function problemText({ status, detail }: HeadFault): string {
   return `${JSON.stringify({ status, detail, code: "invalid_request" })}\n`;

@@ -26,6 +26,8 @@ export interface HttpServerOptions {
   readonly heldBytesMax: number;
   /** Never throws, never rejects. */
   readonly answer: (request: HttpRequest) => Answering;
+  /** Hears the address of each Kafka client that has come to the wrong port. */
+  readonly onKafkaClient?: ((address: string) => void) | undefined;
 }
 
 export class HttpServer {
@@ -40,6 +42,7 @@ export class HttpServer {
     this.#table = table;
     const parts: ConnectionParts = {
       answer,
+      onKafkaClient: options.onKafkaClient,
       crowd: table.crowd,
       held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),

@@ -62,8 +62,21 @@ async function openDoor(
     tls,
     proxies,
     connectionsMax,
+    onKafkaClient: wrongPortWarning({ world, log }, broker),
   });
   return { door, served };
+}
+
+/** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */
+function wrongPortWarning({ world, log }: Pick<Parts, "world" | "log">, broker: LocalBroker) {
+  let quietUntil = -Infinity;
+  return (from: string): void => {
+    if (world.monotonic() < quietUntil) return;
+    quietUntil = world.monotonic() + 60_000;
+    const { nodeId } = broker.status();
+    const kafka = broker.cluster.nodes().find((node) => node.nodeId === nodeId)?.kafka ?? "off";
+    log.write("warn", "A Kafka client connected to the HTTP port: give it the Kafka port", { from, kafka });
+  };
 }
 
 /** A door that does not open lets go of the one that did. */

@@ -69,3 +69,17 @@ test("a node that a test kills ends a connection whose request it will never ans
   await cluster.kill(1);
   expect(await client.frame()).toBeNull();
 });
+
+test("a Kafka client at the HTTP port gets nothing to take for a length, and the log says so once", async () => {
+  const messages: string[] = [];
+  const node = await start({ listen: taken, advertise: null, isMovable: true }, messages);
+  const heard: string[] = [];
+  for (const correlationId of [1, 0x0a0a]) {
+    await using client = await WireClient.connect(`127.0.0.1:${node.port}`);
+    await client.send(requestBytes({ name: "ApiVersions", version: 0, body: {}, correlationId }));
+    heard.push(await client.untilClosed());
+  }
+  await node.stop({ graceMs: 0 });
+  expect(heard).toEqual(["", ""]);
+  expect(messages.filter((message) => message.includes("to the HTTP port"))).toHaveLength(1);
+});
