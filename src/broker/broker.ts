@@ -161,8 +161,8 @@ export interface FetchPosition {
   /** Next offset wanted. */
   readonly offset: number;
   readonly maxBytes: number;
-  /** The epoch that the caller believes in, else fenced_leader_epoch or unknown_leader_epoch; below 0 or left out: any.
-   *  */
+  /** The epoch that the caller believes in, else fenced_leader_epoch or, at a follower, unknown_leader_epoch; below 0 or
+   *  left out: any. */
   readonly leaderEpoch?: number;
 }
 

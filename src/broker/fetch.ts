@@ -276,8 +276,12 @@ class Position {
   ): FetchedBatches | Refusal | Promise<FetchedBatches | Refusal> {
     const { leaderEpoch = -1 } = this.#asked;
     const refusal = leaderEpoch < 0 ? null : refuseEpoch(leaderEpoch, log.bounds().leaderEpoch);
-    if (refusal !== null) return refusal;
-    const { consistency, isolation } = this.#request;
+    // A later epoch means that this leader is out of date, or that the topic was made anew: librdkafka keeps the former
+    // one's epoch for ever. A majority tells which.
+    const isInDoubt = refusal?.code === "unknown_leader_epoch" && log.isLedHere;
+    if (refusal !== null && !isInDoubt) return refusal;
+    const { isolation } = this.#request;
+    const consistency = isInDoubt ? "linearizable" : this.#request.consistency;
     return log.fetch({ offset: this.#next, maxBytes: Math.max(room, 1), consistency, isolation });
   }
 

@@ -118,8 +118,10 @@ export class TopicAdmin {
       const detail = `Cannot add partitions to ${name}: the count must be more than its ${first}, got ${total}`;
       return refuse("invalid_partitions", detail);
     }
-    const misplaced = this.#checkPlaces(name, total - first, replicas);
-    if (misplaced !== null) return misplaced;
+    const unfit =
+      this.#parts.controller.state.tooManyPartitions(name, total - first) ??
+      this.#checkPlaces(name, total - first, replicas);
+    if (unfit !== null) return unfit;
     if (validateOnly) return { ...this.#parts.topics.describe(topic), partitions: total };
     const { topicId, factor } = topic.state;
     const assignments = replicas?.map(assignmentOn) ?? this.#place(total - first, factor);
@@ -220,7 +222,9 @@ export class TopicAdmin {
     if (refusal !== null) return refusal;
     const { settings } = this.#parts;
     const partitions = replicas?.length ?? asked(wish.partitions) ?? settings.numPartitions;
-    const tooMany = partitionsFault(name, partitions);
+    const tooMany =
+      partitionsFault(name, partitions) ??
+      this.#parts.controller.state.tooManyPartitions(name, partitions);
     if (tooMany !== null) return tooMany;
     const checked = checkTopicConfigs(name, wish.configs ?? {});
     if (!checked.ok) return checked;

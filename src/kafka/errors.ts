@@ -25,7 +25,6 @@ export const errorCodes = {
   fetchSessionIdNotFound: 70,
   invalidFetchSessionEpoch: 71,
   electionNotNeeded: 84,
-  unknownLeaderEpoch: 75,
   unsupportedCompressionType: 76,
   invalidRecord: 87,
   unstableOffsetCommit: 88,

@@ -18,8 +18,11 @@ type DoorParts = Parts & { readonly security: Security };
 export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const hasTls = (parts.options.tls ?? parts.options.peer?.tls ?? null) !== null;
   const tls = hasTls ? (await import("./door-tls.ts")).doorTls(parts, broker) : undefined;
-  const { door, served } = await openDoor(parts, broker, tls);
-  return { door, served, tls, kafka: await openKafka(parts, broker, served) };
+  let kafka: KafkaPort | null = null;
+  const onKafkaClient = wrongPortWarning(parts, () => kafka);
+  const { door, served } = await openDoor(parts, broker, { told: tls, onKafkaClient });
+  kafka = await openKafka(parts, broker, served);
+  return { door, served, tls, kafka };
 }
 
 export function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
@@ -29,7 +32,7 @@ export function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
 async function openDoor(
   { options, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
-  told: DoorTls | undefined,
+  { told, onKafkaClient }: { told: DoorTls | undefined; onKafkaClient: (from: string) => void },
 ): Promise<{ readonly door: Door; readonly served: Served }> {
   const [{ createDoor }, { serve }] = await Promise.all([
     import("../../edge/server/door.ts"),
@@ -62,20 +65,21 @@ async function openDoor(
     tls,
     proxies,
     connectionsMax,
-    onKafkaClient: wrongPortWarning({ world, log }, broker),
+    onKafkaClient,
   });
   return { door, served };
 }
 
 /** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */
-function wrongPortWarning({ world, log }: Pick<Parts, "world" | "log">, broker: LocalBroker) {
+function wrongPortWarning({ world, log }: Parts, kafka: () => KafkaPort | null) {
   let quietUntil = -Infinity;
   return (from: string): void => {
     if (world.monotonic() < quietUntil) return;
     quietUntil = world.monotonic() + 60_000;
-    const { nodeId } = broker.status();
-    const kafka = broker.cluster.nodes().find((node) => node.nodeId === nodeId)?.kafka ?? "off";
-    log.write("warn", "A Kafka client connected to the HTTP port: give it the Kafka port", { from, kafka });
+    log.write("warn", "A Kafka client connected to the HTTP port: give it the Kafka port", {
+      from,
+      kafkaPort: kafka()?.port ?? "off",
+    });
   };
 }
 

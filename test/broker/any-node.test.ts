@@ -212,8 +212,8 @@ describe("a node that does not lead", () => {
     expect(cluster.world.monotonic() - began).toBeLessThan(1_000);
   });
 
-  test("a fetch in another leader epoch is refused: over, or not known yet", async () => {
-    const { topic, led } = await topicOf();
+  test("a fetch in an earlier leader epoch is refused, in a later one by all but the leader", async () => {
+    const { topic, led, followed } = await topicOf();
     const epoch = led.cluster.leaderOf(topic, 0)!.leaderEpoch;
     const codes = [epoch - 1, epoch, epoch + 1, -1].map(async (leaderEpoch) => {
       const fetched = must(await led.records.fetch(fetchOf(topic, { ...at(0, 0), leaderEpoch })));
@@ -221,12 +221,11 @@ describe("a node that does not lead", () => {
       const [part] = fetched.partitions;
       return part.ok ? "ok" : part.code;
     });
-    expect(await run(Promise.all(codes))).toEqual([
-      "fenced_leader_epoch",
-      "ok",
-      "unknown_leader_epoch",
-      "ok",
-    ]);
+    expect(await run(Promise.all(codes))).toEqual(["fenced_leader_epoch", "ok", "ok", "ok"]);
+    const later = fetchOf(topic, { ...at(0, 0), leaderEpoch: epoch + 1 });
+    expect(await run(followed.records.fetch(later))).toMatchObject({
+      partitions: [{ code: "unknown_leader_epoch" }],
+    });
   });
 
   test("gives every producer an id of its own", async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Kafka, logLevel, Partitioners } from "kafkajs";
-import { startCluster } from "../../src/testing/index.ts";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { WireClient } from "./wire-client.ts";
 
 test("a producer that outlives the leader loses nothing and writes nothing twice", async () => {
@@ -48,4 +48,27 @@ test("Metadata names no leader that it has left out of the brokers", async () =>
     listed = brokers.map(({ nodeId }) => nodeId);
     for (const { leaderId } of topics[0].partitions) expect(listed).toContain(leaderId);
   }
+}, 30_000);
+
+test("a consumer with the epoch of a former topic reads on", async () => {
+  await using broker = await startBroker();
+  await broker.send("orders", { value: "first" });
+  await using client = await WireClient.connect(broker.kafka);
+  const partitions = [
+    {
+      partition: 0,
+      currentLeaderEpoch: 99,
+      leaderEpoch: 99,
+      fetchOffset: 5,
+      partitionMaxBytes: 99,
+    },
+  ];
+  const body = { maxWaitMs: 0, minBytes: 1, topics: [{ topic: "orders", partitions }] };
+  const endOfEpoch = () => client.ask({ name: "OffsetForLeaderEpoch", version: 3, body });
+  expect(await endOfEpoch()).toMatchObject({
+    topics: [{ partitions: [{ errorCode: 0, endOffset: 1 }] }],
+  });
+  const fetch = () => client.ask({ name: "Fetch", version: 11, body });
+  const outOfRange = { responses: [{ partitions: [{ errorCode: 1 }] }] };
+  expect(await fetch()).toMatchObject(outOfRange);
 }, 30_000);

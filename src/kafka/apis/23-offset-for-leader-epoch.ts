@@ -1,7 +1,8 @@
 // Where an epoch ends: a consumer asks after a change of leaders, to learn whether what it has read was cut off.
 //
 // Nothing that a consumer has read is ever cut off, for it is committed: so every epoch up to today's ends at the high
-// watermark. One from the future can only mean that this leader is out of date.
+// watermark. One from the future means that this leader is out of date, or is of a former topic of that name: then it ends
+// where a majority says that the log does.
 
 import { errorCode, errorCodes } from "../errors.ts";
 import { api } from "../api.ts";
@@ -46,11 +47,12 @@ export const offsetForLeaderEpoch = api({
         partitions: await call.budget.each(partitions, async ({ partition, leaderEpoch }) => {
           if (!mayRead) return { partition, errorCode: errorCodes.topicAuthorizationFailed };
           const wanted = [{ topic, partition, at: "latest" as const }];
-          const [found] = await call.services.records.listOffsets(wanted);
-          if (!found.ok) return { partition, errorCode: errorCode(found) };
+          const { records, broker, addresses } = call.services;
+          let [found] = await records.listOffsets(wanted);
           // A gateway tells no epochs, but clients find them in batches and committed offsets.
-          if (!call.services.addresses.isGateway && leaderEpoch > found.leaderEpoch)
-            return { partition, errorCode: errorCodes.unknownLeaderEpoch };
+          if (found.ok && !addresses.isGateway && leaderEpoch > found.leaderEpoch)
+            [found] = await broker.records.listOffsets(wanted, { consistency: "linearizable" });
+          if (!found.ok) return { partition, errorCode: errorCode(found) };
           return { partition, errorCode: 0, leaderEpoch, endOffset: found.offset };
         }),
       };

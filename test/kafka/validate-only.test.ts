@@ -1,0 +1,28 @@
+import { expect, test } from "bun:test";
+import { startBroker } from "../../src/testing/index.ts";
+import { WireClient } from "./wire-client.ts";
+
+test("validateOnly refuses partitions beyond the cluster's limit, as the real request would", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("wide", { partitions: 10_000 });
+  await broker.createTopic("a");
+  await broker.createTopic("b");
+  await using client = await WireClient.connect(broker.kafka);
+  const ask = (name: string, topic: object) =>
+    client.ask({
+      name,
+      version: 2,
+      body: { topics: [topic], timeoutMs: 1_000, validateOnly: true },
+    });
+  const wish = {
+    name: "c",
+    numPartitions: 10_000,
+    replicationFactor: 1,
+    assignments: [],
+    configs: [],
+  };
+  expect(await ask("CreateTopics", wish)).toMatchObject({ topics: [{ errorCode: 37 }] });
+  expect(
+    await ask("CreatePartitions", { name: "a", count: 10_000, assignments: null }),
+  ).toMatchObject({ results: [{ errorCode: 37 }] });
+});
