@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { votersWanted } from "../cluster/voters.ts";
 import { MemoryMeeting } from "../node/memory-peers.ts";
-import { MemoryNetwork } from "../transport/memory-network.ts";
+import { MemoryNetwork, type RoundTrips } from "../transport/memory-network.ts";
 import { sleep, systemWorld, withWallClock } from "../world.ts";
 import { TestClient } from "./test-client.ts";
 import { TestNode } from "./test-node.ts";
@@ -26,6 +26,8 @@ export interface TestClusterOptions {
   readonly storage?: "memory" | "disk" | { readonly dir: string };
   /** Region of each node, as --region names it; left out: none. */
   readonly regions?: readonly string[];
+  /** There and back between two regions, ms: one time for all, or one for each pair, as {"eu us": 80}. Left out: 0. */
+  readonly roundTripMs?: RoundTrips;
   /** Broker settings of every node under Kafka's names, e.g. {"num.partitions": "3"}. */
   readonly settings?: Readonly<Record<string, string>>;
   /** HTTP port of the first node; left out or 0: a free one. */
@@ -67,6 +69,8 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   try {
     for (const [i, node] of made.entries()) await node.start(i === 0 ? undefined : made[0].url);
     await cluster.formed();
+    for (const [i, node] of made.entries()) network.locate(node.id, regions[i] ?? null);
+    network.roundTripMs = options.roundTripMs ?? 0;
     return cluster;
   } catch (fault) {
     await cluster[Symbol.asyncDispose]();
@@ -161,6 +165,11 @@ export class TestCluster extends TestClient implements AsyncDisposable {
     for (const other of this.nodes) if (other.id !== id) this.cut(id, other.id);
   }
 
+  /** Nothing passes between the region's nodes and the others. Clients reach both sides. */
+  cutOff(region: string): void {
+    this.#network.cutOff(region);
+  }
+
   /** Every packet between nodes takes so long from now on, one way, ms; of a range, a random time each. */
   delay(ms: number | { readonly minMs: number; readonly maxMs: number }): void {
     const delay = typeof ms === "number" ? { minMs: ms, maxMs: ms } : ms;
@@ -168,7 +177,7 @@ export class TestCluster extends TestClient implements AsyncDisposable {
       for (const to of this.nodes) if (from !== to) this.#network.delay(from.id, to.id, delay);
   }
 
-  /** Ends cuts and delays. Nodes that are dead or paused stay so. */
+  /** Ends cuts and delays. Nodes that are dead or paused stay so, and regions stay apart. */
   heal(): void {
     this.#network.heal();
     for (const node of this.nodes) if (node.isPaused) this.pause(node.id);

@@ -29,6 +29,9 @@ export interface MemoryNetworkOptions {
   readonly reconnectMs?: number;
 }
 
+/** There and back between two regions, ms: one time for all, or one for each pair, as {"eu us": 80, "eu ap": 160}. */
+export type RoundTrips = number | Readonly<Record<string, number>>;
+
 /** What is wrong with the way from one node to another. */
 export interface Faults {
   delay: Delay;
@@ -47,6 +50,9 @@ export class MemoryNetwork {
   readonly #delay: Delay;
   readonly #transports = new Map<number, MemoryTransport>();
   readonly #faults = new Map<string, Faults>();
+  readonly #regions = new Map<number, string>();
+  /** Added to every delay, half for each way. Distance is no fault: heal() leaves it. */
+  roundTripMs: RoundTrips = 0;
 
   constructor(world: World, options: MemoryNetworkOptions = {}) {
     this.world = world;
@@ -61,6 +67,26 @@ export class MemoryNetwork {
     const transport = new MemoryTransport(this, nodeId);
     this.#transports.set(nodeId, transport);
     return transport;
+  }
+
+  /** Where a node stands, as --region names it. The zones of a region are not apart. */
+  locate(nodeId: number, region: string | null): void {
+    if (region === null) this.#regions.delete(nodeId);
+    else this.#regions.set(nodeId, region.split("/")[0]);
+  }
+
+  /** Also the dead ones. Throws RangeError when there is none. */
+  nodesIn(region: string): readonly number[] {
+    const nodeIds = [...this.#regions.keys()].filter((id) => this.#regions.get(id) === region);
+    if (nodeIds.length > 0) return nodeIds;
+    throw new RangeError(`The cluster has no node in region "${region}"`);
+  }
+
+  /** Nothing passes between a region and the rest; its nodes still hear each other. */
+  cutOff(region: string): void {
+    const inside = this.nodesIn(region);
+    const outside = [...this.#transports.keys()].filter((id) => !inside.includes(id));
+    for (const nodeId of inside) this.isolate(nodeId, outside);
   }
 
   /** The process is gone, its sockets with it: the others hear so as fast as a packet travels. Idempotent. */
@@ -154,13 +180,21 @@ export class MemoryNetwork {
   /** How long something sent now takes from one node to the other, ms. */
   travelMs(from: number, to: number): number {
     const { minMs, maxMs } = this.faults(from, to).delay;
-    return minMs === maxMs ? minMs : minMs + this.world.random() * (maxMs - minMs);
+    const delayMs = minMs === maxMs ? minMs : minMs + this.world.random() * (maxMs - minMs);
+    return delayMs + this.#roundTripMsOf(from, to) / 2;
   }
 
   /** Runs fn in `delayMs`; at the end of this turn when that is 0. */
   after(delayMs: number, fn: () => void): void {
     if (delayMs <= 0) this.world.defer(fn);
     else this.world.setTimer(delayMs, fn);
+  }
+
+  #roundTripMsOf(from: number, to: number): number {
+    const [a, b] = [this.#regions.get(from), this.#regions.get(to)];
+    if (a === b) return 0;
+    const trips = this.roundTripMs;
+    return typeof trips === "number" ? trips : (trips[`${a} ${b}`] ?? trips[`${b} ${a}`] ?? 0);
   }
 
   #changed(): void {

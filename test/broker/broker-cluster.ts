@@ -10,18 +10,22 @@ import type { InitialMembers } from "../../src/consensus/replica.ts";
 import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
+import type { RoundTrips } from "../../src/transport/memory-network.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
 import { batchOf, valuesIn } from "./batches.ts";
 
 export class BrokerNode extends VirtualNode<LocalBroker> {
   /** What a recovery wants of its next start. */
   order: RecoveryOrder | null = null;
+  readonly region: string | null;
   readonly #settings: ConfigValues;
   readonly #initialMembers: InitialMembers | null;
   #death = Promise.withResolvers<null>();
 
   constructor(cluster: BrokerCluster, nodeId: number, initialMembers: InitialMembers | null) {
     super(cluster, nodeId);
+    this.region = cluster.regions[nodeId - 1] ?? null;
+    cluster.network.locate(nodeId, this.region);
     this.#settings = cluster.settings;
     this.#initialMembers = initialMembers;
   }
@@ -64,7 +68,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
 
   protected async boot(process: Process): Promise<LocalBroker> {
     const { world, journal, host, slabs, calls, reachable } = process;
-    const { nodeId, order } = this;
+    const { nodeId, order, region } = this;
     const isBorn = host.logIds().includes("controller");
     const initialMembers = isBorn ? null : this.#initialMembers;
     const broker = await createBroker({
@@ -81,7 +85,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       options: {
         nodeId,
         version: "0.1.0",
-        told: { http: `http://node-${nodeId}`, peer: { host: "memory", port: nodeId } },
+        told: { http: `http://node-${nodeId}`, peer: { host: "memory", port: nodeId }, region },
         settings: this.#settings,
       },
     });
@@ -97,8 +101,17 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   }
 }
 
+interface BrokerClusterOptions {
+  readonly seed?: number;
+  readonly settings?: ConfigValues;
+  readonly regions?: readonly string[];
+  readonly roundTripMs?: RoundTrips;
+}
+
 export class BrokerCluster extends VirtualCluster<BrokerNode> {
   readonly settings: ConfigValues;
+  /** Of node 1, 2 and so on, also of those that join later. */
+  regions: readonly string[] = [];
 
   private constructor(seed: number, settings: ConfigValues) {
     super(seed, { fileBytesMax: 2_000_000, fileRowsMax: 5_000 });
@@ -108,9 +121,11 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
   /** The first node forms the cluster, the others join through it, one after the other. */
   static async of(
     count: number,
-    { seed = 7, settings = {} }: { seed?: number; settings?: ConfigValues } = {},
+    { seed = 7, settings = {}, regions = [], roundTripMs = 0 }: BrokerClusterOptions = {},
   ): Promise<BrokerCluster> {
     const cluster = new BrokerCluster(seed, settings);
+    cluster.regions = regions;
+    cluster.network.roundTripMs = roundTripMs;
     const first = new BrokerNode(cluster, 1, null);
     cluster.nodes.push(first);
     await cluster.world.until(first.start());
@@ -135,6 +150,7 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
         requestId: `request-${port}`,
         version: "0.1.0",
         peer: { host: "memory", port },
+        region: this.regions[port - 1] ?? null,
         clusterId: null,
       }),
     );

@@ -61,6 +61,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     this.#cluster = cluster;
     this.program = cluster.program;
     this.region = of.region ?? null;
+    cluster.network.locate(this.nodeId, this.region);
     this.#initialMembers = of.initialMembers;
     this.#known = of.peers;
   }

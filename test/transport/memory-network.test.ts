@@ -234,3 +234,28 @@ async function course(seed: number): Promise<string> {
   }
   return JSON.stringify([told[0].events, told[1].heads()]);
 }
+
+describe("regions", () => {
+  async function regions(): Promise<Setup> {
+    const setup = await cluster(4);
+    ["eu/a", "eu/b", "us", "ap"].forEach((region, i) => setup.network.locate(i + 1, region));
+    setup.network.roundTripMs = { "eu us": 80, "ap eu": 160 };
+    return setup;
+  }
+
+  test("are half a round trip apart each way, also after heal()", async () => {
+    const { network } = await regions();
+    network.heal();
+    expect([2, 3, 4].map((to) => network.travelMs(1, to))).toEqual([0, 40, 80]);
+    expect(network.travelMs(3, 1)).toBe(40);
+  });
+
+  test("one that is cut off hears itself, and a death in it is not heard outside", async () => {
+    const { network, told, run } = await regions();
+    network.cutOff("eu");
+    network.kill(1);
+    await run(500);
+    expect(told.map(({ events }) => events.includes("down 1"))).toEqual([false, true, false, false]);
+    expect(() => network.cutOff("sa")).toThrow('no node in region "sa"');
+  });
+});

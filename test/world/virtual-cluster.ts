@@ -196,6 +196,15 @@ export abstract class VirtualCluster<Node extends VirtualNode<unknown>> {
     return leaders.toSorted((a, b) => termOf(b) - termOf(a))[0] ?? null;
   }
 
+  /** The region falls silent, and its disks are lost. Nobody hears a connection end. */
+  burn(region: string): void {
+    this.network.cutOff(region);
+    for (const nodeId of this.network.nodesIn(region)) {
+      this.node(nodeId).crash();
+      this.node(nodeId).loseDisk();
+    }
+  }
+
   until<T>(work: T, msMax?: number): Promise<Awaited<T>> {
     return this.world.until(Promise.resolve(work), msMax);
   }
