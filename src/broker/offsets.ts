@@ -106,11 +106,11 @@ export class Offsets {
   }
 }
 
-/** In order of partition; none named: all. */
+/** In order of partition, each once; none named: all. */
 function wantedOf(topic: Topic, partitions: readonly number[]): readonly number[] {
   const count = topic.partitions;
   if (partitions.length === 0) return [...topic.state.assignments.keys()];
-  return partitions.filter((one) => one < count).sort((a, b) => a - b);
+  return [...new Set(partitions)].filter((one) => one < count).sort((a, b) => a - b);
 }
 
 /** null: one of them is not led here, or has a last stable offset that may not be exact. */

@@ -384,6 +384,11 @@ describe("offsets without membership", () => {
     expect(await offsets()).toEqual({ 0: 1 });
   });
 
+  test("move once, however often a partition is named", async () => {
+    const moved = await move({ timestamp: 1 }, { partitions: [0, 0, 0] });
+    expect(moved).toMatchObject({ items: [{ partition: 0, new: 0 }] });
+  });
+
   test("stay where they are while the group has members, and with a place that is none", async () => {
     expect((await move({ offset: 9 }, { partitions: [0] })).code).toBe("offset_out_of_range");
     expect((await move({ offset: 0, shiftBy: 1 })).code).toBe("invalid_request");

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 
+import { compilePattern } from "../../src/name-pattern.ts";
 import { Club } from "./club.ts";
 
 const joining = { memberEpoch: 0, owned: [], rebalanceTimeoutMs: 60_000 };
@@ -18,6 +19,22 @@ function targetOf(club: Club): readonly string[] {
 }
 
 describe("a pattern", () => {
+  test.each([
+    ["a range may not end", "(?i)[B-\u{1e900}]"],
+    ["a range may not end", "(?si:[B-\\x{1e900}])"],
+    ["Unicode classes", "\\pL|\\PC|".repeat(60)],
+    ["written out", "^\\pL{450}$"],
+    ["written out", `(${"a".repeat(480)}){1,1000}`],
+    ["written out", `(${"a".repeat(480)})\\Q\\E{1000}`],
+  ])("that takes long to compile is refused by its text: %s", (why, pattern) => {
+    expect(compilePattern(pattern, 500)).toContain(why);
+  });
+
+  test.each(["(?i)orders-[a-z]+", "\\p{L}+\\.\\d{4}", "t-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"])(
+    "of an ordinary kind is taken: %s",
+    (pattern) => expect(compilePattern(pattern, 500)).toBeObject(),
+  );
+
   test("is resolved by the next coordinator when the first one did not get to it", () => {
     const club = new Club();
     club.now("consumerHeartbeat", { ...joining, memberId: "ana", pattern: "o.*" });

@@ -4,9 +4,8 @@
 // Promise: a search never holds up the node for long: it goes on in slices, between other requests. It is made when a member
 // brings a pattern, and when topics come or go. Left to others: what the topics mean for the group (assignment.ts).
 
-import { RE2JS, RE2JSException } from "re2js";
-
 import { refuse, type Refusal } from "../../errors.ts";
+import { compilePattern } from "../../name-pattern.ts";
 import type { ConsumerState } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import type { Turn } from "../turn.ts";
@@ -36,22 +35,11 @@ export interface Search {
 export function patternFault(group: ConsumerState, pattern: string): Refusal | null {
   const known = patternsOf(group);
   if (known.has(pattern)) return null;
-  const compiled = compile(pattern);
+  const compiled = compilePattern(pattern, patternSizeMax);
   if (typeof compiled === "string")
     return refuse("invalid_regular_expression", `Cannot search for ${pattern}: ${compiled}`);
   if (known.size < patternsMax) return null;
   return refuse("group_max_size_reached", `A group may have ${patternsMax} different patterns`);
-}
-
-function compile(pattern: string): RE2JS | string {
-  if (pattern.length > patternSizeMax) return `it has more than ${patternSizeMax} characters`;
-  try {
-    const compiled = RE2JS.compile(pattern);
-    return compiled.programSize() > patternSizeMax ? "it is too large" : compiled;
-  } catch (thrown) {
-    if (thrown instanceof RE2JSException) return thrown.message;
-    throw thrown;
-  }
 }
 
 /** Looks for the topics of a group's patterns, soon. A search under way ends first: topics may change faster than it runs. */
@@ -105,7 +93,7 @@ export function patternsOf({ members }: ConsumerState): ReadonlySet<string> {
 function look(search: Search): void {
   const { names, patterns, results } = search;
   const [pattern] = patterns;
-  const compiled = pattern === undefined ? "" : compile(pattern);
+  const compiled = pattern === undefined ? "" : compilePattern(pattern, patternSizeMax);
   if (typeof compiled === "string") {
     patterns.shift();
     return;

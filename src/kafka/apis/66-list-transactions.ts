@@ -68,9 +68,10 @@ async function matching(
   { services: { world }, signal }: Call,
 ): Promise<readonly ListedTransaction[] | Refusal> {
   if (pattern === "") return all;
-  const compiled = await compile(pattern);
-  if (compiled === null)
-    return refuse("invalid_regular_expression", "The pattern is invalid, or too large");
+  const { compilePattern } = await import("../../name-pattern.ts");
+  const compiled = compilePattern(pattern, patternSizeMax);
+  if (typeof compiled === "string")
+    return refuse("invalid_regular_expression", `Cannot use the pattern: ${compiled}`);
   const found: ListedTransaction[] = [];
   let until = world.monotonic() + sliceMs;
   for (const one of all) {
@@ -81,16 +82,4 @@ async function matching(
     until = world.monotonic() + sliceMs;
   }
   return found;
-}
-
-async function compile(pattern: string) {
-  if (pattern.length > patternSizeMax) return null;
-  const { RE2JS, RE2JSException } = await import("re2js");
-  try {
-    const compiled = RE2JS.compile(pattern);
-    return compiled.programSize() > patternSizeMax ? null : compiled;
-  } catch (thrown) {
-    if (thrown instanceof RE2JSException) return null;
-    throw thrown;
-  }
 }

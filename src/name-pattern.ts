@@ -1,0 +1,40 @@
+// A caller's regular expression for names of topics or transactional ids, in Kafka's dialect, RE2.
+//
+// RE2 bounds the time of a match, not that of compiling, which cannot be interrupted: 500 characters took 0.7 s (December
+// 2026), since a range is case-folded code point by code point, a Unicode class has hundreds of ranges, and a repetition is
+// written out. Promise: such patterns are refused by their text, before they are compiled.
+
+import { RE2JS, RE2JSException } from "re2js";
+
+const unicodeClassesMax = 4;
+/** Characters with all repetitions written out. */
+const expandedMax = { plain: 20_000, unicode: 100 } as const;
+
+/** The compiled pattern, or why there is none. `sizeMax` bounds its characters and its compiled states. */
+export function compilePattern(pattern: string, sizeMax: number): RE2JS | string {
+  if (pattern.length > sizeMax) return `it has more than ${sizeMax} characters`;
+  if (/\(\?[a-zU]*i/.test(pattern) && /-(?:[^ -\u052f]|\\x\{)/.test(pattern))
+    return "with (?i), a range may not end beyond U+052F or at \\x{...}";
+  const classes = pattern.match(/\\p/gi)?.length ?? 0;
+  if (classes > unicodeClassesMax) return `it has more than ${unicodeClassesMax} Unicode classes`;
+  if (expandedLength(pattern) > expandedMax[classes > 0 ? "unicode" : "plain"])
+    return "it is too large with its repetitions written out";
+  try {
+    const compiled = RE2JS.compile(pattern);
+    return compiled.programSize() > sizeMax ? "it is too large" : compiled;
+  } catch (thrown) {
+    if (thrown instanceof RE2JSException) return thrown.message;
+    throw thrown;
+  }
+}
+
+/** An upper bound: a repeated group is taken to be the whole pattern. An empty \Q\E may stand between it and its count. */
+function expandedLength(pattern: string): number {
+  let [length, times] = [pattern.length, 1];
+  for (const [, group, min, max] of pattern.matchAll(/(\)|\\E)?\{(\d+),?(\d*)\}/g)) {
+    const count = Math.max(1, Number(min), Number(max));
+    if (group === undefined) length += count;
+    else times *= count;
+  }
+  return length * times;
+}
