@@ -189,12 +189,20 @@ export class Fault extends Error {
   }
 }
 
+let report: ((thrown: unknown) => void) | null = null;
+
+/** Who hears, in this process, of each thrown value that refusalOf() hides from a caller. */
+export function reportUnexpected(to: typeof report): void {
+  report = to;
+}
+
 /** The refusal that tells a caller of a fault; a thrown value that is no Fault is `unknown_server_error`. */
 export function refusalOf(thrown: unknown): Refusal {
   if (thrown instanceof Fault) {
     const { code, message, sideEffects, members } = thrown;
     return { ok: false, code, detail: message, sideEffects, members };
   }
+  report?.(thrown);
   const detail = "An unexpected error was logged by the node";
   return { ok: false, code: "unknown_server_error", detail, sideEffects: "unknown" };
 }

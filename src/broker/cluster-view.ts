@@ -152,7 +152,8 @@ export class ClusterView {
     if (controller.leads)
       return toNode === nodeId ? { ok: true } : await replica.transferLeadership(toNode);
     if (leaderId === toNode) return { ok: true };
-    if (leaderId === 0)
+    // Just elected, it is named the leader before it can act as one.
+    if (leaderId === 0 || leaderId === nodeId)
       return refuse("not_leader_or_follower", "The controller has no leader that could hand over");
     const asked = { to: leaderId, logId: controllerLogId, timeoutMs: transferMs };
     return await logs.peers.ask(verbs.transfer, { toNode }, asked);
@@ -161,11 +162,11 @@ export class ClusterView {
   async #controllerGroup(isLocal: boolean): Promise<ControllerStatus> {
     const here = this.controllerHere();
     if (here !== null) return here;
-    const { controller, logs } = this.#parts;
+    const { controller, logs, nodeId } = this.#parts;
     const { leaderId } = controller;
     const { term } = controller.replica.role;
     const unknown = { leader: leaderId === 0 ? null : leaderId, term, joint: false, members: [] };
-    if (isLocal || leaderId === 0) return unknown;
+    if (isLocal || leaderId === 0 || leaderId === nodeId) return unknown;
     const asked = { to: leaderId, timeoutMs: askMs };
     const told = await logs.peers.ask(describeControllerCall, {}, asked);
     return told.ok ? told.status : unknown;

@@ -13,7 +13,7 @@ import type { KafkaOptions } from "../node/kafka-options.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Ending } from "../node/peer-side.ts";
 import { stopWish, type StopWish } from "../node/process.ts";
-import { Fault } from "../errors.ts";
+import { Fault, reportUnexpected } from "../errors.ts";
 import { optionTable, type Option } from "../options.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
 import { version } from "../version.ts";
@@ -41,6 +41,7 @@ export async function start(call: Invocation): Promise<number> {
     world: systemWorld,
     write: (line) => terminal.say(line.slice(0, -1)),
   });
+  reportUnexpected((cause) => log.write("error", "Unexpected error", { cause }));
   warnOfUnknownVariables(terminal.env, log);
   warnOfUnreadFile(options.configFile, log);
   const { reload, ...secured } = await tlsOf(call, { isSecure, peer, log });

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import type { Broker } from "../../src/broker/broker.ts";
 import { PartitionServer } from "../../src/broker/partition-server.ts";
+import { refusalOf, reportUnexpected } from "../../src/errors.ts";
 import type { CallHandler, Calls } from "../../src/transport/calls.ts";
 import { batchOf, valuesOf } from "./batches.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
@@ -350,4 +351,20 @@ test("a node that was away drops what was deleted meanwhile, and only then it is
   await cluster.world.run(100);
   await cluster.until(away.broker.runRetention());
   expect([...away.broker.controller.state.deleted.keys()]).toEqual([]);
+});
+
+test("a controller that was just elected does not call itself; unexpected errors are reported", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { controller, cluster: view } = cluster.node(2).broker;
+  const reported: unknown[] = [];
+  reportUnexpected((thrown) => reported.push(thrown));
+  using _ = { [Symbol.dispose]: () => reportUnexpected(null) };
+  for (const { nodeId } of cluster.nodes)
+    cluster.network.delay(2, nodeId, { minMs: 30, maxMs: 30 });
+  void view.transferLeadership("controller", 2);
+  await cluster.eventually("the election", () => controller.leaderId === 2 && !controller.leads);
+  const asked = Promise.all([view.transferLeadership("controller", 3), view.status()]);
+  expect((await cluster.until(asked))[0]).toMatchObject({ code: "not_leader_or_follower" });
+  refusalOf("a bug");
+  expect(reported).toEqual(["a bug"]);
 });

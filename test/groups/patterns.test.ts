@@ -30,9 +30,12 @@ describe("a pattern", () => {
     expect(compilePattern(pattern, 500)).toContain(why);
   });
 
-  test.each(["(?i)orders-[a-z]+", "\\p{L}+\\.\\d{4}", "t-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"])(
-    "of an ordinary kind is taken: %s",
-    (pattern) => expect(compilePattern(pattern, 500)).toBeObject(),
+  test.each([
+    "(?i)orders-[a-z]+",
+    "\\p{L}+\\.\\d{4}",
+    "t-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}",
+  ])("of an ordinary kind is taken: %s", (pattern) =>
+    expect(compilePattern(pattern, 500)).toBeObject(),
   );
 
   test("is resolved by the next coordinator when the first one did not get to it", () => {

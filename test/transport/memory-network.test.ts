@@ -255,7 +255,12 @@ describe("regions", () => {
     network.cutOff("eu");
     network.kill(1);
     await run(500);
-    expect(told.map(({ events }) => events.includes("down 1"))).toEqual([false, true, false, false]);
+    expect(told.map(({ events }) => events.includes("down 1"))).toEqual([
+      false,
+      true,
+      false,
+      false,
+    ]);
     expect(() => network.cutOff("sa")).toThrow('no node in region "sa"');
   });
 });
