@@ -235,14 +235,14 @@ async function course(seed: number): Promise<string> {
   return JSON.stringify([told[0].events, told[1].heads()]);
 }
 
-describe("regions", () => {
-  async function regions(): Promise<Setup> {
-    const setup = await cluster(4);
-    ["eu/a", "eu/b", "us", "ap"].forEach((region, i) => setup.network.locate(i + 1, region));
-    setup.network.roundTripMs = { "eu us": 80, "ap eu": 160 };
-    return setup;
-  }
+async function regions(): Promise<Setup> {
+  const setup = await cluster(4);
+  ["eu/a", "eu/b", "us", "ap"].forEach((region, i) => setup.network.locate(i + 1, region));
+  setup.network.roundTripMs = { "eu us": 80, "ap eu": 160 };
+  return setup;
+}
 
+describe("regions", () => {
   test("are half a round trip apart each way, also after heal()", async () => {
     const { network } = await regions();
     network.heal();
