@@ -143,7 +143,7 @@ export const optionTable = {
     kind: "text",
     default: null,
     unit: "NAME",
-    why: "The node's region, e.g. eu-west",
+    why: "The node's region, e.g. eu, or eu/a with a zone; the default is FLY_REGION",
   },
   clusterSecret: {
     flag: "cluster-secret",

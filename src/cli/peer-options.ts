@@ -6,6 +6,7 @@
 
 import { parseAddress, type Address } from "../address.ts";
 import { optionTable, peerOptionNames, type Options } from "../options.ts";
+import { isRegionName, placeName } from "../cluster/regions.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
@@ -46,7 +47,7 @@ export function peerOptions(call: Invocation, { isSecure, auth }: Protection): P
     join: options.join,
     advertisePeer: advertisedPeer(peer, options),
     advertiseHttp: options.advertiseHttp,
-    region: regionOf(options),
+    region: labelOf(call),
     secret,
     tls: null,
   };
@@ -92,10 +93,14 @@ function advertisedPeer(peer: Address, { advertisePeer }: Options): PeerOptions[
   );
 }
 
-function regionOf({ region }: Options): string | null {
-  if (region === null || /^[A-Za-z0-9._-]{1,64}$/.test(region)) return region;
+function labelOf({ options, terminal }: Invocation): string | null {
+  const label = options.region ?? (terminal.env["FLY_REGION"] || null);
+  if (label === null) return null;
+  const [region, ...zones] = label.split("/");
+  if (isRegionName(region) && zones.length < 2 && zones.every((zone) => placeName.test(zone)))
+    return label;
   throw new WrongUsage(
-    `--region must have 1 to 64 letters, digits, ".", "_" or "-", got "${region}"`,
+    `--region must have 1 to 64 letters, digits, ".", "_" or "-", then perhaps "/" and such a zone, and not be all, auto or none, got "${label}"`,
   );
 }
 

@@ -1,7 +1,7 @@
 // The controller's state as bytes.
 //
 //   msgpackr [level, clusterId, nodes, topics, deleted, nextProducerId, rest, security]
-//   rest     [controllerVoters, nextNodeId, nextIncarnation, version, held]      version: who can do the level at all
+//   rest     [controllerVoters, nextNodeId, nextIncarnation, version, held, placementDefaults]   version: who can do the level at all
 //
 // Nodes, topics, deleted topics and moves are rows of the columns below; assignments are flat, as in commands.ts.
 //
@@ -46,6 +46,8 @@ interface PackedNode {
   readonly quarantined?: boolean;
   readonly key?: string | null;
   readonly keySince?: number;
+  readonly machine?: string | null;
+  readonly kernel?: string | null;
 }
 interface PackedTopic {
   readonly name: string;
@@ -65,6 +67,7 @@ interface PackedMove {
   readonly revision: number;
   readonly settled: boolean;
   readonly grown: boolean;
+  readonly readers?: readonly number[];
 }
 
 interface Rows {
@@ -95,6 +98,8 @@ const columns: {
     quarantined: 2,
     key: 2,
     keySince: 2,
+    machine: 2,
+    kernel: 2,
   },
   topic: {
     name: 2,
@@ -106,7 +111,7 @@ const columns: {
     factor: 2,
     moves: 2,
   },
-  move: { partition: 2, initial: 2, removing: 2, revision: 2, settled: 2, grown: 2 },
+  move: { partition: 2, initial: 2, removing: 2, revision: 2, settled: 2, grown: 2, readers: 2 },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
 };
 
@@ -117,6 +122,7 @@ type PackedRest = readonly [
   nextIncarnation: number,
   version?: string,
   held?: boolean,
+  placementDefaults?: PackedTopic["configs"],
 ];
 type PackedState = readonly [
   level: number,
@@ -141,7 +147,14 @@ export function encodeState(state: ClusterState, program: Program = thisProgram)
     topics.map((topic) => topicRow(topic, at)),
     deleted.map((topic) => pack("deleted", topic, at)),
     nextProducerId,
-    [nodes.controllerVoters, nodes.nextNodeId, nextIncarnation, level.version, level.held],
+    [
+      nodes.controllerVoters,
+      nodes.nextNodeId,
+      nextIncarnation,
+      level.version,
+      level.held,
+      state.placementDefaults,
+    ],
     security,
   ];
   return Uint8Array.from(packr.pack(packed));
@@ -155,7 +168,8 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
   const fault = misfit(program.levels, level);
   if (fault !== null) throw new Fault("unsupported_version", `Cannot follow the cluster: ${fault}`);
   const [, clusterId, nodes, topics, deleted, nextProducerId, rest, security = noSecurity] = packed;
-  const [controllerVoters, nextNodeId, nextIncarnation, , held = false] = rest;
+  const [controllerVoters, nextNodeId, nextIncarnation, , held = false, placementDefaults = {}] =
+    rest;
   return ClusterState.of({
     clusterId,
     nodes: { nodes: nodes.map(unpackNode), controllerVoters, nextNodeId },
@@ -164,6 +178,7 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
     nextProducerId,
     nextIncarnation,
     level: { ...level, held },
+    placementDefaults,
     security,
   });
 }
@@ -207,10 +222,12 @@ function unpackNode(packed: Packed): NodeState {
     quarantined = false,
     key = null,
     keySince = 0,
+    machine = null,
+    kernel = null,
     ...node
   } = unpack("node", packed);
   const peer = host === null ? null : { host, port };
-  return { ...node, peer, levels, kafka, quarantined, key, keySince };
+  return { ...node, peer, levels, kafka, quarantined, key, keySince, machine, kernel };
 }
 
 /** One topic as a snapshot holds it; left out: with all that is known. */
@@ -225,8 +242,10 @@ export function topicRow(topic: TopicState, at = everything): Packed {
 }
 
 function moveRow([partition, move]: readonly [number, Reassignment], at: At): Packed {
-  const [initial, removing] = [flatAssignment(move.initial), flatAssignment(move.removing)];
-  return pack("move", { ...move, partition, initial, removing }, at);
+  const [initial, removing, readers] = [move.initial, move.removing, move.readers].map(
+    flatAssignment,
+  );
+  return pack("move", { ...move, partition, initial, removing, readers }, at);
 }
 
 function unpackTopic(packed: Packed): TopicState {
@@ -247,8 +266,11 @@ function unpackTopic(packed: Packed): TopicState {
 }
 
 function unpackMove(packed: Packed): [number, Reassignment] {
-  const { partition, initial, removing, ...move } = unpack("move", packed);
-  return [partition, { ...move, initial: assignmentOf(initial), removing: assignmentOf(removing) }];
+  const { partition, ...move } = unpack("move", packed);
+  const [initial, removing, readers] = [move.initial, move.removing, move.readers ?? []].map(
+    assignmentOf,
+  );
+  return [partition, { ...move, initial, removing, readers }];
 }
 
 function unpackCounts(flat: readonly number[]): TopicState["earlierCounts"] {

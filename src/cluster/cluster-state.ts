@@ -21,8 +21,8 @@ import {
 } from "./node-registry.ts";
 import { SecurityState, type SecurityData } from "./security-state.ts";
 import { collisionKey } from "./topic-names.ts";
-import { changeConfigs } from "./topic-settings.ts";
-import { confirm, reassign, replace, type TopicState } from "./topic-state.ts";
+import { changeConfigs, type ConfigValues } from "./topic-settings.ts";
+import { confirm, reassign, replace, replicasOf, type TopicState } from "./topic-state.ts";
 
 export type { NodeState } from "./node-registry.ts";
 export type { EarlierCount, Reassignment, TopicState } from "./topic-state.ts";
@@ -74,6 +74,7 @@ export interface ClusterData {
   readonly nextIncarnation: number;
   readonly level: CommittedLevel;
   readonly security: SecurityData;
+  readonly placementDefaults: ConfigValues;
 }
 
 export class ClusterState {
@@ -99,6 +100,7 @@ export class ClusterState {
   /** By node id. Invariant: the sum over all assignments. */
   #loads = new Map<number, NodeLoad>();
   #security = new SecurityState();
+  #placementDefaults: ConfigValues = {};
 
   get clusterId(): string | null {
     return this.#clusterId;
@@ -109,6 +111,10 @@ export class ClusterState {
   }
   get security(): SecurityState {
     return this.#security;
+  }
+  /** The placement configs of topics that do not set them; replaced, never changed. */
+  get placementDefaults(): ConfigValues {
+    return this.#placementDefaults;
   }
   get partitions(): number {
     return this.#partitions;
@@ -212,6 +218,9 @@ export class ClusterState {
         return this.#confirm(command);
       case "alterConfigs":
         return this.#alterConfigs(command);
+      case "alterPlacement":
+        this.#placementDefaults = changeConfigs(this.#placementDefaults, command.changes);
+        return unchanged;
       case "changeSecurity":
         return this.#security.apply(command.changes) ?? { ok: true, change: { kind: "security" } };
       case "allocateProducerIds":
@@ -232,6 +241,7 @@ export class ClusterState {
       nextIncarnation: this.#nextIncarnation,
       level: this.#level,
       security: this.#security.data(),
+      placementDefaults: this.#placementDefaults,
     };
   }
 
@@ -246,6 +256,7 @@ export class ClusterState {
     state.#nextIncarnation = data.nextIncarnation;
     state.#level = data.level;
     state.#security = new SecurityState(data.security);
+    state.#placementDefaults = data.placementDefaults;
     return state;
   }
 
@@ -368,7 +379,10 @@ export class ClusterState {
 
   /** Members with replicas of the topic, by ascending id. */
   #holders(topic: TopicState): readonly number[] {
-    const replicas = [topic.assignments, [...topic.moves.values()].map((move) => move.removing)];
+    const replicas = [
+      topic.assignments,
+      [...topic.moves.values()].flatMap((move) => [move.removing, move.readers]),
+    ];
     const nodes = new Set(replicas.flat(2).map(({ nodeId }) => nodeId));
     return [...nodes].filter((nodeId) => !this.removedNodes.has(nodeId)).sort((a, b) => a - b);
   }
@@ -413,8 +427,8 @@ export class ClusterState {
   #assign(command: Command & { kind: "assignReplicas" }): Applied {
     const before = this.#byId.get(command.topicId);
     if (before === undefined) return unknownTopic(command.topicId);
-    for (const { nodes } of command.changes) {
-      const stranger = nodes.find((nodeId) => !this.nodes.has(nodeId));
+    for (const { nodes, readers = [] } of command.changes) {
+      const stranger = [...nodes, ...readers].find((nodeId) => !this.nodes.has(nodeId));
       if (stranger !== undefined) return placedOnRemoved(before.name, stranger);
     }
     const changed = reassign(before, command, () => this.#nextIncarnation++);
@@ -468,8 +482,8 @@ export class ClusterState {
 
   #weigh(topic: TopicState, sign: 1 | -1): void {
     for (const { settled } of topic.moves.values()) if (!settled) this.#unsettled += sign;
-    for (const assignment of topic.assignments)
-      assignment.forEach(({ nodeId }, place) => {
+    for (const partition of topic.assignments.keys())
+      replicasOf(topic, partition).forEach(({ nodeId }, place) => {
         const { replicas, leads } = this.load(nodeId);
         const load = { replicas: replicas + sign, leads: leads + (place === 0 ? sign : 0) };
         if (load.replicas === 0) this.#loads.delete(nodeId);

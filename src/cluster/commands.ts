@@ -37,6 +37,10 @@ export interface NodeInfo {
   /** null: it runs without a peer port. */
   readonly peer?: PeerAddress | null;
   readonly region?: string | null;
+  /** null: it is a machine of its own. */
+  readonly machine?: string | null;
+  /** Its kernel's boot id: equal for all containers of a host. */
+  readonly kernel?: string | null;
   /** "host:port" at which it tells Kafka's clients to reach it; null: it does not speak Kafka. */
   readonly kafka?: string | null;
   /** Its public key (node-key.ts); null: its row keeps the one that it has. */
@@ -50,6 +54,8 @@ export interface ReassignedPartition {
   readonly nodes: readonly number[];
   /** Node ids of the assignment that the proposer saw; refused when it is another by now. */
   readonly expected: readonly number[];
+  /** Node ids of its learners; left out: those that it has, unless they become voters. */
+  readonly readers?: readonly number[];
 }
 
 export type Command =
@@ -141,6 +147,8 @@ export type Command =
       readonly topicId: string;
       readonly changes: Readonly<Record<string, string | null>>;
     }
+  /** The placement configs of topics that do not set them; null resets. */
+  | { readonly kind: "alterPlacement"; readonly changes: Readonly<Record<string, string | null>> }
   /** Rows of the security tables: all of them, or none. */
   | { readonly kind: "changeSecurity"; readonly changes: readonly RowChange[] }
   /** Gives the proposer the next `count` producer ids. Nobody submits it any more: ids are drawn at random. */
@@ -181,6 +189,7 @@ export const commandRows: {
   replaceReplica: { since: 2, repeatable: true },
   confirmReplicas: { since: 2, repeatable: true },
   alterConfigs: { since: 2, repeatable: true },
+  alterPlacement: { since: 2, repeatable: true },
   // A second try could bring back what was revoked in between.
   changeSecurity: { since: 2, repeatable: false },
   // A block that nobody got is never used: ids are plenty.

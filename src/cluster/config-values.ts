@@ -3,6 +3,8 @@
 // Promise: two spellings of one value have one canonical form ("+0100" and "100", "TRUE" and "true"), so that values
 // can be compared as strings; a long keeps all 64 bits. Left to others: which config takes which type (topic-configs.ts).
 
+import { isRegionName } from "./regions.ts";
+
 export type ConfigType = "boolean" | "int" | "long" | "double" | "string" | "list";
 
 /** What a value must be. Bounds are inclusive. */
@@ -12,6 +14,8 @@ export interface ValueRule {
   readonly max?: bigint | number;
   /** The strings that a string may be, or that a list may hold (each once). */
   readonly values?: readonly string[];
+  /** A list that holds regions, or one of these words alone. */
+  readonly regionsOr?: readonly string[];
 }
 
 export type ParsedValue =
@@ -83,6 +87,11 @@ function parseList(text: string, rule: ValueRule): ParsedValue {
   const trimmed = text.trim();
   const items = trimmed === "" ? [] : trimmed.split(",").map((item) => item.trim());
   if (new Set(items).size < items.length) return wrong("a list that names each item once", text);
+  if (
+    rule.regionsOr?.includes(trimmed) === false &&
+    !(items.length > 0 && items.every(isRegionName))
+  )
+    return wrong(`${rule.regionsOr.join(", ")} or a list of regions without zones`, text);
   const allowed = rule.values;
   if (allowed !== undefined && !items.every((item) => allowed.includes(item)))
     return wrong(`a list of ${allowed.join(", ")}`, text);

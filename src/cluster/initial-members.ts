@@ -10,7 +10,7 @@
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 import type { ClusterState } from "./cluster-state.ts";
-import { includes, type TopicState } from "./topic-state.ts";
+import { includes, replicasOf, type TopicState } from "./topic-state.ts";
 
 export interface LogPlace {
   readonly topicId: string;
@@ -41,7 +41,7 @@ export function initialMembersOf(
   if (known === null) return null;
   const { topic, partition } = known;
   const move = topic.moves.get(partition);
-  const here = [...topic.assignments[partition], ...(move?.removing ?? [])]
+  const here = [...replicasOf(topic, partition), ...(move?.removing ?? [])]
     .filter((replica) => replica.nodeId === nodeId)
     .sort((a, b) => b.incarnation - a.incarnation);
   if (here.length === 0) return null;
@@ -67,7 +67,7 @@ export function isGone(state: ClusterState, logId: string, replica: ReplicaIdent
   // future.
   if (replica.incarnation >= state.nextIncarnation) return false;
   const removing = topic.moves.get(partition)?.removing ?? [];
-  return !includes(topic.assignments[partition], replica) && !includes(removing, replica);
+  return !includes(replicasOf(topic, partition), replica) && !includes(removing, replica);
 }
 
 function placed(

@@ -17,7 +17,9 @@ import type { ClusterState, NodeState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import type { JoinAnswer, JoinRequest, Removing } from "./membership.ts";
+import { registrationOf } from "./node-registry.ts";
 import { soleHoldings } from "./placement.ts";
+import { replicasOf } from "./topic-state.ts";
 import type { Journal } from "../journal/journal.ts";
 import { cutDamagedMetadata } from "./damaged-metadata.ts";
 
@@ -202,8 +204,7 @@ export class MemberService {
 function newKey(state: ClusterState, nodeId: number, key: string | null): readonly Command[] {
   const node = state.nodes.get(nodeId);
   if (node === undefined || key === null || key === node.key) return [];
-  const { version, levels, http, peer, region, kafka } = node;
-  return [{ kind: "registerNode", nodeId, version, levels, http, peer, region, kafka, key }];
+  return [registrationOf({ ...node, key })];
 }
 
 /** One for each replica of a partition that the node is to have. */
@@ -214,8 +215,8 @@ export function replacements(
   const commands: (Command & { readonly kind: "replaceReplica" })[] = [];
   for (const name of state.names) {
     const { topicId, assignments } = state.topic(name)!;
-    for (const [partition, assignment] of assignments.entries())
-      for (const replica of assignment)
+    for (const partition of assignments.keys())
+      for (const replica of replicasOf(state.topic(name), partition))
         if (replica.nodeId === nodeId)
           commands.push({ kind: "replaceReplica", topicId, partition, replica });
   }

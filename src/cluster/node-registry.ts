@@ -25,7 +25,12 @@ export interface NodeState {
   readonly http: string | null;
   /** null: it runs without a peer port. */
   readonly peer: PeerAddress | null;
+  /** "eu", or "eu/a" with a zone (regions.ts). */
   readonly region: string | null;
+  /** null: it is a machine of its own. */
+  readonly machine: string | null;
+  /** Its kernel's boot id; null: it told none. */
+  readonly kernel: string | null;
   /** "host:port" of its Kafka port as clients reach it; null: it told none. */
   readonly kafka: string | null;
   /** Its public key (node-key.ts); null: it told none. */
@@ -248,9 +253,23 @@ function controllerReplica({ nodeId, controllerIncarnation }: NodeState): Replic
   return { nodeId, incarnation: controllerIncarnation };
 }
 
+/** The command that gives the node this row. Nothing else that the object holds gets into the log. */
+export function registrationOf(node: NodeInfo & { readonly nodeId: number }): Command {
+  const { nodeId, key = null } = node;
+  const peer = node.peer ? { host: node.peer.host, port: node.peer.port } : null;
+  return { kind: "registerNode", nodeId, ...told(node), peer, key };
+}
+
 function told({ version, levels, ...place }: NodeInfo): Required<Omit<NodeInfo, "key">> {
-  const { http = null, peer = null, region = null, kafka = null } = place;
-  return { version, levels: levels ?? firstRange, http, peer, region, kafka };
+  const {
+    http = null,
+    peer = null,
+    region = null,
+    kafka = null,
+    machine = null,
+    kernel = null,
+  } = place;
+  return { version, levels: levels ?? firstRange, http, peer, region, kafka, machine, kernel };
 }
 
 function keyOf({ key = null }: NodeInfo, before: NodeState | null, time: number) {
@@ -267,6 +286,8 @@ function toldFault(action: string, told: NodeInfo): Refusal | null {
     ["http", http ?? "", limits.nodeUrlCharsMax],
     ["peer host", peer?.host ?? "", limits.nodeTextCharsMax],
     ["region", region ?? "", limits.nodeTextCharsMax],
+    ["machine", told.machine ?? "", limits.nodeTextCharsMax],
+    ["boot id", told.kernel ?? "", limits.nodeTextCharsMax],
     ["key", told.key ?? "", limits.nodeTextCharsMax],
     ["kafka address", kafka ?? "", limits.nodeTextCharsMax + 8],
   ];

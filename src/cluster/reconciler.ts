@@ -26,7 +26,14 @@ import {
   type ReconfigurationStep,
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
-import { confirm, includes, isSame, type Reassignment, type TopicState } from "./topic-state.ts";
+import {
+  confirm,
+  includes,
+  isSame,
+  replicasOf,
+  type Reassignment,
+  type TopicState,
+} from "./topic-state.ts";
 
 /** Logs that are changed at once by this node. */
 const slotsMax = 8;
@@ -148,7 +155,7 @@ export class Reconciler {
     }
     const place = placeOf(logId);
     const topic = place === null ? null : controller.state.topicById(place.topicId);
-    const assigned = topic?.assignments[place?.partition ?? 0] ?? [];
+    const assigned = replicasOf(topic, place?.partition ?? 0);
     if (place === null || assigned.length < 2 || !includes(assigned, replica)) return;
     await controller.submit({ kind: "replaceReplica", ...place, replica });
   }
@@ -321,7 +328,7 @@ export class Reconciler {
     const moving = this.#moving(logId);
     if (moving === null) return null;
     const voters = moving.topic.assignments[moving.partition];
-    return { target: { voters, learners: [] }, oneANode: true };
+    return { target: { voters, learners: moving.move.readers }, oneANode: true };
   }
 
   /** null: the log was never moved, so that it is what it was created as. */
@@ -365,7 +372,7 @@ export class Reconciler {
       return;
     }
     const { topic, partition, move } = moving;
-    const replicas = [...topic.assignments[partition], ...move.removing];
+    const replicas = [...replicasOf(topic, partition), ...move.removing];
     const rank = replicas.findIndex((replica) => replica.nodeId === nodeId);
     const elder =
       logs.incarnationOf(logId) !== null || move.initial.some((one) => one.nodeId === nodeId);

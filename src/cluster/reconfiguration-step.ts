@@ -14,7 +14,7 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { MemberProgress, Members, MembersTarget } from "../consensus/replica.ts";
-import { includes, isSame } from "./topic-state.ts";
+import { includes, isSame, sameSet } from "./topic-state.ts";
 
 /** A learner that has had everything within this time may vote: it follows the live end. */
 export const caughtUpMsMax = 1_000;
@@ -187,8 +187,4 @@ export function progressOf(
 
 function isEqual(members: Members, target: MembersTarget): boolean {
   return sameSet(members.voters, target.voters) && sameSet(members.learners, target.learners);
-}
-
-function sameSet(a: Replicas, b: Replicas): boolean {
-  return a.length === b.length && a.every((replica) => includes(b, replica));
 }

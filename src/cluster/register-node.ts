@@ -85,13 +85,15 @@ function isKnown({ state }: Controller, nodeId: number, told: NodeInfo): boolean
   const row = state.nodes.get(nodeId);
   if (row === undefined) return false;
   const { version, http = null, peer = null, region = null, kafka = null } = told;
-  const { levels = firstRange } = told;
+  const { levels = firstRange, machine = null, kernel = null } = told;
   return (
     row.version === version &&
     row.levels[0] === levels[0] &&
     row.levels[1] === levels[1] &&
     row.http === http &&
     row.region === region &&
+    row.machine === machine &&
+    row.kernel === kernel &&
     row.kafka === kafka &&
     row.key === (told.key ?? row.key) &&
     row.peer?.host === peer?.host &&

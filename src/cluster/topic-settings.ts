@@ -161,7 +161,12 @@ function sourceOf(
   return Object.hasOwn(brokerDefaults, name) ? "broker" : "default";
 }
 
-function effective(name: string, overrides: ConfigValues, brokerDefaults: ConfigValues): string {
+/** The topic's own value, else the broker's, else the table's. */
+export function effective(
+  name: string,
+  overrides: ConfigValues,
+  brokerDefaults: ConfigValues,
+): string {
   if (Object.hasOwn(overrides, name)) return overrides[name];
   if (Object.hasOwn(brokerDefaults, name)) return brokerDefaults[name];
   const config = topicConfigByName.get(name);

@@ -3,6 +3,7 @@
 //
 //   initial   voters of the log on every node that hears of it, however late: the assignment at its creation
 //   assigned  where the replicas shall lie; the log's leader changes the configuration until it is so
+//   readers   learners that stay learners: a copy for a region without a voter. One may become a voter, never the reverse
 //   removing  out of the assignment, but maybe still in the log's configuration: their data stays
 //   (gone)    the leader has told that the configuration holds them no more: their data may die
 //
@@ -21,7 +22,7 @@ export interface TopicState {
   readonly topicId: string;
   /** Entry time of the creation, ms. */
   readonly createdAt: number;
-  /** Wanted replicas, one a partition. */
+  /** Wanted voters, one a partition. */
   readonly assignments: readonly Assignment[];
   /** Overrides alone, canonical values, in name order. */
   readonly configs: ConfigValues;
@@ -52,6 +53,20 @@ export interface Reassignment {
   readonly settled: boolean;
   /** The log was created with one voter, and had another when its leader last told. A later move leaves it as it is. */
   readonly grown: boolean;
+  /** Wanted learners, on other nodes than the voters. */
+  readonly readers: Assignment;
+}
+
+/** The partition's wanted learners. */
+export function readersOf(topic: TopicState, partition: number): Assignment {
+  return topic.moves.get(partition)?.readers ?? [];
+}
+
+/** The partition's wanted voters, then its readers; none where there is no such partition. */
+export function replicasOf(topic: TopicState | null, partition: number): Assignment {
+  return topic === null
+    ? []
+    : [...(topic.assignments[partition] ?? []), ...readersOf(topic, partition)];
 }
 
 type Changed = { readonly ok: true; readonly topic: TopicState } | Refusal;
@@ -69,14 +84,15 @@ export function reassign(
   }
   const assignments = [...topic.assignments];
   const moves = new Map(topic.moves);
-  for (const { partition, nodes } of command.changes) {
-    const before = assignments[partition];
-    const after = nodes.map(
-      (nodeId) =>
-        before.find((replica) => replica.nodeId === nodeId) ?? { nodeId, incarnation: fresh() },
-    );
-    assignments[partition] = after;
-    moves.set(partition, moved(moves.get(partition), before, after));
+  const changed = { ...topic, assignments, moves };
+  for (const { partition, nodes, readers } of command.changes) {
+    const before = replicasOf(changed, partition);
+    const on = (nodeId: number): ReplicaIdentity =>
+      before.find((replica) => replica.nodeId === nodeId) ?? { nodeId, incarnation: fresh() };
+    const voters = nodes.map(on);
+    const kept = readersOf(changed, partition).filter((reader) => !includes(voters, reader));
+    moves.set(partition, moved(changed, partition, { voters, readers: readers?.map(on) ?? kept }));
+    assignments[partition] = voters;
   }
   return { ok: true, topic: { ...topic, assignments, moves: inOrder(moves) } };
 }
@@ -88,14 +104,15 @@ export function replace(
   fresh: Fresh,
 ): TopicState | null {
   const { partition, replica } = command;
-  const before = topic.assignments[partition];
-  if (before === undefined || !includes(before, replica)) return null;
-  const after = before.map((one) =>
-    isSame(one, replica) ? { nodeId: one.nodeId, incarnation: fresh() } : one,
+  if (!includes(replicasOf(topic, partition), replica)) return null;
+  const [voters, readers] = [topic.assignments[partition], readersOf(topic, partition)].map(
+    (some) =>
+      some.map((one) =>
+        isSame(one, replica) ? { nodeId: one.nodeId, incarnation: fresh() } : one,
+      ),
   );
-  const assignments = topic.assignments.with(partition, after);
-  const moves = new Map(topic.moves);
-  moves.set(partition, moved(moves.get(partition), before, after));
+  const assignments = topic.assignments.with(partition, voters);
+  const moves = new Map(topic.moves).set(partition, moved(topic, partition, { voters, readers }));
   return { ...topic, assignments, moves: inOrder(moves) };
 }
 
@@ -122,7 +139,7 @@ export function confirm(
   }
   const held = [...voters, ...learners];
   const removing = move.removing.filter((replica) => includes(held, replica));
-  const settled = isSettled(topic.assignments[partition], voters, learners);
+  const settled = sameSet(topic.assignments[partition], voters) && sameSet(move.readers, learners);
   const grown = move.initial.length === 1 && voters.some((voter) => !includes(move.initial, voter));
   if (removing.length === move.removing.length && settled === move.settled && grown === move.grown)
     return null;
@@ -137,13 +154,9 @@ function hasStayed(voters: Assignment, assigned: Assignment, move: Reassignment)
   return voters[0].nodeId === assigned[0].nodeId && includes(move.removing, voters[0]);
 }
 
-/** The configuration is the assignment: the same voters, nobody else. */
-export function isSettled(assigned: Assignment, voters: Assignment, learners: Assignment): boolean {
-  return (
-    learners.length === 0 &&
-    voters.length === assigned.length &&
-    assigned.every((replica) => includes(voters, replica))
-  );
+/** The same replicas, in any order. */
+export function sameSet(a: Assignment, b: Assignment): boolean {
+  return a.length === b.length && a.every((replica) => includes(b, replica));
 }
 
 export function isSame(a: ReplicaIdentity, b: ReplicaIdentity): boolean {
@@ -156,23 +169,28 @@ export function includes(replicas: Iterable<ReplicaIdentity>, wanted: ReplicaIde
 }
 
 function moved(
-  move: Reassignment | undefined,
-  before: Assignment,
-  after: Assignment,
+  topic: TopicState,
+  partition: number,
+  { voters, readers }: { readonly voters: Assignment; readonly readers: Assignment },
 ): Reassignment {
-  const dropped = before.filter((replica) => !includes(after, replica));
+  const [before, move] = [topic.assignments[partition], topic.moves.get(partition)];
+  const dropped = replicasOf(topic, partition).filter(
+    (one) => !includes([...voters, ...readers], one),
+  );
   return {
     initial: move?.initial ?? before,
     removing: [...(move?.removing ?? []), ...dropped],
     revision: (move?.revision ?? 0) + 1,
     // Another order alone moves nothing.
-    settled: dropped.length === 0 && after.length === before.length && (move?.settled ?? true),
+    settled:
+      sameSet(before, voters) && sameSet(move?.readers ?? [], readers) && (move?.settled ?? true),
     grown: move?.grown ?? false,
+    readers,
   };
 }
 
 function reassignFault(topic: TopicState, change: ReassignedPartition): Refusal | null {
-  const { partition, nodes, expected } = change;
+  const { partition, nodes, expected, readers = [] } = change;
   const what = `Cannot assign replicas of ${topic.name}-${partition}`;
   const current = topic.assignments[partition];
   if (current === undefined)
@@ -180,7 +198,10 @@ function reassignFault(topic: TopicState, change: ReassignedPartition): Refusal 
   const seen = current.map(({ nodeId }) => nodeId);
   if (seen.length !== expected.length || seen.some((nodeId, i) => nodeId !== expected[i]))
     return refuse("precondition_failed", `${what}: they are on ${seen.join(", ")} by now`);
-  if (nodes.length > 0 && new Set(nodes).size === nodes.length) return null;
+  if (readers.some((nodeId) => seen.includes(nodeId)))
+    return refuse("invalid_request", `${what}: a voter cannot become a reader`);
+  const all = [...nodes, ...readers];
+  if (nodes.length > 0 && new Set(all).size === all.length) return null;
   return refuse("invalid_request", `${what}: at least one node is wanted, each once`);
 }
 

@@ -213,6 +213,8 @@ function requestOf(
     http,
     peer: peer.advertisePeer ?? { host: peer.listen.host, port: peer.listen.port },
     region: peer.region,
+    machine: peer.machine ?? null,
+    kernel: peer.kernel ?? null,
     clusterId: identity === null || isFounder(identity) ? null : identity.clusterId,
     renews: lost === null ? null : (identity?.nodeId ?? null),
     // What a node left behind holds beyond the others is gone for the cluster: it is set aside, and asked for by

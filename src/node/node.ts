@@ -29,6 +29,7 @@ import type { PeerAccess } from "../broker/create-broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
+import { registrationOf } from "../cluster/node-registry.ts";
 import type { JoinRequest } from "../cluster/membership.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
@@ -417,12 +418,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       decidesAlone: () => decidesAlone(broker.controller),
       leaderKnown: () => broker.controller.reachesLeader,
       join: (request) => broker.join(request as JoinRequest),
-      moved: ({ moved: { nodeId, version, levels, peer, ...place } }) => {
-        const { http = null, region = null, kafka = null, key = null } = place;
-        const { host, port } = peer;
-        const told = { version, levels, http, peer: { host, port }, region, kafka, key };
-        return broker.controller.submit({ kind: "registerNode", nodeId, ...told });
-      },
+      moved: ({ moved }) => broker.controller.submit(registrationOf(moved)),
       wanted: (logId, incarnation) => broker.wanted(logId, incarnation),
     });
     return broker;
@@ -462,10 +458,10 @@ function toldOf({ options, key, membership: { identity } }: Parts) {
 
 function placeOf(peer: PeerOptions, options: NodeOptions) {
   const { kafka = null } = options;
-  const { listen, advertisePeer, region } = peer;
+  const { listen, advertisePeer, region, machine, kernel } = peer;
   const { host, port } = advertisePeer ?? listen;
-  const kafkaAt = kafka === null ? null : advertisedKafka(kafka, host);
-  return { http: httpOf(peer, options), peer: { host, port }, region, kafka: kafkaAt };
+  const doors = { http: httpOf(peer, options), kafka: kafka && advertisedKafka(kafka, host) };
+  return { ...doors, peer: { host, port }, region, machine, kernel };
 }
 
 /** The replica of the controller's log is created once: by joining, or, with no voter but itself, by the first node. */

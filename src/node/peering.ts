@@ -25,6 +25,10 @@ export interface PeerOptions {
   /** Where clients reach its HTTP door; null: derived (advertisedHttp()). */
   readonly advertiseHttp: string | null;
   readonly region: string | null;
+  /** Left out or null: it is a machine of its own. */
+  readonly machine?: string | null;
+  /** Its kernel's boot id. */
+  readonly kernel?: string | null;
   /** Lets a node join; null: none. */
   readonly secret: string | null;
   /** PEM texts; null: cleartext. */

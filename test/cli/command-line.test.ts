@@ -120,7 +120,7 @@ for (const [line, words, secret = ""] of [
   ["--peer 0.0.0.0:1", "Name it: --advertise-peer HOST:PORT", "s".repeat(16)],
   ["--peer 127.0.0.1:1 --advertise-peer 0.0.0.0:1", "must be an address that other nodes can"],
   ["--peer 127.0.0.1:1 --advertise-peer a:0", "must be an address that other nodes can"],
-  ["--peer 127.0.0.1:1 --region a/b", '--region must have 1 to 64 letters, digits, ".", "_"'],
+  ["--peer 127.0.0.1:1 --region a/b/c", '--region must have 1 to 64 letters, digits, ".", "_"'],
   ["--peer 127.0.0.1:1 --peer-tls-cert a", "TLS between nodes needs all three"],
   [
     "--peer 127.0.0.1:1 --cluster-secret-file /nowhere",

@@ -55,6 +55,8 @@ const told = {
   http: "http://h:7480",
   peer,
   region: "eu",
+  machine: "m",
+  kernel: "b",
   kafka: "h:9092",
   key: "k",
 } as const;
@@ -79,7 +81,10 @@ const commands: Samples = {
   },
   addPartitions: { topicId, first: 2, assignments: [replicas] },
   alterConfigs: { topicId, changes: { "retention.ms": "6" } },
-  assignReplicas: { topicId, changes: [{ partition: 0, nodes: [2], expected: [1, 2] }] },
+  assignReplicas: {
+    topicId,
+    changes: [{ partition: 0, nodes: [2], expected: [1, 2], readers: [] }],
+  },
   replaceReplica: { topicId, partition: 1, replica: replicas[1] },
   confirmReplicas: { topicId, partition: 1, revision: 1, voters: replicas, learners: replicas },
   setControllerVoters: { voters: [1], expected: [1] },
@@ -87,6 +92,7 @@ const commands: Samples = {
   endQuarantine: { nodeId: 2, incarnation: 2 },
   drainNode: { nodeId: 2 },
   holdLevel: {},
+  alterPlacement: { changes: { "placement.only": "eu" } },
   changeSecurity: { changes: [{ table: "facts", key: "auth", row: "on", expected: null }] },
   deleteTopic: { topicId: other },
   forgetTopics: { topicIds: [other], nodeId: 1 },

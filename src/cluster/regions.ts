@@ -1,0 +1,45 @@
+// Where a node stands: its region, its zone, its machine.
+//
+//   label     "eu", or "eu/a" with a zone: the text of --region and of Kafka's client.rack
+//   region    what fails or is cut off together, and costs a far round trip
+//   machine   nodes that share one; two replicas of a partition never do
+
+/** Of a region, a zone or a machine. */
+export const placeName = /^[A-Za-z0-9._-]{1,64}$/;
+
+/** Three words are kept for the placement configs. */
+export function isRegionName(text: string): boolean {
+  return placeName.test(text) && !["all", "auto", "none"].includes(text);
+}
+
+/** "eu" of "eu/a" and of "eu"; null of no label. */
+export function regionOf(label: string | null): string | null {
+  const slash = label?.indexOf("/") ?? -1;
+  return label === null || slash < 0 ? label : label.slice(0, slash);
+}
+
+/** 0: the same label, or none on both sides; 1: another zone of the region; 2: another region. */
+export function distance(a: string | null, b: string | null): 0 | 1 | 2 {
+  if (a === b) return 0;
+  return regionOf(a) === regionOf(b) ? 1 : 2;
+}
+
+/** The nodes, the nearest to `label` first: by zone, then region, then round trip (ms; null: not measured). */
+export function nearest<Node extends { readonly nodeId: number; readonly region: string | null }>(
+  nodes: readonly Node[],
+  label: string | null,
+  tripMs: (nodeId: number) => number | null,
+): readonly Node[] {
+  const trip = ({ nodeId }: Node): number => tripMs(nodeId) ?? Number.MAX_SAFE_INTEGER;
+  return nodes.toSorted(
+    (a, b) => distance(label, a.region) - distance(label, b.region) || trip(a) - trip(b),
+  );
+}
+
+/** Equal for nodes of one machine. A node that names none is a machine of its own. */
+export function machineOf(node: {
+  readonly nodeId: number;
+  readonly machine: string | null;
+}): string {
+  return node.machine ?? `node ${node.nodeId}`;
+}
