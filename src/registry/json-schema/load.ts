@@ -70,7 +70,7 @@ class Loader {
     const keywords = keywordsOf(json, draft, (fault) => this.#fault(`${path}/${fault}`));
     const site = { json, keywords, draft, path };
     const parts = this.#parts(site);
-    const shape: Shape =
+    const shape: Node =
       parts.length > 1
         ? { kind: "combined", keyword: "allOf", parts, isImplied: true }
         : (parts[0] ?? anything);
@@ -118,7 +118,7 @@ class Loader {
   }
 
   /** Without `type`, the keywords tell which types are meant. */
-  #types(site: Site): Shape[] {
+  #types(site: Site): Node[] {
     const { keywords, draft } = site;
     const shapes = (types: TypeName[]) =>
       Array.from(new Set(types), (type) => this.#typed(type, site));
@@ -129,11 +129,11 @@ class Loader {
     if (keywords.type) return shapes([keywords.type]);
     const saysNothing = (name: string) =>
       draft > 7 && name === "properties" && Object.keys(keywords.properties!).length === 0;
-    return shapes(
-      Object.keys(keywords)
-        .filter((name) => !saysNothing(name))
-        .flatMap((name) => typeOfKeyword(name) ?? []),
-    );
+    const telling = Object.keys(keywords).filter((name) => !saysNothing(name));
+    return shapes(telling.flatMap((name) => typeOfKeyword(name) ?? [])).map((shape) => ({
+      ...shape,
+      isImplied: true,
+    }));
   }
 
   #typed(type: TypeName, site: Site): Shape {

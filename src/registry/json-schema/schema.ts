@@ -31,8 +31,6 @@ export type Shape =
       readonly kind: "combined";
       readonly keyword: "allOf" | "anyOf" | "oneOf";
       readonly parts: readonly Node[];
-      /** The keyword is not in the text. */
-      readonly isImplied?: boolean;
     }
   /** Once loaded, the target is never a reference itself. */
   | { readonly kind: "reference"; readonly uri: string; readonly link: { target: Node } }
@@ -59,6 +57,8 @@ export type Shape =
 export type NodeOf<Kind extends Node["kind"]> = Extract<Node, { kind: Kind }>;
 
 export interface Annotations {
+  /** Its `type`, `allOf` or `anyOf` is not in the text, but follows from other keywords. */
+  readonly isImplied?: boolean;
   readonly id?: string;
   readonly title?: string;
   readonly description?: string;
