@@ -4,9 +4,12 @@
 import { InvalidSchema } from "./format.ts";
 
 /** About a second of CPU at worst. */
-const stepsMax = 2_000_000;
+const stepsMax = 1_000_000;
 /** Well inside the stack of a Worker on Bun and Deno. */
 const depthMax = 500;
+
+/** Of one comparison: a megabyte of schema could otherwise be answered by ten of sentences. */
+export const reasonsMax = 100;
 
 export class WorkLimit {
   readonly #action: string;
@@ -23,7 +26,7 @@ export class WorkLimit {
     this.#steps += steps;
     if (this.#steps > stepsMax)
       throw new InvalidSchema(
-        `Cannot ${this.#action}: it takes more than ${stepsMax} steps. Use smaller unions, or fewer patterns and references`,
+        `Cannot ${this.#action}: it takes more than ${stepsMax} steps. Use smaller unions, or fewer patterns, options and references`,
       );
   }
 

@@ -48,6 +48,7 @@ describe("the text of a JSON Schema", () => {
 
   test.each<[string, unknown]>([
     ["is not JSON", "{"],
+    ["#/not/pattern must be a regular expression", { not: { pattern: "[a" } }],
     ["#/properties/a/type must be one or several of", open({ a: { type: "text" } })],
     ["#/items must be a schema", { items: 5 }],
     ["neither in the schema nor in its references", { $ref: "http://127.0.0.1/secret" }],
@@ -63,7 +64,7 @@ describe("between two JSON Schemas", () => {
     ["TYPE_NARROWED #/items", { items: number }, { items: integer }],
     ["TYPE_CHANGED #/", { type: ["string", "null"] }, string],
     ["MAX_LENGTH_ADDED #/maxLength", string, { ...string, maxLength: 3 }],
-    ["PATTERN_ADDED #/pattern", string, { ...string, pattern: "^a" }],
+    ["PATTERN_ADDED #/pattern", string, { ...string, pattern: "(?i)^a++" }],
     [
       "EXCLUSIVE_MINIMUM_INCREASED #/exclusiveMinimum",
       { exclusiveMinimum: 0 },

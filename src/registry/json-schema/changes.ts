@@ -2,6 +2,7 @@
 // sentence for each that does. A name tells the way from the writer's schema to the reader's.
 
 import type { CompareOptions, Incompatibility } from "../format.ts";
+import { reasonsMax } from "../work-limit.ts";
 import { boundNames } from "./schema.ts";
 
 export interface Change {
@@ -135,6 +136,7 @@ export const isBreaking = (type: Change["type"], policy: CompareOptions["policy"
 export function explain(changes: readonly Change[], options: CompareOptions): Incompatibility[] {
   return changes
     .filter(({ type }) => isBreaking(type, options.policy))
+    .slice(0, reasonsMax)
     .map((change) => ({
       errorType: change.type,
       path: change.path,

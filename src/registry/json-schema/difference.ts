@@ -42,7 +42,8 @@ export class Difference {
   }
 
   add(type: Change["type"], details: Partial<Omit<Change, "type">> = {}): void {
-    this.comparison.limit.spend(1);
+    // A change is kept until the comparison ends, so this also bounds memory.
+    this.comparison.limit.spend(3);
     const change = { type, path: "", ...details };
     this.#entries.push(change);
     if (!isBreaking(type, this.comparison.policy)) return;

@@ -53,7 +53,7 @@ const keywords = {
   if: { ...anything, since: 7 },
   maxLength: { ...count, of: "string" },
   minLength: { ...count, of: "string" },
-  pattern: { ...text, of: "string" },
+  pattern: { ...form<string>("a regular expression", isPattern), of: "string" },
   format: { ...text, of: "string" },
   maximum: { ...number, of: "number" },
   minimum: { ...number, of: "number" },
@@ -119,3 +119,19 @@ export function keywordsOf(
 
 /** The type that a keyword says something about. */
 export const typeOfKeyword = (name: string): TypeName | undefined => rows.get(name)?.of;
+
+/** Parses it and never runs it. Java's flags, atomic groups and possessive quantifiers pass, as they do at Confluent. */
+function isPattern(value: unknown): boolean {
+  if (typeof value !== "string") return false;
+  const source = value
+    .replace(/\(\?(?:[a-zU-]+:?|>)/g, "(")
+    .replace(/([*+?}])\+(?!-)/g, "$1")
+    .replace(/\\x\{/g, "\\u{");
+  return ["", "u"].some((flags) => {
+    try {
+      return Boolean(new RegExp(source, flags));
+    } catch {
+      return false;
+    }
+  });
+}

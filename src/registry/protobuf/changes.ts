@@ -1,6 +1,7 @@
 // The 26 kinds of change between Protobuf schemas, and a sentence for each that breaks a reader.
 
 import type { CompareOptions, Incompatibility } from "../format.ts";
+import { reasonsMax } from "../work-limit.ts";
 
 export interface Change {
   readonly type: keyof typeof reasons | Harmless;
@@ -49,14 +50,17 @@ export function explain(
 ): Incompatibility[] {
   const reader = `the ${readerIs} schema`;
   const writer = `the ${readerIs === "new" ? "old" : "new"} schema`;
-  return changes.filter(isBreaking).map((change) => {
-    const { type, path, name } = change;
-    const sides = `${change.writer} in ${writer} and ${change.reader} in ${reader}`;
-    const words: Record<string, string> = { name: `${name} (${path})`, reader, writer, sides };
-    const description = reasons[type as keyof typeof reasons].replace(
-      /\{(\w+)\}/g,
-      (_, key: string) => words[key],
-    );
-    return { errorType: type, path, description };
-  });
+  return changes
+    .filter(isBreaking)
+    .slice(0, reasonsMax)
+    .map((change) => {
+      const { type, path, name } = change;
+      const sides = `${change.writer} in ${writer} and ${change.reader} in ${reader}`;
+      const words: Record<string, string> = { name: `${name} (${path})`, reader, writer, sides };
+      const description = reasons[type as keyof typeof reasons].replace(
+        /\{(\w+)\}/g,
+        (_, key: string) => words[key],
+      );
+      return { errorType: type, path, description };
+    });
 }

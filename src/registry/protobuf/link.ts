@@ -57,7 +57,7 @@ class Linker {
   readonly #files = new Map<string, FileDescriptorProto>();
   readonly #begun = new Set([rootName]);
   readonly #uninterpreted = new Map<OptionOwner, Option[]>();
-  readonly #limit = new WorkLimit("read the imports of the schema");
+  readonly #limit = new WorkLimit("read the schema");
 
   constructor({ references }: SchemaSource) {
     this.#references = new Map(references.map(({ name, text }) => [name, text]));
@@ -122,6 +122,7 @@ class Linker {
   #setOptions({ sites, symbols }: Described, registry?: FileRegistry): void {
     for (const site of sites) {
       const due = site.options.filter((option) => isCustom(option) === (registry !== undefined));
+      this.#limit.spend(50 * due.length);
       const left = due.filter((option) => !setOption(site, option, { symbols, registry }));
       if (left.length > 0)
         this.#uninterpreted.set(site.owner, [
