@@ -57,7 +57,7 @@ export class Compactor {
   #trouble: Fault | null = null;
   #running: Promise<void> | null = null;
   /** Ends the rest of a job. */
-  readonly #resting: (() => void)[] = [];
+  readonly #resting = new Set<() => void>();
   /** Something may have become due since it looked. */
   #woken = false;
   #merging: Promise<void> = Promise.resolve();
@@ -259,7 +259,7 @@ export class Compactor {
     this.#follow(bytes);
     for (const range of damage) {
       const log = table.sealedAs(range.log);
-      if (log?.noteDamage(range) === true) onDamage(log, range);
+      if (log !== undefined) onDamage(log, range);
     }
     this.#opened = true;
   }
@@ -322,15 +322,17 @@ export class Compactor {
   /** Settles when sealing may go on: the queue is short, or the writer waits for it. */
   async #turn(): Promise<void> {
     const { world, busy } = this.#parts;
-    while (!this.#closed && this.#waiting.length === 0 && !this.#pace.isWaiting && busy())
-      await new Promise<void>((resolve) => {
-        this.#resting.push(resolve);
-        world.setTimer(restMs, resolve);
-      });
+    while (!this.#closed && this.#waiting.length === 0 && !this.#pace.isWaiting && busy()) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      this.#resting.add(resolve);
+      world.setTimer(restMs, resolve);
+      await promise;
+      this.#resting.delete(resolve);
+    }
   }
 
   #endRest(): void {
-    for (const resolve of this.#resting.splice(0)) resolve();
+    for (const resolve of this.#resting) resolve();
   }
 
   /** Merges what is due, one job after the other, while nothing else is to be done. */

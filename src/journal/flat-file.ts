@@ -20,10 +20,12 @@ export function openFlatFile(path: string): FlatFile {
   };
 }
 
+/** Each range is read into the same memory, so the reading must keep none of it: a scan would leave the whole file as garbage. */
 export function readFlat<T>(file: FlatFile, reading: FileReading<T>): T {
+  let buffer = new Uint8Array(0);
   return readNow(reading, ({ position, length }) => {
-    const into = new Uint8Array(length);
-    return into.subarray(0, file.read(into, position));
+    if (length > buffer.length) buffer = new Uint8Array(length);
+    return buffer.subarray(0, file.read(buffer.subarray(0, length), position));
   });
 }
 

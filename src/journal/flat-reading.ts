@@ -21,7 +21,7 @@ export interface EntriesRead {
 export function* readEntries(
   bytes: number,
   log: number,
-  places: readonly (PlacedRow & { readonly index: number })[],
+  places: readonly PlacedRow[],
 ): FileReading<EntriesRead> {
   const file = new FrameReader(bytes);
   const entries: LogEntry[] = [];

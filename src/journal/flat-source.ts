@@ -55,6 +55,8 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
   }
   const damage: SegmentDamage[] = [];
   const file = job.files.map(({ name }) => name).join(", ");
+  // One for all logs, which are taken one after the other: each would grow a buffer of its own.
+  const builder = new BlockBuilder();
   const logs = ranges.map((range): LogSource => {
     const { log, logId, entries, parts } = range;
     const leaveOut = (lost: DamagedRange) => addDamage(damage, { log, logId, file, ...lost });
@@ -63,7 +65,7 @@ export function flatSources(job: SealJob, open: (name: string) => FlatFile): Fla
       log,
       logId,
       bytes,
-      blocks: () => blocksIn(range, leaveOut),
+      blocks: () => blocksIn(range, builder, leaveOut),
       parts: () => partsIn(range),
     };
   });
@@ -116,8 +118,8 @@ function takeRow(range: Range, row: FlatRow): void {
   // One that was moved is what it was, unless a newer term had replaced it before its copy got here.
   const known = range.entries[index - range.firstIndex] as FlatRow | undefined;
   if (isMoved(kind) && known !== undefined && known.head.term > row.head.term) return;
-  const head = entryKind === kind ? row.head : { ...row.head, kind: entryKind };
-  range.entries[index - range.firstIndex] = { ...row, head };
+  range.entries[index - range.firstIndex] =
+    entryKind === kind ? row : { ...row, head: { ...row.head, kind: entryKind } };
 }
 
 /** Part 0 begins anew: what is there of a state with this index was never finished. */
@@ -128,9 +130,8 @@ function takePart({ parts }: Range, row: FlatRow): void {
   parts.push(row);
 }
 
-function* blocksIn(range: Range, leaveOut: (lost: DamagedRange) => void): Iterable<Block> {
+function* blocksIn(range: Range, builder: BlockBuilder, leaveOut: (lost: DamagedRange) => void): Iterable<Block> {
   const { firstIndex, lastIndex, entries } = range;
-  const builder = new BlockBuilder();
   let next = entries.find((row) => row !== undefined)?.head.baseOffset ?? 0;
   for (let index = firstIndex; index <= lastIndex; index++) {
     const row = entries.at(index - firstIndex);

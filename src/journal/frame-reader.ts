@@ -89,10 +89,10 @@ export class FrameReader {
       this.#position = position;
       // A read also comes back short before a sector that fails: only the next one tells that from the file's end.
       for (let got = this.#window.length; got > 0 && position + this.#window.length < end;) {
-        const { length: have } = this.#window;
-        const more = yield { position: position + have, length: wanted - have };
+        const have = this.#window.slice();
+        const more = yield { position: position + have.length, length: wanted - have.length };
         got = more.length;
-        this.#window = joinBytes([this.#window, more]);
+        this.#window = joinBytes([have, more]);
       }
     }
     this.#lastAt = position;

@@ -94,9 +94,12 @@ export class FullFiles {
   /** Its place is kept, for ever. */
   #lose(log: ReplicaLog | undefined, range: DamagedRange): void {
     if (log === undefined) return;
-    for (let index = Math.max(range.firstIndex, log.rows.first); index <= range.lastIndex; index++)
-      if (index < log.rows.end) log.rows.set(index, { ...log.rows.at(index), ...nowhere });
-    if (log.noteDamage(range)) this.#parts.onDamage(log, range);
+    const end = Math.min(range.lastIndex + 1, log.rows.end);
+    for (let index = Math.max(range.firstIndex, log.rows.first); index < end; index++) {
+      const row = log.rows.at(index);
+      log.rows.set(row, row.kind, nowhere);
+    }
+    this.#parts.onDamage(log, range);
   }
 }
 

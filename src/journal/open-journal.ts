@@ -177,6 +177,7 @@ class OpenJournal implements Journal {
 
   /** What was lost is a row too, written once, when it is seen. */
   #onDamage(log: ReplicaLog, range: DamagedRange): void {
+    if (!log.noteDamage(range)) return;
     this.#damageMet++;
     this.#noteDamage(log, range).catch(() => undefined);
   }
@@ -390,6 +391,7 @@ class OpenJournal implements Journal {
 
   async #close(): Promise<void> {
     this.#space.close();
+    this.#writer.stopWaitingForRoom();
     await this.#compactor.close();
     await this.#writer.close();
     this.#cache.clear(this.#table.logs.values());

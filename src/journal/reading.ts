@@ -38,7 +38,7 @@ interface ReadingParts {
   readonly wal: Wal;
   readonly segments: Segments;
   readonly cache: TailCache;
-  /** A loss that nobody knew of. */
+  /** A loss was met, perhaps not for the first time. */
   readonly onDamage: (log: ReplicaLog, range: DamagedRange) => void;
 }
 
@@ -110,7 +110,7 @@ export class Reading {
 
   /** Entries of the flat file with that number. */
   rows(log: ReplicaLog, file: number, indexes: readonly number[]): Promise<EntriesRead> {
-    const places = indexes.map((index) => ({ ...log.rows.at(index), index }));
+    const places = indexes.map((index) => log.rows.at(index));
     return this.#readFile(file, (bytes) => readEntries(bytes, log.replica, places));
   }
 
@@ -130,7 +130,7 @@ export class Reading {
   }
 
   #damaged(log: ReplicaLog, range: DamagedRange): Fault {
-    if (log.noteDamage(range)) this.#parts.onDamage(log, range);
+    this.#parts.onDamage(log, range);
     return damagedFault(log, range);
   }
 

@@ -193,7 +193,7 @@ export class ReplicaLog implements ReplicaState {
         `Cannot append to ${this.logId}: index ${this.lastIndex + 1} at offset ${this.nextOffset} is wanted, ` +
         `got ${index} at ${baseOffset}`,
     );
-    this.rows.push({ ...place, kind, baseOffset, maxTimestamp: entry.maxTimestamp });
+    this.rows.push(entry, kind, place);
     this.endWith(entry);
   }
 
@@ -210,10 +210,10 @@ export class ReplicaLog implements ReplicaState {
 
   /** An entry was written again elsewhere. Ignored unless the log has exactly this one. */
   move(entry: EntryNumbers, kind: number, place: RowPlace): void {
-    const { index, baseOffset, maxTimestamp } = entry;
+    const { index } = entry;
     if (index < this.rows.first || index > this.lastIndex) return;
     if (this.termAt(index) === entry.term)
-      this.rows.set(index, { ...place, kind, baseOffset, maxTimestamp });
+      this.rows.set(entry, kind, place);
   }
 
   /** At a start: an older file has the entry too. The newest one that has it counts. */

@@ -20,10 +20,13 @@ export interface RowPlace {
 }
 
 export interface PlacedRow extends RowPlace {
+  readonly index: number;
   readonly kind: number;
   readonly baseOffset: number;
   readonly maxTimestamp: number;
 }
+
+type RowNumbers = Pick<PlacedRow, "index" | "baseOffset" | "maxTimestamp">;
 
 /** Columns: frame, position of the batch, its bytes and the kind, base offset, max timestamp. */
 const stride = 5;
@@ -58,11 +61,11 @@ export class RowTable {
     return this.#first + this.#count;
   }
 
-  push(row: PlacedRow): void {
+  push(row: RowNumbers, kind: number, place: RowPlace): void {
     const at = (this.#dead + this.#count) * stride;
     if (at === this.#cells.length) this.#grow();
     this.#count++;
-    this.set(this.end - 1, row);
+    this.set(row, kind, place);
   }
 
   #grow(): void {
@@ -74,13 +77,13 @@ export class RowTable {
   }
 
   /** Gives an index of the table another place. */
-  set(index: number, row: PlacedRow): void {
-    const at = this.#at(index);
+  set(row: RowNumbers, kind: number, place: RowPlace): void {
+    const at = this.#at(row.index);
     const cells = this.#cells;
-    this.bytes += row.batchBytes - Math.floor(cells[at + 2] / kindsMax);
-    cells[at] = row.file * pagesMax + row.framePosition / pageBytes;
-    cells[at + 1] = row.batchPosition;
-    cells[at + 2] = row.batchBytes * kindsMax + row.kind;
+    this.bytes += place.batchBytes - Math.floor(cells[at + 2] / kindsMax);
+    cells[at] = place.file * pagesMax + place.framePosition / pageBytes;
+    cells[at + 1] = place.batchPosition;
+    cells[at + 2] = place.batchBytes * kindsMax + kind;
     cells[at + 3] = row.baseOffset;
     cells[at + 4] = row.maxTimestamp;
   }
@@ -94,6 +97,7 @@ export class RowTable {
     const at = this.#at(index);
     const cells = this.#cells;
     return {
+      index,
       file: Math.floor(cells[at] / pagesMax),
       framePosition: (cells[at] % pagesMax) * pageBytes,
       batchPosition: cells[at + 1],

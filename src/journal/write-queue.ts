@@ -25,8 +25,8 @@ export class WriteQueue {
     return this.#fifos.size === 0;
   }
 
-  holds(log: ReplicaLog): boolean {
-    return this.#fifos.has(log);
+  get byLog(): ReadonlyMap<ReplicaLog, readonly QueuedWrite[]> {
+    return this.#fifos;
   }
 
   push(write: QueuedWrite): void {
@@ -60,13 +60,5 @@ export class WriteQueue {
     this.#fifos.delete(log);
     for (const write of taken) this.#bytes -= write.bytes;
     return taken;
-  }
-
-  someOf(log: ReplicaLog, holds: (write: QueuedWrite) => boolean): boolean {
-    return this.#fifos.get(log)?.some(holds) ?? false;
-  }
-
-  logs(): ReplicaLog[] {
-    return [...this.#fifos.keys()];
   }
 }

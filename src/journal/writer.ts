@@ -23,7 +23,7 @@ import { Flush, hardStateRow } from "./flush.ts";
 import type { LogRow } from "./frame.ts";
 import type { LogTable } from "./log-table.ts";
 import type { QueuedWrite } from "./queued-write.ts";
-import type { ReplicaLog } from "./replica-log.ts";
+import { startsLater, type ReplicaLog } from "./replica-log.ts";
 import type { RowPlace } from "./row-table.ts";
 import type { JournalSettings } from "./settings.ts";
 import type { TailCache } from "./tail-cache.ts";
@@ -79,6 +79,7 @@ export class Writer {
   #fault: Fault | null = null;
   /** Wakes the writer while it waits for room. */
   #onNote: (() => void) | null = null;
+  #waitsForRoom = true;
   #closed = false;
   readonly counters = { flushes: 0, rows: 0, bytes: 0, rolls: 0, failedFlushes: 0 };
 
@@ -93,7 +94,7 @@ export class Writer {
 
   /** True: stopped for want of room, and looking for it. */
   get stopped(): boolean {
-    return this.#fault?.code === "storage_full";
+    return this.#waitsForRoom && this.#fault?.code === "storage_full";
   }
 
   get bytesPending(): number {
@@ -106,7 +107,7 @@ export class Writer {
 
   /** Something of the replica waits or is under way: what comes now settles behind it. */
   busyWith(log: ReplicaLog): boolean {
-    return this.queue.holds(log) || this.#underWay.has(log);
+    return this.queue.byLog.has(log) || this.#underWay.has(log);
   }
 
   push(write: QueuedWrite): void {
@@ -149,11 +150,16 @@ export class Writer {
     });
   }
 
+  /** From now on a full disk rejects what would wait for room: a node must be able to stop on one. */
+  stopWaitingForRoom(): void {
+    this.#waitsForRoom = false;
+    if (this.#fault !== null) this.#fail(this.#fault);
+  }
+
   /** Flushes what is queued, and the commit indexes that no row has told yet; nothing is written behind them. */
   async close(): Promise<void> {
     try {
-      const hasWork = () => !this.queue.empty || this.#notes.length > 0;
-      while (this.#fault === null && hasWork()) await this.note([]);
+      while (this.#fault === null && this.#hasWrites()) await this.note([]);
       const committed = liveOf(this.#committed);
       if (this.#fault === null && committed.length > 0)
         await this.note([hardStateRow(committed.map((log) => [log, log.hardState]))]);
@@ -307,7 +313,9 @@ export class Writer {
       if (drop || reset !== null || part?.last === true) this.#parts.onDied(log);
     }
     this.#forgetTold();
-    cache.added(...entriesOf(flush.writes));
+    const appends = flush.writes.filter(({ entries }) => entries.length > 0);
+    const count = appends.reduce((sum, { entries }) => sum + entries.length, 0);
+    cache.added([...new Set(appends.map(({ log }) => log))], count);
     flush.writes.forEach((write, i) => write.settle.resolve(completions[i]));
     this.#parts.onWritten();
   }
@@ -316,7 +324,7 @@ export class Writer {
     for (const log of this.#committed)
       if (!log.commitMoved || log.dropped) this.#committed.delete(log);
     for (const log of this.#trimmed)
-      if (log.durableStart === log.logStart || log.dropped) this.#trimmed.delete(log);
+      if (!startsLater(log.logStart, log.durableStart) || log.dropped) this.#trimmed.delete(log);
   }
 
   #flushFailed(writes: readonly QueuedWrite[], notes: readonly Note[], fault: Fault): void {
@@ -336,18 +344,17 @@ export class Writer {
   }
 
   #stop(fault: Fault): void {
-    if (fault.code !== "storage_full") return this.#fail(fault);
     this.#fault = fault;
+    if (!this.stopped) return this.#fail(fault);
     // Client data hears at once; what retention needs waits for room.
-    for (const log of this.queue.logs())
-      if (this.queue.someOf(log, ({ entries }) => holdsData(entries)))
-        this.#rejectQueued(log, fault);
+    for (const [log, writes] of this.queue.byLog)
+      if (writes.some(({ entries }) => holdsData(entries))) this.#rejectQueued(log, fault);
     this.#parts.world.setTimer(probeMs, () => void this.#probe());
   }
 
   #fail(fault: Fault): void {
     this.#fault = fault;
-    for (const log of this.queue.logs()) this.#rejectQueued(log, fault);
+    for (const log of this.queue.byLog.keys()) this.#rejectQueued(log, fault);
     for (const note of this.#notes.splice(0)) note.reject(fault);
   }
 
@@ -370,17 +377,6 @@ export class Writer {
 /** A write that carries records of clients: refused first when room is short. */
 export function holdsData(entries: readonly LogEntry[]): boolean {
   return entries.some((entry) => entry.kind === entryKinds.data);
-}
-
-function entriesOf(writes: readonly QueuedWrite[]): [ReplicaLog[], number] {
-  const logs = new Set<ReplicaLog>();
-  let entries = 0;
-  for (const write of writes) {
-    if (write.entries.length === 0) continue;
-    logs.add(write.log);
-    entries += write.entries.length;
-  }
-  return [[...logs], entries];
 }
 
 const liveOf = (logs: Set<ReplicaLog>): ReplicaLog[] => [...logs].filter((log) => !log.dropped);

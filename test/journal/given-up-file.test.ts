@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
-import { logIndex, term } from "../../src/quantities.ts";
+import { logIndex, offset, term } from "../../src/quantities.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { batchOf } from "../partition/batches.ts";
 import { entryOf } from "./entries.ts";
@@ -81,4 +81,41 @@ test("a topic can be deleted though full files cannot be sealed", async () => {
   await world.until(journal.drop(replica));
   await world.run(6_000);
   expect([journal.healthState, journal.metrics()["files"]]).toEqual(["ok", 1]);
+});
+
+/** The same with one committed entry. */
+async function committed() {
+  const made = await voted(0.3);
+  const { world, journal, replica } = made;
+  const entries = [entryOf(createSlabPool(), { index: 1, term: 1, baseOffset: 0 })];
+  const write = { replica, entries, hardState: { ...hardState, commit: logIndex(1) } };
+  await world.until(journal.enqueue(write));
+  return made;
+}
+
+test("close() ends though sealing waits for room for its row", async () => {
+  const { world, store, open } = await committed();
+  const after = store.crash("process");
+  const journal = await open(after);
+  // The last frame is written again by each start: another one leaves the entry in a full file.
+  const [{ replica }] = journal.replicas();
+  await world.until(journal.enqueue({ replica, configuration: new Uint8Array(1) }));
+  const full = after.crash("process");
+  const last = await open(full);
+  for (let i = 0; i < 100; i++) full.disk.failNext("append", "storage_full");
+  await world.run(3_000);
+  expect(last.healthState).toBe("full");
+  let isClosed = false;
+  void last.close().then(() => (isClosed = true));
+  await world.run(3_000);
+  expect(isClosed).toBe(true);
+});
+
+test("a log start is written once", async () => {
+  const { world, journal, replica } = await committed();
+  const start = { index: logIndex(2), prevTerm: term(1), offset: offset(1) };
+  await world.until(journal.trim(replica, start));
+  const before = journal.metrics()["rows_written"];
+  await world.until(journal.enqueue({ replica, configuration: new Uint8Array(1) }));
+  expect(journal.metrics()["rows_written"] - before).toBe(1);
 });

@@ -4,6 +4,20 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const journalMutants: readonly Mutant[] = [
   {
+    id: "a log start is written again with every flush",
+    file: "src/journal/writer.ts",
+    find: "!startsLater(log.logStart, log.durableStart)",
+    replace: "log.logStart === log.durableStart",
+    test: "test/journal/given-up-file.test.ts",
+  },
+  {
+    id: "closing waits for room on a full disk",
+    file: "src/journal/open-journal.ts",
+    find: "this.#writer.stopWaitingForRoom();",
+    replace: "",
+    test: "test/journal/given-up-file.test.ts",
+  },
+  {
     id: "what is not applied goes with the cache",
     file: "src/journal/tail-cache.ts",
     find: "    this.trimBelow(Math.min(index, this.#kept));",
@@ -166,8 +180,8 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "damage spreads to the other logs of its file",
     file: "src/journal/flat-source.ts",
-    find: "blocksIn(range, leaveOut),",
-    replace: "blocksIn(damage.length > 0 ? { ...range, entries: [] } : range, leaveOut),",
+    find: "blocksIn(range, builder, leaveOut),",
+    replace: "blocksIn(damage.length > 0 ? { ...range, entries: [] } : range, builder, leaveOut),",
     faults: ["bit-flip"],
   },
   {
