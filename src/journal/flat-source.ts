@@ -130,7 +130,11 @@ function takePart({ parts }: Range, row: FlatRow): void {
   parts.push(row);
 }
 
-function* blocksIn(range: Range, builder: BlockBuilder, leaveOut: (lost: DamagedRange) => void): Iterable<Block> {
+function* blocksIn(
+  range: Range,
+  builder: BlockBuilder,
+  leaveOut: (lost: DamagedRange) => void,
+): Iterable<Block> {
   const { firstIndex, lastIndex, entries } = range;
   let next = entries.find((row) => row !== undefined)?.head.baseOffset ?? 0;
   for (let index = firstIndex; index <= lastIndex; index++) {

@@ -175,7 +175,11 @@ function bridge(log: ReplicaLog, row: RowFacts): void {
 /** Entries up to endIndex (exclusive) are nowhere: nobody gets their indexes and offsets again. */
 export function keepHole(log: ReplicaLog, end: { endIndex: number; nextOffset: number }): void {
   for (let index = log.rows.end; index < end.endIndex; index++)
-    log.rows.push({ index, baseOffset: log.nextOffset, maxTimestamp: -1 }, entryKinds.data, nowhere);
+    log.rows.push(
+      { index, baseOffset: log.nextOffset, maxTimestamp: -1 },
+      entryKinds.data,
+      nowhere,
+    );
   log.lastIndex = logIndex(Math.max(log.lastIndex, end.endIndex - 1));
   log.nextOffset = offset(Math.max(log.nextOffset, end.nextOffset));
 }

@@ -212,8 +212,7 @@ export class ReplicaLog implements ReplicaState {
   move(entry: EntryNumbers, kind: number, place: RowPlace): void {
     const { index } = entry;
     if (index < this.rows.first || index > this.lastIndex) return;
-    if (this.termAt(index) === entry.term)
-      this.rows.set(entry, kind, place);
+    if (this.termAt(index) === entry.term) this.rows.set(entry, kind, place);
   }
 
   /** At a start: an older file has the entry too. The newest one that has it counts. */

@@ -20,7 +20,7 @@ const deadSlotsMax = 64;
 
 /** The newest entries of one replica, contiguous. Owns one hold of each batch. */
 export class TailEntries {
-  #entries: LogEntry[] = [];
+  #entries: (LogEntry | undefined)[] = [];
   /** Position of the oldest entry in #entries; what lies before is evicted. */
   #head = 0;
   /** The cache wants everything below gone. */
@@ -58,7 +58,7 @@ export class TailEntries {
     let high = this.#entries.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const entry = this.#entries[middle];
+      const entry = this.#entries[middle]!;
       if (entry.baseOffset + entry.offsetCount > offset) high = middle;
       else low = middle + 1;
     }
@@ -80,8 +80,11 @@ export class TailEntries {
   /** Releases everything below index. */
   trimBelow(index: number): void {
     if (this.firstIndex >= index) return;
-    while (this.#head < this.#entries.length && this.#entries[this.#head].index < index)
-      this.#entries[this.#head++].batch?.release();
+    while (this.firstIndex < index) {
+      this.#entries[this.#head]!.batch?.release();
+      // Until the ring is compacted, the slot would keep the entry and its whole slab from the collector.
+      this.#entries[this.#head++] = undefined;
+    }
     if (this.#head === this.#entries.length) this.#compact();
     else if (this.#head > deadSlotsMax && this.#head * 2 > this.#entries.length) this.#compact();
   }
