@@ -11,6 +11,7 @@ import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
 import { tokenOptions } from "./token-options.ts";
 import { userOptions } from "./user-options.ts";
+import { registryOptions } from "./registry-options.ts";
 import { tlsOptions } from "./tls-options.ts";
 
 export interface Option {
@@ -84,6 +85,7 @@ export const optionTable = {
     unit: "HOST:PORT",
     why: "One address for Kafka's clients in front of all nodes: a load balancer, tunnel or NAT; any node then serves all",
   },
+  ...registryOptions,
   ...tlsOptions,
   hosts: {
     flag: "host",

@@ -8,6 +8,7 @@ export const workerFiles = {
   "write-worker": "./journal/write-worker.ts",
   "compactor-worker": "./journal/compactor-worker.ts",
   "segment-reader-worker": "./journal/segment-reader-worker.ts",
+  "format-worker": "./registry/format-worker.ts",
   "large-batch-worker": "./partition/large-batch-worker.ts",
   "read-model-worker": "./cluster/read-model-worker.ts",
 } as const;

@@ -45,6 +45,7 @@ import { problemResponse } from "./problem.ts";
 import { producerRoutes } from "./producers.ts";
 import { quotaRoutes } from "./quotas.ts";
 import { readRoutes } from "./read.ts";
+import { registryPath } from "./registry/path.ts";
 import { withTopicIds, type Route, type RouteFinder } from "./route.ts";
 import { openRouteBehind, wantsMore } from "./session.ts";
 import type { DoorOptions, Services } from "./services.ts";
@@ -170,6 +171,7 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   if (refused !== null) return finish(services, context, { id: "gate", startedAt: 0 }, { refused });
   const route = routeOf(request.method, context.path);
   if (route !== undefined) return answerCaller(services, context, route);
+  if (context.path.startsWith(registryPath)) return answerRegistry(services, context);
   if (!["GET", "HEAD"].includes(request.method) || !isConsolePath(context.path))
     return answerUnrouted(services, context);
   const started = { id: "console", startedAt: 0 };
@@ -177,6 +179,19 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
     (response) => finish(services, context, started, { response }),
     (thrown: unknown) => finish(services, context, started, { thrown }),
   );
+}
+
+let registryApi: typeof import("./registry/api.ts") | undefined;
+
+async function answerRegistry(services: Services, context: RequestContext): Promise<HttpAnswer> {
+  const started = { id: "registry", startedAt: services.world.monotonic() };
+  try {
+    registryApi ??= await import("./registry/api.ts");
+    const response = await registryApi.answerRegistry(services, context);
+    return finish(services, context, started, { response });
+  } catch (thrown) {
+    return finish(services, context, started, { thrown });
+  }
 }
 
 interface Started {

@@ -25,6 +25,7 @@ import type { SoughtRecord } from "../partition/reader.ts";
 import type { ControllerStatus, LogStatus } from "../partition/report.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { MovingPartition, WantedReplicas } from "./reassignments.ts";
+import type { Registry } from "./registry/registry.ts";
 import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TransactionVerbs } from "./transactions.ts";
 
@@ -558,6 +559,8 @@ export interface Broker {
   readonly atomic: AtomicVerbs;
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
+  /** The schema registry, loaded at the first call. */
+  readonly schemas: () => Promise<Registry>;
   status(): BrokerStatus;
   metrics(): Readonly<Record<string, number>>;
   /** Stops taking appends, drains, closes. Idempotent. */

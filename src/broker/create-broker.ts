@@ -60,6 +60,7 @@ import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
 import { Compaction } from "./compaction.ts";
+import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { Retention } from "./retention.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { Sessions } from "./sessions.ts";
@@ -69,7 +70,7 @@ import { CoordinatorWatch, writeMarkers, type MarkerParts } from "./transaction-
 import { transactionVerbs } from "./transaction-service.ts";
 import { WaitRoom } from "./wait-room.ts";
 
-export interface BrokerOptions {
+export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   /** From 1. The host must know the node by the same id. */
   readonly nodeId: number;
   /** Of the program, for status and the node's row. */
@@ -275,6 +276,8 @@ async function build(needs: BuildNeeds): Promise<{
     ...startCleanup(needs, topics),
     cluster,
     stats,
+    calls,
+    openFormats: options.openFormats,
     ...membersOf(needs, reachable),
     rebalancers: [...moversOf(needs), watchCoordinators(markers, listen)],
     transactionMetrics: needs.transactionMetrics,

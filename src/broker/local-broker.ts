@@ -34,6 +34,7 @@ import type { PartitionServer } from "./partition-server.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Stats, StatsVerbs } from "./stats.ts";
 import type { Compaction } from "./compaction.ts";
+import { LazyRegistry, type RegistryParts } from "./registry/lazy-registry.ts";
 import type { Retention } from "./retention.ts";
 import type { TopicAdmin } from "./topic-admin.ts";
 import type { Topics } from "./topics.ts";
@@ -41,7 +42,7 @@ import type { TransactionVerbs } from "./transactions.ts";
 import { clusterVerbs, recordVerbs, topicVerbs } from "./verbs.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
-export interface BrokerParts {
+export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"> {
   readonly world: World;
   readonly slabs: SlabPool;
   /** Of the whole broker: nothing is taken once it is over. */
@@ -92,6 +93,8 @@ export class LocalBroker implements Broker {
   readonly atomic: AtomicVerbs;
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
+  readonly schemas: Broker["schemas"] = () => this.#registry.open();
+  readonly #registry: LazyRegistry;
   readonly #parts: BrokerParts;
   readonly #startedAt: number;
   #closed: Promise<void> | null = null;
@@ -105,6 +108,7 @@ export class LocalBroker implements Broker {
     this.transactions = parts.transactions;
     this.cluster = clusterVerbs(parts);
     this.stats = parts.stats;
+    this.#registry = new LazyRegistry({ ...parts, broker: this });
     this.atomic = new AtomicCommits({ world: parts.world, slabs: parts.slabs, broker: this });
   }
 
@@ -188,6 +192,7 @@ export class LocalBroker implements Broker {
 
   /** For tests, in place of close(): only what would outlive a broker that nobody refers to any more is ended. */
   async abandon(): Promise<void> {
+    this.#registry.close();
     this.#parts.stats.close();
     this.#parts.large.close();
     await this.#parts.readModel?.close();
@@ -198,6 +203,7 @@ export class LocalBroker implements Broker {
     const { readModel, host, journal } = this.#parts;
     shutdown.close();
     room.close();
+    this.#registry.close();
     this.#parts.stats.close();
     for (const rebalancer of rebalancers) rebalancer.close();
     this.#parts.compaction.stop();

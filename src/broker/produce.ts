@@ -9,6 +9,7 @@ import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { maxTimestampAt, stampMaxTimestamp } from "../records/batch-layout.ts";
 import { refuseSize, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
+import { foreignRecords, schemasTopic, writerConfig } from "../registry/topic.ts";
 import type { World } from "../world.ts";
 import type { Appended, PartitionAppend, ProduceRequest } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
@@ -164,6 +165,12 @@ export class Producing {
     const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     if (topic.isInternal && internal !== true) return ownRecords(name);
+    if (
+      name === schemasTopic &&
+      internal !== true &&
+      topic.state.configs[writerConfig] === "rivulet"
+    )
+      return foreignRecords;
     if (!topic.has(partition)) return unknownPartition(name, partition);
     const now = this.#parts.world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);

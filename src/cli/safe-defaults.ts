@@ -50,7 +50,9 @@ export function protectionOf(call: Invocation): Protection {
   const conflict = conflictIn(options, { isSecure, hasTls, mode });
   if (conflict !== undefined) throw new WrongUsage(conflict);
   const has = { auth: mode === "on" ? "on" : "none", tls: hasTls ? "on" : "none" };
-  const doors = (["http", "kafka"] as const).flatMap((name) => doorOf(name, options, has));
+  const doors = (["http", "kafka", "registry"] as const).flatMap((name) =>
+    doorOf(name, options, has),
+  );
   for (const door of doors) refuseUnsafe(door, options);
   if (mode === "none") return { isSecure, doors };
   const { authStaleMsMax, auditRequired } = options;
@@ -62,7 +64,7 @@ export function protectionOf(call: Invocation): Protection {
 }
 
 function doorOf(
-  name: "http" | "kafka",
+  name: "http" | "kafka" | "registry",
   options: Options,
   has: { readonly auth: string; readonly tls: string },
 ): Door[] {

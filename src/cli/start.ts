@@ -160,12 +160,14 @@ async function startOrExplain(
   const hosts = call.options.hosts.map((name) => name.toLowerCase());
   try {
     const storage = { dir: data };
+    const registry = parseAddress(call.options.registry);
     const given = {
       ...secured,
       proxies: call.options.behindProxy,
       storage,
       http: address,
       kafka,
+      registry: registry && { ...registry, isMovable: !call.origins.has("registry") },
       peer,
       version,
       hosts,
@@ -243,7 +245,7 @@ async function tellReady(
   const { mode } = node.security;
   const data = resolve(options.data);
   const { durability } = options;
-  const { url, kafka } = node;
+  const { url, kafka, registry } = node;
   const configFile = options.configFile === null ? null : resolve(options.configFile);
   const readyMs = Math.round(node.startMs);
   if (options.json) {
@@ -251,6 +253,7 @@ async function tellReady(
     const told = {
       url,
       kafka,
+      registry,
       data,
       configFile,
       durability,
@@ -272,6 +275,7 @@ async function tellReady(
       `  URL         ${url}`,
       `  Console     ${url}/console/`,
       ...(kafka === null ? [] : [`  Kafka       ${kafka}`]),
+      `  Registry    ${registry}`,
       `  Data        ${data}`,
       ...(configFile === null ? [] : [`  Config      ${configFile}`]),
       `  Durability  ${durability} (${meaning})`,

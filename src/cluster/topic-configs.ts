@@ -339,6 +339,15 @@ export const topicConfigs: readonly TopicConfig[] = [
     effect: works,
   },
   {
+    // Not Kafka's, and read of _schemas alone: which schema registry writes to it.
+    name: "schema.registry.writer",
+    type: "string",
+    default: "external",
+    values: ["rivulet", "external"],
+    synonyms: [],
+    effect: works,
+  },
+  {
     name: "segment.bytes",
     type: "int",
     default: "1073741824",

@@ -3,9 +3,11 @@
 import type { Served } from "../../edge/serve.ts";
 import type { Door } from "../../edge/server/door.ts";
 import type { DoorTls } from "../../edge/server/joining.ts";
+import { registryPath } from "../../edge/server/registry/path.ts";
 import type { DoorLogLine } from "../../edge/server/services.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import type { KafkaPort } from "./kafka-port.ts";
@@ -14,19 +16,22 @@ import { silentLog, type Log } from "./logs.ts";
 import type { Parts } from "./node.ts";
 
 type DoorParts = Parts & { readonly security: Security };
+/** The HTTP door's port and the registry's, which stop together. `registry`: its URL. */
+type HttpPorts = Served & { readonly registry: string };
 
 export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const hasTls = (parts.options.tls ?? parts.options.peer?.tls ?? null) !== null;
   const tls = hasTls ? (await import("./door-tls.ts")).doorTls(parts, broker) : undefined;
   let kafka: KafkaPort | null = null;
   const onKafkaClient = wrongPortWarning(parts, () => kafka);
-  const { door, served } = await openDoor(parts, broker, { told: tls, onKafkaClient });
+  const { door, served: http } = await openDoor(parts, broker, { told: tls, onKafkaClient });
+  const served = await withRegistryPort(parts, { broker, door, http });
   kafka = await openKafka(parts, broker, served);
   return { door, served, tls, kafka };
 }
 
-export function reachedAt({ url, port }: Served, kafka: KafkaPort | null) {
-  return { url, port, kafka: kafka === null ? null : addressText(kafka) };
+export function reachedAt({ url, port, registry }: HttpPorts, kafka: KafkaPort | null) {
+  return { url, port, registry, kafka: kafka === null ? null : addressText(kafka) };
 }
 
 async function openDoor(
@@ -81,6 +86,36 @@ function wrongPortWarning({ world, log }: Parts, kafka: () => KafkaPort | null) 
       kafkaPort: kafka()?.port ?? "off",
     });
   };
+}
+
+async function withRegistryPort(
+  { options, opened: { dir }, world, log }: DoorParts,
+  { broker, door, http }: { broker: LocalBroker; door: Door; http: Served },
+): Promise<HttpPorts> {
+  const { registry = null, tls, proxies, settings } = options;
+  if (registry === null) return { ...http, registry: http.url + registryPath };
+  try {
+    const { openRegistryPort } = await import("./registry-port.ts");
+    const hasSchemas = broker.topics.named(schemasTopic) !== null;
+    // The two doors have most of the process's descriptors.
+    const connectionsMax = Math.ceil(doorConnectionsMax(settings).http / 8);
+    const own = await openRegistryPort(registry, {
+      door,
+      tls,
+      proxies,
+      connectionsMax,
+      dir,
+      hasSchemas,
+      world,
+      log,
+    });
+    const stop: Served["stop"] = async (how) =>
+      void (await Promise.all([http.stop(how), own.stop(how)]));
+    return { ...http, registry: own.url, stop };
+  } catch (fault) {
+    await http.stop({ graceMs: 0 });
+    throw fault;
+  }
 }
 
 /** A door that does not open lets go of the one that did. */

@@ -7,7 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { readOrNull, writeWhole } from "./data-folder.ts";
 import type { KafkaOptions } from "./kafka-options.ts";
 
@@ -15,7 +15,7 @@ const portFile = (dir: string): string => join(dir, "kafka-port.json");
 
 /** The options with the port that the node had, unless somebody asked for another one. */
 export function withKnownPort(dir: string, kafka: KafkaOptions): KafkaOptions {
-  const port = kafka.isMovable ? readPort(dir) : null;
+  const port = kafka.isMovable ? readPort(portFile(dir)) : null;
   return port === null ? kafka : { ...kafka, listen: { ...kafka.listen, port }, isKnown: true };
 }
 
@@ -49,17 +49,20 @@ function speaksKafka({ host, port }: KafkaOptions["listen"]): Promise<boolean> {
   });
 }
 
-/** Best effort: a disk that is full must not end a node for the sake of a hint. */
 export function rememberPort(dir: string, { isMovable }: KafkaOptions, port: number): void {
-  if (!isMovable || readPort(dir) !== null) return;
+  if (isMovable && readPort(portFile(dir)) === null) writePort(portFile(dir), port);
+}
+
+/** Best effort: a disk that is full must not end a node for the sake of a hint. */
+export function writePort(file: string, port: number): void {
   try {
-    writeWhole(dir, portFile(dir), `${port}\n`);
+    writeWhole(dirname(file), file, `${port}\n`);
   } catch {
     // The next start tries again.
   }
 }
 
-function readPort(dir: string): number | null {
-  const port = Number(readOrNull(portFile(dir)) ?? 0);
+export function readPort(file: string): number | null {
+  const port = Number(readOrNull(file) ?? 0);
   return Number.isInteger(port) && port > 0 && port < 65_536 ? port : null;
 }

@@ -70,6 +70,7 @@ import { silentLog, type Log } from "./logs.ts";
 import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
+import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
 import { forgetOrder, orderObeyed, takeOrder, writeOrder } from "./recovering.ts";
 import { openStorage, type FolderHeld, type Opened, type Storage } from "./storage.ts";
@@ -80,6 +81,8 @@ export interface NodeOptions {
   readonly http: Address;
   /** Left out or null: Kafka's protocol is not spoken. */
   readonly kafka?: KafkaOptions | null;
+  /** Left out or null: the schema registry has no port of its own. */
+  readonly registry?: RegistryPortOptions | null;
   /** Left out or null: the node is alone. */
   readonly peer?: PeerOptions | null;
   /** How nodes meet; left out: over the network, as processes do. For clusters within one process. */
@@ -117,6 +120,8 @@ export interface RunningNode {
   readonly port: number;
   /** Where Kafka's clients reach it: "127.0.0.1:9092"; null: it does not speak Kafka. */
   readonly kafka: string | null;
+  /** For schema.registry.url. */
+  readonly registry: string;
   readonly broker: LocalBroker;
   readonly security: Security;
   /** undefined: no port has TLS. */

@@ -1,5 +1,6 @@
 // Whole brokers of one cluster in one process: partitions, calls between nodes, movers.
 
+import type { FormatPort } from "../../src/registry/format-jobs.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { createBroker } from "../../src/broker/create-broker.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
@@ -15,6 +16,8 @@ import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-clus
 import { batchOf, valuesIn } from "./batches.ts";
 
 export class BrokerNode extends VirtualNode<LocalBroker> {
+  /** Set by who uses the schema registry: a Worker does not run in virtual time. */
+  static formats: FormatPort | undefined;
   /** What a recovery wants of its next start. */
   order: RecoveryOrder | null = null;
   readonly region: string | null;
@@ -87,6 +90,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
         version: "0.1.0",
         told: { http: `http://node-${nodeId}`, peer: { host: "memory", port: nodeId }, region },
         settings: this.#settings,
+        openFormats: () => BrokerNode.formats!,
       },
     });
     if (order !== null) await endOrder(order, broker.controller);

@@ -13,7 +13,7 @@ describe("the table", () => {
   test("holds each config of Kafka 4.4 once, in order", () => {
     const names = topicConfigs.map((config) => config.name);
     expect(names).toEqual([...new Set(names)].sort());
-    expect(names.filter((name) => !name.startsWith("placement."))).toHaveLength(37);
+    expect(names.filter((name) => !/^placement|schema/.test(name))).toHaveLength(37);
   });
 
   test.each(topicConfigs.map((config) => [config.name, config] as const))(

@@ -41,6 +41,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
   // A member chooses its ports some time before it binds them.
   for (const door of ["--http", "--kafka"].filter((one) => !given.includes(one)))
     ports.push(door, `127.0.0.1:${given.includes("--peer") ? await sparePort() : 0}`);
+  if (!given.includes("--registry")) ports.push("--registry", "off");
   const args = [...before, "start", "--data", options.data, ...ports];
   const child = spawn(program, [...args, ...given], {
     env: { ...process.env, ...options.env },

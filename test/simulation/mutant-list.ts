@@ -11,6 +11,7 @@ import { compactionMutants } from "./compaction-mutants.ts";
 import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
+import { registryMutants } from "./registry-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
@@ -434,4 +435,5 @@ export const mutants: readonly Mutant[] = [
   ...testedMutants,
   ...transactionMutants,
   ...atomicMutants,
+  ...registryMutants,
 ];

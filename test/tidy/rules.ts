@@ -85,6 +85,8 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/registry",
+    "edge/http",
     "src/security",
     "edge",
     "edge/client",
@@ -255,7 +257,11 @@ export function missingFiles({ path, text }: SourceFile, names: ReadonlySet<stri
 
 export function places({ path, text }: SourceFile): string[] {
   const machine = /["'`\s(](\/(?:work|root|home\/\w+|Users\/\w+)\/[\w.-]*)/.exec(text);
-  const registry = /\bregistry\.(?!ts\b)[a-z]+|\/\/[a-z.]*npm[a-z]*\.(?:org|com)/.exec(text);
+  // The host of a package registry; not a file, a call or a config of the schema registry.
+  const registry =
+    /(?<!schema\.)\bregistry\.(?!(?:ts|md|test\.ts)\b|[\w.]+\()[a-z]+|\/\/[a-z.]*npm[a-z]*\.(?:org|com)/.exec(
+      text,
+    );
   const resolved = /lock(?:\.json)?$/.test(path)
     ? /"resolved"|https?:\/\/[^"]*\.tgz/.exec(text)
     : null;

@@ -1,0 +1,158 @@
+// Confluent's REST API below /compat/registry. Loaded at the first request for it.
+//
+//   gate (door.ts) -> operation -> caller (Basic or Bearer) -> quota -> right -> handler -> JSON, or {error_code, message}
+//
+// Its operations are not rows of the door's own table: their errors, media types and leniency are Confluent's.
+// Every path may also stand behind /contexts/{context}.
+
+import { Buffer } from "node:buffer";
+import { granted } from "../../../src/broker/registry/schemas-log.ts";
+import { codes, Fault } from "../../../src/errors.ts";
+import { fail, RegistryError } from "../../../src/registry/errors.ts";
+import { changesSomething } from "../../../src/security/audit.ts";
+import type { HttpAnswer } from "../../http/message.ts";
+import { authenticate } from "../authenticate.ts";
+import { answerOptions } from "../gate.ts";
+import type { RequestContext } from "../request-context.ts";
+import { respond } from "../response-headers.ts";
+import { openRoute, type RouteContext } from "../route-context.ts";
+import type { Method, Route } from "../route.ts";
+import type { Services } from "../services.ts";
+import { throttle } from "../throttling.ts";
+import { RegistryCall, type Operation } from "./call.ts";
+import { registryPath } from "./path.ts";
+import { schemaOperations } from "./schemas.ts";
+import { settingOperations } from "./settings.ts";
+import { subjectOperations } from "./subjects.ts";
+
+export const operations: readonly Operation[] = [
+  ...schemaOperations,
+  ...subjectOperations,
+  ...settingOperations,
+];
+
+const type = "application/vnd.schemaregistry.v1+json";
+
+const table = operations.map((operation) => {
+  const [line, action, on] = operation;
+  const [method, path] = line.split(" ") as [Method, string];
+  const prefix = path.includes("{context}") ? "" : "(?:/contexts/{context})?";
+  const template = `^${registryPath}/*?${prefix}${path.replace(/\/$/, "")}/?$`;
+  const route: Route = {
+    id: "registry",
+    method,
+    path: registryPath,
+    summary: line,
+    action,
+    resource: on === "cluster" || on === "public" ? on : "named_in_body",
+    query: {},
+    takesAnyQuery: true,
+    headers: {},
+    answers: {},
+    handle: (http) => perform(http, operation, pattern),
+  };
+  const pattern = new RegExp(template.replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)"));
+  return { pattern, route };
+});
+
+/** Rejects only for a bug. */
+export async function answerRegistry(
+  services: Services,
+  context: RequestContext,
+): Promise<HttpAnswer> {
+  try {
+    const method = context.request.method === "HEAD" ? "GET" : context.request.method;
+    const route = table.find(
+      (one) => one.route.method === method && one.pattern.test(context.path),
+    )?.route;
+    if (route === undefined) return answerUnrouted(context);
+    if (services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+    if (services.security.mode !== "off") await logIn(services, context, route);
+    return await route.handle(granted(openRoute(services, context, route)));
+  } catch (thrown) {
+    if (thrown instanceof RegistryError)
+      return answerError(context, thrown.errorCode, thrown.message);
+    if (thrown instanceof Fault) return answerError(context, errorCodeOf(thrown), thrown.message);
+    throw thrown;
+  }
+}
+
+/** The password of Basic credentials is an API key or a token; the user name does not matter. */
+async function logIn(services: Services, context: RequestContext, route: Route): Promise<void> {
+  const headers = { ...context.headers };
+  if (/^basic /i.test(headers.authorization ?? "")) {
+    const pair = Buffer.from(headers.authorization.slice("basic ".length), "base64").toString();
+    headers.authorization = `Bearer ${pair.slice(pair.lastIndexOf(":") + 1)}`;
+  }
+  const asBearer = { ...context, headers };
+  granted((await authenticate(services, asBearer, route)) ?? {});
+  context.caller = asBearer.caller;
+}
+
+async function perform(
+  http: RouteContext,
+  [, action, on, handle]: Operation,
+  pattern: RegExp,
+): Promise<HttpAnswer> {
+  const { services, context, caller } = http;
+  const { quotas } = services.security;
+  if (!quotas.isEmpty && on !== "public") {
+    granted((await throttle(http, "request_percentage")) ?? {});
+    quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
+  }
+  const call = new RegistryCall(
+    http,
+    await services.broker.schemas(),
+    paramsOf(context.path, pattern),
+  );
+  if (on === "subject") call.authorize(action, call.scope);
+  const value = await handle(call);
+  if (changesSomething(action)) call.auditChange();
+  if (value === null) return respond(context, { status: 204, type: null }, null);
+  return respond(
+    context,
+    { status: 200, type },
+    typeof value === "string" ? value : JSON.stringify(value),
+  );
+}
+
+function paramsOf(path: string, pattern: RegExp): RegistryCall["params"] {
+  const params: Record<string, string | undefined> = pattern.exec(path)?.groups ?? {};
+  try {
+    for (const name in params) params[name] &&= decodeURIComponent(params[name]);
+    return params;
+  } catch {
+    return fail("bad_request", "The path is not percent-encoded UTF-8");
+  }
+}
+
+/** A plain 404 for /associations makes Confluent's clients fall back on topic names. */
+function answerUnrouted(context: RequestContext): HttpAnswer {
+  const methods = table
+    .filter(({ pattern }) => pattern.test(context.path))
+    .map(({ route }) => route.method);
+  if (methods.length === 0)
+    fail(
+      "not_found",
+      "HTTP 404 Not Found: no such operation. Associations, exporters and the DEK registry are not supported",
+    );
+  if (context.request.method === "OPTIONS") return answerOptions(context, methods);
+  context.ownHeaders["allow"] = methods.join(", ");
+  return fail("method_not_allowed", "HTTP 405 Method Not Allowed");
+}
+
+function errorCodeOf({ code }: Fault): number {
+  if (code === "request_timed_out") return 50002;
+  if (code === "node_unreachable") return 50003;
+  if (code === "not_leader_or_follower") return 50004;
+  const { http } = codes[code];
+  if (http === 403) return 40301;
+  return [400, 401, 408, 413, 415, 429, 503].includes(http) ? http : 50001;
+}
+
+function answerError(context: RequestContext, errorCode: number, message: string): HttpAnswer {
+  const status = Number(String(errorCode).slice(0, 3));
+  // Not Basic: a browser would ask for a password, and send it unasked from then on.
+  if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
+  return respond(context, { status, type }, JSON.stringify({ error_code: errorCode, message }));
+}

@@ -1,0 +1,162 @@
+// One request to the registry: its parameters, and what its caller may do.
+//
+// A subject has the rights of the topic that it is named after: "orders-value" and "orders-key" those of "orders"; any
+// other subject those of a topic of its own name. A whole context has those of the cluster.
+
+import { theCluster, type Action, type Resource } from "../../../src/authorize.ts";
+import type { Registry } from "../../../src/broker/registry/registry.ts";
+import { granted } from "../../../src/broker/registry/schemas-log.ts";
+import { contentJson, type Version } from "../../../src/registry/content.ts";
+import { fail } from "../../../src/registry/errors.ts";
+import type { Formats } from "../../../src/registry/format-jobs.ts";
+import { int32 } from "../../../src/registry/json-fields.ts";
+import { registryLimits } from "../../../src/registry/limits.ts";
+import { sourceOf } from "../../../src/registry/references.ts";
+import { resolveAlias } from "../../../src/registry/scopes.ts";
+import type { RegistryState } from "../../../src/registry/state.ts";
+import {
+  contextOf,
+  defaultContext,
+  qualify,
+  splitSubject,
+} from "../../../src/registry/subject-names.ts";
+import { decodeUtf8 } from "../../../src/bytes/unicode.ts";
+import { endTurn } from "../request-context.ts";
+import type { RouteContext } from "../route-context.ts";
+import type { Method } from "../route.ts";
+
+/** One row of the API. */
+export type Operation = readonly [
+  line: `${Method} /${string}`,
+  action: Action,
+  /** "each": the handler shows only subjects that the caller may describe. */
+  on: "subject" | "each" | "cluster" | "public",
+  /** A JSON value; a string is sent as it is, and null as 204. */
+  handle: (call: RegistryCall) => unknown,
+];
+
+/** Escapes make a body longer than its record. */
+const bodyBytesMax = 2 * registryLimits.recordBytesMax;
+const mediaTypes = /^(?:application\/(?:(?:vnd\.schemaregistry(?:\.v1)?\+)?json|octet-stream))?$/;
+
+export class RegistryCall {
+  readonly http: RouteContext;
+  readonly registry: Registry;
+  readonly formats: Formats;
+  readonly params: Readonly<Record<string, string | undefined>>;
+  readonly query: URLSearchParams;
+  /** Of the path's /contexts/{context}. */
+  readonly context: string;
+  /** The subject of the path, or else the context; an alias is not followed. */
+  readonly scope: string;
+
+  constructor(http: RouteContext, registry: Registry, params: RegistryCall["params"]) {
+    this.http = http;
+    this.registry = registry;
+    this.formats = registry.formats.until(
+      http.services.world.monotonic() + registryLimits.requestMsMax,
+    );
+    this.params = params;
+    this.query = new URLSearchParams(http.context.search);
+    this.context = params.context?.replace(/^:?\.?/, ".").replace(/:$/, "") ?? defaultContext;
+    if (!/^[\w.-]+$/.test(this.context))
+      fail(
+        "invalid_context",
+        "Invalid context name: it may have letters, digits, '.', '_' and '-'",
+      );
+    this.scope = qualify(params.subject ?? "", this.context);
+  }
+
+  /** Throws unless the caller may. Audited. */
+  authorize(action: Action, subject: string): void {
+    granted(this.http.forbidden(action, resourceOf(subject)) ?? {});
+  }
+
+  auditChange(): void {
+    const {
+      services: { security },
+      caller,
+      route,
+      context: { path, search },
+    } = this.http;
+    if (security.mode !== "off")
+      security.audit.changed(caller, route.id, { method: route.method, path, query: search });
+  }
+
+  readonly shows = ({ subject }: { readonly subject: string }): boolean =>
+    this.http.may("describe", resourceOf(subject));
+
+  /** The current state, and the subject that the path stands for. An alias gives no right on its target. */
+  async resolve() {
+    const state = await this.registry.current();
+    const subject = resolveAlias(state, this.scope);
+    if (subject !== this.scope) this.authorize(this.http.route.action, subject);
+    return { state, subject, formats: this.formats };
+  }
+
+  flag(name: string): boolean {
+    return this.query.get(name)?.toLowerCase() === "true";
+  }
+
+  /** Whether `deleted` and `deletedOnly` let it into a list. */
+  lists({ deleted }: { readonly deleted: boolean }): boolean {
+    return this.flag("deletedOnly") ? deleted : !deleted || this.flag("deleted");
+  }
+
+  /** What `offset` and `limit` select. */
+  page<T>(items: readonly T[]): T[] {
+    const offset = Math.max(0, int32(this.query.get("offset") ?? 0, "offset"));
+    const limit = int32(this.query.get("limit") ?? -1, "limit");
+    return items.slice(offset, limit > 0 ? offset + limit : undefined);
+  }
+
+  async body(): Promise<unknown> {
+    const { http } = this;
+    if (!mediaTypes.test(http.mediaType))
+      fail(
+        "unsupported_media_type",
+        "Content-Type must be application/vnd.schemaregistry.v1+json or application/json",
+      );
+    const bytes = granted(await http.body());
+    // It may wait for the Worker: large writes must not wait with it, and what it holds is counted.
+    endTurn(http.context);
+    http.context.request.body?.keep(bytes.length);
+    granted(http.services.security.ended(http.caller) ?? {});
+    if (bytes.length === 0) fail("unprocessable", "The request needs a body");
+    if (bytes.length > bodyBytesMax)
+      fail("too_large", `A body may have ${bodyBytesMax} bytes, got ${bytes.length}`);
+    try {
+      return JSON.parse(decodeUtf8(bytes) ?? "");
+    } catch {
+      return fail("bad_request", "The body is not JSON in UTF-8");
+    }
+  }
+
+  /** As `format` and `referenceFormat` want it. */
+  async versionJson(state: RegistryState, found: Version) {
+    const json = versionJson(found);
+    const format = this.query.get("format") ?? "";
+    if (format !== "")
+      json.schema = await this.formats.call(
+        "formatted",
+        sourceOf(state, found),
+        format.toLowerCase(),
+      );
+    if (this.query.get("referenceFormat") === "qualified")
+      json.references = found.references?.map((one) => ({
+        ...one,
+        subject: qualify(one.subject, contextOf(found.subject)),
+      }));
+    return json;
+  }
+}
+
+export function versionJson(found: Version) {
+  const { subject, version, id, guid, deleted } = found;
+  return { subject, version, id, guid, ...contentJson(found), deleted: deleted || undefined };
+}
+
+function resourceOf(subject: string): Resource {
+  if (splitSubject(subject).name === "") return theCluster;
+  return { type: "topic", name: subject.replace(/(?<=.)-(?:key|value)$/, "") };
+}

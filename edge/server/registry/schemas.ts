@@ -1,0 +1,105 @@
+// /schemas: by id, by GUID, and all of them. A schema that the caller may see under no subject is not found.
+
+import type { Version } from "../../../src/registry/content.ts";
+import { rulesOf } from "../../../src/registry/data-contract.ts";
+import { fail } from "../../../src/registry/errors.ts";
+import { SCHEMA_TYPES } from "../../../src/registry/format.ts";
+import { resolveAlias } from "../../../src/registry/scopes.ts";
+import type { RegistryState } from "../../../src/registry/state.ts";
+import { contextOf, qualify } from "../../../src/registry/subject-names.ts";
+import { versionsWithId } from "../../../src/registry/versions.ts";
+import { versionJson, type Operation, type RegistryCall } from "./call.ts";
+import { prefixFilter } from "./subjects.ts";
+
+export const schemaOperations: readonly Operation[] = [
+  ["GET /schemas/ids/{id}", "describe", "each", getSchema],
+  ["GET /schemas/ids/{id}/schema", "describe", "each", getText],
+  ["GET /schemas/ids/{id}/subjects", "describe", "each", listSubjects],
+  ["GET /schemas/ids/{id}/versions", "describe", "each", listVersions],
+  ["GET /schemas/guids/{guid}", "describe", "each", getSchema],
+  ["GET /schemas/guids/{guid}/ids", "describe", "each", listIds],
+  ["GET /schemas", "describe", "each", listSchemas],
+  ["GET /schemas/types", "describe", "public", () => SCHEMA_TYPES],
+];
+
+async function getSchema(call: RegistryCall) {
+  const wantsMaxId = call.flag("fetchMaxId");
+  if (wantsMaxId) await call.registry.current();
+  const { state, found = noSchema(call) } = await call.registry.find((one) =>
+    named(call, one).find(call.shows),
+  );
+  const json = await call.versionJson(state, found);
+  const maxId = wantsMaxId ? state.maxIds.get(contextOf(found.subject)) : undefined;
+  return { ...json, id: undefined, deleted: undefined, maxId };
+}
+
+async function getText(call: RegistryCall) {
+  return (await getSchema(call)).schema;
+}
+
+async function listSubjects(call: RegistryCall) {
+  const versions = (await shown(call)).filter((one) => call.lists(one));
+  return call.page([...new Set(versions.map(({ subject }) => subject))]);
+}
+
+async function listVersions(call: RegistryCall) {
+  const versions = (await shown(call)).filter((one) => call.lists(one));
+  return call.page(versions).map(({ subject, version }) => ({ subject, version }));
+}
+
+async function listIds(call: RegistryCall) {
+  const ids = new Map((await shown(call)).map(({ subject, id }) => [contextOf(subject), id]));
+  return Array.from(ids, ([context, id]) => ({ context, id }));
+}
+
+/** Confluent's default and most; `offset` gets the rest. */
+const listedMax = 1_000;
+
+async function listSchemas(call: RegistryCall) {
+  const state = await call.registry.current();
+  const selects = prefixFilter(call);
+  const ruleType = call.query.get("ruleType") ?? "";
+  const aliasNames = call.flag("aliases") ? [...state.configs.keys()].filter(selects) : [];
+  const aliases = Map.groupBy(
+    aliasNames.filter((name) => resolveAlias(state, name) !== name),
+    (name) => resolveAlias(state, name),
+  );
+  const first = call.flag("latestOnly") ? -1 : 0;
+  const versions = state
+    .subjects()
+    .filter((subject) => selects(subject) || (aliases.has(subject) && call.shows({ subject })))
+    .flatMap((subject) =>
+      state
+        .versions(subject)
+        .filter((one) => call.lists(one))
+        .slice(first),
+    )
+    .filter(
+      ({ ruleSet }) => ruleType === "" || rulesOf(ruleSet).some(({ type }) => type === ruleType),
+    );
+  return call
+    .page(versions)
+    .slice(0, listedMax)
+    .map((one) => ({ ...versionJson(one), aliases: aliases.get(one.subject) }));
+}
+
+async function shown(call: RegistryCall): Promise<readonly Version[]> {
+  const versions = named(call, await call.registry.current()).filter(call.shows);
+  return versions.length > 0 ? versions : noSchema(call);
+}
+
+/** The versions with the id or GUID of the path. */
+function named({ params, query, context }: RegistryCall, state: RegistryState): readonly Version[] {
+  const { id = "", guid } = params;
+  if (guid !== undefined) return state.withGuid(guid.toLowerCase());
+  if (!/^-?\d+$/.test(id)) fail("not_found", `The id of a schema is a number, got '${id}'`);
+  return versionsWithId(
+    state,
+    Number(id),
+    resolveAlias(state, qualify(query.get("subject") ?? "", context)),
+  );
+}
+
+function noSchema({ params }: RegistryCall): never {
+  fail("schema_not_found", `Schema ${params.id ?? params.guid} not found`);
+}

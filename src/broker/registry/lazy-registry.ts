@@ -1,0 +1,39 @@
+// The schema registry of a broker, loaded at its first use: a node without schemas pays nothing for it.
+
+import type { SlabPool } from "../../bytes/slab.ts";
+import type { FormatPort } from "../../registry/format-jobs.ts";
+import type { Calls } from "../../transport/calls.ts";
+import type { World } from "../../world.ts";
+import type { Broker } from "../broker.ts";
+import type { Registry } from "./registry.ts";
+
+export interface RegistryParts {
+  readonly world: World;
+  readonly slabs: SlabPool;
+  readonly calls: Calls;
+  readonly nodeId: number;
+  readonly broker: Pick<Broker, "topics" | "records" | "cluster">;
+  /** Left out: a Worker. */
+  readonly openFormats?: () => FormatPort;
+}
+
+export const changeVerb = "schema-change";
+
+export class LazyRegistry {
+  readonly #parts: RegistryParts;
+  #registry: Promise<Registry> | null = null;
+
+  constructor(parts: RegistryParts) {
+    this.#parts = parts;
+    parts.calls.serve(changeVerb, async (call) => await (await this.open()).answer(call));
+  }
+
+  open(): Promise<Registry> {
+    this.#registry ??= import("./registry.ts").then((loaded) => new loaded.Registry(this.#parts));
+    return this.#registry;
+  }
+
+  close(): void {
+    void this.#registry?.then((registry) => registry.close());
+  }
+}

@@ -1,0 +1,200 @@
+// The registry's state: the fold of `_schemas`, with its indexes.
+//
+// Promise: it depends on the records alone, and is the same whether or not what this registry wrote was compacted.
+// Left to others: where records come from (broker/registry/schemas-log.ts), and the rules for writing them.
+
+import { unreachable } from "../assert.ts";
+import type { Version } from "./content.ts";
+import {
+  decodeRecord,
+  encodeKey,
+  encodeValue,
+  type Config,
+  type Mode,
+  type RecordText,
+  type RegistryRecord,
+} from "./records.ts";
+import { contextOf, isWithin, qualify } from "./subject-names.ts";
+
+export class RegistryState {
+  /** By subject or context. Only apply() changes these. */
+  readonly configs = new Map<string, Config>();
+  readonly modes = new Map<string, Mode>();
+  /** Those with a CONTEXT record. */
+  readonly contexts = new Set<string>();
+  /** By context: the highest id that was ever given. */
+  readonly maxIds = new Map<string, number>();
+  readonly #bySubject = new VersionIndex<string>();
+  readonly #byId = new VersionIndex<number>();
+  readonly #byGuid = new VersionIndex<string>();
+  /** By the version that they refer to. */
+  readonly #referrers = new VersionIndex<string>();
+  /** By key as we write it: the other spellings under which the log holds a value. */
+  readonly #spellings = new Map<string, Set<string>>();
+
+  /** Sorted, the soft-deleted ones included. */
+  subjects(): string[] {
+    return [...this.#bySubject.keys()].sort();
+  }
+
+  /** Oldest first, the soft-deleted ones included. Borrowed until the next await. */
+  versions(subject: string): readonly Version[] {
+    return this.#bySubject.get(subject);
+  }
+
+  /** Those that are not deleted, oldest first. Owned. */
+  live(subject: string): Version[] {
+    return this.versions(subject).filter(({ deleted }) => !deleted);
+  }
+
+  latest(subject: string): Version | undefined {
+    return this.versions(subject).findLast(({ deleted }) => !deleted);
+  }
+
+  version(subject: string, version: number): Version | undefined {
+    return this.#bySubject.find(subject, { subject, version });
+  }
+
+  /** Of a subject or a whole context. */
+  within(scope: string): Version[] {
+    const subjects = [...this.#bySubject.keys()].filter((subject) => isWithin(subject, scope));
+    return subjects.flatMap((subject) => this.versions(subject));
+  }
+
+  /** In every context. */
+  withId(id: number): readonly Version[] {
+    return this.#byId.get(id);
+  }
+
+  withGuid(guid: string): readonly Version[] {
+    return this.#byGuid.get(guid);
+  }
+
+  referrersOf({ subject, version }: Version): readonly Version[] {
+    return this.#referrers.get(`${version}/${subject}`);
+  }
+
+  /** The record, behind a tombstone for each other spelling of its key: compaction would keep those values for ever. */
+  encode(record: RegistryRecord): RecordText[] {
+    const key = encodeKey(record);
+    const others = Array.from(this.#spellings.get(key) ?? [], (other) => ({
+      key: other,
+      value: null,
+    }));
+    return [...others, { key, value: encodeValue(record) }];
+  }
+
+  /** The next record of the log. One that cannot be read is passed over, as by Confluent's server. */
+  apply(text: RecordText): void {
+    const record = decodeRecord(text);
+    if (record === null) return;
+    const key = encodeKey(record);
+    if (key !== text.key) this.#noteSpelling(key, text);
+    this.#apply(record);
+  }
+
+  #noteSpelling(key: string, text: RecordText): void {
+    const spellings = this.#spellings.get(key) ?? new Set();
+    if (text.value === null) spellings.delete(text.key);
+    else spellings.add(text.key);
+    put(this.#spellings, key, spellings.size === 0 ? null : spellings);
+  }
+
+  #apply(record: RegistryRecord): void {
+    const { keytype, subject, value } = record;
+    switch (keytype) {
+      case "SCHEMA":
+        return this.#replace(this.version(subject, record.version), value);
+      case "CONFIG":
+        return put(this.configs, subject, value);
+      case "MODE":
+        return put(this.modes, subject, value?.mode ?? null);
+      case "DELETE_SUBJECT":
+        for (const one of this.live(subject))
+          if (one.version <= (value?.version ?? 0)) this.#replace(one, { ...one, deleted: true });
+        return;
+      case "CLEAR_SUBJECT":
+        for (const one of this.within(subject))
+          if (value !== null && one.deleted) this.#replace(one, null);
+        return;
+      case "CONTEXT":
+        if (value === null) this.contexts.delete(contextOf(subject));
+        else this.contexts.add(contextOf(subject));
+        return;
+      case "NOOP":
+        return this.#raiseMaxId(subject, value?.maxId ?? 0);
+      default:
+        return unreachable(keytype);
+    }
+  }
+
+  #replace(before: Version | undefined, after: Version | null): void {
+    if (before !== undefined) this.#index(before, "remove");
+    if (after === null) return;
+    this.#index(after, "add");
+    this.#raiseMaxId(after.subject, after.id);
+  }
+
+  #index(one: Version, verb: "add" | "remove"): void {
+    this.#bySubject[verb](one.subject, one);
+    this.#byId[verb](one.id, one);
+    this.#byGuid[verb](one.guid, one);
+    for (const { subject, version } of one.references ?? [])
+      this.#referrers[verb](`${version}/${qualify(subject, contextOf(one.subject))}`, one);
+  }
+
+  #raiseMaxId(subject: string, id: number): void {
+    const context = contextOf(subject);
+    if (id > (this.maxIds.get(context) ?? 0)) this.maxIds.set(context, id);
+  }
+}
+
+type Place = Pick<Version, "subject" | "version">;
+
+/** Lists of versions, each sorted by subject and version. */
+class VersionIndex<Key> {
+  readonly #lists = new Map<Key, Version[]>();
+
+  keys(): Iterable<Key> {
+    return this.#lists.keys();
+  }
+
+  get(key: Key): readonly Version[] {
+    return this.#lists.get(key) ?? [];
+  }
+
+  find(key: Key, place: Place): Version | undefined {
+    const list = this.get(key);
+    const found = list.at(lowerBound(list, place));
+    return found?.subject === place.subject && found.version === place.version ? found : undefined;
+  }
+
+  add(key: Key, one: Version): void {
+    const list = this.#lists.get(key);
+    if (list === undefined) this.#lists.set(key, [one]);
+    else list.splice(lowerBound(list, one), 0, one);
+  }
+
+  /** One that was added. */
+  remove(key: Key, one: Version): void {
+    const list = this.#lists.get(key)!;
+    list.splice(lowerBound(list, one), 1);
+    if (list.length === 0) this.#lists.delete(key);
+  }
+}
+
+function lowerBound(list: readonly Version[], { subject, version }: Place): number {
+  let [low, high] = [0, list.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const one = list[middle];
+    if (one.subject === subject ? one.version < version : one.subject < subject) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function put<T>(map: Map<string, T>, key: string, value: T | null): void {
+  if (value === null) map.delete(key);
+  else map.set(key, value);
+}

@@ -1,0 +1,121 @@
+// A schema as a client sends it: read, made canonical, completed from the subject, and recognized among its versions.
+
+import { isDeepStrictEqual } from "node:util";
+import type { Means } from "./compatibility.ts";
+import { contentReaders, isSameContent, type Content, type Version } from "./content.ts";
+import { mergeMetadata, mergeRuleSets } from "./data-contract.ts";
+import { fail, RegistryError } from "./errors.ts";
+import type { Fingerprints } from "./format-verbs.ts";
+import { int32, objectOf } from "./json-fields.ts";
+import { sourceOf, targetOf, type SubjectContent } from "./references.ts";
+import { configOf } from "./scopes.ts";
+import type { RegistryState } from "./state.ts";
+import { readTagEdits } from "./tag-edits.ts";
+
+export const versionProperty = "confluent:version";
+
+const readMembers = objectOf({ ...contentReaders, id: int32, version: int32 });
+
+export function readSubmission(body: unknown) {
+  const edits = readTagEdits(body, { add: "schemaTagsToAdd", remove: "schemaTagsToRemove" });
+  return { ...readMembers(body, "The body"), edits };
+}
+
+export interface Submission extends ReturnType<typeof readSubmission> {
+  readonly subject: string;
+  /** The subject's config may ask for it too. */
+  readonly normalize: boolean;
+}
+
+/** With its text as it would be stored, and references to "latest" pinned. A "new" schema is checked more strictly. */
+export async function canonicalOf(
+  { state, formats }: Means,
+  submission: Submission,
+  age: "new" | "existing",
+): Promise<SubjectContent> {
+  const { subject, schemaType = "AVRO", schema = "", metadata, ruleSet, edits } = submission;
+  if (schema.trim() === "") fail("invalid_schema", "Empty schema");
+  const config = configOf(state, subject);
+  const normalize = submission.normalize || config.normalize === true;
+  const validate = age === "new" && config.validateNewSchemas !== false;
+  const references = submission.references?.map((one) => ({
+    ...one,
+    version: targetOf(state, subject, one).version,
+  }));
+  // Avro's come in the order in which they need each other.
+  if (normalize && schemaType !== "AVRO") references?.sort((a, b) => (a.name < b.name ? -1 : 1));
+  const content = { subject, schemaType, references, metadata, ruleSet, schema };
+  const source = sourceOf(state, content);
+  const text = edits.length === 0 ? schema : await formats.call("tagged", source, edits);
+  return {
+    ...content,
+    schema: await formats.call("canonical", { ...source, text }, { normalize, validate }),
+  };
+}
+
+/** Its own metadata and rules, or else the latest version's, between the config's defaults and overrides. */
+export function withInherited(state: RegistryState, content: SubjectContent): SubjectContent {
+  const config = configOf(state, content.subject);
+  const latest = state.latest(content.subject);
+  const { metadata = latest?.metadata, ruleSet = latest?.ruleSet } = content;
+  return {
+    ...content,
+    metadata: mergeMetadata(config.defaultMetadata, metadata, config.overrideMetadata),
+    ruleSet: mergeRuleSets(config.defaultRuleSet, ruleSet, config.overrideRuleSet),
+  };
+}
+
+/** The newest of `versions` that is this schema: as it is, or with what it would inherit. */
+export async function findEquivalent(
+  means: Means,
+  content: SubjectContent,
+  versions: readonly Version[],
+): Promise<Version | undefined> {
+  const same = versions.findLast((one) => isSameContent(one, content));
+  if (same !== undefined) return same;
+  const inherited = withInherited(means.state, content);
+  for (const one of versions.toReversed()) {
+    if (!hasContract(one, content) && !hasContract(one, inherited)) continue;
+    // Another registry may have stored it in another spelling.
+    const [wanted, stored] = [
+      await fingerprintsOf(means, content),
+      await fingerprintsOf(means, one),
+    ];
+    if (wanted === null || stored === null) continue;
+    if (content.references === undefined && wanted.canonical === stored.resolved) return one;
+    if (
+      wanted.canonical === stored.canonical &&
+      isDeepStrictEqual(content.references, one.references)
+    )
+      return one;
+  }
+  return undefined;
+}
+
+/** Whether it has the same rules and metadata. The version in the metadata counts only if `wanted` names one. */
+function hasContract(stored: Version, wanted: Content): boolean {
+  const version = stored.metadata?.properties?.[versionProperty] ?? String(stored.version);
+  const base = { properties: { [versionProperty]: version } };
+  return (
+    isDeepStrictEqual(stored.ruleSet ?? {}, wanted.ruleSet ?? {}) &&
+    (stored.metadata === wanted.metadata ||
+      isDeepStrictEqual(mergeMetadata(base, stored.metadata), mergeMetadata(base, wanted.metadata)))
+  );
+}
+
+const fingerprints = new WeakMap<SubjectContent, Fingerprints | null>();
+
+/** null: it cannot be parsed here, which must not block its subject. Cost: one job for each version, once. */
+export async function fingerprintsOf(
+  { state, formats }: Means,
+  content: SubjectContent,
+): Promise<Fingerprints | null> {
+  if (!fingerprints.has(content))
+    try {
+      fingerprints.set(content, await formats.call("fingerprints", sourceOf(state, content)));
+    } catch (thrown) {
+      if (!(thrown instanceof RegistryError)) throw thrown;
+      fingerprints.set(content, null);
+    }
+  return fingerprints.get(content) ?? null;
+}

@@ -1,0 +1,106 @@
+// The registry's rules over HTTP, as scripts: request, body, and what the answer must hold.
+
+import { afterAll, beforeEach, expect, test } from "bun:test";
+import { startSecureNode } from "../security/secure-node.ts";
+import { recordOf, registryAt } from "./client.ts";
+
+const { node, admin, stop } = await startSecureNode({ kafka: null });
+afterAll(stop);
+beforeEach(() => node.broker.topics.delete("_schemas"));
+const ask = registryAt(node.registry, { authorization: `Bearer ${admin}` });
+
+const [x, y] = [{ schema: recordOf("x") }, { schema: recordOf("y") }];
+const needsZ = { schema: '{"type":"record","name":"Order","fields":[{"name":"z","type":"int"}]}' };
+const refers = { schema: '["Order"]', references: [{ name: "Order", subject: "a", version: -1 }] };
+const [toA, toB] = ["POST /subjects/a/versions", "POST /subjects/b/versions"];
+const rule = { name: "r", type: "CEL" };
+const pii = { schemaEntity: { entityPath: "Order.x", entityType: "sr_field" }, tags: ["PII"] };
+
+/** A number is the error code, or 200; a string is a part of the body. */
+type Line = readonly [request: string, body: unknown, answer: number | string | object];
+
+const scripts: Readonly<Record<string, readonly Line[]>> = {
+  "one schema has one id in all subjects, and ids count by context": [
+    [toA, x, { id: 1, version: 1 }],
+    [toB, { schema: ` ${x.schema}` }, { id: 1 }],
+    ["POST /contexts/.eu/subjects/c/versions", y, { id: 1 }],
+    ["GET /schemas/ids/1", null, x],
+    ["GET /schemas/ids/1?subject=c", null, y],
+    ["GET /contexts", null, [".", ".eu"]],
+    ["DELETE /contexts/.eu", null, 42211],
+  ],
+  "an incompatible schema is refused with the reason": [
+    [toA, x, 200],
+    [toA, needsZ, "READER_FIELD_MISSING_DEFAULT_VALUE"],
+    ["PUT /config/a", { compatibility: "FORWARD" }, 200],
+    [toA, needsZ, { version: 2 }],
+  ],
+  "deletion is soft first, spares what is referred to, and frees no id": [
+    [toA, x, 200],
+    [toB, refers, { id: 2, references: [{ version: 1 }] }],
+    ["GET /schemas/ids/2?format=resolved", null, "fields"],
+    ["DELETE /subjects/a", null, 42206],
+    ["DELETE /subjects/b?permanent=true", null, 40405],
+    ["DELETE /subjects/b", null, [1]],
+    ["GET /schemas/ids/2", null, 200],
+    ["DELETE /subjects/b?permanent=true", null, [1]],
+    ["GET /schemas/ids/2", null, 40403],
+    [toB, y, { id: 3, version: 1 }],
+  ],
+  "an import keeps ids, and overwrites none": [
+    [toA, { ...x, id: 7 }, 42205],
+    ["PUT /mode", { mode: "IMPORT" }, 200],
+    [toA, { ...x, id: 7, version: 3 }, { id: 7, version: 3 }],
+    [toB, { ...y, id: 7 }, 42205],
+    ["DELETE /mode", null, 200],
+    [toA, y, { id: 8, version: 4 }],
+  ],
+  "metadata and rules are merged and inherited; tags make a version": [
+    ["PUT /config", { defaultMetadata: { properties: { team: "shop" } } }, 200],
+    [toA, { ...x, ruleSet: { domainRules: [rule, rule] } }, 42210],
+    [
+      toA,
+      { ...x, ruleSet: { domainRules: [rule] } },
+      { metadata: { properties: { team: "shop" } } },
+    ],
+    [toA, x, { version: 1 }],
+    ["POST /subjects/a/versions/1/tags", { tagsToAdd: [pii] }, "PII"],
+    [
+      "GET /subjects/a/metadata?key=team&value=shop",
+      null,
+      { version: 2, ruleSet: { domainRules: [rule] } },
+    ],
+  ],
+  "bad input gets Confluent's codes": [
+    [toA, "{", 400],
+    [toA, { schema: "[".repeat(100_000) }, 42201],
+    [toA, { schema: recordOf("x".repeat(1_000_000)) }, 42209],
+    ["POST /subjects/%00/versions", x, 42208],
+    ["GET /subjects/%ff/versions", null, 400],
+    ["GET /subjects/a/versions/2147483648", null, 42202],
+    ["GET /associations/resources/-/a", null, 404],
+  ],
+};
+
+for (const [name, lines] of Object.entries(scripts))
+  test(
+    name,
+    async () => {
+      for (const [line, body, wanted] of lines) {
+        const { status, json, text } = await ask(line, body ?? undefined);
+        if (typeof wanted === "number") expect(json.error_code ?? status, line).toBe(wanted);
+        else if (typeof wanted === "string") expect(text, line).toContain(wanted);
+        else expect(json, line).toMatchObject(wanted);
+      }
+    },
+    60_000,
+  );
+
+test("a version that differs only in order comes with a warning", async () => {
+  await ask(toA, { schemaType: "JSON", schema: '{"type":"string","title":"t"}' });
+  const { headers } = await ask(toA, {
+    schemaType: "JSON",
+    schema: '{"title":"t","type":"string"}',
+  });
+  expect(headers.get("warning")).toContain("normalize=true");
+}, 60_000);

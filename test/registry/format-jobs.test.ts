@@ -1,0 +1,27 @@
+import { expect, test } from "bun:test";
+import { FormatJobs } from "../../src/registry/format-jobs.ts";
+import { registryLimits } from "../../src/registry/limits.ts";
+import { systemWorld, type World } from "../../src/world.ts";
+import { recordOf } from "./client.ts";
+
+test("a job whose time is over fails alone, and the next one gets a new Worker", async () => {
+  let begun = 0;
+  const world: World = {
+    ...systemWorld,
+    setTimer(ms, fire) {
+      if (ms === registryLimits.jobMsMax && begun++ === 0) queueMicrotask(fire);
+      return { cancel: () => undefined };
+    },
+  };
+  const jobs = new FormatJobs(world);
+  const source = { type: "AVRO", text: recordOf("x"), references: [] } as const;
+  const outcomes = await Promise.allSettled(
+    [Infinity, 0, Infinity].map((deadline) => jobs.until(deadline).call("fieldNames", source)),
+  );
+  jobs.close();
+  expect(outcomes).toMatchObject([
+    { reason: { errorCode: 42201 } },
+    { reason: { code: "request_timed_out" } },
+    { value: ["x"] },
+  ]);
+}, 60_000);
