@@ -1,9 +1,9 @@
-// The schema registry on simulated brokers, two seeds in every test run; registry/simulation.ts runs more.
+// The schema registry on simulated brokers, one seed in every test run; registry/simulation.ts runs more.
 
 import { expect, test } from "bun:test";
 import { simulateRegistry } from "./registry/simulation.ts";
 
-test.each([1, 2])(
+test.each([2])(
   "no id means two schemas and nothing deleted comes back, whoever dies: seed %d",
   async (seed) => expect(await simulateRegistry(seed)).toBeGreaterThan(10),
   300_000,

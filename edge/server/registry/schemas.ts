@@ -25,8 +25,9 @@ export const schemaOperations: readonly Operation[] = [
 async function getSchema(call: RegistryCall) {
   const wantsMaxId = call.flag("fetchMaxId");
   if (wantsMaxId) await call.registry.current();
-  const { state, found = noSchema(call) } = await call.registry.find((one) =>
-    named(call, one).find(call.shows),
+  const { state, found = noSchema(call) } = await call.registry.find(
+    (one) => named(call, one).find(call.shows),
+    call.query.get("subject") ?? "",
   );
   const json = await call.versionJson(state, found);
   const maxId = wantsMaxId ? state.maxIds.get(contextOf(found.subject)) : undefined;

@@ -23,7 +23,7 @@ import { register, retag } from "../../registry/register.ts";
 import { resolveAlias } from "../../registry/scopes.ts";
 import { SerialQueue } from "../../registry/serial-queue.ts";
 import type { RegistryState } from "../../registry/state.ts";
-import { qualify } from "../../registry/subject-names.ts";
+import { qualify, splitSubject } from "../../registry/subject-names.ts";
 import { schemasTopic, writerConfig, type Writer } from "../../registry/topic.ts";
 import { versionsWithId } from "../../registry/versions.ts";
 import type { CallResult, IncomingCall } from "../../transport/calls.ts";
@@ -78,11 +78,14 @@ export class Registry implements SchemaLookup {
     return (await this.#log.current()).state;
   }
 
-  /** For what never changes once it is there. Needs no leader if `pick` finds something in memory. */
-  async find(pick: (state: RegistryState) => Version | undefined) {
+  /** For what never changes once it is there. Needs no leader if `pick` finds something in memory; if `subject` is
+   *  given, something of that name: the same id may have come to it in another context. */
+  async find(pick: (state: RegistryState) => Version | undefined, subject = "") {
     const known = this.#log.known();
     const found = pick(known);
-    if (found !== undefined) return { state: known, found };
+    const { name } = splitSubject(resolveAlias(known, subject));
+    const isNamed = (one: Version) => name === "" || splitSubject(one.subject).name === name;
+    if (found !== undefined && known.withId(found.id).some(isNamed)) return { state: known, found };
     const state = await this.current();
     return { state, found: pick(state) };
   }
@@ -121,8 +124,9 @@ export class Registry implements SchemaLookup {
   }
 
   async byId(id: number, subject = ""): Promise<FoundSchema | undefined> {
-    const { state, found } = await this.find((one) =>
-      versionsWithId(one, id, resolveAlias(one, qualify(subject))).at(0),
+    const { state, found } = await this.find(
+      (one) => versionsWithId(one, id, resolveAlias(one, qualify(subject))).at(0),
+      subject,
     );
     return found && foundSchema(state, found);
   }
