@@ -228,7 +228,11 @@ function isHealthy(
   { nodes }: ClusterStatus,
 ): boolean {
   const isDown = nodes.some(({ nodeId, state }) => state === "down" && assigned.includes(nodeId));
-  return leader !== null && !isDown && members.every(({ inSync }) => inSync);
+  return (
+    leader !== null &&
+    !isDown &&
+    members.every(({ nodeId, voter, inSync }) => inSync || !(voter || assigned.includes(nodeId)))
+  );
 }
 
 /** "topic/partition"; a topic's name holds no slash. */

@@ -175,6 +175,8 @@ export interface SeenOffset {
 }
 
 export interface FetchRequest {
+  /** Kafka's client.rack; left out: the client stands beside this node. */
+  readonly rack?: string;
   /** "committed" when left out. */
   readonly isolation?: Isolation;
   /** "leader" when left out. */

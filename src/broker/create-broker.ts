@@ -22,6 +22,7 @@ import { LevelRise } from "../cluster/level-rise.ts";
 import { MemberService } from "../cluster/member-service.ts";
 import { Planner } from "../cluster/planner.ts";
 import { ReadModel } from "../cluster/read-model.ts";
+import { ReadSurvey } from "../cluster/read-survey.ts";
 import { serveCopies } from "../cluster/peer-copies.ts";
 import { hasLostVote, Quarantine } from "../cluster/quarantine.ts";
 import {
@@ -279,7 +280,7 @@ async function build(needs: BuildNeeds): Promise<{
     calls,
     openFormats: options.openFormats,
     ...membersOf(needs, reachable),
-    rebalancers: [...moversOf(needs), watchCoordinators(markers, listen)],
+    rebalancers: [...moversOf(needs, services.reads), watchCoordinators(markers, listen)],
     transactionMetrics: needs.transactionMetrics,
     peerMetrics: () => access?.metrics?.() ?? {},
     disconnectReason: () => access?.disconnectReason?.() ?? null,
@@ -333,14 +334,17 @@ function servicesOf(
   const sessions = new Sessions(world, topics, controller);
   const admin = new TopicAdmin({ ...needs, ...of, sessions });
   const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
+  const calls = needs.access?.calls ?? alone;
+  const reads = new ReadSurvey({ world, controller, calls, nodeId: options.nodeId });
   const room = new WaitRoom(options.waitersMax ?? limits.waitersMax);
   return {
     room,
+    reads,
     large,
     admin,
     transactions,
     producing: new Producing({ world, topics, shutdown, large, transactions }),
-    fetching: new Fetching({ world, topics, room, shutdown, large }),
+    fetching: new Fetching({ world, reads, topics, room, shutdown, large }),
     offsets: new Offsets(topics, logs),
     sessions,
     fences: new Fences(topics),
@@ -349,13 +353,22 @@ function servicesOf(
 }
 
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
-function moversOf({ world, controller, host, journal, options, logs, quarantine }: BuildNeeds) {
+function moversOf(
+  { world, controller, host, journal, options, logs, quarantine }: BuildNeeds,
+  reads: ReadSurvey,
+) {
   const rise = new LevelRise({ world, controller });
-  if (quarantine === null) return [rise];
+  if (quarantine === null) return [rise, reads];
   const { nodeId } = options;
   const damaged = damagedPartitions(journal);
   const reconciled = { world, controller, host, logs: logs, nodeId, damaged };
-  return [rise, quarantine, new Planner({ world, controller }), new Reconciler(reconciled)];
+  const planner = new Planner({
+    world,
+    controller,
+    reads,
+    tripMs: (from, to) => host.tripBetween(from, to),
+  });
+  return [rise, reads, quarantine, planner, new Reconciler(reconciled)];
 }
 
 /** Partition logs with damaged rows on this disk: replaced from the others. */

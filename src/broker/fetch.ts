@@ -16,6 +16,7 @@ import type { FetchedBatches } from "../partition/reader.ts";
 import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { plainBatch } from "../records/plain-batch.ts";
+import type { ReadSurvey } from "../cluster/read-survey.ts";
 import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
@@ -37,6 +38,7 @@ export interface FetchingParts {
   readonly world: World;
   readonly topics: Topics;
   readonly room: WaitRoom;
+  readonly reads: ReadSurvey;
   readonly shutdown: Shutdown;
   readonly large: LargeBatches;
 }
@@ -61,6 +63,7 @@ export class Fetching {
       if (refusal !== null) return refusal;
     }
     this.counters.bytes += pending.bytes;
+    if (this.#parts.reads.isCounting) pending.countIn(this.#parts.reads);
     const response = pending.response();
     return request.plain === true && hasPacked(response)
       ? await this.#plain(response, request)
@@ -183,6 +186,15 @@ class PendingFetch {
     for (const position of this.#positions) position.release();
   }
 
+  countIn(reads: ReadSurvey): void {
+    for (const { log, passed: records } of this.#positions)
+      if (log !== null && records > 0)
+        reads.count(
+          { logId: log.logId, records, end: log.bounds().highWatermark },
+          this.#request.rack,
+        );
+  }
+
   response(): FetchResponse {
     return {
       partitions: this.#positions.map((position) => position.result()),
@@ -215,6 +227,11 @@ class Position {
     this.log = topic?.log(asked.partition) ?? null;
     if (topic === null) this.refusal = unknownTopic(asked.topic);
     else if (this.log === null) this.refusal = unknownPartition(asked.topic, asked.partition);
+  }
+
+  /** Offsets read so far. */
+  get passed(): number {
+    return this.#next - this.#asked.offset;
   }
 
   get behind(): boolean {

@@ -8,7 +8,7 @@
 
 import type { Controller } from "../cluster/controller.ts";
 import type { ReassignedPartition } from "../cluster/commands.ts";
-import { defaultFactorMax, nodesFault, placeableNodes } from "../cluster/placement.ts";
+import { Layout } from "../cluster/layout.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -111,12 +111,12 @@ export class Reassignments {
   /** What keeps replicas from lying on these nodes, as text, or null. */
   #fault(topic: Topic, nodes: readonly number[], now: readonly number[]): string | null {
     const { controller, reaches } = this.#parts;
-    const fault = nodesFault(controller.state, nodes);
+    const layout = Layout.of(controller.state, topic.state.configs);
+    const fault = layout.fault(nodes);
     if (fault !== null) return fault;
     const silent = nodes.find((nodeId) => !now.includes(nodeId) && !reaches(nodeId));
     if (silent !== undefined) return `node ${silent} does not answer`;
-    const placeable = placeableNodes(controller.state).length;
-    const factor = Math.min(topic.state.factor ?? defaultFactorMax, placeable);
+    const factor = layout.factor(topic.state.factor);
     if (nodes.length >= factor) return null;
     return `the topic keeps ${factor} replicas, got ${nodes.length}`;
   }

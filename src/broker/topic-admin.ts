@@ -7,7 +7,10 @@
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { defaultFactor, nodesFault, place, placeableNodes } from "../cluster/placement.ts";
+import { defaultFactorMax, Layout } from "../cluster/layout.ts";
+import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
+import { place } from "../cluster/placement.ts";
+import type { ReplicaHost } from "../consensus/replica.ts";
 import {
   auditTopic,
   collisionKey,
@@ -15,9 +18,9 @@ import {
   topicNameFault,
 } from "../cluster/topic-names.ts";
 import {
+  changeConfigs,
   checkConfigNames,
   checkTopicConfigs,
-  describeConfigs,
   type ConfigValues,
 } from "../cluster/topic-settings.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
@@ -44,6 +47,7 @@ export interface TopicAdminParts {
   readonly sessions: Sessions;
   readonly settings: BrokerSettings;
   readonly journal: Journal;
+  readonly host: Pick<ReplicaHost, "tripBetween">;
   readonly logs: PartitionLogs;
   /** Whether packets reach a node now, or it is this one: new replicas go to those first. */
   readonly reachable: (nodeId: number) => boolean;
@@ -99,7 +103,11 @@ export class TopicAdmin {
     if (topic === null) return unknownTopic(name);
     const checked = checkChanges(name, changes);
     if (!checked.ok) return checked;
-    const { topicId } = topic.state;
+    const { topicId, factor, configs } = topic.state;
+    const after = changeConfigs(configs, checked.changes);
+    const names = Object.keys(changes).filter((config) => after[config] !== configs[config]);
+    const unfit = rulesRefusal(this.#layout(after), { target: name, factor, names });
+    if (unfit !== null) return unfit;
     return await this.#change(topic, { kind: "alterConfigs", topicId, changes: checked.changes });
   }
 
@@ -120,11 +128,11 @@ export class TopicAdmin {
     }
     const unfit =
       this.#parts.controller.state.tooManyPartitions(name, total - first) ??
-      this.#checkPlaces(name, total - first, replicas);
+      this.#checkPlaces(topic.state, total - first, replicas);
     if (unfit !== null) return unfit;
     if (validateOnly) return { ...this.#parts.topics.describe(topic), partitions: total };
-    const { topicId, factor } = topic.state;
-    const assignments = replicas?.map(assignmentOn) ?? this.#place(total - first, factor);
+    const { topicId } = topic.state;
+    const assignments = replicas?.map(assignmentOn) ?? this.#place(total - first, topic.state);
     const changed = await this.#change(topic, {
       kind: "addPartitions",
       topicId,
@@ -206,19 +214,15 @@ export class TopicAdmin {
       name,
       topicId: "00000000-0000-0000-0000-000000000000",
       partitions,
-      replicationFactor: factor ?? defaultFactor(this.#parts.controller.state),
+      replicationFactor: this.#layout(configs).factor(factor),
       internal: isInternalTopic(name),
-      configs: describeConfigs(configs, this.#parts.settings.topicDefaults),
+      configs: this.#parts.topics.describeConfigs(configs),
     };
   }
 
   #check(wish: NewTopic): CheckedTopic | Refusal {
     const { name, replicas } = wish;
-    const refusal =
-      this.#checkName(name) ??
-      this.#checkPlaces(name, replicas?.length ?? 0, replicas) ??
-      this.#checkFactor(wish) ??
-      this.#checkStorage();
+    const refusal = this.#checkName(name) ?? this.#checkStorage();
     if (refusal !== null) return refusal;
     const { settings } = this.#parts;
     const partitions = replicas?.length ?? asked(wish.partitions) ?? settings.numPartitions;
@@ -229,15 +233,24 @@ export class TopicAdmin {
     const checked = checkTopicConfigs(name, wish.configs ?? {});
     if (!checked.ok) return checked;
     const factor =
-      replicas?.[0].length ?? asked(wish.replicationFactor) ?? settings.replicationFactor;
-    return { name, partitions, factor, configs: checked.values, replicas };
+      replicas?.[0]?.length ?? asked(wish.replicationFactor) ?? settings.replicationFactor;
+    const topic = { name, partitions, factor, configs: checked.values, replicas };
+    const layout = this.#layout(topic.configs);
+    return (
+      this.#checkPlaces(topic, partitions, replicas) ??
+      factorFault(topic, layout) ??
+      rulesRefusal(layout, { target: name, factor, names: Object.keys(topic.configs) }) ??
+      topic
+    );
   }
 
   async #submitNew(topic: CheckedTopic): Promise<Topic | Refusal> {
     const { world, controller, topics } = this.#parts;
     const { name, configs, factor } = topic;
+    const homeless = this.#checkPlaces(topic, topic.partitions);
+    if (homeless !== null) return homeless;
     const topicId = uuidV4(world);
-    const assignments = topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, factor);
+    const assignments = topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, topic);
     const explicitFactor = factor !== null;
     const applied = await controller.submit({
       kind: "createTopic",
@@ -291,23 +304,24 @@ export class TopicAdmin {
     return this.#parts.controller.state.nameTaken(name);
   }
 
-  #checkFactor(wish: NewTopic): Refusal | null {
-    const nodes = placeableNodes(this.#parts.controller.state).length;
-    const factor = asked(wish.replicationFactor) ?? this.#parts.settings.replicationFactor;
-    if (factor === null) return null;
-    if (Number.isInteger(factor) && factor >= 1 && factor <= nodes) return null;
-    const detail = `Cannot create topic ${wish.name}: the replication factor must be 1 to ${nodes} (the cluster has ${nodes} node${nodes === 1 ? "" : "s"}), got ${factor}`;
-    return refuse("invalid_replication_factor", detail, { members: { nodes } });
+  #layout(configs: ConfigValues): Layout {
+    return Layout.of(this.#parts.controller.state, configs);
   }
 
   /** undefined: the cluster places them. */
-  #checkPlaces(name: string, partitions: number, replicas?: ReplicaPlaces): Refusal | null {
+  #checkPlaces(
+    { name, configs }: Pick<CheckedTopic, "name" | "configs">,
+    partitions: number,
+    replicas?: ReplicaPlaces,
+  ): Refusal | null {
+    const layout = this.#layout(configs);
+    if (layout.machines === 0)
+      return refuse("invalid_config", `Cannot place ${name}: ${rulesFault(layout, null)}`);
     if (replicas === undefined) return null;
-    const { state } = this.#parts.controller;
     const isWhole = replicas.length === partitions && partitions > 0;
     const isEven = replicas.every((nodes) => nodes.length === replicas[0].length);
     const fault = isWhole
-      ? replicas.map((nodes) => nodesFault(state, nodes)).find((one) => one !== null)
+      ? replicas.map((nodes) => layout.fault(nodes)).find((one) => one !== null)
       : `the assignment must name nodes of ${partitions} partitions, got ${replicas.length}`;
     if (fault === undefined && isEven) return null;
     const why = fault ?? "each partition needs as many replicas";
@@ -320,12 +334,15 @@ export class TopicAdmin {
     return state === "full" ? refuse("storage_full", detail, { retryAfterMs: 5_000 }) : null;
   }
 
-  #place(partitions: number, factor: number | null): readonly Assignment[] {
-    const { controller, reachable } = this.#parts;
+  #place(
+    partitions: number,
+    { factor, configs }: Pick<CheckedTopic, "factor" | "configs">,
+  ): readonly Assignment[] {
+    const { controller, reachable, host } = this.#parts;
     const { state } = controller;
     const down = [...state.nodes.keys()].filter((nodeId) => !reachable(nodeId));
-    const wish = { partitions, factor: factor ?? defaultFactor(state), avoid: new Set(down) };
-    return place(state, wish);
+    const wish = { partitions, factor: factor ?? defaultFactorMax, configs, avoid: new Set(down) };
+    return place(state, { ...wish, tripMs: (from, to) => host.tripBetween(from, to) });
   }
 }
 
@@ -376,6 +393,18 @@ function asked(n: number | undefined): number | null {
   return n === undefined || n === -1 ? null : n;
 }
 
+function factorFault(
+  { name, factor }: CheckedTopic,
+  { machines, nodes, rules }: Layout,
+): Refusal | null {
+  if (factor === null || (Number.isInteger(factor) && factor >= 1 && factor <= machines))
+    return null;
+  const unit = `${machines === nodes.length ? "node" : "machine"}${machines === 1 ? "" : "s"}`;
+  const within = rules.only === null ? "" : " within placement.only";
+  const detail = `Cannot create topic ${name}: the replication factor must be 1 to ${machines} (the cluster has ${machines} ${unit}${within}), got ${factor}`;
+  return refuse("invalid_replication_factor", detail, { members: { nodes: machines } });
+}
+
 function partitionsFault(name: string, partitions: number): Refusal | null {
   const max = limits.partitionsPerTopicMax;
   if (Number.isInteger(partitions) && partitions >= 1 && partitions <= max) return null;
@@ -384,7 +413,7 @@ function partitionsFault(name: string, partitions: number): Refusal | null {
 }
 
 /** Values checked and canonical, nulls kept. */
-function checkChanges(
+export function checkChanges(
   name: string,
   changes: Readonly<Record<string, string | null>>,
 ): { readonly ok: true; readonly changes: Readonly<Record<string, string | null>> } | Refusal {

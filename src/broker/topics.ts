@@ -295,9 +295,16 @@ export class Topics {
   }
 
   describe(topic: Topic): TopicDescription {
-    const { configs } = topic.state;
-    const plain = Object.keys(configs).length === 0;
-    return topic.describe(plain ? this.#defaultConfigs : describeConfigs(configs, this.#defaults));
+    return topic.describe(this.describeConfigs(topic.state.configs));
+  }
+
+  /** Every config of a topic with these overrides. */
+  describeConfigs(overrides: ConfigValues): readonly DescribedConfig[] {
+    const { placementDefaults } = this.#cluster();
+    const isPlain = Object.keys({ ...overrides, ...placementDefaults }).length === 0;
+    return isPlain
+      ? this.#defaultConfigs
+      : describeConfigs(overrides, { ...this.#defaults, ...placementDefaults });
   }
 
   /** A page of topics in code point order. `next` is the name to give as `after`. Cost: log n + page. */

@@ -39,7 +39,7 @@ export const brokerSettings: readonly BrokerSetting[] = [
     default: "-1",
     min: -1,
     max: 32_767,
-    why: "Replicas of a topic that names no factor; -1 takes min(3, nodes), where Kafka's 1 would not survive a disk",
+    why: "Replicas of a topic that names no factor; -1 takes min(3, machines), where Kafka's 1 would not survive a disk",
   },
   {
     name: "delete.topic.enable",
@@ -203,7 +203,7 @@ export interface BrokerSettings {
   readonly autoCreateTopics: boolean;
   readonly deleteTopics: boolean;
   readonly numPartitions: number;
-  /** null: min(3, nodes). */
+  /** null: min(3, machines). */
   readonly replicationFactor: number | null;
   readonly retentionCheckMs: number;
   readonly cleanerBackoffMs: number;

@@ -1,95 +1,92 @@
 // Where replicas shall lie: pure functions over the controller's state. Whoever proposes a topic places it
-// (topic-admin); the controller's leader alone plans what nodes that join or leave bring about (planner.ts).
+// (topic-admin); the controller's leader alone plans repairs (planner.ts).
 //
-//   place()          new partitions       on the nodes with the fewest replicas, in different regions where labels differ
-//   reassignments()  existing partitions  raised up to their factor as nodes join; off nodes that drain or were removed
+//   place()          new partitions       as the rules want (layout.ts), on the nodes with the fewest replicas
+//   reassignments()  existing partitions  up to their factor; off nodes that leave; back within the rules; their readers
 //
-// Promise: never two replicas of a partition on one node; replicas and wanted leaderships are balanced as far as each
-// single choice allows; what is planned is stable: planned again after it was done, it gives nothing. A replica moves
-// only when its node leaves: nothing is moved for the balance alone. Left to others: moving data (reconciler.ts).
+// Promise: replicas and wanted leaderships are balanced as far as each single choice allows; planned again after it was done,
+// a plan is empty. Nothing is moved for the balance alone, and nothing for a rule where most of the new voters are silent.
+// Left to others: moving data (reconciler.ts).
 
 import { assert } from "../assert.ts";
 import type { ClusterState, NodeLoad, NodeState } from "./cluster-state.ts";
 import type { Assignment, ReassignedPartition } from "./commands.ts";
-import type { TopicState } from "./topic-state.ts";
+import {
+  countIn,
+  defaultFactorMax,
+  hasMajority,
+  idsOf,
+  Layout,
+  least,
+  machinesIn,
+} from "./layout.ts";
+import { sameNumbers } from "./node-registry.ts";
+import { rulesOf } from "./placement-rules.ts";
+import type { ReadDemand } from "./read-demand.ts";
+import { machineOf, regionOf } from "./regions.ts";
+import { isInternalTopic } from "./topic-names.ts";
+import type { ConfigValues } from "./topic-settings.ts";
+import { readersOf, type TopicState } from "./topic-state.ts";
 
-/** Replicas of a partition for which nobody chose a factor: survives one node, as long as there are three. */
-export const defaultFactorMax = 3;
-
-/** Nodes on which something new may be placed. */
-export function placeableNodes(state: ClusterState): readonly NodeState[] {
-  return [...state.nodes.values()].filter(({ draining }) => !draining);
+/** What the metadata does not say of the nodes. */
+export interface PlacementView {
+  /** Not heard now: they get nothing that would wait for them. */
+  readonly silent?: ReadonlySet<number> | undefined;
+  /** Not heard for long, and silent too: they are counted on for nothing. */
+  readonly down?: ReadonlySet<number>;
+  /** Round trip between two nodes, ms; null: not measured. */
+  readonly tripMs?: ((from: number, to: number) => number | null) | undefined;
+  /** How many more replicas the node may begin to copy now. Left out: any number. */
+  readonly room?: (nodeId: number) => number;
+  /** For placement.readers=auto. Left out: the readers stay as they are. */
+  readonly demand?: Pick<ReadDemand, "regionsOf"> | undefined;
 }
 
-/** The factor of a topic for which nobody chose one, now. */
-export function defaultFactor(state: ClusterState): number {
-  return Math.max(1, Math.min(defaultFactorMax, placeableNodes(state).length));
-}
-
-/** What keeps the replicas of a partition from lying on these nodes, as text, or null. */
-export function nodesFault(state: ClusterState, nodes: readonly number[]): string | null {
-  if (nodes.length === 0) return "at least one node is wanted";
-  if (new Set(nodes).size < nodes.length) return "each node is wanted once";
-  const placeable = placeableNodes(state).map(({ nodeId }) => nodeId);
-  const stranger = nodes.find((nodeId) => !placeable.includes(nodeId));
-  return stranger === undefined ? null : `node ${stranger} is no member, or is about to leave`;
-}
-
-export interface PlacementWish {
+export interface PlacementWish extends Pick<PlacementView, "tripMs"> {
   /** How many partitions to place, >= 0. */
   readonly partitions: number;
-  /** Replicas each, >= 1; fewer when there are not so many nodes. */
+  /** Replicas each, >= 1; fewer when there are not so many machines. */
   readonly factor: number;
+  /** The topic's overrides. At least one node must be within its placement.only. */
+  readonly configs?: ConfigValues;
   /** Nodes that are down as far as the proposer knows: chosen only when the others do not suffice. */
   readonly avoid?: ReadonlySet<number>;
 }
 
-/** Assignments of new partitions, the preferred leader first, every replica in its first incarnation.
+/** Voters of new partitions, the preferred leader first, every replica in its first incarnation.
  *  Cost: partitions x factor x nodes. */
 export function place(state: ClusterState, wish: PlacementWish): readonly Assignment[] {
-  const capacity = new Capacity(state, { silent: wish.avoid });
-  assert(capacity.size > 0, "A cluster without nodes has no place for partitions");
-  return Array.from({ length: wish.partitions }, () => {
-    const nodes = capacity.spread([], wish.factor);
-    const led = capacity.leaderFirst(nodes);
-    capacity.take(led);
-    return led.map((nodeId) => ({ nodeId, incarnation: 1 }));
-  });
+  const layout = Layout.of(state, wish.configs ?? {});
+  assert(layout.machines > 0, "A cluster without nodes has no place for partitions");
+  const plan = new Plan(state, { silent: wish.avoid, tripMs: wish.tripMs });
+  return Array.from({ length: wish.partitions }, () =>
+    plan.add(layout, layout.factor(wish.factor)).map((nodeId) => ({ nodeId, incarnation: 1 })),
+  );
 }
-
-/** Nodes that are not heard of. */
-export interface Silence {
-  /** Now: they get nothing that would wait for them. */
-  readonly silent?: ReadonlySet<number> | undefined;
-  /** For long, and silent too: they are counted on for nothing. */
-  readonly down?: ReadonlySet<number>;
-}
-
-const nobody: ReadonlySet<number> = new Set();
 
 export interface TopicReassignments {
   readonly topicId: string;
   readonly changes: readonly ReassignedPartition[];
 }
 
-/** What has to move because nodes joined, drain or were removed: at most `limit` partitions, one row a topic. Empty
- *  when all is as it should be. Cost: the partitions, and factor x nodes for each that moves. */
+/** What has to move and can: at most `limit` partitions, one row a topic. Cost: the partitions, and factor x nodes for each
+ *  that moves or lies unlike those before it. */
 export function reassignments(
   state: ClusterState,
   limit: number,
-  silence: Silence = {},
+  view: PlacementView = {},
 ): readonly TopicReassignments[] {
-  const capacity = new Capacity(state, silence);
-  const plan: TopicReassignments[] = [];
+  const plan = new Plan(state, view);
+  const rows: TopicReassignments[] = [];
   let left = limit;
   for (const name of state.names) {
     if (left <= 0) break;
     const topic = state.topic(name)!;
-    const changes = topicChanges(topic, capacity, left);
+    const changes = plan.repair(topic, left);
     left -= changes.length;
-    if (changes.length > 0) plan.push({ topicId: topic.topicId, changes });
+    if (changes.length > 0) rows.push({ topicId: topic.topicId, changes });
   }
-  return plan;
+  return rows;
 }
 
 /** Partitions that have no replica but on this node, not counting nodes that were removed, nor those that a log's
@@ -113,117 +110,240 @@ export function soleHoldings(
   return found;
 }
 
-function topicChanges(topic: TopicState, capacity: Capacity, limit: number): ReassignedPartition[] {
-  const changes: ReassignedPartition[] = [];
-  const wanted = Math.min(topic.factor ?? defaultFactorMax, capacity.size);
-  for (let partition = 0; partition < topic.assignments.length; partition += 1) {
-    if (changes.length === limit) break;
-    const expected = topic.assignments[partition].map(({ nodeId }) => nodeId);
-    const nodes = capacity.reassigned(expected, wanted);
-    if (nodes !== null) changes.push({ partition, nodes, expected });
-  }
-  return changes;
+/** All that a repair knows of a partition; nodes by id. */
+interface Placed {
+  readonly factor: number | null;
+  readonly voters: readonly number[];
+  readonly readers: readonly number[];
+  /** Regions that shall have a replica. */
+  readonly readIn: readonly string[];
+  readonly settled: boolean;
 }
 
-/** The nodes to place on, and what lies on them while a plan grows. */
-class Capacity {
+const nobody: ReadonlySet<number> = new Set();
+/** Round trips count in such steps, ms: jitter must not outweigh the balance. */
+const tripStepMs = 20;
+
+/** What lies on the nodes while a plan grows. */
+class Plan {
   readonly #state: ClusterState;
-  readonly #nodes: ReadonlyMap<number, NodeState>;
+  readonly #view: PlacementView;
   readonly #silent: ReadonlySet<number>;
   readonly #down: ReadonlySet<number>;
   readonly #loads = new Map<number, NodeLoad>();
+  /** Node ids, one for each replica that this plan has to be copied. */
+  readonly #copies: number[] = [];
+  /** By rules. Partitions lie in few ways: those for which nothing is to be done are judged once. */
+  readonly #layouts = new Map<string, { readonly layout: Layout; readonly resting: Set<string> }>();
+  /** By pair of regions, in steps. */
+  readonly #trips = new Map<string, number>();
 
-  constructor(state: ClusterState, { silent = nobody, down = nobody }: Silence) {
+  constructor(state: ClusterState, view: PlacementView) {
     this.#state = state;
-    this.#down = down;
-    this.#nodes = new Map(placeableNodes(state).map((node) => [node.nodeId, node]));
-    this.#silent = silent;
-    for (const nodeId of this.#nodes.keys()) this.#loads.set(nodeId, state.load(nodeId));
+    this.#view = view;
+    this.#silent = view.silent ?? nobody;
+    this.#down = view.down ?? nobody;
   }
 
-  get size(): number {
-    return this.#nodes.size;
+  /** Node ids of a new partition's voters. */
+  add(layout: Layout, size: number): readonly number[] {
+    const chosen = layout.choose({
+      size,
+      current: [],
+      among: layout.nodes,
+      avoid: this.#silent,
+      weight: (node, others) => this.#weight(layout, node, others),
+    });
+    const voters = this.#leaderFirst(layout, chosen);
+    this.#count(voters, 1);
+    return voters;
   }
 
-  /** Nodes of a partition from now on; null: they stay. */
-  reassigned(nodes: readonly number[], factor: number): readonly number[] | null {
-    const staying = nodes.filter((nodeId) => this.#nodes.has(nodeId));
-    const leaves = staying.length < nodes.length;
-    const up = this.#countWith(staying, this.#silent);
-    // A node that is silent has no part in raising a factor: the others would wait for it.
-    const within = leaves ? this.#countWith(staying, this.#down) : up;
-    const wanted = Math.min(factor, within);
-    if (!leaves && nodes.length >= wanted) return null;
-    // It will be up soon, or down for good.
-    if (leaves && up < wanted) return null;
+  repair(topic: TopicState, limit: number): readonly ReassignedPartition[] {
+    const { layout, resting } = this.#layoutOf(topic);
+    const changes: ReassignedPartition[] = [];
+    for (const [partition, assignment] of topic.assignments.entries()) {
+      if (changes.length === limit) break;
+      const placed: Placed = {
+        factor: topic.factor,
+        voters: idsOf(assignment),
+        readers: idsOf(readersOf(topic, partition)),
+        readIn: this.#readIn(layout, topic, partition),
+        settled: topic.moves.get(partition)?.settled ?? true,
+      };
+      const key = JSON.stringify(placed);
+      const change = resting.has(key) ? null : this.#change(layout, placed);
+      if (change === null) resting.add(key);
+      else changes.push({ partition, expected: placed.voters, ...change });
+    }
+    return changes;
+  }
+
+  #layoutOf({ configs }: TopicState) {
+    const key = JSON.stringify(rulesOf(this.#state, configs));
+    if (!this.#layouts.has(key))
+      this.#layouts.set(key, { layout: Layout.of(this.#state, configs), resting: new Set() });
+    return this.#layouts.get(key)!;
+  }
+
+  #readIn({ rules, regions }: Layout, topic: TopicState, partition: number): readonly string[] {
+    if (regions.size === 0 || isInternalTopic(topic.name)) return [];
+    if (rules.readers !== "auto")
+      return rules.readers === "all" ? [...regions.keys()] : rules.readers;
+    const having = readersOf(topic, partition).flatMap(
+      ({ nodeId }) => this.#regionOf(nodeId) ?? [],
+    );
+    return this.#view.demand?.regionsOf({ topicId: topic.topicId, partition }, having) ?? having;
+  }
+
+  /** null: it stays as it is, or has to wait. */
+  #change(layout: Layout, placed: Placed): Pick<ReassignedPartition, "nodes" | "readers"> | null {
+    const before = [...placed.voters, ...placed.readers];
     // Nobody is left who has the data: it would begin anew, empty, under the same name.
-    if (!nodes.some((nodeId) => this.#state.nodes.has(nodeId))) return null;
-    this.#give(nodes, -1);
-    const after = this.leaderFirst(this.spread(staying, wanted));
-    this.take(after);
-    return after;
+    if (!before.some((nodeId) => this.#state.nodes.has(nodeId))) return null;
+    const chosen = this.#voters(layout, placed);
+    if (chosen === null) return null;
+    this.#count(before, -1);
+    const nodes = this.#ordered(layout, chosen, placed.voters);
+    const readers = this.#readers(layout, chosen, placed);
+    const after = [...nodes, ...readers];
+    const coming = after.filter((nodeId) => !before.includes(nodeId));
+    const differs = nodes.join() !== placed.voters.join() || !sameNumbers(readers, placed.readers);
+    const goes = differs && coming.every((nodeId) => this.#hasRoom(nodeId));
+    this.#count(goes ? after : before, 1);
+    if (!goes) return null;
+    this.#copies.push(...coming);
+    return { nodes, readers };
   }
 
-  /** How many nodes are these, or none of the others. */
-  #countWith(nodes: readonly number[], others: ReadonlySet<number>): number {
-    const rest = [...this.#nodes.keys()].filter((nodeId) => !others.has(nodeId));
-    return new Set([...nodes, ...rest]).size;
-  }
-
-  /** `kept` and the best others, `wanted` in all where there are so many. */
-  spread(kept: readonly number[], wanted: number): number[] {
-    const chosen = [...kept];
-    while (chosen.length < Math.min(wanted, this.size)) chosen.push(this.#next(chosen));
-    return chosen;
-  }
-
-  /** The same nodes, the one with the fewest wanted leaderships in front. */
-  leaderFirst(nodes: readonly number[]): readonly number[] {
-    if (nodes.length < 2) return nodes;
-    const weight = (nodeId: number): readonly number[] => [
-      Number(this.#silent.has(nodeId)),
-      this.#loads.get(nodeId)?.leads ?? 0,
-      nodes.indexOf(nodeId),
+  /** null: some must go, and cannot now. */
+  #voters(
+    layout: Layout,
+    { factor, voters, readers, settled }: Placed,
+  ): readonly NodeState[] | null {
+    const staying = layout.among(voters);
+    const without = (absent: ReadonlySet<number>): readonly NodeState[] => [
+      ...staying,
+      ...layout.nodes.filter(({ nodeId }) => !voters.includes(nodeId) && !absent.has(nodeId)),
     ];
-    const first = least(nodes, weight);
-    return [first, ...nodes.filter((nodeId) => nodeId !== first)];
+    const among = without(this.#silent);
+    const wanted = Math.max(layout.factor(factor), machinesIn(staying));
+    const size = Math.min(wanted, machinesIn(among));
+    const loses = machinesIn(staying) < voters.length;
+    // The silent node that could take the place will be up soon, or down for good.
+    if (size === 0 || (loses && size < Math.min(wanted, machinesIn(without(this.#down)))))
+      return null;
+    // Regions alone are no reason to turn a move around.
+    if (!settled && !loses && size === voters.length) return staying;
+    const chosen = layout.choose({
+      size,
+      current: voters,
+      among,
+      weight: (node, others) => [
+        Number(this.#silent.has(node.nodeId)),
+        // The leader stays, and a reader has the records already.
+        Number(node.nodeId !== voters[0] && !readers.includes(node.nodeId)),
+        ...this.#weight(layout, node, others),
+      ],
+    });
+    const isOrdered = voters.some((nodeId) => this.#state.nodes.get(nodeId)?.draining !== false);
+    if (isOrdered || hasMajority(idsOf(chosen), this.#silent)) return chosen;
+    return loses ? null : staying;
   }
 
-  take(nodes: readonly number[]): void {
-    this.#give(nodes, 1);
+  /** One in each region that wants a replica and has no voter. Fewer than three voters get none: one of them that comes back
+   *  from an older copy goes on, and a reader would be ahead of it. */
+  #readers(layout: Layout, voters: readonly NodeState[], placed: Placed): readonly number[] {
+    if (voters.length < defaultFactorMax) return [];
+    const mayAdd = placed.settled && sameNumbers(idsOf(voters), placed.voters);
+    const isNew = (nodeId: number): boolean => !placed.readers.includes(nodeId);
+    const taken = [...voters];
+    for (const region of placed.readIn) {
+      const able = layout.nodes
+        .filter(
+          (node) =>
+            regionOf(node.region) === region && !taken.map(machineOf).includes(machineOf(node)),
+        )
+        .filter(({ nodeId }) => !isNew(nodeId) || (mayAdd && !this.#silent.has(nodeId)));
+      if (able.length > 0 && countIn(taken, region) === 0)
+        taken.push(
+          least(able, ({ nodeId }) => [Number(isNew(nodeId)), this.#load(nodeId).replicas]),
+        );
+    }
+    return idsOf(taken.slice(voters.length));
   }
 
-  #next(chosen: readonly number[]): number {
-    const regions = chosen.map((nodeId) => this.#nodes.get(nodeId)?.region ?? null);
-    const others = [...this.#nodes.keys()].filter((nodeId) => !chosen.includes(nodeId));
-    return least(others, (nodeId) => {
-      const { region } = this.#nodes.get(nodeId)!;
-      // Nodes without a label are all in one place, as far as anybody knows.
-      const neighbours = regions.filter((other) => other === region).length;
-      const { replicas, leads } = this.#loads.get(nodeId)!;
+  /** Voters that all stay keep their order, unless placement.leader wants another one in front. */
+  #ordered(
+    layout: Layout,
+    chosen: readonly NodeState[],
+    before: readonly number[],
+  ): readonly number[] {
+    const after = this.#leaderFirst(layout, chosen, before[0]);
+    if (!sameNumbers(after, before)) return after;
+    const [now, best] = layout.among([before[0], after[0]]);
+    if (layout.rules.leader.length === 0 || this.#silent.has(best.nodeId)) return before;
+    return this.#down.has(now.nodeId) || layout.leaderRank(best) < layout.leaderRank(now)
+      ? after
+      : before;
+  }
+
+  #leaderFirst(layout: Layout, nodes: readonly NodeState[], former?: number): readonly number[] {
+    const first = least(nodes, (node) => [
+      Number(this.#silent.has(node.nodeId)),
+      layout.leaderRank(node),
+      // Beside another voter, which can follow it in the same region.
+      -countIn(nodes, node.region),
+      // The writers may be there.
+      Number(former !== undefined && regionOf(node.region) !== this.#regionOf(former)),
+      this.#load(node.nodeId).leads,
+    ]);
+    return idsOf([first, ...nodes.filter((node) => node !== first)]);
+  }
+
+  #weight(layout: Layout, node: NodeState, chosen: readonly NodeState[]): readonly number[] {
+    const { replicas, leads } = this.#load(node.nodeId);
+    const opensRegion = layout.regions.size > 2 && countIn(chosen, node.region) === 0;
+    return [
+      Number(layout.spreads && opensRegion),
+      opensRegion ? Math.max(0, ...chosen.map((other) => this.#trip(other, node))) : 0,
+      chosen.filter(({ region }) => region === node.region).length,
+      replicas,
       // The first one shall lead; whoever leads much follows rather.
-      const leading = chosen.length === 0 ? leads : -leads;
-      return [Number(this.#silent.has(nodeId)), neighbours, replicas, leading, nodeId];
-    });
+      chosen.length === 0 ? leads : -leads,
+    ];
   }
 
-  #give(nodes: readonly number[], sign: 1 | -1): void {
+  /** The same for all nodes of two regions; 0 while it is not measured. */
+  #trip(from: NodeState, to: NodeState): number {
+    const pair = `${regionOf(from.region)} ${regionOf(to.region)}`;
+    const ms = this.#trips.has(pair) ? null : (this.#view.tripMs?.(from.nodeId, to.nodeId) ?? null);
+    if (ms !== null) this.#trips.set(pair, Math.round(ms / tripStepMs));
+    return this.#trips.get(pair) ?? 0;
+  }
+
+  #regionOf(nodeId: number): string | null {
+    const { nodes, removedNodes } = this.#state;
+    return regionOf((nodes.get(nodeId) ?? removedNodes.get(nodeId))?.region ?? null);
+  }
+
+  #hasRoom(nodeId: number): boolean {
+    return (
+      this.#copies.filter((to) => to === nodeId).length < (this.#view.room?.(nodeId) ?? Infinity)
+    );
+  }
+
+  #load(nodeId: number): NodeLoad {
+    return this.#loads.get(nodeId) ?? this.#state.load(nodeId);
+  }
+
+  #count(nodes: readonly number[], sign: 1 | -1): void {
     nodes.forEach((nodeId, place) => {
-      const load = this.#loads.get(nodeId);
-      if (load === undefined) return;
-      const leads = load.leads + (place === 0 ? sign : 0);
-      this.#loads.set(nodeId, { replicas: load.replicas + sign, leads });
+      const { replicas, leads } = this.#load(nodeId);
+      this.#loads.set(nodeId, {
+        replicas: replicas + sign,
+        leads: leads + (place === 0 ? sign : 0),
+      });
     });
   }
-}
-
-/** The item of least weight, compared column by column; there is at least one. */
-export function least<T>(items: readonly T[], weight: (item: T) => readonly number[]): T {
-  let [best, bestWeight] = [items[0], weight(items[0])];
-  for (const item of items.slice(1)) {
-    const its = weight(item);
-    const column = its.findIndex((value, i) => value !== bestWeight[i]);
-    if (column >= 0 && its[column] < bestWeight[column]) [best, bestWeight] = [item, its];
-  }
-  return best;
 }

@@ -1,4 +1,4 @@
-// What the controller's leader alone decides: who votes in the controller, what moves because nodes joined or leave,
+// What the controller's leader alone decides: who votes in the controller, what moves because nodes or rules have changed,
 // and when a node that was emptied is removed.
 //
 //   a change of nodes or of a moved partition, a node that came up or fell silent, or the slow tick
@@ -14,7 +14,9 @@ import type { Change, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import { sameNumbers } from "./node-registry.ts";
-import { reassignments } from "./placement.ts";
+import { CopiesUnderWay } from "./copies-under-way.ts";
+import { reassignments, type PlacementView } from "./placement.ts";
+import type { ReadSurvey } from "./read-survey.ts";
 import { votersPlan } from "./voters.ts";
 
 /** Partitions that move at once, of the whole cluster. */
@@ -25,15 +27,17 @@ const tickMs = 5_000;
 /** How often it is looked whether a node has come up or fallen silent. */
 const lookMs = 250;
 
-export interface PlannerParts {
+export interface PlannerParts extends Pick<PlacementView, "tripMs"> {
   readonly world: World;
   readonly controller: Controller;
+  readonly reads?: Pick<ReadSurvey, "demand">;
 }
 
 export class Planner {
   readonly #parts: PlannerParts;
   /** Since when a node has been silent, monotonic ms; only where this node leads. */
   readonly #silentSince = new Map<number, number>();
+  readonly #copies: CopiesUnderWay;
   readonly #ends: (() => void)[] = [];
   #tick: Timer | null = null;
   #watch: Timer | null = null;
@@ -43,6 +47,7 @@ export class Planner {
 
   constructor(parts: PlannerParts) {
     this.#parts = parts;
+    this.#copies = new CopiesUnderWay(parts.world);
     const { controller } = parts;
     this.#ends.push(
       controller.onChange((change) => {
@@ -87,12 +92,14 @@ export class Planner {
     this.#listen();
     const command = this.#next();
     if (command === null) return;
-    const outcome = await this.#parts.controller.submit(command);
+    const { controller } = this.#parts;
+    if (command.kind === "assignReplicas") this.#copies.begin(controller.state, command);
+    const outcome = await controller.submit(command);
     if (outcome.ok) this.#again = true;
   }
 
   #next(): Command | null {
-    const { controller } = this.#parts;
+    const { controller, tripMs, reads } = this.#parts;
     const { state } = controller;
     const leader = controller.replica.identity.nodeId;
     const silent = new Set(this.#silentSince.keys());
@@ -100,8 +107,14 @@ export class Planner {
     const voters = votersPlan(state, { down, silent, leader });
     if (voters !== null)
       return { kind: "setControllerVoters", voters, expected: state.controllerVoters };
-    const room = unsettledMax - state.unsettled;
-    const [moves] = room > 0 ? reassignments(state, room, { silent, down }) : [];
+    const view = {
+      silent,
+      down,
+      tripMs,
+      demand: reads?.demand,
+      room: this.#copies.room(state, silent),
+    };
+    const [moves] = reassignments(state, unsettledMax - state.unsettled, view);
     if (moves !== undefined) return { kind: "assignReplicas", ...moves };
     const nodeId = this.#emptied(state);
     return nodeId === null ? null : { kind: "removeNode", nodeId };
@@ -156,7 +169,10 @@ export class Planner {
 
 /** Topics that are created or deleted are where they shall be. */
 function concernsPlans(change: Change): boolean {
-  if (change.kind === "topicChanged") return change.topic.moves !== change.before.moves;
+  if (change.kind === "topicChanged")
+    return (
+      change.topic.moves !== change.before.moves || change.topic.configs !== change.before.configs
+    );
   return change.kind === "nodeChanged" || change.kind === "controllerVoters";
 }
 

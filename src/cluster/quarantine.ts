@@ -32,7 +32,7 @@ import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
 import { verdictOn, votersOf, type LogCopy, type Verdict } from "./replica-verdict.ts";
-import { includes } from "./topic-state.ts";
+import { includes, replicasOf } from "./topic-state.ts";
 
 /** Between two rounds while something is in doubt. */
 const pauseMs = 250;
@@ -290,8 +290,8 @@ export class Quarantine {
   async #replace(logId: string, replica: ReplicaIdentity): Promise<void> {
     const { controller } = this.#parts;
     const place = placeOf(logId)!;
-    const assigned = controller.state.topicById(place.topicId)?.assignments[place.partition];
-    if (!includes(assigned ?? [], replica)) return;
+    const assigned = replicasOf(controller.state.topicById(place.topicId), place.partition);
+    if (!includes(assigned, replica)) return;
     await this.#submit({ kind: "replaceReplica", ...place, replica });
   }
 

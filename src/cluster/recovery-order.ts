@@ -14,7 +14,7 @@ import type { World } from "../world.ts";
 import { logIdOf } from "./initial-members.ts";
 import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { isSame } from "./topic-state.ts";
+import { isSame, replicasOf } from "./topic-state.ts";
 
 /** What a survivor does at its next start. */
 export interface RecoveryOrder {
@@ -63,8 +63,8 @@ function replacements(
   const commands: Command[] = [];
   for (const name of state.names) {
     const { topicId, assignments } = state.topic(name)!;
-    for (const [partition, assignment] of assignments.entries())
-      for (const replica of assignment) {
+    for (const partition of assignments.keys())
+      for (const replica of replicasOf(state.topic(name), partition)) {
         const kept = stay[logIdOf({ topicId, partition })];
         if (kept === undefined || !isSame(kept, replica))
           commands.push({ kind: "replaceReplica", topicId, partition, replica });

@@ -22,7 +22,7 @@ import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
 import { hasLostVote } from "./quarantine.ts";
 import type { RecoveryOrder } from "./recovery-order.ts";
-import { isSame } from "./topic-state.ts";
+import { isSame, replicasOf } from "./topic-state.ts";
 
 const askMs = 5_000;
 const verbs = { copies: "recovery-copies", order: "recovery-order" } as const;
@@ -136,8 +136,8 @@ export class Recovery {
     const { controller } = this.#parts;
     for (const { logId, best } of partitions) {
       const place = placeOf(logId)!;
-      const assigned = controller.state.topicById(place.topicId)?.assignments[place.partition];
-      for (const replica of assigned ?? []) {
+      const assigned = replicasOf(controller.state.topicById(place.topicId), place.partition);
+      for (const replica of assigned) {
         if (best === null || isSame(replica, best.replica)) continue;
         const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
         if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);

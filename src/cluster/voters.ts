@@ -1,16 +1,20 @@
 // Who shall vote in the controller's log.
 //
-//   members that stay   1-2   3-4   5 and more
+//   machines that stay  1-2   3-4   5 and more
 //   voters                1     3     5                the others are learners
 //
+// They lie like the voters of a topic under the cluster's defaults (layout.ts), but placement.only does not bind them: every
+// node has the metadata. There are five only where the home region has five machines, or five survive any region.
+//
 // Promise: pure; 1, 3 or 5, never 2 or 4 (an even number waits for more nodes and survives no more of them); a voter
-// stays one unless it leaves, is down for long while another could take its place, or fewer are wanted; only nodes that
+// stays one unless it leaves, is down for long while another could take its place, stands in the wrong region, or fewer are wanted; only nodes that
 // are up become voters, so that one that never came keeps nobody waiting. Left to others: getting there by one joint
 // change (reconciler.ts).
 
-import type { ClusterState, NodeState } from "./cluster-state.ts";
+import type { Members } from "../consensus/replica.ts";
+import type { ClusterState } from "./cluster-state.ts";
 import { sameNumbers } from "./node-registry.ts";
-import { least, placeableNodes } from "./placement.ts";
+import { hasMajority, idsOf, Layout, machinesIn } from "./layout.ts";
 
 export interface VotersView {
   /** Nodes that have been silent for long. */
@@ -21,36 +25,51 @@ export interface VotersView {
   readonly leader: number;
 }
 
-/** Voters for so many members that stay. */
-export function votersWanted(members: number): 1 | 3 | 5 {
-  if (members >= 5) return 5;
-  return members >= 3 ? 3 : 1;
+/** Voters for so many machines that stay. */
+export function votersWanted(machines: number): 1 | 3 | 5 {
+  if (machines >= 5) return 5;
+  return machines >= 3 ? 3 : 1;
 }
 
 /** Node ids, ascending; null: they are right as they are. */
 export function votersPlan(state: ClusterState, view: VotersView): readonly number[] | null {
   const current = state.controllerVoters;
-  const staying = placeableNodes(state);
-  const able = ({ nodeId }: NodeState): boolean =>
-    current.includes(nodeId) || !view.silent.has(nodeId);
-  const nodes = staying.filter(able);
-  if (nodes.length === 0) return null;
-  const chosen: number[] = [];
-  const regions: (string | null)[] = [];
-  const wanted = Math.min(votersWanted(staying.length), votersWanted(nodes.length));
-  while (chosen.length < wanted) {
-    const node = least(
-      nodes.filter(({ nodeId }) => !chosen.includes(nodeId)),
-      ({ nodeId, region }) => [
-        Number(view.down.has(nodeId)),
-        Number(nodeId !== view.leader),
-        Number(!current.includes(nodeId)),
-        regions.filter((other) => other === region).length,
-        nodeId,
-      ],
-    );
-    chosen.push(node.nodeId);
-    regions.push(node.region);
-  }
-  return sameNumbers(chosen, current) ? null : chosen.sort((a, b) => a - b);
+  const layout = layoutOf(state);
+  const among = layout.nodes.filter(
+    ({ nodeId }) => current.includes(nodeId) || !view.silent.has(nodeId),
+  );
+  const chosen = layout.choose({
+    size: Math.min(controllerSize(state), votersWanted(machinesIn(among))),
+    current,
+    among,
+    avoid: view.down,
+    weight: ({ nodeId, region }, others) => [
+      Number(nodeId !== view.leader),
+      Number(view.silent.has(nodeId)),
+      others.filter((other) => other.region === region).length,
+    ],
+  });
+  const voters = idsOf(chosen).sort((a, b) => a - b);
+  return sameNumbers(voters, current) || !hasMajority(voters, view.silent) ? null : voters;
 }
+
+/** Whether these members of the controller's log are right, given that all nodes are up. */
+export function isFormed(state: ClusterState, { voters, joint }: Members): boolean {
+  const allUp = { down: new Set<number>(), silent: new Set<number>(), leader: 0 };
+  return (
+    !joint &&
+    sameNumbers(idsOf(voters), state.controllerVoters) &&
+    votersPlan(state, allUp) === null
+  );
+}
+
+/** How many voters the controller has when all nodes are up. */
+function controllerSize(state: ClusterState): 1 | 3 | 5 {
+  const layout = layoutOf(state);
+  const { machines, nodes, regions, home, spreads } = layout;
+  if (machines < 5) return votersWanted(machines);
+  if (!spreads) return home === null || regions.get(home)! >= 5 ? 5 : 3;
+  return layout.survivesRegion(layout.choose({ size: 5, current: [], among: nodes })) ? 5 : 3;
+}
+
+const layoutOf = (state: ClusterState): Layout => Layout.of(state, { "placement.only": "all" });

@@ -12,7 +12,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { votersWanted } from "../cluster/voters.ts";
+import { isFormed } from "../cluster/voters.ts";
 import { MemoryMeeting } from "../node/memory-peers.ts";
 import { MemoryNetwork, type RoundTrips } from "../transport/memory-network.ts";
 import { sleep, systemWorld, withWallClock } from "../world.ts";
@@ -196,12 +196,10 @@ export class TestCluster extends TestClient implements AsyncDisposable {
 
   /** Resolves when every node has its vote in the cluster's metadata. */
   async formed(): Promise<void> {
-    await soon("the cluster to form", async () => {
-      const status = await this.nodes[0].running?.broker.cluster.status();
-      if (status === undefined || !("controller" in status)) return null;
-      const { members, joint } = status.controller;
-      const voters = members.filter(({ voter }) => voter).length;
-      return !joint && voters === votersWanted(this.nodes.length) ? true : null;
+    await soon("the cluster to form", () => {
+      const controllers = this.nodes.map(({ running }) => running?.broker.controller);
+      const leader = controllers.find((controller) => controller?.leads);
+      return leader !== undefined && isFormed(leader.state, leader.replica.members) ? true : null;
     });
   }
 

@@ -6,6 +6,7 @@ import { createBroker } from "../../src/broker/create-broker.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recovery-order.ts";
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
+import { isFormed } from "../../src/cluster/voters.ts";
 import type { HostOptions } from "../../src/consensus/host.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
 import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
@@ -134,10 +135,13 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
     cluster.nodes.push(first);
     await cluster.world.until(first.start());
     while (cluster.nodes.length < count) await cluster.join();
-    const voters = count >= 5 ? 5 : count >= 3 ? 3 : 1;
     await cluster.eventually("the controller's voters", () =>
       cluster.living.every(
-        ({ broker }) => broker.controller.replica.members.voters.length === voters,
+        ({
+          broker: {
+            controller: { state, replica },
+          },
+        }) => state.nodes.size === count && isFormed(state, replica.members),
       ),
     );
     return cluster;

@@ -21,7 +21,7 @@ import type { Peer } from "../../src/transport/transport.ts";
 import { command as said, Words } from "../consensus/cluster.ts";
 import type { StoredEntry } from "../journal/simulated-store.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
-import { id } from "./states.ts";
+import { id, standing } from "./states.ts";
 
 /** As if each level had come with a version. */
 const versionOf = ({ levels }: Program): string => `0.${levels[1] - 1}.0`;
@@ -105,7 +105,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
     const controller = await Controller.open(host, () => undefined, seated);
     const quarantine = await Quarantine.open({ ...process, nodeId, controller });
     const version = versionOf(this.program);
-    const told = { version, peer: { host: "memory", port: nodeId }, region: this.region };
+    const told = { version, peer: { host: "memory", port: nodeId }, ...standing(this.region) };
     await registerNode({ controller, world, nodeId, told });
     const peers = new PeerList({
       world,
@@ -248,6 +248,17 @@ export class MemoryCluster extends VirtualCluster<MemoryNode> {
     return cluster;
   }
 
+  /** One node a place, as standing() reads it. */
+  static async at([region, ...others]: readonly string[], seed?: number): Promise<MemoryCluster> {
+    const cluster = new MemoryCluster(seed);
+    cluster.nodes.push(
+      new MemoryNode(cluster, { nodeId: 1, initialMembers: null, peers: [], region }),
+    );
+    await cluster.world.until(cluster.node(1).start());
+    for (const place of others) await cluster.join(cluster.any, place);
+    return cluster;
+  }
+
   /** Any living node. */
   get any(): MemoryNode {
     return this.living[0];
@@ -301,7 +312,7 @@ export class MemoryCluster extends VirtualCluster<MemoryNode> {
       levels: this.program.levels,
       // Of its own: whoever asks from a silent member's place is that member.
       peer: { host: "memory", port: 1_000 + this.#requests },
-      region,
+      ...standing(region),
       clusterId: null,
     };
     return this.world.until(through.life.members.join(request));

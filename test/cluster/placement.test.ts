@@ -2,7 +2,12 @@ import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import type { Command } from "../../src/cluster/commands.ts";
-import { place, reassignments, soleHoldings, type Silence } from "../../src/cluster/placement.ts";
+import {
+  place,
+  reassignments,
+  soleHoldings,
+  type PlacementView,
+} from "../../src/cluster/placement.ts";
 import { votersPlan, votersWanted } from "../../src/cluster/voters.ts";
 import { clusterOf, do_, id, join } from "./states.ts";
 
@@ -22,7 +27,7 @@ describe("place()", () => {
       ["1 2 3", "2 3 1", "3 1 2"],
     ],
     ["replicas and leaders are spread", [null, null, null, null], 4, 1, ["1", "2", "3", "4"]],
-    ["regions come first", ["a", "a", "b"], 2, 2, ["1 3", "2 3"]],
+    ["zones come first", ["eu/a", "eu/a", "eu/b"], 2, 2, ["1 3", "2 3"]],
     ["three regions get one replica each", ["a", "a", "b", "b", "c"], 1, 3, ["1 3 5"]],
   ];
   for (const [what, regions, partitions, factor, wanted] of table)
@@ -51,7 +56,7 @@ describe("place()", () => {
 });
 
 /** Does the whole plan, as the planner does, and confirms nothing. */
-function carryOut(state: ClusterState, silence?: Silence): number {
+function carryOut(state: ClusterState, silence?: PlacementView): number {
   let steps = 0;
   for (const { topicId, changes } of reassignments(state, 1_000, silence)) {
     do_(state, { kind: "assignReplicas", topicId, changes });
@@ -137,7 +142,7 @@ test("a factor is raised by nodes that are up; what leaves a node waits for othe
   join(state, 2);
   join(state, 3);
   const silent = new Set([3]);
-  const plan = (silence: Silence) =>
+  const plan = (silence: PlacementView) =>
     reassignments(state, 9, silence).flatMap(({ changes }) =>
       changes.map(({ nodes }) => nodes.toSorted((a, b) => a - b).join(" ")),
     );
@@ -243,8 +248,8 @@ describe("votersPlan()", () => {
     expect(votersPlan(state, { down: nobody, silent, leader: 1 })).toEqual([1, 2, 3]);
   });
 
-  test("voters come from different regions", () => {
-    const state = clusterOf(["a", "a", "a", "b", "c"].slice(0, 4));
+  test("voters come from different zones", () => {
+    const state = clusterOf(["eu/a", "eu/a", "eu/a", "eu/b"]);
     expect(votersPlan(state, { down: nobody, silent: nobody, leader: 1 })).toEqual([1, 2, 4]);
   });
 

@@ -15,11 +15,17 @@ export function do_(state: ClusterState, command: Command, time = 0): Applied & 
   return applied;
 }
 
+/** "eu/a@m1": region, zone and machine, each optional. */
+export function standing(place: string | null) {
+  const [region, machine = null] = (place ?? "").split("@");
+  return { region: region || null, machine };
+}
+
 /** Joins a node by a request of its own. */
 export function join(state: ClusterState, n: number, region: string | null = null): number {
   const peer = { host: "127.0.0.1", port: 7_000 + n };
   const requestId = `request-${state.nextIncarnation}-${n}`;
-  do_(state, { kind: "joinNode", requestId, version: "0.1.0", peer, region });
+  do_(state, { kind: "joinNode", requestId, version: "0.1.0", peer, ...standing(region) });
   return state.nodeOfRequest(requestId)!.nodeId;
 }
 
@@ -27,7 +33,7 @@ export function join(state: ClusterState, n: number, region: string | null = nul
 export function clusterOf(regions: readonly (string | null)[]): ClusterState {
   const state = new ClusterState();
   do_(state, { kind: "formatCluster", clusterId: "c" });
-  do_(state, { kind: "registerNode", nodeId: 1, version: "0.1.0", region: regions[0] });
+  do_(state, { kind: "registerNode", nodeId: 1, version: "0.1.0", ...standing(regions[0]) });
   regions.slice(1).forEach((region, i) => join(state, i + 2, region));
   return state;
 }

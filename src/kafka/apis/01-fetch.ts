@@ -243,6 +243,7 @@ async function read(
   const asked = {
     consistency,
     positions,
+    rack: limit.rackId,
     isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
     // One whole batch comes in any case (KIP-74).

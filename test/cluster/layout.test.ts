@@ -1,0 +1,193 @@
+import { describe, expect, test } from "bun:test";
+import * as fc from "fast-check";
+import type { ClusterState } from "../../src/cluster/cluster-state.ts";
+import { CopiesUnderWay, copiesPerNodeMax } from "../../src/cluster/copies-under-way.ts";
+import { idsOf, Layout } from "../../src/cluster/layout.ts";
+import { rulesFault, sharedKernels, topicFault } from "../../src/cluster/placement-faults.ts";
+import { place, reassignments } from "../../src/cluster/placement.ts";
+import { ReadDemand } from "../../src/cluster/read-demand.ts";
+import { votersPlan } from "../../src/cluster/voters.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
+import { clusterOf, do_, id, join } from "./states.ts";
+
+const at = (places: string): ClusterState => clusterOf(places.split(" "));
+const configsOf = (text: string): Record<string, string> =>
+  Object.fromEntries(
+    [...text.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [`placement.${name}`, value]),
+  );
+const labels = (state: ClusterState, nodeIds: readonly number[]): string =>
+  nodeIds.map((nodeId) => state.nodes.get(nodeId)!.region).join(" ");
+const topicId = id(1);
+
+function withTopic(
+  state: ClusterState,
+  { partitions = 1, factor = 3, rules = "" } = {},
+): ClusterState {
+  const assignments = place(state, { partitions, factor });
+  do_(state, { kind: "createTopic", name: "t", topicId, assignments, configs: configsOf(rules) });
+  return state;
+}
+
+/** Plans, and confirms as the leaders would; whether anything moved. */
+function repair(state: ClusterState): boolean {
+  const [moves] = reassignments(state, 100);
+  if (moves === undefined) return false;
+  do_(state, { kind: "assignReplicas", ...moves });
+  const topic = state.topic("t")!;
+  for (const [partition, { revision, readers: learners }] of topic.moves) {
+    const voters = topic.assignments[partition];
+    do_(state, { kind: "confirmReplicas", topicId, partition, revision, voters, learners });
+  }
+  return true;
+}
+
+test.each([
+  // nodes, rules, factor; the topic's voters, its leader first; the controller's
+  ["a@m a@m a@m", "", 3, "a", "a"],
+  ["a a a a a", "", 3, "a a a", "a a a a a"],
+  ["a a b b b", "", 3, "b b b", "b b b"],
+  ["a b b", "", 3, "b b a", "a b b"],
+  ["a@m a@m a@m b b", "", 3, "b b a", "a b b"],
+  ["a a a b c", "", 3, "a b c", "a b c"],
+  ["a a a b b b c c c", "", 5, "a a b b c", "a a b b c"],
+  ["a b b b c", "survive=machine", 3, "b b b", "b b b"],
+  ["a a a b b b", "leader=b", 3, "b b b", "b b b"],
+  ["a a a b b b", "leader=b,a", 3, "b a b", "a b b"],
+  ["a b c d", "leader=d,c", 3, "d c a", "a c d"],
+  ["a b b c", "only=b", 3, "b b", "a b c"],
+])(
+  "on %p with %p, %i voters lie in %p, the controller's in %p",
+  (nodes, rules, factor, topic, controller) => {
+    const state = at(nodes);
+    do_(state, { kind: "alterPlacement", changes: configsOf(rules) });
+    expect(labels(state, idsOf(place(state, { partitions: 1, factor })[0]))).toBe(topic);
+    const voters = votersPlan(state, { down: new Set(), silent: new Set(), leader: 1 });
+    expect(labels(state, voters ?? [1])).toBe(controller);
+  },
+);
+
+test("of four regions a partition takes those with the shortest round trips", () => {
+  const wish = {
+    partitions: 1,
+    factor: 3,
+    tripMs: (_: number, to: number) => (to === 2 ? 200 : 30),
+  };
+  expect(idsOf(place(at("a b c d"), wish)[0])).toEqual([1, 3, 4]);
+});
+
+test.each([
+  ["a a b b", "survive=region", 3, "Two regions cannot both survive each other"],
+  ["a b c", "survive=region only=a,b", 3, "got a and b"],
+  ["a a a b c", "survive=region", 5, "fewer than half"],
+  ["a b c", "only=x", 3, "no node is within"],
+  ["a b c", "leader=b only=a", 1, "outside placement.only"],
+  ["a b c", "readers=x", 3, "has no node"],
+  ["a b c", "readers=all", 1, "factor of 3"],
+])("on %p, %p cannot be kept with factor %i", (nodes, rules, factor, why) => {
+  expect(rulesFault(Layout.of(at(nodes), configsOf(rules)), factor)).toContain(why);
+});
+
+test("a topic that placement.only leaves short of replicas says so", () => {
+  const state = withTopic(at("a b c"), { rules: "only=a" });
+  expect(topicFault(state, state.topic("t")!, 3)).toContain("outside placement.only=a");
+  repair(state);
+  expect(topicFault(state, state.topic("t")!, 3)).toContain("1 of 3 replicas");
+});
+
+test("nodes that turn out to be one machine are warned of, then kept apart", () => {
+  const state = withTopic(at("a a a a"));
+  const tell = (machine: string | null): void => {
+    for (const nodeId of [1, 2])
+      do_(state, { kind: "registerNode", nodeId, version: "1", kernel: "k", machine });
+  };
+  tell(null);
+  expect(sharedKernels(state.nodes.values()).join()).toStartWith("Nodes 1, 2 run on one host");
+  tell("m");
+  expect(sharedKernels(state.nodes.values())).toEqual([]);
+  expect(reassignments(state, 9)[0].changes[0].nodes).toContainAllValues([1, 3, 4]);
+});
+
+test("no rule moves a partition or the controller to voters of whom most are silent", () => {
+  const silent = new Set([2]);
+  expect(reassignments(withTopic(at("a a b"), { rules: "only=a" }), 9, { silent })).toEqual([]);
+  const state = at("a a a b c");
+  do_(state, { kind: "setControllerVoters", voters: [1, 2, 3, 4, 5], expected: [1] });
+  expect(votersPlan(state, { down: new Set(), silent: new Set([4, 5]), leader: 1 })).toBeNull();
+});
+
+test("while the first region of placement.leader is down, the next one is preferred", () => {
+  const down = new Set([1]);
+  const [{ changes }] = reassignments(withTopic(at("a b c"), { rules: "leader=a,c" }), 9, {
+    down,
+    silent: down,
+  });
+  expect(changes[0].nodes).toEqual([3, 1, 2]);
+});
+
+test("a node fills a few replicas at a time, not counting those that cannot go on", () => {
+  const state = withTopic(at("a"), { partitions: 10 });
+  join(state, 2, "a");
+  const copies = new CopiesUnderWay(new VirtualWorld(1));
+  const plan = () => reassignments(state, 100, { room: copies.room(state, new Set()) });
+  const [moves] = plan();
+  expect(moves.changes).toHaveLength(copiesPerNodeMax);
+  copies.begin(state, moves);
+  do_(state, { kind: "assignReplicas", ...moves });
+  expect(plan()).toEqual([]);
+  expect(copies.room(state, new Set([1]))(2)).toBe(copiesPerNodeMax);
+});
+
+test("from anywhere the voters are right after one move, and the readers after another", () => {
+  const nodes = fc.array(fc.constantFrom("", "a/1", "a/2", "a@m", "b", "b@n", "c", "d"), {
+    minLength: 1,
+  });
+  const rules = fc.subarray(["survive=machine", "leader=c,a", "only=a,b,c", "readers=all"]);
+  fc.assert(
+    fc.property(
+      nodes,
+      nodes,
+      rules,
+      fc.integer({ min: 1, max: 5 }),
+      (first, later, set, factor) => {
+        const state = withTopic(clusterOf(first), { partitions: 3, factor, rules: set.join(" ") });
+        for (const label of [...later, "a"]) join(state, 9, label);
+        repair(state);
+        const { assignments, configs } = state.topic("t")!;
+        for (const voters of assignments)
+          expect(Layout.of(state, configs).fault(idsOf(voters))).toBeNull();
+        repair(state);
+        expect(repair(state)).toBe(false);
+      },
+    ),
+    { numRuns: 200 },
+  );
+});
+
+/** Regions with a reader after minutes in each of which 100 records were written and so many read. */
+function readersAfter(minutes: number, records: number, having: readonly string[] = []) {
+  const demand = new ReadDemand();
+  for (let minute = 0; minute <= minutes; minute += 1)
+    demand.record(
+      records === 0 ? [] : [{ logId: `${topicId}/0`, region: "us", records, end: 100 * minute }],
+    );
+  return demand.regionsOf({ topicId, partition: 0 }, having).join();
+}
+
+describe("placement.readers=auto", () => {
+  test("a region gets a reader after ten minutes of reading more than was written", () => {
+    expect([readersAfter(9, 101), readersAfter(10, 101), readersAfter(99, 100)]).toEqual([
+      "",
+      "us",
+      "",
+    ]);
+  });
+
+  test.each([
+    [1_439, 49, "us"],
+    [1_440, 49, ""],
+    [1_440, 0, ""],
+    [3_000, 50, "us"],
+  ])("after %i minutes at %i percent it is left with %p", (minutes, records, left) =>
+    expect(readersAfter(minutes, records, ["us"])).toBe(left),
+  );
+});
