@@ -121,6 +121,8 @@ export const codes = {
   unsupported_media_type: row(-1, 415, false, "Unsupported media type"),
   misdirected_request: row(-1, 421, false, "Unknown Host"),
   idempotency_key_reused: row(-1, 422, false, "Idempotency-Key was used with another body"),
+  schema_violation: row(-1, 422, false, "A record does not fit the topic's schema"),
+  schema_too_costly: row(-1, 422, false, "The schema takes too long over a record"),
   header_fields_too_large: row(-1, 431, false, "Header fields too large"),
   uri_too_long: row(-1, 414, false, "URL too long"),
   identity_provider_unavailable: row(-1, 503, true, "The OIDC provider cannot be used"),

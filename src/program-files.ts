@@ -10,6 +10,7 @@ export const workerFiles = {
   "segment-reader-worker": "./journal/segment-reader-worker.ts",
   "format-worker": "./registry/format-worker.ts",
   "large-batch-worker": "./partition/large-batch-worker.ts",
+  "codec-worker": "./registry/codec-worker.ts",
   "read-model-worker": "./cluster/read-model-worker.ts",
 } as const;
 

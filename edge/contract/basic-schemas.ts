@@ -25,3 +25,10 @@ export const timestampSchema = {
   maximum: offsetMax,
   description: "ms since the Unix epoch",
 } as const satisfies Schema;
+
+export const decodeSchema = {
+  type: "boolean",
+  default: false,
+  description:
+    "Keys and values that name a schema of the registry are shown as JSON, and `as` defaults to json",
+} as const satisfies Schema;

@@ -2,7 +2,7 @@
 
 import { limits } from "../../src/limits.ts";
 import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
-import { offsetSchema, partitionSchema } from "./basic-schemas.ts";
+import { offsetSchema, partitionSchema, decodeSchema } from "./basic-schemas.ts";
 import { isolationSchema } from "./isolation.ts";
 
 const text: Schema = { type: "string" };
@@ -251,6 +251,7 @@ export const groupShapes = {
       description: "How long an empty answer waits for a record",
     },
     as: { type: "string", enum: ["auto", "base64", "json"], default: "auto" },
+    decode: decodeSchema,
   }),
   GroupRecords: answer(
     {
@@ -326,5 +327,6 @@ export interface GroupBodies {
     readonly maxBytes?: number;
     readonly waitMs?: number;
     readonly as?: "auto" | "base64" | "json";
+    readonly decode?: boolean;
   };
 }

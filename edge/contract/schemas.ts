@@ -40,17 +40,44 @@ const headerSchema: Schema = {
   },
 };
 
+const schemaWritten: Schema = {
+  type: "integer",
+  minimum: 0,
+  maximum: Number.MAX_SAFE_INTEGER,
+  description: "Encodes the JSON by this schema of the topic's subject instead of its latest",
+};
+const schemaRead: Schema = {
+  type: "integer",
+  description: "decode=true: the schema that it was decoded by",
+};
+const decodeError: Schema = {
+  ...text,
+  description: "decode=true: why it is shown as it is stored",
+};
+const decoded = {
+  keyJson: { description: "decode=true" },
+  keySchemaId: schemaRead,
+  valueSchemaId: schemaRead,
+  keyError: decodeError,
+  valueError: decodeError,
+};
+
 const recordWritten: Schema = {
   type: "object",
   description:
     "Exactly one of value, valueJson, valueBase64; at most one of key, keyJson, keyBase64.",
   properties: {
     value: { ...textOrNull, description: "Text; null is a tombstone" },
-    valueJson: { description: "Any JSON, stored as its text, numbers digit for digit" },
+    valueJson: {
+      description:
+        "Any JSON, stored as its text, numbers digit for digit; encoded if the topic has value.schema.subject",
+    },
     valueBase64: base64,
     key: textOrNull,
     keyJson: { description: "Any JSON, stored as its text" },
     keyBase64: base64,
+    valueSchemaId: schemaWritten,
+    keySchemaId: schemaWritten,
     headers: { ...listOf(headerSchema), maxItems: limits.headersPerRecordMax },
     timestamp: timestampSchema,
     partition: partitionSchema,
@@ -71,9 +98,20 @@ const recordRead = answer(
     valueBase64: base64OrNull,
     valueJson: { description: "as=json: the stored text itself" },
     valueBytes: { type: "integer", description: "as=preview: the value is cut; its whole size" },
+    ...decoded,
     headers: listOf(headerSchema),
   },
-  ["topic", "timestampType", "key", "keyBase64", "value", "valueBase64", "valueJson", "valueBytes"],
+  [
+    "topic",
+    "timestampType",
+    "key",
+    "keyBase64",
+    "value",
+    "valueBase64",
+    "valueJson",
+    "valueBytes",
+    ...Object.keys(decoded),
+  ],
 );
 
 const problemMembers = answer(
@@ -87,7 +125,17 @@ const problemMembers = answer(
     retryable: { type: "boolean" },
     sideEffects: { type: "string", enum: ["none", "unknown"] },
     retryAfterMs: { type: "integer", minimum: 0 },
-    errors: listOf(answer({ index: { type: "integer" }, code: text, detail: text }, ["index"])),
+    errors: listOf(
+      answer(
+        {
+          index: { type: "integer" },
+          code: text,
+          detail: text,
+          path: { ...text, description: "schema_violation: JSON Pointer into the key or value" },
+        },
+        ["index", "path"],
+      ),
+    ),
     expectedOffset: offsetSchema,
     currentOffset: offsetSchema,
     logStartOffset: offsetSchema,

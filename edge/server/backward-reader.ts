@@ -7,11 +7,11 @@
 //
 // Promise: every wanted record before `position` is still to come. Left to others: fetching and merging (read-backwards.ts).
 
-import type { FetchedPartition, PartitionBounds } from "../../src/broker/broker.ts";
+import type { PartitionBounds } from "../../src/broker/broker.ts";
 import { utf8Length } from "../../src/bytes/unicode.ts";
 import { baseOffsetAt, nextOffsetAt } from "../../src/records/batch-layout.ts";
 import type { PageRoom } from "./page.ts";
-import { RecordReader } from "./record-reader.ts";
+import { RecordReader, type DecodedPartition } from "./record-reader.ts";
 import { recordText } from "./record-text.ts";
 
 interface HeldRecord {
@@ -64,10 +64,15 @@ export class BackwardReader {
     return Math.max(this.logStartOffset, this.#end - this.#width);
   }
 
+  /** Of a window that is decoded, only the end may be. */
+  startIn({ decoded }: DecodedPartition): number {
+    return decoded?.size ? Math.min(...decoded.keys()) : this.windowStart;
+  }
+
   /** Takes what a fetch from windowStart brought; the bytes are borrowed. */
-  read(fetched: FetchedPartition, { as, filter }: Pick<PageRoom, "as" | "filter">): void {
+  read(fetched: DecodedPartition, { as, filter }: Pick<PageRoom, "as" | "filter">): void {
     const { batches } = fetched;
-    const start = this.windowStart;
+    const start = this.startIn(fetched);
     const reached = batches.length === 0 ? this.#end : nextOffsetAt(batches.at(-1)!, 0);
     const span = batches.length === 0 ? 0 : reached - baseOffsetAt(batches[0], 0);
     const rest = this.#end - reached;
@@ -86,6 +91,7 @@ export class BackwardReader {
       this.heldBytes += bytes;
     }
     this.hasBegun = true;
+    if (fetched.decoded?.size) this.#width = this.#end - start;
     this.#end = start;
     this.#width = Math.max(2 * this.#width, this.#held.length === 0 ? span : 0);
   }

@@ -18,6 +18,7 @@ import { withoutKeySecrets } from "../../src/security/api-keys.ts";
 import { changesSomething } from "../../src/security/audit.ts";
 import { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
+import { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { TurnBudget } from "../http/turn-budget.ts";
@@ -129,6 +130,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     pageTurns: new Turns(limits.pagedBytesMax),
     pageBudget: new TurnBudget((work) => world.defer(work)),
     encoders: new Encoders(),
+    codecs: new RecordCodecs(world),
     steps: new Steps(world),
     waiters: new Crowd(limits.waitersMax),
     feeds: new LiveFeeds(),
@@ -150,6 +152,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
       if (closing.signal.aborted) return;
       closing.abort();
       services.feeds.close();
+      services.codecs.close();
       services.liveStats.close();
       services.deadlines.close();
     },

@@ -30,7 +30,9 @@ export async function filterAhead(
   fetched: Pick<FetchResponse, "partitions">,
   { filter, address, ranges, maxBytes }: Scan,
 ): Promise<RecordFilter | null> {
-  if (filter === null || storedBytes(fetched) * filter.passes <= scanBytes) return filter;
+  if (filter === null) return null;
+  const isDecoded = fetched.partitions.some((part) => "decoded" in part);
+  if (!isDecoded && storedBytes(fetched) * filter.passes <= scanBytes) return filter;
   const known = new Map<number, { readonly end: number; readonly wanted: Set<number> }>();
   let began = world.monotonic();
   for (const [i, part] of fetched.partitions.entries()) {

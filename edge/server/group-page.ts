@@ -12,6 +12,7 @@ import { recordText } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
 import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
+import { decodeAhead } from "./decode-ahead.ts";
 
 export interface GroupPage {
   readonly records: readonly string[];
@@ -48,33 +49,40 @@ export async function readGroupPage(
     ),
   );
   if ("ok" in fetched) return fetched;
-  const page = pageOf(fetched, held, request);
-  services.security.quotas.charge(context.caller, "consumer_byte_rate", page.bytes);
-  endTurn(context);
-  return page;
-}
-
-/** Releases what was fetched. */
-function pageOf(fetched: FetchResponse, held: readonly Held[], room: GroupPageRequest): GroupPage {
   try {
-    const refused: GroupPage["refused"][number][] = [];
-    const readers: { readonly one: Held; readonly reader: RecordReader }[] = [];
-    for (const [i, part] of fetched.partitions.entries()) {
-      const one = held[i];
-      if (part.ok) readers.push({ one, reader: new RecordReader(part, one.next, one.topic) });
-      else refused.push({ held: one, refusal: part });
-    }
-    const taken = takeFairly(
-      readers.map(({ reader }) => reader),
-      room,
-      recordText,
-    );
-    let lag = 0;
-    for (const { reader } of readers)
-      lag += Math.max(0, readEnd(reader.fetched, room.isolation) - reader.next);
-    const after = readers.map(({ one, reader }) => ({ ...one, next: reader.next }));
-    return { ...taken, held: after, lag, refused };
+    const partitions = request.decode
+      ? await decodeAhead(services, fetched.partitions, { ...request, ranges: positions })
+      : fetched.partitions;
+    if ("ok" in partitions) return partitions;
+    const page = pageOf(partitions, held, request);
+    services.security.quotas.charge(context.caller, "consumer_byte_rate", page.bytes);
+    return page;
   } finally {
     fetched.release();
+    endTurn(context);
   }
+}
+
+function pageOf(
+  partitions: FetchResponse["partitions"],
+  held: readonly Held[],
+  room: GroupPageRequest,
+): GroupPage {
+  const refused: GroupPage["refused"][number][] = [];
+  const readers: { readonly one: Held; readonly reader: RecordReader }[] = [];
+  for (const [i, part] of partitions.entries()) {
+    const one = held[i];
+    if (part.ok) readers.push({ one, reader: new RecordReader(part, one.next, one.topic) });
+    else refused.push({ held: one, refusal: part });
+  }
+  const taken = takeFairly(
+    readers.map(({ reader }) => reader),
+    room,
+    recordText,
+  );
+  let lag = 0;
+  for (const { reader } of readers)
+    lag += Math.max(0, readEnd(reader.fetched, room.isolation) - reader.next);
+  const after = readers.map(({ one, reader }) => ({ ...one, next: reader.next }));
+  return { ...taken, held: after, lag, refused };
 }

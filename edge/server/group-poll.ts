@@ -18,6 +18,7 @@ import { placeAgain, placeNew } from "./group-start.ts";
 import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
+import { usualForm } from "./record-text.ts";
 
 type Poll = BodyTypes["GroupPoll"];
 
@@ -106,7 +107,7 @@ class GroupPolling {
 
   /** Pages until there is enough; for the first record it waits, at most until the member has to be heard again. */
   async #read(): Promise<Refusal | null> {
-    const { maxRecords = 500, maxBytes = 1_048_576, as = "auto" } = this.#poll;
+    const { maxRecords = 500, maxBytes = 1_048_576, decode, as = usualForm(decode) } = this.#poll;
     for (;;) {
       const { missing, heartbeatMs } = this.#member;
       const waitMsMax = missing.length > 0 ? againMs : heartbeatMs;
@@ -121,6 +122,7 @@ class GroupPolling {
         maxRecords: maxRecords - this.#records.length,
         maxBytes: Math.min(pageBytes, maxBytes - this.#bytes),
         as,
+        decode,
         isolation: this.#poll.isolation,
         filter: null,
         waitMs,

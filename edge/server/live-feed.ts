@@ -58,8 +58,8 @@ export class LiveFeeds {
 
   /** The feed of a subject: a new one begins at the end of the log. */
   of(services: Services, subject: TailSubject): LiveFeed {
-    const { topicId, as, isolation, partitions, filter } = subject;
-    const key = `${topicId} ${as} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
+    const { topicId, as, decode, isolation, partitions, filter } = subject;
+    const key = `${topicId} ${as} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
     const known = this.#feeds.get(key);
     if (known !== undefined) return known;
     const feed = new LiveFeed(services, subject, () => void this.#feeds.delete(key));
@@ -72,7 +72,10 @@ export class LiveFeeds {
     const key = `${subject.topicId} ${subject.isolation} ${subject.partitions?.join() ?? "all"}`;
     const forget = (): void => void this.#watches.delete(key);
     if (!this.#watches.has(key))
-      this.#watches.set(key, new KeyWatch(services, { subject, places }, forget));
+      this.#watches.set(
+        key,
+        new KeyWatch(services, { subject: { ...subject, decode: false }, places }, forget),
+      );
     return this.#watches.get(key)!;
   }
 

@@ -35,6 +35,7 @@ import { invalidRecords, parseRecord } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import type { Turn } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
+import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
 
 /** What the request asks of every batch of its stream. */
 export interface LinePlan {
@@ -221,7 +222,8 @@ class LineWriter {
       const lines = await this.#lines.next(room);
       ({ turn } = lines);
       if (turn !== null) await this.#call.step();
-      const batch = this.#placeable(this.#permitted(lines), view);
+      const encoded = usesSchemas(view, lines.records) ? await this.#encoded(lines, view) : lines;
+      const batch = this.#placeable(this.#permitted(encoded), view);
       if (batch.records.length === 0) return this.#told(batch, []);
       const placed = this.#call.lapsed() ?? placeRecords(this.#call, view, batch.records);
       if (!placed.ok) return this.#ending(placed, { line: batch.lines[0], receipts: "" });
@@ -239,6 +241,18 @@ class LineWriter {
     const detail = `Topic ${topic} was deleted`;
     const refusal = refuse("unknown_topic_or_partition", detail);
     return this.#ending(refusal, { line: this.#lines.line + 1, receipts: "" });
+  }
+
+  /** Ends before the first record that does not fit its schema. */
+  async #encoded(batch: LineBatch, view: TopicView): Promise<LineBatch> {
+    const first = await applySchemas(this.#call.services, view, batch.records).then(
+      (all) => all.at(0),
+      refusalOf,
+    );
+    if (first === undefined) return batch;
+    if ("ok" in first) return cutBefore(batch, 0, first);
+    const { index, ...violation } = first;
+    return cutBefore(batch, index, schemaViolation(view.name, [violation]));
   }
 
   /** Ends before the first record that the caller's token does not cover. */

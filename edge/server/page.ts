@@ -28,6 +28,7 @@ import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
+import { decodeAhead } from "./decode-ahead.ts";
 
 /** What a page may hold, and how. */
 export interface PageRoom {
@@ -35,6 +36,7 @@ export interface PageRoom {
   /** Bytes of record texts; one record always comes. */
   readonly maxBytes: number;
   readonly as: ShownAs;
+  readonly decode?: boolean | undefined;
   readonly filter: RecordFilter | null;
 }
 
@@ -96,8 +98,15 @@ export async function readPage(services: Services, request: PageRequest): Promis
   if ("ok" in fetched) return fetched;
   const rotated = rotate(request.positions, offsetOf);
   try {
+    const partitions = request.decode
+      ? await decodeAhead(services, fetched.partitions, {
+          ranges: rotated.map(({ offset }) => ({ topic: request.view.name, offset })),
+          maxRecords: request.filter === null ? request.maxRecords : Infinity,
+        })
+      : fetched.partitions;
+    if ("ok" in partitions) return partitions;
     const readers: RecordReader[] = [];
-    for (const [i, part] of fetched.partitions.entries()) {
+    for (const [i, part] of partitions.entries()) {
       if (!part.ok)
         return refusedPart(services, request.view, { refusal: part, position: rotated[i] });
       readers.push(new RecordReader(part, rotated[i].offset));
@@ -106,7 +115,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
     if (context.turn === null) await services.pageBudget.take(address, costOf(fetched, request));
     const filter =
       request.filter &&
-      (await filterAhead(services, fetched, { ...request, address, ranges: rotated }));
+      (await filterAhead(services, { partitions }, { ...request, address, ranges: rotated }));
     const { records, bytes, full } = takeFairly(
       readers,
       filter === null ? request : { ...request, filter },

@@ -34,6 +34,7 @@ export interface ReadRequest {
   /** Partitions made later belong to the cursor too. */
   readonly all: boolean;
   readonly as: ShownAs;
+  readonly decode?: boolean | undefined;
   readonly filter: RecordFilter | null;
   /** Infinity: as many as there are. */
   readonly maxRecords: number;
@@ -208,6 +209,7 @@ export class ReadAnswer {
       minBytes,
       waitMs: this.#count > 0 ? 0 : waitMs,
       as,
+      decode: this.#request.decode,
       filter,
       consistency,
       isolation: this.#call.isolation,

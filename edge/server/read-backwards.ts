@@ -14,6 +14,8 @@ import { filterAhead } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
 import { boundsOf, outOfRange, parseTime, type Start, type StartQuery } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
+import { decodeAhead } from "./decode-ahead.ts";
+import type { DecodedPartition } from "./record-reader.ts";
 
 /** Of a page's records, and of those that wait for their turn: the answer is made in one piece. */
 const pageBytesMax = 1_048_576;
@@ -130,11 +132,17 @@ async function readWindow(
   const read = await withFetched(
     call,
     { view: request.view, position, fetchBytes },
-    async (part) => {
+    async (fetched) => {
       // What it cannot give yet would be taken for a hole, and passed over.
-      if (part.highWatermark < reader.position) return behind;
+      if (fetched.highWatermark < reader.position) return behind;
       const { address } = call.context.request;
-      const ranges = [{ offset: position.offset, end: reader.position }];
+      const range = { topic: request.view.name, offset: position.offset, end: reader.position };
+      const parts = request.decode
+        ? await decodeAhead(call.services, [fetched], { ranges: [range] })
+        : [fetched];
+      if ("ok" in parts) return parts;
+      const part = parts[0] as DecodedPartition;
+      const ranges = [{ ...range, offset: reader.startIn(part) }];
       const scan = { filter: request.filter, address, ranges, maxBytes: Infinity };
       const filter = await filterAhead(call.services, { partitions: [part] }, scan);
       reader.read(part, { as: request.as, filter });

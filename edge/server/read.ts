@@ -26,6 +26,7 @@ import { filterOf } from "./record-filter.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { streamed } from "./streamed.ts";
+import { usualForm } from "./record-text.ts";
 
 const pageFields = {
   ...readFields,
@@ -155,13 +156,13 @@ function readFrom(
 ): Answering {
   const { query } = call;
   if (!start.ok) return call.refuse(start);
-  const { as = "auto" } = query;
+  const { decode, as = usualForm(decode) } = query;
   if (as === "raw") return readRawValue(call, view, start.positions[0]);
   if (query.before !== undefined) {
     const { last = Infinity, maxBytes = Infinity } = query;
     const { maximum, default: usual } = pageFields.maxRecords.schema;
     const maxRecords = Math.min(last, query.maxRecords ?? (last === Infinity ? usual : maximum));
-    return readBackwards(call, { view, end: start, as, filter, maxRecords, maxBytes });
+    return readBackwards(call, { view, end: start, as, decode, filter, maxRecords, maxBytes });
   }
   return readForwards(call, start, { view, as, filter });
 }
@@ -187,6 +188,7 @@ function readForwards(
     positions: start.positions,
     all: start.all,
     as,
+    decode: query.decode,
     filter,
     maxRecords: Math.min(
       query.maxRecords ?? unbounded ?? pageFields.maxRecords.schema.default,

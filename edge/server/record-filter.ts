@@ -131,12 +131,12 @@ class DecodedRecord implements WhereRecord {
   }
 
   get key(): string | null {
-    if (this.#key === undefined) this.#key = textOf(this.#cursor.key);
+    if (this.#key === undefined) this.#key = this.#text("key");
     return this.#key;
   }
 
   get value(): string | null {
-    if (this.#value === undefined) this.#value = textOf(this.#cursor.value);
+    if (this.#value === undefined) this.#value = this.#text("value");
     return this.#value;
   }
 
@@ -148,6 +148,12 @@ class DecodedRecord implements WhereRecord {
         ([name, value]) => (bytes += 2 + name.length + (value?.length ?? 0)) <= searchedBytesMax,
       )
       .map(([name, value]) => [name, textOf(value)]));
+  }
+
+  #text(part: "key" | "value"): string | null {
+    return (
+      this.#cursor.decoded?.[part]?.json?.slice(0, searchedBytesMax) ?? textOf(this.#cursor[part])
+    );
   }
 }
 

@@ -21,6 +21,9 @@ import { clipped, unknownName } from "./validate.ts";
 export interface RecordInput extends NewRecord {
   /** Only in an atomic commit. */
   topic?: string;
+  /** By which schema its JSON is to be encoded (schema-write.ts). */
+  keySchemaId?: number;
+  valueSchemaId?: number;
   partition: number;
   /** It brought its own timestamp. */
   dated: boolean;
@@ -372,6 +375,10 @@ const readers: Readonly<Record<string, FieldReader>> = {
     return null;
   },
   keyBase64: (reader, record) => readBase64(reader, (bytes) => (record.key = bytes)),
+  keySchemaId: (reader, record) =>
+    readInteger(reader, "a schema's id", (id) => (record.keySchemaId = id)),
+  valueSchemaId: (reader, record) =>
+    readInteger(reader, "a schema's id", (id) => (record.valueSchemaId = id)),
   headers: readHeaders,
   topic(reader, record) {
     const isText = reader.kind() === "text";

@@ -7,21 +7,30 @@ import type { FetchedPartition } from "../../src/broker/broker.ts";
 import { Fault } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
-import { openRecords, type RecordCursor } from "../../src/records/record-iterator.ts";
+import {
+  openRecords,
+  type DecodedParts,
+  type RecordCursor,
+} from "../../src/records/record-iterator.ts";
 import type { RecordFilter } from "./record-filter.ts";
+
+export interface DecodedPartition extends FetchedPartition {
+  /** By offset (decode-ahead.ts). Reading ends before the first record that is not here. */
+  readonly decoded?: Map<number, DecodedParts>;
+}
 
 export class RecordReader {
   /** Told with each record; null: the caller knows it. */
   readonly topic: string | null;
   readonly partition: number;
-  readonly fetched: FetchedPartition;
+  readonly fetched: DecodedPartition;
   /** Next offset wanted. */
   next: number;
   #batch = 0;
   #cursor: RecordCursor | null = null;
   #standing = false;
 
-  constructor(fetched: FetchedPartition, offset: number, topic: string | null = null) {
+  constructor(fetched: DecodedPartition, offset: number, topic: string | null = null) {
     this.topic = topic;
     this.partition = fetched.partition;
     this.fetched = fetched;
@@ -36,7 +45,11 @@ export class RecordReader {
       if (cursor === null) return null;
       if (!cursor.control && cursor.next()) {
         this.#standing = true;
-        return cursor;
+        const { decoded } = this.fetched;
+        if (decoded === undefined) return cursor;
+        cursor.decoded = decoded.get(cursor.offset);
+        if (cursor.decoded === undefined) this.#cursor = null;
+        return this.#cursor;
       }
       this.next = Math.max(this.next, nextOffsetAt(this.fetched.batches[this.#batch], 0));
       this.#batch++;

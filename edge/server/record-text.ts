@@ -12,6 +12,9 @@ import { isJson } from "./json-reader.ts";
 
 export type ShownAs = "auto" | "base64" | "json" | "preview";
 
+/** How records are shown where a request does not say. */
+export const usualForm = (decode: boolean | undefined): ShownAs => (decode ? "json" : "auto");
+
 /** Of a value with as=preview: more would stall a page that shows it. */
 const previewBytesMax = 200_000;
 
@@ -24,12 +27,16 @@ interface Source {
 
 /** The record that the cursor stands on; with its topic's name, unless that is null. */
 export function recordText(cursor: RecordCursor, source: Source, as: ShownAs): string {
-  return beforeValue(cursor, source, as) + valueMember(cursor.value, as) + afterValue(cursor);
+  const value = cursor.decoded?.value
+    ? decodedMembers("value", cursor, as)
+    : valueMember(cursor.value, as);
+  return beforeValue(cursor, source, as) + value + afterValue(cursor);
 }
 
 /** The same, but a record with a large text comes as owned bytes. As a string it is copied three times, and only a full
  *  collection gives that memory back. */
 export function recordTextOrBytes(cursor: RecordCursor, source: Source, as: ShownAs): Utf8Text {
+  if (cursor.decoded?.value) return recordText(cursor, source, as);
   const { value } = cursor;
   const [before, after] = [beforeValue(cursor, source, as), afterValue(cursor)];
   if (as !== "auto" || value === null || value.length < largeValueBytesMin || !isUtf8(value))
@@ -47,7 +54,22 @@ function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: Sho
     cursor.batch.timestampType === "LogAppendTime" ? ',"timestampType":"LogAppendTime"' : "";
   const start = topic === null ? "{" : `{"topic":${JSON.stringify(topic)},`;
   const place = `${start}"partition":${partition},"offset":${cursor.offset},"timestamp":${cursor.timestamp}`;
-  return `${place}${type},${bytesMember("key", cursor.key, as)},`;
+  const key = cursor.decoded?.key
+    ? decodedMembers("key", cursor, as)
+    : bytesMember("key", cursor.key, as);
+  return `${place}${type},${key},`;
+}
+
+/** Its JSON is shown as if that were stored. */
+function decodedMembers(name: "key" | "value", cursor: RecordCursor, as: ShownAs): string {
+  const { json, schemaId, error } = cursor.decoded![name]!;
+  const note =
+    json === undefined
+      ? `"${name}Error":${JSON.stringify(error)}`
+      : `"${name}SchemaId":${schemaId}`;
+  if (json !== undefined && as === "json") return `"${name}Json":${json},${note}`;
+  const bytes = json === undefined ? cursor[name] : encodeUtf8(json);
+  return `${name === "key" ? bytesMember(name, bytes, as) : valueMember(bytes, as)},${note}`;
 }
 
 function afterValue(cursor: RecordCursor): string {

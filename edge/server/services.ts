@@ -2,6 +2,7 @@
 
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
+import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import type { TurnBudget } from "../http/turn-budget.ts";
@@ -68,6 +69,7 @@ export interface Services {
   /** Of pages too short for a turn of their own: one write can wake a thousand long polls. */
   readonly pageBudget: TurnBudget;
   readonly encoders: Encoders;
+  readonly codecs: RecordCodecs;
   readonly steps: Steps;
   /** Long polls and tails. One that makes room answers with what there is; a tail's reader comes back. */
   readonly waiters: Crowd;

@@ -22,6 +22,7 @@ import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
 import { recordText, type ShownAs } from "./record-text.ts";
 import type { Services } from "./services.ts";
+import { decodeAhead } from "./decode-ahead.ts";
 
 /** Stored bytes that one read takes. */
 const readBytes = 65_536;
@@ -33,6 +34,7 @@ export interface TailSubject {
   readonly topic: string;
   readonly topicId: string;
   readonly as: ShownAs;
+  readonly decode?: boolean;
   readonly isolation: Isolation;
   readonly filter: RecordFilter | null;
   /** In order; null: all, also those that are made later. */
@@ -142,7 +144,7 @@ export class TailReader {
   async look(places: readonly number[], address: string): Promise<Found> {
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
-    const { topic, isolation, filter } = this.#subject;
+    const { topic, isolation, filter, decode } = this.#subject;
     const fetched = await this.#services.broker.records.fetch({
       positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
       maxBytes: readBytes,
@@ -153,11 +155,19 @@ export class TailReader {
       // By this node's own replica, which wakes its tails: a tail asks nobody else.
       consistency: "local",
     });
-    if (filter === null || "ok" in fetched) return { indexes, fetched, filter };
-    const ranges = indexes.map((i) => this.#places[i]);
+    if ((filter === null && !decode) || "ok" in fetched) return { indexes, fetched, filter };
+    const ranges = indexes.map((i) => ({ topic, ...this.#places[i] }));
     const scan = { filter, address, ranges, maxBytes: 3 * eventCharsMax };
     try {
-      return { indexes, fetched, filter: await filterAhead(this.#services, fetched, scan) };
+      const partitions = decode
+        ? await decodeAhead(this.#services, fetched.partitions, scan)
+        : fetched.partitions;
+      if ("ok" in partitions) {
+        fetched.release();
+        return { indexes, fetched: partitions, filter };
+      }
+      const found = { ...fetched, partitions, release: () => fetched.release() };
+      return { indexes, fetched: found, filter: await filterAhead(this.#services, found, scan) };
     } catch (thrown) {
       fetched.release();
       throw thrown;

@@ -16,6 +16,7 @@ import { filterOf } from "./record-filter.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { TailConnection, type TailStart } from "./tail-connection.ts";
 import { whileAllowed } from "./while-allowed.ts";
+import { usualForm } from "./record-text.ts";
 
 const tailHeaders = {
   [headerNames.lastEventId]: {
@@ -93,8 +94,8 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { name: topic, topicId } = view;
   const { positions } = start;
   const partitions = start.all ? null : positions.map(({ partition }) => partition);
-  const { as = "auto", isolation = "committed" } = call.query;
-  const subject = { topic, topicId, as, isolation, filter, partitions };
+  const { decode = false, as = usualForm(decode), isolation = "committed" } = call.query;
+  const subject = { topic, topicId, as, decode, isolation, filter, partitions };
   return events(call, { subject, positions });
 }
 

@@ -8,6 +8,8 @@ import { ownerOf } from "../../src/authorize.ts";
 import type { Committed, GroupOffsets } from "../../src/broker/atomic/atomic.ts";
 import { topicsFor } from "../../src/broker/atomic/plan.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import { batchBytes } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { sessionText } from "../contract/session.ts";
 import type { CommitFields } from "../contract/transaction-schemas.ts";
@@ -23,6 +25,7 @@ import { route, type Route } from "./route.ts";
 import { partitionsOf } from "./throttling.ts";
 import { forbiddenToCreate } from "./topic-for-write.ts";
 import { readTransaction, type TopicRecord, type TransactionBody } from "./transaction-body.ts";
+import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
 
 export const transactionRoutes: readonly Route[] = [
   route({
@@ -158,18 +161,32 @@ async function refuseRecords(
   for (const topic of missing)
     call.charge("controller_mutation_rate", partitionsOf({ services, topic }));
   if ("ok" in views) return views;
-  let expired = 0;
+  let [expired, encodedBytes] = [0, 0];
   const errors = [];
   for (const [topic, places] of Map.groupBy(records.keys(), (at) => records[at].topic)) {
     const view = views.get(topic)!;
     const own = places.map((at) => records[at]);
     if (view.created) call.setHeader(headerNames.topicCreated, "true");
+    if (usesSchemas(view, own)) {
+      const violations = await applySchemas(services, view, own);
+      if (violations.length > 0)
+        return schemaViolation(
+          topic,
+          violations.map((one) => ({ ...one, index: places[one.index] })),
+        );
+      encodedBytes += batchBytes(own);
+      if (encodedBytes > limits.commitBytesMax)
+        return refuse(
+          "body_too_large",
+          `Encoded, one commit may have ${limits.commitBytesMax} bytes`,
+        );
+    }
     expired += countExpired(own, view, services.world);
     for (const error of checkRecords(call, view, own))
       errors.push({ ...error, index: places[error.index!] });
   }
   if (expired > 0) call.setHeader(headerNames.recordsExpired, String(expired));
-  if (errors.length === 0) return null;
+  if (errors.length === 0) return call.lapsed();
   return invalidRecords(`Cannot write records: ${errors[0].detail}`, errors.slice(0, errorsMax));
 }
 

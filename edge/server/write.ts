@@ -45,6 +45,7 @@ import { challengeOf, webhookLine, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
 import { reachedAt } from "./request-context.ts";
+import { encodeRecords, usesSchemas } from "./schema-write.ts";
 
 const writeQuery = {
   acks: {
@@ -271,6 +272,9 @@ async function writeBody(
   const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return call.refuse(view);
+  const misfit =
+    usesSchemas(view, input.records) && (await encodeRecords(call, view, input.records));
+  if (misfit) return call.refuse(misfit);
   const first = placementOfFirstAttempt(call, view, input.records);
   const tried = first instanceof Promise ? await first : first;
   if ("ok" in tried) return call.refuse(tried);

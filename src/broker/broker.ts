@@ -28,6 +28,7 @@ import type { MovingPartition, WantedReplicas } from "./reassignments.ts";
 import type { Registry } from "./registry/registry.ts";
 import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TransactionVerbs } from "./transactions.ts";
+import type { SchemaSettings } from "../cluster/topic-settings.ts";
 
 export { readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
@@ -76,6 +77,7 @@ export interface TopicView {
   readonly topicId: string;
   readonly partitions: number;
   readonly maxMessageBytes: number;
+  readonly schemas: SchemaSettings | null;
   readonly timestampType: "CreateTime" | "LogAppendTime";
   /** How much older or younger than the clock a CreateTime record may be, ms. */
   readonly timestampBeforeMaxMs: number;

@@ -21,6 +21,8 @@ import { Timeouts, type Expiring } from "./timeouts.ts";
 import type { Topic, Topics } from "./topics.ts";
 import { verifyProduce, type Verified } from "./transactional-produce.ts";
 import type { TransactionVerbs } from "./transactions.ts";
+import type { Schemas } from "../registry/lookup.ts";
+import { refuseForeign } from "../registry/topic-schemas.ts";
 
 export type Produced = Appended | (Refusal & { readonly partition: number });
 
@@ -37,6 +39,7 @@ export interface ProducingParts {
   readonly shutdown: Shutdown;
   readonly large: LargeBatches;
   readonly transactions: TransactionVerbs;
+  readonly schemas: Schemas;
 }
 
 /** A compressed batch takes up to a millisecond. */
@@ -176,8 +179,8 @@ export class Producing {
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);
     const valid = this.#parts.large.check(batch, rulesOf(topic, now));
     return valid instanceof Promise
-      ? valid.then((late) => this.#judge(batch, late) ?? this.#recoded(batch, topic))
-      : (this.#judge(batch, valid) ?? this.#recoded(batch, topic));
+      ? valid.then((late) => this.#judge(batch, late, topic))
+      : this.#judge(batch, valid, topic);
   }
 
   /** In the codec that the topic's compression.type names. It may have grown. */
@@ -191,11 +194,18 @@ export class Producing {
   }
 
   /** Corrects a wrong max timestamp in place, as Kafka does. */
-  #judge(batch: Slice, valid: ValidBatch | Refusal): Refusal | null {
+  #judge(
+    batch: Slice,
+    valid: ValidBatch | Refusal,
+    topic: Topic,
+  ): Slice | Refusal | Promise<Slice | Refusal> {
     if (!valid.ok) return valid;
     if (valid.maxTimestamp !== valid.header.maxTimestamp)
       stampMaxTimestamp(batch.bytes, 0, valid.maxTimestamp);
-    return null;
+    if (valid.schemaUses.length === 0) return this.#recoded(batch, topic);
+    return refuseForeign(this.#parts.schemas, topic.view, valid.schemaUses).then(
+      (refusal) => refusal ?? this.#recoded(batch, topic),
+    );
   }
 
   #produced(pending: PendingProduce): Produced[] {
@@ -271,12 +281,14 @@ function rulesOf({ settings }: Topic, now: number): BatchRules {
     timestampBeforeMaxMs: settings.timestampBeforeMaxMs,
     timestampAfterMaxMs: settings.timestampAfterMaxMs,
     compacted: settings.compaction !== null,
+    schemaParts: settings.schemas?.validated,
   };
 }
 
 /** Whether a batch of our own builder needs no walk: it fits, needs no keys, and no record can be too old or too young. */
 function withinRules(bytes: Uint8Array, { settings: rules }: Topic, now: number): boolean {
   if (bytes.length > rules.maxMessageBytes || rules.compaction !== null) return false;
+  if (rules.schemas !== null && rules.schemas.validated.length > 0) return false;
   if (rules.timestampType === "LogAppendTime") return true;
   const tooYoung = maxTimestampAt(bytes, 0) > now + rules.timestampAfterMaxMs;
   return !tooYoung && rules.timestampBeforeMaxMs >= now;

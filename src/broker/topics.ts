@@ -76,6 +76,7 @@ export class Topic {
       topicId: this.#state.topicId,
       partitions: this.partitions,
       maxMessageBytes: this.#settings.maxMessageBytes,
+      schemas: this.#settings.schemas,
       retentionMs: this.#settings.deletes ? this.#settings.retentionMs : null,
       timestampType: this.#settings.timestampType,
       timestampBeforeMaxMs: this.#settings.timestampBeforeMaxMs,

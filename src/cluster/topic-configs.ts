@@ -95,6 +95,20 @@ export const topicConfigs: readonly TopicConfig[] = [
     effect: noEffect(levels),
   },
   {
+    name: "confluent.key.schema.validation",
+    type: "boolean",
+    default: "false",
+    synonyms: [],
+    effect: works,
+  },
+  {
+    name: "confluent.value.schema.validation",
+    type: "boolean",
+    default: "false",
+    synonyms: [],
+    effect: works,
+  },
+  {
     name: "delete.retention.ms",
     type: "long",
     default: "86400000",
@@ -148,6 +162,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     synonyms: from("log.index.interval.bytes"),
     effect: noEffect(indexes),
   },
+  { name: "key.schema.subject", type: "string", default: "", synonyms: [], effect: works },
   {
     name: "leader.replication.throttled.replicas",
     type: "list",
@@ -386,6 +401,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     synonyms: from("unclean.leader.election.enable"),
     effect: noEffect("Raft never elects a leader that lacks a committed record"),
   },
+  { name: "value.schema.subject", type: "string", default: "", synonyms: [], effect: works },
 ];
 
 /** The rows by name. */

@@ -10,6 +10,7 @@ import { numberOf, parseValue } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
 import { topicConfigByName, topicConfigs, type TopicConfig } from "./topic-configs.ts";
 import type { CleaningPolicy } from "../journal/journal.ts";
+import { recordParts, type RecordPart } from "../records/schema-id.ts";
 
 /** Config values by name, canonical. */
 export type ConfigValues = Readonly<Record<string, string>>;
@@ -38,12 +39,21 @@ export interface TopicSettings {
   /** null: without bound. */
   readonly retentionBytes: number | null;
   readonly maxMessageBytes: number;
+  /** null: its records are any bytes. */
+  readonly schemas: SchemaSettings | null;
   /** What batches are stored in; null: as their producer packed them. */
   readonly codec: Codec | null;
   readonly timestampType: "CreateTime" | "LogAppendTime";
   readonly timestampBeforeMaxMs: number;
   readonly timestampAfterMaxMs: number;
   readonly minInsyncReplicas: number;
+}
+
+export interface SchemaSettings {
+  /** By whose latest version the HTTP door encodes JSON. */
+  readonly subjects: Readonly<Record<RecordPart, string | null>>;
+  /** What must name a schema of its subject. */
+  readonly validated: readonly RecordPart[];
 }
 
 export type CheckedConfigs =
@@ -111,6 +121,7 @@ export function settingsOf(overrides: ConfigValues, brokerDefaults: ConfigValues
     retentionMs: bounded("retention.ms"),
     retentionBytes: bounded("retention.bytes"),
     maxMessageBytes: number("max.message.bytes"),
+    schemas: schemasOf(value),
     codec: codecOf(value("compression.type")),
     timestampType:
       value("message.timestamp.type") === "LogAppendTime" ? "LogAppendTime" : "CreateTime",
@@ -118,6 +129,17 @@ export function settingsOf(overrides: ConfigValues, brokerDefaults: ConfigValues
     timestampAfterMaxMs: number("message.timestamp.after.max.ms"),
     minInsyncReplicas: number("min.insync.replicas"),
   };
+}
+
+function schemasOf(value: (name: string) => string): SchemaSettings | null {
+  const subjects = {
+    key: value("key.schema.subject") || null,
+    value: value("value.schema.subject") || null,
+  };
+  const validated = recordParts.filter(
+    (part) => value(`confluent.${part}.schema.validation`) === "true",
+  );
+  return subjects.key || subjects.value || validated.length > 0 ? { subjects, validated } : null;
 }
 
 function codecOf(type: string): Codec | null {

@@ -35,6 +35,7 @@ export const errorCodes = {
 
 /** Where Kafka has no such code, one after which its clients do the right thing: try again, here or elsewhere. */
 const translated: Partial<Record<Code, number>> = {
+  schema_violation: errorCodes.invalidRecord,
   overloaded: errorCodes.notEnoughReplicas,
   // Of a transaction's coordinator, behind a partition's leader.
   coordinator_not_available: errorCodes.notEnoughReplicas,

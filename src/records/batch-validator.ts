@@ -14,6 +14,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { attribute, checkBatch, type BatchHeader, type TimestampType } from "./batch-layout.ts";
 import { openInspected, type RecordCursor } from "./record-iterator.ts";
+import { noteUse, unframe, type RecordPart, type SchemaUse } from "./schema-id.ts";
 
 /** What topic and node allow. */
 export interface BatchRules {
@@ -31,6 +32,8 @@ export interface BatchRules {
   readonly timestampAfterMaxMs: number;
   /** cleanup.policy has compact: every record needs a key. */
   readonly compacted: boolean;
+  /** The parts whose schemas are to be told. */
+  readonly schemaParts?: readonly RecordPart[] | undefined;
 }
 
 export interface ValidBatch {
@@ -39,6 +42,7 @@ export interface ValidBatch {
   /** The largest timestamp that the records have, -1 for none. Differs from the header's when the client was wrong:
    *  stampMaxTimestamp then sets it (a LogAppendTime topic stamps its own). */
   readonly maxTimestamp: number;
+  readonly schemaUses: readonly SchemaUse[];
 }
 
 /** One record's error, as Kafka tells it (KIP-467). */
@@ -108,6 +112,8 @@ function producerProblem(id: number, sequence: number, header: BatchHeader): str
 
 function walkRecords(cursor: RecordCursor, rules: BatchRules): ValidBatch | Refusal {
   const judge = new RecordJudge(rules);
+  const { schemaParts } = rules;
+  const schemaUses: SchemaUse[] = [];
   let maxTimestamp = -1;
   for (let index = 0; cursor.advance(); index++) {
     if (cursor.offsetDelta !== index) {
@@ -115,12 +121,27 @@ function walkRecords(cursor: RecordCursor, rules: BatchRules): ValidBatch | Refu
       return refuse("invalid_record", detail);
     }
     judge.judge(index, cursor);
+    if (schemaParts !== undefined) noteSchemas(schemaUses, cursor, schemaParts);
     if (cursor.timestamp > maxTimestamp) maxTimestamp = cursor.timestamp;
   }
   if (cursor.problem !== null) {
     return refuse("invalid_record", `Cannot append batch: ${cursor.problem}`);
   }
-  return judge.refusal() ?? { ok: true, header: cursor.batch, maxTimestamp };
+  return judge.refusal() ?? { ok: true, header: cursor.batch, maxTimestamp, schemaUses };
+}
+
+function noteSchemas(uses: SchemaUse[], record: RecordCursor, parts: readonly RecordPart[]): void {
+  if (record.headerCount > limits.headersPerRecordMax) return;
+  const headers = record.headerCount === 0 ? [] : record.headers();
+  for (const part of parts) {
+    const bytes = record[part];
+    if (bytes !== null)
+      noteUse(uses, {
+        index: record.offsetDelta,
+        part,
+        id: unframe(part, bytes, headers)?.id ?? null,
+      });
+  }
 }
 
 /** Gathers what is wrong with single records; one refusal speaks for all, a wrong timestamp before the rest. */

@@ -31,6 +31,14 @@ export interface ReadRecord {
   readonly headers: readonly RecordHeader[];
 }
 
+/** Key and value as JSON text by their schemas, or why that failed. Left out: it names no schema. */
+export type DecodedParts = Partial<
+  Record<
+    "key" | "value",
+    { readonly json?: string; readonly schemaId?: number; readonly error?: string }
+  >
+>;
+
 /** Opens the records of the batch at bytes[at...]: decompresses once. Refuses what inspectBatch and decompress refuse,
  *  and a count of records for which there is no room. The bytes are borrowed while the cursor is used. */
 export function openRecords(
@@ -77,6 +85,8 @@ export class RecordCursor {
   valueLength = -1;
   /** Why advance() stopped before the end, or null. */
   problem: string | null = null;
+  /** Set by a reader that has decoded the record. */
+  decoded: DecodedParts | undefined = undefined;
 
   readonly #reader: VarintReader;
   readonly #fromOffset: number;

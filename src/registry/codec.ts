@@ -1,9 +1,11 @@
 // What turns JSON into a schema's data and back. One for each format; all run in a Worker, because a stranger's schema or
 // data may take any time.
 
+import { parseExact } from "./exact-json.ts";
+
 /** Both methods throw Mismatch. */
 export interface Codec {
-  /** What follows the schema's id in a record. `json` is well-formed. The bytes are borrowed until the next call. */
+  /** What follows the schema's id in a record. The bytes are borrowed until the next call. */
   encode(json: string): Uint8Array;
   /** JSON text. */
   decode(payload: Uint8Array): string;
@@ -22,6 +24,15 @@ export class Mismatch extends Error {
   constructor(message: string, path = "") {
     super(message);
     this.path = path;
+  }
+}
+
+/** parseExact(), at the speed of JSON.parse where no number can lose a digit. Throws Mismatch. */
+export function parseValue(json: string, keep?: (digits: string) => unknown): unknown {
+  try {
+    return /[\d.]{16}/.test(json) ? parseExact(json, keep) : JSON.parse(json);
+  } catch (thrown) {
+    throw new Mismatch(`must be JSON (${(thrown as Error).message})`);
   }
 }
 

@@ -25,11 +25,6 @@ export function parseExact(
   );
 }
 
-/** parseExact(), at the speed of JSON.parse where no number can lose a digit. */
-export function parseData(text: string, keep?: (source: string) => unknown): unknown {
-  return /[\d.]{16}/.test(text) ? parseExact(text, keep) : JSON.parse(text);
-}
-
 /** The text of a number; null for any other value. */
 export function digitsOf(value: unknown): string | null {
   if (typeof value === "number") return String(value);

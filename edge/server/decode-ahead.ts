@@ -1,0 +1,139 @@
+// decode=true: records of a fetch are decoded in the Worker before they are filtered and shown.
+//
+// Promise: one slice of the Worker's time covers some records of each partition, at least one in all; a RecordReader ends
+// behind them, and the next fetch goes on there. A record that cannot be decoded holds up nobody: it says why.
+
+import type { FetchResponse } from "../../src/broker/broker.ts";
+import { Fault, refusalOf, type Refusal } from "../../src/errors.ts";
+import type { DecodedParts } from "../../src/records/record-iterator.ts";
+import {
+  recordParts,
+  unframe,
+  type Framed,
+  type RecordPart,
+  type SchemaId,
+} from "../../src/records/schema-id.ts";
+import type { FoundSchema } from "../../src/registry/lookup.ts";
+import { findSchema, subjectOf } from "../../src/registry/topic-schemas.ts";
+import { RecordReader, type DecodedPartition } from "./record-reader.ts";
+import type { Services } from "./services.ts";
+
+/** About a page of small ones. */
+const decodedRecordsMax = 500;
+/** Each may cost a question to the registry's leader, and a copy of its text. */
+const schemasMax = 32;
+
+interface Range {
+  readonly topic: string;
+  readonly offset: number;
+  /** Given: records are wanted from before this offset backwards. */
+  readonly end?: number;
+}
+
+interface Wanted {
+  readonly topic: string;
+  readonly offset: number;
+  readonly framed: readonly (Framed & { readonly part: RecordPart })[];
+  /** Its partition's. */
+  readonly decoded: Map<number, DecodedParts>;
+}
+
+/** The same partitions with `decoded`; `ranges` has one for each. The caller holds the bytes meanwhile. */
+export async function decodeAhead(
+  services: Services,
+  partitions: FetchResponse["partitions"],
+  {
+    ranges,
+    maxRecords = Infinity,
+  }: { readonly ranges: readonly Range[]; readonly maxRecords?: number },
+): Promise<FetchResponse["partitions"] | Refusal> {
+  const parts = partitions.map((part) => (part.ok ? { ...part, decoded: new Map() } : part));
+  const filled = parts.filter((part) => part.ok && part.batches.length > 0).length;
+  const share = Math.ceil(Math.min(maxRecords, decodedRecordsMax) / Math.max(1, filled));
+  try {
+    await decode(
+      services,
+      parts.flatMap((part, i) => (part.ok ? wantedIn(part, ranges[i], share) : [])),
+    );
+    return parts;
+  } catch (thrown) {
+    if (!(thrown instanceof Fault)) throw thrown;
+    return refusalOf(thrown);
+  }
+}
+
+function wantedIn(
+  { decoded, ...fetched }: Required<DecodedPartition>,
+  { topic, offset, end }: Range,
+  count: number,
+): Wanted[] {
+  const log = new RecordReader(fetched, offset);
+  const wanted: Wanted[] = [];
+  for (let one = log.peek(); one !== null; log.take(), one = log.peek()) {
+    if (end === undefined ? wanted.length === count : one.offset >= end) break;
+    const headers = one.headers();
+    const framed = [];
+    for (const part of recordParts) {
+      const bytes = one[part];
+      const found = bytes && unframe(part, bytes, headers);
+      if (found !== null) framed.push({ part, id: found.id, payload: found.payload });
+    }
+    wanted.push({ topic, offset: one.offset, framed, decoded });
+  }
+  return end === undefined ? wanted : wanted.slice(-count).toReversed();
+}
+
+/** Fills `decoded` for the first of the records. */
+async function decode(services: Services, wanted: readonly Wanted[]): Promise<void> {
+  const schemas = await schemasOf(services, wanted);
+  const data = schemas.flatMap((own, i) =>
+    own.flatMap((schema, at) => (schema ? [{ schema, bytes: wanted[i].framed[at].payload }] : [])),
+  );
+  const texts = data.length === 0 ? [] : await services.codecs.decode(wanted[0].topic, data);
+  // The slice may have ended between the first record's key and its value.
+  if (texts.length === 1 && data.length > 1)
+    texts.push(...(await services.codecs.decode(wanted[0].topic, [data[1]])));
+  let next = 0;
+  for (const [i, own] of schemas.entries()) {
+    const { offset, framed, decoded } = wanted[i];
+    const parts: DecodedParts = {};
+    for (const [at, { part, id }] of framed.entries()) {
+      const text = own[at]
+        ? texts.at(next++)
+        : { message: `names schema ${id}, which the registry does not have` };
+      if (text === undefined) return;
+      parts[part] =
+        typeof text === "string"
+          ? { json: text, schemaId: own[at]!.id }
+          : { error: `The ${part} ${text.message}` };
+    }
+    decoded.set(offset, parts);
+  }
+}
+
+/** For the first of the records, the schema of each framed part. */
+async function schemasOf(
+  { broker }: Services,
+  wanted: readonly Wanted[],
+): Promise<(FoundSchema | undefined)[][]> {
+  const asked: { topic: string; part: RecordPart; id: SchemaId }[] = [];
+  const places: number[][] = [];
+  for (const { topic, framed } of wanted) {
+    if (asked.length >= schemasMax) break;
+    places.push(
+      framed.map(({ part, id }) => {
+        const at = asked.findIndex(
+          (one) => one.id === id && one.part === part && one.topic === topic,
+        );
+        return at >= 0 ? at : asked.push({ topic, part, id }) - 1;
+      }),
+    );
+  }
+  const found = await Promise.all(
+    asked.map(async ({ topic, part, id }) => {
+      const subject = subjectOf(broker.topics.named(topic) ?? { name: topic, schemas: null }, part);
+      return await findSchema(await broker.schemas(), id, subject);
+    }),
+  );
+  return places.map((own) => own.map((at) => found[at]));
+}

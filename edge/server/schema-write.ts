@@ -1,0 +1,135 @@
+// Records on their way into a topic with schemas: JSON is checked and encoded, and ids are held against the subject.
+//
+// A key or value is taken as JSON if its topic names a subject for it or the record a schema id, however it was sent:
+// valueJson, a raw body, a webhook. Null stays null, and what has a schema id in front already stays as it is.
+
+import type { TopicView } from "../../src/broker/broker.ts";
+import { Fault, refuse, type Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import {
+  noteUse,
+  recordParts,
+  schemaHeaders,
+  unframe,
+  type RecordPart,
+  type SchemaUse,
+} from "../../src/records/schema-id.ts";
+import type { FoundSchema } from "../../src/registry/lookup.ts";
+import { firstForeign, subjectOf } from "../../src/registry/topic-schemas.ts";
+import { errorsMax, type RecordInput } from "./record-json.ts";
+import type { Services } from "./services.ts";
+import type { RouteContext } from "./route-context.ts";
+
+export interface Violation {
+  /** Of the record. */
+  readonly index: number;
+  readonly detail: string;
+  /** JSON Pointer into its key or value. */
+  readonly path?: string;
+}
+
+/** A key or value to encode. `id` undefined: by the subject's latest version. */
+interface Plain {
+  readonly index: number;
+  readonly part: RecordPart;
+  readonly id: number | undefined;
+}
+
+export const usesSchemas = (view: TopicView, records: readonly RecordInput[]): boolean =>
+  view.schemas !== null ||
+  records.some((one) => (one.valueSchemaId ?? one.keySchemaId) !== undefined);
+
+/** applySchemas() for a request that is written whole or not at all. */
+export async function encodeRecords(
+  call: RouteContext,
+  view: TopicView,
+  records: readonly RecordInput[],
+): Promise<Refusal | null> {
+  const violations = await applySchemas(call.services, view, records);
+  if (violations.length > 0) return schemaViolation(view.name, violations);
+  // A token's keys are those that are stored.
+  return call.lapsed() ?? call.keys?.refusedRecord(call, records)?.refusal ?? null;
+}
+
+/** Encodes the records in place, at least those before the first violation; violations come by index. Rejects with a Fault
+ *  while the registry cannot be read, and when the records take too much time or memory. */
+export async function applySchemas(
+  services: Services,
+  view: TopicView,
+  records: readonly RecordInput[],
+): Promise<readonly Violation[]> {
+  const { schemas } = services.broker;
+  const { plain, uses } = survey(view, records);
+  let last = await firstForeign(schemas, view, uses);
+  const found = {
+    key: new Map<Plain["id"], FoundSchema>(),
+    value: new Map<Plain["id"], FoundSchema>(),
+  };
+  const data = [];
+  for (const { index, part, id } of plain) {
+    if (last !== null && index >= last.index) break;
+    let schema = found[part].get(id);
+    if (schema === undefined) {
+      const [lookup, subject] = [await schemas(), subjectOf(view, part)];
+      schema = await (id === undefined ? lookup.latest(subject) : lookup.byId(id, subject));
+      if (schema !== undefined) found[part].set(id, schema);
+      else
+        last = {
+          index,
+          detail: `subject ${subject} has no schema: rivulet schema register ${subject} FILE`,
+        };
+    }
+    if (schema !== undefined) data.push({ schema, bytes: records[index][part]! });
+  }
+  const violations: Violation[] = [];
+  for (let at = 0, bytes = 0; at < data.length && violations.length < errorsMax;) {
+    for (const encoded of await services.codecs.encode(view.name, data.slice(at))) {
+      const { index, part } = plain[at++];
+      if (encoded instanceof Uint8Array) bytes += (records[index][part] = encoded).length;
+      else
+        violations.push({
+          index,
+          path: encoded.path,
+          detail: `${part}${encoded.path} ${encoded.message}`,
+        });
+    }
+    // Defaults can make much of little.
+    if (bytes > limits.commitBytesMax)
+      throw new Fault(
+        "message_too_large",
+        `Encoded, the records must have at most ${limits.commitBytesMax} bytes`,
+      );
+  }
+  return last === null ? violations : [...violations, last];
+}
+
+/** What is to be encoded, and which schema ids must be the subject's. */
+function survey({ schemas }: TopicView, records: readonly RecordInput[]) {
+  const plain: Plain[] = [];
+  const uses: SchemaUse[] = [];
+  records.forEach((record, index) => {
+    for (const part of recordParts) {
+      const bytes = record[part];
+      if (bytes === null) continue;
+      const id = part === "key" ? record.keySchemaId : record.valueSchemaId;
+      const framed = id === undefined ? unframe(part, bytes, record.headers) : null;
+      if (id !== undefined) {
+        noteUse(uses, { index, part, id });
+        // A record that was read decoded still has it, and readers would believe it.
+        record.headers = record.headers.filter(([name]) => name !== schemaHeaders[part]);
+      }
+      if (id !== undefined || (framed === null && schemas?.subjects[part]))
+        plain.push({ index, part, id });
+      else if (schemas?.validated.includes(part))
+        noteUse(uses, { index, part, id: framed?.id ?? null });
+    }
+  });
+  return { plain, uses };
+}
+
+/** `violations` is not empty. */
+export function schemaViolation(topic: string, violations: readonly Partial<Violation>[]): Refusal {
+  const code = "schema_violation";
+  const errors = violations.slice(0, errorsMax).map((one) => ({ ...one, code }));
+  return refuse(code, `Cannot write to ${topic}: ${errors[0].detail}`, { members: { errors } });
+}

@@ -1,0 +1,67 @@
+// How a record names its schema, in Confluent's wire format.
+//
+//   in front of the key or value       | 0 | id: i32 | payload |
+//   in the header __value_schema_id    | 1 | GUID: 16 bytes | start of the payload |     (Confluent 8; either form in either place)
+//
+// Protobuf's payload starts with the place of its message in the schema.
+
+import { Buffer } from "node:buffer";
+import { int32At } from "../bytes/big-endian.ts";
+import type { RecordHeader } from "./batch-builder.ts";
+
+export const recordParts = ["key", "value"] as const;
+export type RecordPart = (typeof recordParts)[number];
+
+/** A number in the subject's context, or a GUID. */
+export type SchemaId = number | string;
+
+export const schemaPrefixBytes = 5;
+export const schemaHeaders = { key: "__key_schema_id", value: "__value_schema_id" };
+
+export interface Framed {
+  readonly id: SchemaId;
+  /** Borrowed. */
+  readonly payload: Uint8Array;
+}
+
+/** null: the record names no schema for this part. */
+export function unframe(
+  part: RecordPart,
+  bytes: Uint8Array,
+  headers: readonly RecordHeader[],
+): Framed | null {
+  const header = headers.findLast(([name]) => name === schemaHeaders[part])?.[1];
+  const framed = split(header ?? bytes);
+  return header && framed
+    ? { id: framed.id, payload: Buffer.concat([framed.payload, bytes]) }
+    : framed;
+}
+
+function split(bytes: Uint8Array): Framed | null {
+  if (bytes[0] === 0 && bytes.length >= schemaPrefixBytes) {
+    const id = int32At(bytes, 1);
+    return id > 0 ? { id, payload: bytes.subarray(schemaPrefixBytes) } : null;
+  }
+  if (bytes[0] !== 1 || bytes.length < 17) return null;
+  const hex = Buffer.from(bytes.subarray(1, 17)).toString("hex");
+  return {
+    id: hex.replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"),
+    payload: bytes.subarray(17),
+  };
+}
+
+/** The first record of a batch that names this schema; `id` null: that names none. */
+export interface SchemaUse {
+  readonly index: number;
+  readonly part: RecordPart;
+  readonly id: SchemaId | null;
+}
+
+/** Different schemas in one batch or request: each may cost a question to the registry. */
+export const schemaUsesMax = 256;
+
+/** Adds to `uses` what is new, up to one more than schemaUsesMax. */
+export function noteUse(uses: SchemaUse[], use: SchemaUse): void {
+  if (uses.length > schemaUsesMax) return;
+  if (!uses.some(({ part, id }) => id === use.id && part === use.part)) uses.push(use);
+}

@@ -1,0 +1,165 @@
+// Protobuf data as Confluent's serializers write it, to and from ProtoJSON with the field names of the schema.
+//
+//   | n | n indexes | message |      zigzag varints: the message's place in its file. The first one is a single 0.
+//
+// JSON is of the file's first message unless its "@type" names another.
+
+import { Buffer } from "node:buffer";
+import {
+  fromBinary,
+  fromJson,
+  toBinary,
+  toJson,
+  type DescField,
+  type DescMessage,
+  type JsonObject,
+  type JsonValue,
+  type Registry,
+} from "@bufbuild/protobuf";
+import { nestedTypes } from "@bufbuild/protobuf/reflect";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { AnySchema } from "@bufbuild/protobuf/wkt";
+import {
+  Mismatch,
+  parseValue,
+  valueBytesMax,
+  valueDepthMax,
+  within,
+  type Codec,
+} from "../codec.ts";
+import { isJsonObject, shown } from "../exact-json.ts";
+import type { SchemaSource } from "../format.ts";
+import { descriptorOf } from "./format.ts";
+
+export function protobufCodec(source: SchemaSource): Codec {
+  const { file, types } = descriptorOf(source);
+  const messages = [...nestedTypes(file)].filter((type) => type.kind === "message");
+  const prefixes = new Map(messages.map((message) => [message, prefixOf(message)]));
+  const widest = [...types].reduce(
+    (most, type) => Math.max(most, type.kind === "message" ? type.fields.length : 0),
+    0,
+  );
+  return {
+    encode(text) {
+      // As a string, an int64 keeps its digits.
+      const json = parseValue(text, (digits) =>
+        /^-?\d{16,}$/.test(digits) ? digits : Number(digits),
+      );
+      if (!isJsonObject(json)) throw new Mismatch(`must be an object, got ${shown(json)}`);
+      // The library sets every field of every message.
+      if (text.split("{").length * widest > valueBytesMax)
+        throw new Mismatch("has too many messages");
+      const { "@type": name, ...fields } = json as JsonObject;
+      const message = messages.find(({ typeName }) => name === undefined || typeName === name);
+      if (message === undefined)
+        throw new Mismatch(`must name a message of the schema, got ${shown(name)}`, "/@type");
+      try {
+        return Buffer.concat([
+          prefixes.get(message)!,
+          toBinary(message, fromJson(message, fields, { registry: types })),
+        ]);
+      } catch (thrown) {
+        throw locate(message, fields, types) ?? invalid(thrown);
+      }
+    },
+    decode(payload) {
+      // @kafkajs/confluent-schema-registry writes no indexes.
+      const [message, { length }] = prefixes
+        .entries()
+        .find(([, prefix]) => prefix.every((byte, i) => payload[i] === byte)) ?? [messages[0], []];
+      const bytes = payload.subarray(length);
+      weigh(message, bytes, { types, chars: 0, depth: 0 });
+      const json = toJson(message, fromBinary(message, bytes), {
+        registry: types,
+        useProtoFieldName: true,
+        alwaysEmitImplicit: true,
+      });
+      return JSON.stringify(
+        message === messages[0] ? json : { "@type": message.typeName, ...(json as JsonObject) },
+      );
+    },
+  };
+}
+
+function prefixOf(message: DescMessage): Uint8Array {
+  const indexes = [];
+  for (let one: DescMessage | undefined = message; one !== undefined; one = one.parent)
+    indexes.unshift((one.parent?.nestedMessages ?? one.file.messages).indexOf(one));
+  const numbers = indexes.join() === "0" ? [0] : [indexes.length, ...indexes];
+  return numbers.reduce((writer, number) => writer.sint32(number), new BinaryWriter()).finish();
+}
+
+interface Weight {
+  readonly types: Registry;
+  chars: number;
+  depth: number;
+}
+
+/** Throws before the library builds too much: two bytes can be a message of a thousand empty fields. */
+function weigh(message: DescMessage, bytes: Uint8Array, weight: Weight): void {
+  for (const { name } of message.fields) weight.chars += name.length + 6;
+  if (weight.chars > valueBytesMax)
+    throw new Mismatch(`is longer than ${valueBytesMax} characters as JSON`);
+  if (++weight.depth > valueDepthMax) throw new Mismatch(`is nested deeper than ${valueDepthMax}`);
+  if (message.typeName === AnySchema.typeName) {
+    const { typeUrl, value } = fromBinary(AnySchema, bytes);
+    const packed = weight.types.getMessage(typeUrl.slice(typeUrl.lastIndexOf("/") + 1));
+    if (packed !== undefined) weigh(packed, value, weight);
+  }
+  for (const [number, inner] of nestedIn(bytes)) {
+    const field = message.fields.find((one) => one.number === number);
+    if (field?.message === undefined) continue;
+    const values =
+      field.fieldKind === "map"
+        ? [...nestedIn(inner)].filter(([at]) => at === 2).map(([, value]) => value)
+        : [inner];
+    for (const value of values.length > 0 ? values : [new Uint8Array()])
+      weigh(field.message, value, weight);
+  }
+  weight.depth -= 1;
+}
+
+/** The fields that may hold a message, by number. */
+function* nestedIn(bytes: Uint8Array): Generator<[number, Uint8Array]> {
+  for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
+    const [number, type] = reader.tag();
+    if (type === WireType.EndGroup) return;
+    if (type === WireType.LengthDelimited) yield [number, reader.bytes()];
+    else if (type === WireType.StartGroup) yield [number, reader.skip(type, number)];
+    else reader.skip(type, number);
+  }
+}
+
+/** The library's errors name a field but no path: each member is tried by itself. null: none fails alone. */
+function locate(message: DescMessage, json: JsonValue, types: Registry): unknown {
+  if (!isJsonObject(json) || message.typeName.startsWith("google.protobuf.")) return null;
+  for (const [name, value] of Object.entries(json)) {
+    const field = message.fields.find((one) => one.name === name || one.jsonName === name);
+    if (field === undefined)
+      return within(name, new Mismatch(`is not a field of ${message.typeName}`));
+    for (const { step, item, alone } of itemsOf(field, value)) {
+      try {
+        fromJson(message, { [name]: alone }, { registry: types });
+      } catch (thrown) {
+        const found = (field.message && locate(field.message, item, types)) ?? invalid(thrown);
+        return within(name, step === null ? found : within(step, found));
+      }
+    }
+  }
+  return null;
+}
+
+/** `alone`: the field's value with only that item. */
+function itemsOf(
+  { fieldKind }: DescField,
+  value: JsonValue,
+): { step: string | number | null; item: JsonValue; alone: JsonValue }[] {
+  if (fieldKind === "list" && Array.isArray(value))
+    return value.map((item, step) => ({ step, item, alone: [item] }));
+  if (fieldKind === "map" && isJsonObject(value))
+    return Object.entries(value).map(([step, item]) => ({ step, item, alone: { [step]: item } }));
+  return [{ step: null, item: value, alone: value }];
+}
+
+const invalid = (thrown: unknown): Mismatch =>
+  new Mismatch(`is invalid: ${(thrown as Error).message}`);
