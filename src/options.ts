@@ -13,6 +13,7 @@ import { tokenOptions } from "./token-options.ts";
 import { userOptions } from "./user-options.ts";
 import { registryOptions } from "./registry-options.ts";
 import { tlsOptions } from "./tls-options.ts";
+import { schemaOptions } from "./schema-options.ts";
 
 export interface Option {
   /** Without the dashes. */
@@ -323,6 +324,7 @@ export const optionTable = {
   ...accessOptions,
   ...tokenOptions,
   ...userOptions,
+  ...schemaOptions,
   ...groupOptions,
   ...consumeOptions,
   noOpen: {

@@ -13,6 +13,7 @@ import { pause } from "./environment.ts";
 import { awaited, RivuletError } from "./errors.ts";
 import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
 import { segment, type Transport } from "./transport.ts";
+import { decoding } from "./reading.ts";
 
 export interface GroupOptions {
   /** Where the group begins in a partition for which it has committed nothing. Default: earliest. */
@@ -27,6 +28,8 @@ export interface GroupOptions {
   readonly maxRecords?: number;
   /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
   readonly isolation?: "committed" | "uncommitted" | undefined;
+  /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
+  readonly schema?: boolean | undefined;
   /** Stops it as stop() does. */
   readonly signal?: AbortSignal;
 }
@@ -100,6 +103,7 @@ export class GroupConsumer implements AsyncIterableIterator<GroupRecord, undefin
       from,
       maxRecords,
       isolation: options.isolation,
+      ...decoding(options),
       sessionTimeoutMs,
     };
     this.#transport = transport;

@@ -25,21 +25,23 @@ export interface NewRecord {
   readonly timestamp?: number | Date;
   /** Absent: the key decides. */
   readonly partition?: number | undefined;
+  /** Id of the schema by which the node encodes the value. Absent: the latest, if the topic has value.schema.subject. */
+  readonly schema?: number | undefined;
 }
 
 /** What a record may hold; `offset` is of one that was read, which may be written as it is, with its `topic`. */
-const members = new Set(["key", "value", "headers", "timestamp", "partition", "offset"]);
+const members = new Set(["key", "value", "headers", "timestamp", "partition", "schema", "offset"]);
 
 /** The record's JSON text. Throws RivuletError `invalid_record` for what has no place in it. */
 export function recordText(record: NewRecord): string {
   if (typeof record !== "object") refuse("it must be { value: ... }");
-  const { key, headers, timestamp, partition } = record;
+  const { key, headers, timestamp, partition, schema } = record;
   // A mistyped `key` would cost the order, and nobody would notice.
   const unknown = Object.keys(record).find((name) =>
     name === "topic" ? !("offset" in record) : !members.has(name),
   );
   if (unknown !== undefined) {
-    refuse(`it has no member "${unknown}", only ${[...members].slice(0, 5).join(", ")}`);
+    refuse(`it has no member "${unknown}", only ${[...members].slice(0, 6).join(", ")}`);
   }
   const fields = [valueField(record.value)];
   if (key !== undefined && key !== null) fields.push(keyField(key));
@@ -47,6 +49,7 @@ export function recordText(record: NewRecord): string {
   // -1: it was read, and had none.
   if (timestamp !== undefined && timestamp !== -1) fields.push(timestampField(timestamp));
   if (partition !== undefined) fields.push(`"partition":${JSON.stringify(partition)}`);
+  if (schema !== undefined) fields.push(`"valueSchemaId":${JSON.stringify(schema)}`);
   return `{${fields.join(",")}}`;
 }
 

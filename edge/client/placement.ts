@@ -90,7 +90,15 @@ async function askPartitions(
     repeatable: true,
     signal,
   });
-  const { partitions } = json as { readonly partitions?: unknown };
+  const { partitions, configs } = json as {
+    readonly partitions?: unknown;
+    readonly configs?: Record<string, string>;
+  };
+  // The encoded key chooses the partition, and only the node has it.
+  if (configs?.["key.schema.subject"])
+    throw new RivuletError('key.schema.subject needs idempotence "key"', {
+      code: "invalid_option",
+    });
   if (typeof partitions === "number" && partitions > 0) return partitions;
   const message = "The topic's description has no partitions";
   throw new RivuletError(message, { code: "bad_answer", status });

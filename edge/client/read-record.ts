@@ -14,6 +14,11 @@ export interface RecordJson {
   readonly keyBase64?: string | null;
   readonly value?: string | null;
   readonly valueBase64?: string | null;
+  /** With `schema: true`: by which schema it was decoded, or why it was not. */
+  readonly keySchemaId?: number;
+  readonly valueSchemaId?: number;
+  readonly keyError?: string;
+  readonly valueError?: string;
   readonly headers: readonly (readonly [string, string | null | { readonly base64: string }])[];
 }
 
@@ -47,9 +52,10 @@ export class ReadRecord {
     return this.#json;
   }
 
-  /** null is a tombstone. Throws TypeError when the bytes are no UTF-8. */
+  /** null is a tombstone. Throws TypeError when the bytes are no UTF-8, or could not be decoded by their schema. */
   text(): string | null {
-    const { value, valueBase64 } = this.#json;
+    const { value, valueBase64, valueError } = this.#json;
+    if (valueError) throw new TypeError(valueError);
     if (typeof value === "string") return value;
     if (typeof valueBase64 !== "string") return null;
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(

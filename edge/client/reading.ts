@@ -24,6 +24,8 @@ export interface ReadOptions {
   readonly where?: string | undefined;
   /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
   readonly isolation?: "committed" | "uncommitted" | undefined;
+  /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
+  readonly schema?: boolean | undefined;
   /** 1 to 10,000; default 500. */
   readonly maxRecords?: number;
   /** Default 1 MiB; one record always comes. */
@@ -66,7 +68,12 @@ type Place = Start | { readonly before: string | number };
  *  which the node would take for all. */
 export function startQuery(
   from: Place,
-  { partitions, where, isolation }: Pick<ReadOptions, "partitions" | "where" | "isolation">,
+  {
+    partitions,
+    where,
+    isolation,
+    schema,
+  }: Pick<ReadOptions, "schema" | "partitions" | "where" | "isolation">,
 ): URLSearchParams {
   if (partitions?.length === 0) {
     const message = "Cannot read: partitions is an empty list; leave it out for all";
@@ -77,8 +84,13 @@ export function startQuery(
     partition: partitions,
     where,
     isolation,
+    ...decoding({ schema }),
   });
 }
+
+/** As text, so that a long keeps its digits. */
+export const decoding = ({ schema }: Pick<ReadOptions, "schema">) =>
+  schema && { decode: true, as: "auto" };
 
 export function readAsk(
   topic: string,

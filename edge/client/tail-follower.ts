@@ -35,6 +35,8 @@ export interface ConsumeOptions {
   readonly where?: string | undefined;
   /** "uncommitted" shows records of open and aborted transactions too. Default: committed. */
   readonly isolation?: "committed" | "uncommitted" | undefined;
+  /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
+  readonly schema?: boolean | undefined;
   readonly signal?: AbortSignal;
   /** Retention passed the position. Absent: next() rejects with `gap`. A function: it is told, and reading goes on. */
   readonly onGap?: (gap: Gap) => void;

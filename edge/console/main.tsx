@@ -11,6 +11,7 @@ import { ClusterPage } from "./pages/cluster.tsx";
 import { GroupPage } from "./pages/group.tsx";
 import { GroupsPage } from "./pages/groups.tsx";
 import { LoginPage } from "./pages/login.tsx";
+import { SchemasPage, SubjectPage } from "./pages/schemas.tsx";
 import { TopicPage } from "./pages/topic.tsx";
 import { TopicsPage } from "./pages/topics.tsx";
 import { Notice } from "./parts/action-dialog.tsx";
@@ -75,6 +76,8 @@ function Page({ section, name }: { readonly section: string; readonly name: stri
   if (error !== undefined) return <Missing title="This page failed">{String(error)}</Missing>;
   if (section === "topics") return name === undefined ? <TopicsPage /> : <TopicPage name={name} />;
   if (section === "groups") return name === undefined ? <GroupsPage /> : <GroupPage name={name} />;
+  if (section === "schemas")
+    return name === undefined ? <SchemasPage /> : <SubjectPage name={name} />;
   if (section === "cluster") return <ClusterPage />;
   if (section === "access") return <AccessPage />;
   return <Missing title="No such page">The console has no page at this address.</Missing>;

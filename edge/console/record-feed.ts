@@ -173,7 +173,7 @@ export class RecordFeed {
   /** Asks until the node answers; null: it is not wanted any more, or refused for good. */
   async #read<T>(query: Query, signal: AbortSignal): Promise<T | null> {
     const { topic, where } = this.selection;
-    const path = v1(["topics", topic, "records"], { ...query, where, as: "preview" });
+    const path = v1(["topics", topic, "records"], { ...query, where, as: "preview", decode: true });
     while (!signal.aborted) {
       try {
         const page = await get<T>(path, signal);

@@ -4,9 +4,10 @@
 
 import { signal } from "@preact/signals";
 import { invisible } from "./visible-text.ts";
+import { reasonsIn } from "../contract/schema-text.ts";
 
 export interface ApiRequest {
-  readonly method: "GET" | "POST" | "PATCH" | "DELETE";
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** With its query. */
   readonly path: string;
   readonly body?: unknown;
@@ -44,6 +45,10 @@ export function v1(parts: readonly (string | number)[], query: Query = {}): stri
   return pairs.length === 0 ? path : `${path}?${pairs.join("&")}`;
 }
 
+/** The same in Confluent's API. */
+export const registryPath: typeof v1 = (parts, query) =>
+  v1(parts, query).replace("/v1", "/compat/registry");
+
 /** A little longer than the node gives a write. */
 const timeoutMs = 35_000;
 
@@ -66,11 +71,23 @@ export async function send<T>(
     // Anything else is a proxy's answer for a node that is gone.
     if (answer.headers.get("content-type")?.includes("problem+json"))
       throw new Problem(await answer.json());
+    if (path.startsWith("/compat/")) throw registryProblem(answer.status, await answer.json());
   } catch (thrown) {
     if (thrown instanceof Problem) throw thrown;
   }
   const detail = "The node does not answer";
   throw new Problem({ code: "unreachable", detail, retryable: true, sideEffects: "unknown" });
+}
+
+function registryProblem(status: number, json: { error_code: number; message: string }): Problem {
+  const retryable = status >= 500;
+  const detail = reasonsIn(json.message).join(". ");
+  return new Problem({
+    code: String(json.error_code),
+    detail,
+    retryable,
+    sideEffects: retryable ? "unknown" : "none",
+  });
 }
 
 export const get = <T>(path: string, signal?: AbortSignal): Promise<T> =>
@@ -83,7 +100,7 @@ export const wantsCredential = signal(false);
 export function curlOf({ method, path, body }: ApiRequest, origin: string): string {
   const words = ["curl", `'${origin}${path.replaceAll("'", "%27")}'`];
   if (wantsCredential.value) words.push("-H", '"Authorization: Bearer $RIVULET_TOKEN"');
-  if (method === "PATCH" || method === "DELETE") words.push("-X", method);
+  if (method !== "GET" && method !== "POST") words.push("-X", method);
   if (body !== undefined) {
     const json = JSON.stringify(body).replaceAll("'", escaped).replaceAll(invisible, escaped);
     words.push("--json", `'${json}'`);

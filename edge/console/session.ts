@@ -15,7 +15,13 @@ export const session = signal<Session | null>(null);
 /** Keeps `session` up to date for the page's topic or group. false until the node has answered, or failed to. */
 export function useSession(): boolean {
   const [section, name = null] = path.value;
-  const topic = section === "access" ? auditTopic : section === "topics" ? name : null;
+  // A subject has the rights of the topic that it is named after.
+  const topics = new Map([
+    ["access", auditTopic],
+    ["topics", name],
+    ["schemas", name?.replace(/-(key|value)$/, "")],
+  ]);
+  const topic = topics.get(section) ?? null;
   const group = section === "groups" ? name : null;
   const { value, problem } = useAnswer<Session>(v1(["session"], { topic, group }), 3_000);
   useLayoutEffect(() => {

@@ -24,6 +24,9 @@ export interface LogRecord {
   readonly keyBase64?: string;
   readonly value?: string | null;
   readonly valueBase64?: string;
+  /** By which schema the value was decoded, or why it was not. */
+  readonly valueSchemaId?: number;
+  readonly valueError?: string;
   /** Only of a value that was cut: its whole size. */
   readonly valueBytes?: number;
   readonly headers: readonly Header[];

@@ -5,7 +5,7 @@
 
 import type { FetchResponse } from "../../src/broker/broker.ts";
 import { Fault, refusalOf, type Refusal } from "../../src/errors.ts";
-import type { DecodedParts } from "../../src/records/record-iterator.ts";
+import type { DecodedParts, RecordCursor } from "../../src/records/record-iterator.ts";
 import {
   recordParts,
   unframe,
@@ -47,6 +47,7 @@ export async function decodeAhead(
     maxRecords = Infinity,
   }: { readonly ranges: readonly Range[]; readonly maxRecords?: number },
 ): Promise<FetchResponse["partitions"] | Refusal> {
+  if (!partitions.some((part, i) => part.ok && namesSchema(part, ranges[i]))) return partitions;
   const parts = partitions.map((part) => (part.ok ? { ...part, decoded: new Map() } : part));
   const filled = parts.filter((part) => part.ok && part.batches.length > 0).length;
   const share = Math.ceil(Math.min(maxRecords, decodedRecordsMax) / Math.max(1, filled));
@@ -62,8 +63,26 @@ export async function decodeAhead(
   }
 }
 
+function namesSchema(fetched: DecodedPartition, { offset, end = Infinity }: Range): boolean {
+  const log = new RecordReader(fetched, offset);
+  for (let one = log.peek(); one !== null && one.offset < end; log.take(), one = log.peek())
+    if (framedIn(one).length > 0) return true;
+  return false;
+}
+
+function framedIn(record: RecordCursor): Wanted["framed"] {
+  const headers = record.headerCount === 0 ? [] : record.headers();
+  const framed = [];
+  for (const part of recordParts) {
+    const bytes = record[part];
+    const found = bytes && unframe(part, bytes, headers);
+    if (found !== null) framed.push({ part, id: found.id, payload: found.payload });
+  }
+  return framed;
+}
+
 function wantedIn(
-  { decoded, ...fetched }: Required<DecodedPartition>,
+  { decoded, ...fetched }: DecodedPartition & Pick<Wanted, "decoded">,
   { topic, offset, end }: Range,
   count: number,
 ): Wanted[] {
@@ -71,14 +90,7 @@ function wantedIn(
   const wanted: Wanted[] = [];
   for (let one = log.peek(); one !== null; log.take(), one = log.peek()) {
     if (end === undefined ? wanted.length === count : one.offset >= end) break;
-    const headers = one.headers();
-    const framed = [];
-    for (const part of recordParts) {
-      const bytes = one[part];
-      const found = bytes && unframe(part, bytes, headers);
-      if (found !== null) framed.push({ part, id: found.id, payload: found.payload });
-    }
-    wanted.push({ topic, offset: one.offset, framed, decoded });
+    wanted.push({ topic, offset: one.offset, framed: framedIn(one), decoded });
   }
   return end === undefined ? wanted : wanted.slice(-count).toReversed();
 }

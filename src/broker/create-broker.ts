@@ -70,6 +70,7 @@ import { Topics } from "./topics.ts";
 import { CoordinatorWatch, writeMarkers, type MarkerParts } from "./transaction-markers.ts";
 import { transactionVerbs } from "./transaction-service.ts";
 import { WaitRoom } from "./wait-room.ts";
+import type { Schemas } from "../registry/lookup.ts";
 
 export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   /** From 1. The host must know the node by the same id. */
@@ -267,7 +268,8 @@ async function build(needs: BuildNeeds): Promise<{
   const { calls } = access ?? { calls: alone };
   const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
   const shutdown = new Shutdown();
-  const services = servicesOf(needs, { topics, shutdown, reachable });
+  const schemas: Schemas = () => broker.schemas();
+  const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
   const markers = { world, topics, sessions: services.sessions };
   const broker = new LocalBroker({
     ...needs,
@@ -326,11 +328,12 @@ function servicesOf(
   of: {
     readonly topics: Topics;
     readonly shutdown: Shutdown;
+    readonly schemas: Schemas;
     readonly reachable: (nodeId: number) => boolean;
   },
 ) {
   const { world, options, logs, controller, large, host } = needs;
-  const { topics, shutdown } = of;
+  const { topics, shutdown, schemas } = of;
   const sessions = new Sessions(world, topics, controller);
   const admin = new TopicAdmin({ ...needs, ...of, sessions });
   const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
@@ -343,8 +346,8 @@ function servicesOf(
     large,
     admin,
     transactions,
-    producing: new Producing({ world, topics, shutdown, large, transactions }),
     fetching: new Fetching({ world, reads, topics, room, shutdown, large }),
+    producing: new Producing({ world, topics, shutdown, large, transactions, schemas }),
     offsets: new Offsets(topics, logs),
     sessions,
     fences: new Fences(topics),

@@ -8,6 +8,7 @@ import { tlsOptionNames } from "../tls-options.ts";
 import type { Terminal } from "./terminal.ts";
 import { tokenCommands } from "./token-commands.ts";
 import { userCommands } from "./user-commands.ts";
+import { schemaCommands } from "./schema-commands.ts";
 
 /** One run of a command. */
 export interface Invocation {
@@ -203,11 +204,23 @@ const rows: readonly Command[] = [
       "A line that exceeds max.message.bytes is skipped and reported, and the exit code is 1.\n" +
       "A node that goes away is waited for, about half a minute. After Ctrl-C or SIGTERM the whole lines that are there are\n" +
       "still written; the exit code is then 130 or 143.",
-    options: ["url", "configFile", "partition", "keySeparator", "readAs", "json"],
+    options: [
+      "url",
+      "configFile",
+      "partition",
+      "keySeparator",
+      "readAs",
+      "schemaFile",
+      "schemaType",
+      "references",
+      "properties",
+      "json",
+    ],
     examples: [
       ["echo hello | rivulet produce greetings", "one record"],
       ["rivulet produce greetings", "type records, end with Ctrl-D"],
       ["echo 'user-1:login' | rivulet produce events --key-separator :", "with a key"],
+      ["rivulet produce orders --schema order.avsc", "each line is JSON, stored as Avro"],
       ["tail -F app.log | rivulet produce logs", "ship a log: each line as it is written"],
       [
         `echo '{"key":"user-1","valueJson":{"n":1}}' | rivulet produce events --format json`,
@@ -240,6 +253,8 @@ const rows: readonly Command[] = [
       "untilEnd",
       "where",
       "uncommitted",
+      "decode",
+      "properties",
       "printAs",
       "keySeparator",
       "json",
@@ -308,6 +323,7 @@ const rows: readonly Command[] = [
   ...accessCommands,
   ...tokenCommands,
   ...userCommands,
+  ...schemaCommands,
   {
     name: "verify",
     positionals: ["[DIR]"],

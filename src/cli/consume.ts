@@ -16,6 +16,7 @@ import {
 } from "../../edge/client/client.ts";
 import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
 import { queryOf } from "../../edge/client/query.ts";
+import { decoding } from "../../edge/client/reading.ts";
 import { mediaTypes } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
@@ -24,8 +25,8 @@ import { Failure } from "./failure.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { lineGroups } from "./lines.ts";
 import type { RecordJson } from "../../edge/client/read-record.ts";
-import { unescape } from "./produce.ts";
-import { escapeControls, lineOfRecord } from "./record-line.ts";
+import { printFormatOf } from "./schema-properties.ts";
+import { escapeControls, lineOfRecord, type PrintFormat } from "./record-line.ts";
 
 const pageRecords = 1_000;
 const pageBytes = 4 * 1024 * 1024;
@@ -96,7 +97,7 @@ class Interruptions {
 class Printer {
   readonly #call: Invocation;
   readonly #failed: (fault: unknown) => void;
-  readonly #format: { readonly as: "value" | "json" | "kv"; readonly keySeparator: string };
+  readonly #format: PrintFormat;
   #lines: Uint8Array[] = [];
   #bytes = 0;
   #left: number;
@@ -104,10 +105,10 @@ class Printer {
 
   /** `failed` hears of a write that nobody awaits. */
   constructor(call: Invocation, failed: (fault: unknown) => void) {
-    const { printAs, keySeparator, max, json } = call.options;
+    const { max } = call.options;
     this.#call = call;
     this.#failed = failed;
-    this.#format = { as: json ? "json" : printAs, keySeparator: unescape(keySeparator) ?? "\t" };
+    this.#format = printFormatOf(call);
     this.#left = max ?? Number.POSITIVE_INFINITY;
   }
 
@@ -119,6 +120,10 @@ class Printer {
   /** Takes a record. It is written with those that are there already, or with 64 KB of them, which is waited for. */
   async print(record: RecordJson): Promise<void> {
     if (this.done) return;
+    if (record.valueError)
+      this.#call.terminal.say(
+        `Partition ${record.partition}, offset ${record.offset}: ${escapeControls(Buffer.from(record.valueError))}`,
+      );
     const line = lineOfRecord(record, this.#format);
     if (this.#lines.length === 0)
       systemWorld.setTimer(0, () => void this.flush().catch(this.#failed));
@@ -146,6 +151,7 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
   const wanted = {
     where,
     isolation: isolationOf(call),
+    schema: decodes(call),
     maxRecords: pageRecords,
     maxBytes: pageBytes,
   };
@@ -177,7 +183,12 @@ async function readOwnKeys(
   for (const record of records) await printer.print(record.toJSON());
   if (printer.done) return;
   const where = call.options.where ?? undefined;
-  const query = queryOf({ cursor, where, isolation: isolationOf(call) });
+  const query = queryOf({
+    cursor,
+    where,
+    isolation: isolationOf(call),
+    ...decoding({ schema: decodes(call) }),
+  });
   const path = `/v1/topics/${segment(call.positionals[0])}/records?${query}`;
   const { body } = await client.fetch(path, { headers: { accept: mediaTypes.lines } });
   try {
@@ -211,6 +222,7 @@ async function follow(
     ...startOf(call, "latest"),
     where: call.options.where ?? undefined,
     isolation: isolationOf(call),
+    schema: decodes(call),
     onGap: (gap) =>
       terminal.say(`Records are missing, retention took them: ${JSON.stringify(gap)}`),
   });
@@ -247,6 +259,7 @@ async function followInGroup(
     ...(from === null ? {} : { from }),
     ...(untilEnd ? { idleMs } : {}),
     isolation: isolationOf(call),
+    schema: decodes(call),
     signal: interrupt.signal,
   });
   try {
@@ -280,6 +293,9 @@ function positionOf(from: string): Start {
     `--from must be earliest, latest, an offset or a time such as 2026-01-31T12:00:00Z, got "${from}"`,
   );
 }
+
+const decodes = ({ options }: Invocation): boolean =>
+  options.decode || (options.properties ?? []).length > 0;
 
 const isolationOf = ({ options }: Invocation) =>
   options.uncommitted ? ("uncommitted" as const) : undefined;

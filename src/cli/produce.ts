@@ -15,6 +15,7 @@ import { listenForInterrupt } from "./interrupt.ts";
 import { Interrupted, interruptibleInput } from "./interruptible-input.ts";
 import { lineGroups } from "./lines.ts";
 import { recordOfLine, wrapped, type LineFormat } from "./record-line.ts";
+import { lineFormatOf } from "./schema-properties.ts";
 
 /** Half of the default max.message.bytes: a batch of short lines is never too large for a topic of default limits. */
 const batchCharsMax = 512 * 1024;
@@ -72,11 +73,7 @@ export async function produce(call: Invocation): Promise<number> {
 /** Writes the input to its end, or to a signal; says how much was written however it ends. */
 async function sendInput(sender: Sender): Promise<void> {
   const { options, terminal } = sender.call;
-  const format: LineFormat = {
-    as: options.readAs,
-    keySeparator: unescape(options.keySeparator),
-    partition: options.partition,
-  };
+  const format = await lineFormatOf(sender.call);
   if (terminal.typed) terminal.say("Type a record a line; Ctrl-D ends");
   const input = interruptibleInput(terminal.input(), sender.interrupted, systemWorld);
   let written = 0;
@@ -101,11 +98,6 @@ function expiredWords({ expired, call }: Sender): string {
 
 const count = (records: number): string =>
   `${records} record${records === 1 ? " was" : "s were"} written`;
-
-/** A tab is hard to type into a shell. */
-export function unescape(separator: string | null): string | null {
-  return separator?.replaceAll("\\t", "\t") ?? null;
-}
 
 /** Records of the lines that came together, cut at the bounds. A bad line ends the input after the lines before it. */
 async function* batches(
@@ -177,6 +169,10 @@ async function send(sender: Sender, given: Batch): Promise<number> {
     sender.partitions = isObject(json) ? Number(json.partitions) : 1;
     return await send(sender, batch);
   }
+  if (isObject(refused) && refused.code === "schema_violation" && batch.lines.length > 1)
+    throw new Failure(
+      `${linesOf(batch)} not written: in line ${batch.lines[Number(refused.index ?? 0)]}, ${String(refused.detail)}`,
+    );
   if (refused !== null)
     throw new Failure(
       `${linesOf(batch)} not written: ${describeProblem(answer.status, refused, "the node")}`,

@@ -7,6 +7,7 @@
 
 import type { RecordJson } from "../../edge/client/read-record.ts";
 import { Failure } from "./failure.ts";
+import { parseExact } from "../registry/exact-json.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -14,7 +15,20 @@ export interface LineFormat {
   readonly as: "value" | "json";
   readonly keySeparator: string | null;
   readonly partition: number | null;
+  /** keySchemaId and valueSchemaId for every record. */
+  readonly schemaIds?: Readonly<Record<string, number>>;
 }
+
+export interface PrintFormat {
+  readonly as: "value" | "json" | "kv";
+  readonly keySeparator: string;
+  /** Printed first, as Kafka's console consumer does. */
+  readonly labels?: readonly (keyof typeof labelNames)[];
+  /** Given: a key or value is followed by it and its schema's id. */
+  readonly idSeparator?: string;
+}
+
+const labelNames = { timestamp: "CreateTime", partition: "Partition", offset: "Offset" };
 
 export interface LineRecord {
   /** As JSON. */
@@ -29,8 +43,12 @@ export function recordOfLine(
   number: number,
   format: LineFormat,
 ): LineRecord | null {
-  if (format.as === "json") return recordOfJson(line, number, format.partition);
-  return { text: recordOfText(line, number, format), copied: false };
+  const record =
+    format.as === "json"
+      ? recordOfJson(line, number, format.partition)
+      : { text: recordOfText(line, number, format), copied: false };
+  if (record === null || Object.keys(format.schemaIds ?? {}).length === 0) return record;
+  return { ...record, text: JSON.stringify({ ...parseObject(record.text), ...format.schemaIds }) };
 }
 
 function recordOfText(line: Uint8Array, number: number, format: LineFormat): string {
@@ -98,14 +116,9 @@ function parseObject(text: string): Record<string, unknown> | undefined {
   }
 }
 
-const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
-
 /** As JSON.parse, but JSON.stringify gives every number its digits back: a 64-bit id does not fit into a double. */
 function parseExactly(text: string): unknown {
-  if (!/"(?:key|value)Json"/.test(text)) return JSON.parse(text);
-  return JSON.parse(text, (_, value: unknown, { source = "" }: { source?: string } = {}) =>
-    typeof value === "number" && String(value) !== source ? rawJSON(source) : value,
-  );
+  return /"(?:key|value)Json"/.test(text) ? parseExact(text) : JSON.parse(text);
 }
 
 function field(name: "key" | "value", bytes: Uint8Array): Record<string, string> {
@@ -124,15 +137,24 @@ function textOf(bytes: Uint8Array): string | null {
 }
 
 /** The bytes that consume prints for a record, line feed included. */
-export function lineOfRecord(
-  record: RecordJson,
-  format: { readonly as: "value" | "json" | "kv"; readonly keySeparator: string },
-): Uint8Array {
+export function lineOfRecord(record: RecordJson, format: PrintFormat): Uint8Array {
   if (format.as === "json") return Buffer.from(`${JSON.stringify(record)}\n`);
   const value = bytesOf(record.value, record.valueBase64);
   const key = bytesOf(record.key, record.keyBase64);
-  const before = format.as === "kv" ? [key, Buffer.from(format.keySeparator)] : [];
-  return Buffer.concat([...before, value, Buffer.from("\n")]);
+  const { keySeparator, idSeparator, labels = [] } = format;
+  const idText = (id: number | undefined): string =>
+    idSeparator === undefined ? "" : `${idSeparator}${id ?? null}`;
+  const first = labels.map((name) =>
+    Buffer.from(`${labelNames[name]}:${record[name]}${keySeparator}`),
+  );
+  const before =
+    format.as === "kv" ? [key, Buffer.from(idText(record.keySchemaId) + keySeparator)] : [];
+  return Buffer.concat([
+    ...first,
+    ...before,
+    value,
+    Buffer.from(`${idText(record.valueSchemaId)}\n`),
+  ]);
 }
 
 /** For a terminal: control and direction characters as JSON escapes, so that a record cannot send it commands. */

@@ -1,12 +1,13 @@
 // The Worker behind record-codecs.ts. It keeps a codec for each schema that it was sent.
 
 import { Buffer } from "node:buffer";
+import { createContext, runInContext } from "node:vm";
 import { decodeUtf8 } from "../bytes/unicode.ts";
 import { serveVerbs, Transferred } from "../journal/worker-port.ts";
 import { schemaPrefixBytes } from "../records/schema-id.ts";
 import { systemWorld } from "../world.ts";
 import { avroCodec } from "./avro/codec.ts";
-import { Mismatch, valueBytesMax, type Codec } from "./codec.ts";
+import { Mismatch, sliceMsMax, valueBytesMax, type Codec } from "./codec.ts";
 import type { SchemaSource } from "./format.ts";
 import { jsonCodec } from "./json-schema/codec.ts";
 import { protobufCodec } from "./protobuf/codec.ts";
@@ -15,7 +16,7 @@ export interface Job {
   /** `source` only the first time. */
   readonly schemas: readonly {
     readonly id: number;
-    readonly guid: string;
+    readonly slot: number;
     readonly source?: SchemaSource;
   }[];
   /** Value i ends at ends[i] and has the schema schemas[uses[i]]. */
@@ -34,7 +35,7 @@ const sliceMs = 20;
 const sliceBytes = 262_144;
 
 const makers = { AVRO: avroCodec, JSON: jsonCodec, PROTOBUF: protobufCodec };
-const codecs = new Map<string, () => Codec>();
+const codecs = new Map<number, () => Codec>();
 
 const verbs = {
   ready: () => true,
@@ -44,7 +45,7 @@ const verbs = {
       return [json, json.length];
     }),
   /** The encoded values one behind another, and each one's size. */
-  encode(job: Job) {
+  encode: (job: Job) => {
     let [out, at] = [Buffer.alloc(job.bytes.length), 0];
     const sizes = slice(job, (codec, bytes, id) => {
       const payload = codec.encode(decodeUtf8(bytes) ?? "");
@@ -62,23 +63,31 @@ const verbs = {
 
 export type CodecVerbs = typeof verbs;
 
-serveVerbs(() => verbs);
+serveVerbs(() => ({ ...verbs, encode: stoppable(verbs.encode), decode: stoppable(verbs.decode) }));
+
+/** On Deno, terminate() leaves a Worker running that is inside a regular expression. The timeout of node:vm ends it. */
+function stoppable(verb: (job: Job) => unknown): (job: Job) => unknown {
+  if (!("Deno" in globalThis)) return verb;
+  const context = createContext({ verb });
+  return (job) =>
+    runInContext("verb(job)", Object.assign(context, { job }), { timeout: sliceMsMax + 1_000 });
+}
 
 function slice<T>(
   { schemas, bytes, ends, uses }: Job,
   work: (codec: Codec, bytes: Uint8Array, id: number) => [result: T, size: number],
 ): (T | Misfit)[] {
-  for (const { guid, source } of schemas) {
+  for (const { slot, source } of schemas) {
     let codec: Codec | undefined;
-    if (source !== undefined) codecs.set(guid, () => (codec ??= makers[source.type](source)));
+    if (source !== undefined) codecs.set(slot, () => (codec ??= makers[source.type](source)));
   }
   const results: (T | Misfit)[] = [];
   const dueAt = systemWorld.monotonic() + sliceMs;
   for (let i = 0, made = 0; i < ends.length; i++) {
-    const { id, guid } = schemas[uses[i]];
+    const { id, slot } = schemas[uses[i]];
     try {
       const [result, size] = work(
-        codecs.get(guid)!(),
+        codecs.get(slot)!(),
         bytes.subarray(i === 0 ? 0 : ends[i - 1], ends[i]),
         id,
       );

@@ -3,14 +3,14 @@
 // Promise: no schema and no value is parsed on this thread. Topics take turns, a slice of work each; a slice that takes
 // too long ends the Worker and fails alone. The Worker comes with the first job and ends when it has rested.
 
+import { isDeepStrictEqual } from "node:util";
 import { Fault } from "../errors.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 import type { CodecVerbs, Decoded, Job, Misfit } from "./codec-worker.ts";
 import type { FoundSchema } from "./lookup.ts";
+import { sliceMsMax } from "./codec.ts";
 
-/** A slice is meant to take 20 ms, but cannot end within a value. */
-export const sliceMsMax = 5_000;
 const restMs = 60_000;
 /** Of the schemas that one Worker has compiled: beyond it a new one begins. */
 const schemaCharsMax = 8 * 1_048_576;
@@ -29,8 +29,8 @@ export interface Datum {
 export class RecordCodecs {
   readonly #world: World;
   #worker: WorkerPort<CodecVerbs> | null = null;
-  /** GUIDs of the schemas that the Worker has. */
-  readonly #sent = new Set<string>();
+  /** The schemas that the Worker has, by slot. */
+  #sent: FoundSchema[] = [];
   #sentChars = 0;
   #rest: Timer | null = null;
   #isClosed = false;
@@ -82,7 +82,7 @@ export class RecordCodecs {
     let limit: Timer | null = null;
     try {
       // Its start is not the job's time.
-      if (this.#sent.size === 0) await worker.call("ready");
+      if (this.#sent.length === 0) await worker.call("ready");
       limit = this.#world.setTimer(sliceMsMax, () => this.#endWorker());
       return await ask(worker);
     } catch (thrown) {
@@ -118,18 +118,21 @@ export class RecordCodecs {
   }
 
   #toSend({ id, guid, source }: FoundSchema): Job["schemas"][number] {
-    if (this.#sent.has(guid)) return { id, guid };
-    this.#sent.add(guid);
+    // In two contexts one GUID may stand for different references.
+    const slot = this.#sent.findIndex(
+      (one) => one.guid === guid && isDeepStrictEqual(one.source, source),
+    );
+    if (slot >= 0) return { id, slot };
     for (const { text } of [source, ...source.references])
       this.#sentChars += Math.max(text.length, schemaCharsMin);
-    return { id, guid, source };
+    return { id, slot: this.#sent.push({ id, guid, source }) - 1, source };
   }
 
   #endWorker(): void {
     this.#rest?.cancel();
     this.#worker?.terminate();
     this.#worker = null;
-    this.#sent.clear();
+    this.#sent = [];
     this.#sentChars = 0;
   }
 }

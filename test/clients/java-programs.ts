@@ -28,6 +28,7 @@ export const javaPrograms = {
     version: "4.3.2",
     packages: [["org.apache.kafka", "connect-mirror", "4.3.2"], logging],
   },
+  avro: { version: "1.12.2", packages: [["org.apache.avro", "avro", "1.12.2"]] },
   debezium: {
     version: "3.7.1",
     packages: [["io.debezium", "debezium-connector-postgres", "3.7.1.Final"]],

@@ -84,6 +84,7 @@ describe("settingsOf()", () => {
       retentionMs: 604_800_000,
       retentionBytes: null,
       maxMessageBytes: 1_048_588,
+      schemas: null,
       timestampType: "CreateTime",
       timestampBeforeMaxMs: 2 ** 63,
       timestampAfterMaxMs: 3_600_000,

@@ -69,7 +69,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/contract": ["."],
   "edge/client": ["edge/contract"],
   "edge/http": ["src/bytes", "src/sockets", "."],
-  "edge/console": ["edge/client"],
+  "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
     "src/registry",
     "src/security",

@@ -141,6 +141,7 @@ function Findings({ group, rows }: { readonly group: Group; readonly rows: reado
     before: "latest",
     last: 500,
     as: "preview",
+    decode: true,
   });
   const last = useAnswer<RecordPage>(path, 10_000).value;
   return (

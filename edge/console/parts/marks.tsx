@@ -6,6 +6,7 @@ const icons = {
   topics: "M2 4h12M2 8h12M2 12h8",
   groups:
     "M5.5 7.5a2 2 0 1 0 0-4 2 2 0 0 0 0 4ZM1.8 13c.3-2.3 1.7-3.5 3.7-3.5S8.9 10.7 9.2 13M10.8 3.7a2 2 0 0 1 0 3.8M11.4 9.7c1.6.4 2.5 1.5 2.8 3.3",
+  schemas: "M3.5 2h6l3 3v9h-9ZM6 8h4M6 11h4",
   cluster: "M6 2h4v4H6ZM1.5 10h4v4h-4ZM10.5 10h4v4h-4ZM8 6v2M3.5 10V8h9v2",
   access: "M3.5 7h9v6.5h-9ZM5.5 7V5a2.5 2.5 0 0 1 5 0v2M8 9.5V11",
   clock: "M8 14A6 6 0 1 0 8 2a6 6 0 0 0 0 12ZM8 5v3l2 1.5",

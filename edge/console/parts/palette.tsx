@@ -17,6 +17,7 @@ export const isPaletteOpen = signal(false);
 const allSections = [
   ["topics", "Topics"],
   ["groups", "Groups"],
+  ["schemas", "Schemas"],
   ["cluster", "Cluster"],
   ["access", "Access"],
 ] as const;

@@ -19,6 +19,7 @@ export const recordPath = (
   v1(["topics", topic, "partitions", partition, "records"], {
     offset,
     as,
+    decode: as === "preview" || null,
     maxRecords: as === "raw" ? null : 1,
   });
 
@@ -71,7 +72,15 @@ export function RecordCard({ place, known, close }: RecordCardProps) {
 }
 
 function Contents({ place, record }: { readonly place: RecordPlace; readonly record: LogRecord }) {
-  const { timestamp, value = null, valueBase64, valueBytes, headers } = record;
+  const {
+    timestamp,
+    value = null,
+    valueBase64,
+    valueBytes,
+    valueSchemaId,
+    valueError,
+    headers,
+  } = record;
   const came = valueBase64 ? atob(valueBase64).length : new Blob([value ?? ""]).size;
   const shown = valueBase64 ? Math.min(came, hexBytesMax) : came;
   const size = valueBytes ?? came;
@@ -87,7 +96,16 @@ function Contents({ place, record }: { readonly place: RecordPlace; readonly rec
           <Key topic={place.topic} record={record} />
         </dd>
         <dt>Size</dt>
-        <dd>{bytes(size)}</dd>
+        <dd>
+          {bytes(size)}
+          {valueSchemaId && " as JSON"}
+        </dd>
+        {(valueSchemaId ?? valueError) && (
+          <div>
+            <dt>Schema</dt>
+            <dd>{valueError ?? `id ${valueSchemaId}`}</dd>
+          </div>
+        )}
       </dl>
       <div class="tools">
         <h2>Value</h2>

@@ -171,6 +171,9 @@ function checkedAgainst(call: RegistryCall, { state, subject }: Resolved) {
 /** The schema in the body. What it refers to can be read through it, so the caller must be allowed to see that. */
 async function submitted(call: RegistryCall) {
   const given = readSubmission(await call.body());
+  // A descriptor is answered by one: Python's client caches the answer, and its deserializer cannot read .proto text.
+  if (/^[\w+/]+=*$/.test(given.schema ?? "") && !call.query.has("format"))
+    call.query.set("format", "serialized");
   const means = await call.resolve();
   const { subject } = means;
   for (const one of given.references ?? [])

@@ -50,6 +50,8 @@ interface Facts {
 
 interface Reason extends Facts {
   readonly type: keyof typeof rules;
+  /** The rule for the sentence, where Java's type misleads. */
+  readonly toldAs?: keyof typeof rules;
   /** From the pair that was compared. */
   readonly path: string;
   /** Names of the fields on the way, with dots. */
@@ -66,9 +68,9 @@ interface Pair<Reader = AvroType, Writer = Reader> {
 /** At most 100 reasons. Throws InvalidSchema when the schemas are too large to compare. */
 export function compareAvro(pair: Pair, { readerIs }: CompareOptions): Incompatibility[] {
   const rule = (reason: Reason): string => {
-    const { type, cause } = reason;
+    const { type, toldAs = type, cause } = reason;
     const why = cause === undefined ? "" : `: its ${subjectOf(cause)} ${rule(cause)}`;
-    return rules[type](reason, readerIs, readerIs === "new" ? "old" : "new") + why;
+    return rules[toldAs](reason, readerIs, readerIs === "new" ? "old" : "new") + why;
   };
   return new Resolution().reasons(pair).map((reason) => {
     const path = reason.path || "/";
@@ -142,6 +144,14 @@ class Resolution {
       if (other !== undefined)
         return this.#below(`/fields/${i}/type`, { reader: type, writer: other }, name);
       if (fallback !== undefined) return [];
+      // Java holds such an enum against the whole record.
+      if (type.kind === "enum" && type.default !== undefined)
+        return [
+          {
+            ...this.#below(`/fields/${i}/type`, { reader: type, writer }, name)[0],
+            toldAs: "READER_FIELD_MISSING_DEFAULT_VALUE",
+          },
+        ];
       return [
         {
           type: "READER_FIELD_MISSING_DEFAULT_VALUE",

@@ -29,10 +29,10 @@ import {
 } from "../codec.ts";
 import { isJsonObject, shown } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
-import { descriptorOf } from "./format.ts";
+import { protobuf } from "./format.ts";
 
 export function protobufCodec(source: SchemaSource): Codec {
-  const { file, types } = descriptorOf(source);
+  const { file, registry: types } = protobuf.parse(source);
   const messages = [...nestedTypes(file)].filter((type) => type.kind === "message");
   const prefixes = new Map(messages.map((message) => [message, prefixOf(message)]));
   const widest = [...types].reduce(
@@ -84,7 +84,9 @@ export function protobufCodec(source: SchemaSource): Codec {
 function prefixOf(message: DescMessage): Uint8Array {
   const indexes = [];
   for (let one: DescMessage | undefined = message; one !== undefined; one = one.parent)
-    indexes.unshift((one.parent?.nestedMessages ?? one.file.messages).indexOf(one));
+    indexes.unshift(
+      (one.parent?.proto.nestedType ?? one.file.proto.messageType).indexOf(one.proto),
+    );
   const numbers = indexes.join() === "0" ? [0] : [indexes.length, ...indexes];
   return numbers.reduce((writer, number) => writer.sint32(number), new BinaryWriter()).finish();
 }

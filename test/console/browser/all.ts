@@ -17,6 +17,7 @@ if (chromiumPath === null) {
   await import("./records.ts");
   await import("./sparse.ts");
   await import("./actions.ts");
+  await import("./schemas.ts");
   await import("./access.ts");
   await import("./docs.ts");
   await import("./hostile.ts");

@@ -70,7 +70,7 @@ export class Visit implements AsyncDisposable {
       // The browser logs each refusal of the API, which the page shows.
       const isRefusal =
         message.text().startsWith("Failed to load resource") &&
-        /\/v1\/|\/livez/.test(message.location().url);
+        /\/v1\/|\/compat\/|\/livez/.test(message.location().url);
       const text = `${message.text()} ${message.location().url}`;
       // It may ask for the icon at any change of address, also of a node that a test has killed.
       if (!isRefusal && !/ERR_(CONNECTION|EMPTY|SOCKET)_\w+ \S+\/icon-\w+\.svg$/.test(text))

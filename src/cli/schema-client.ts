@@ -1,0 +1,62 @@
+// A schema registry as the commands see it: Confluent's API, with its refusals as Failures in sentences.
+
+import { reasonsIn, type SchemaVersion } from "../../edge/contract/schema-text.ts";
+import { Client, describeProblem, isObject, segment, type Ask, type Target } from "./client.ts";
+import { Failure } from "./failure.ts";
+
+const everyRefusal = Array.from({ length: 200 }, (_, i) => 400 + i);
+const pageItems = 500;
+
+export class SchemaClient {
+  readonly #client: Client;
+  readonly #root: string;
+
+  /** `root`: the path below which the API lies. */
+  constructor(target: Target, root = "/compat/registry") {
+    this.#client = new Client(target);
+    this.#root = root;
+  }
+
+  /** The answer's JSON; null for a status in `accept`. */
+  async ask<T>(path: string, ask: Ask = {}): Promise<T> {
+    const { status, json } = await this.#client.ask(this.#root + path, {
+      ...ask,
+      accept: everyRefusal,
+    });
+    if (status < 400) return json as T;
+    if (ask.accept?.includes(status)) return null as T;
+    if (!isObject(json) || typeof json.message !== "string")
+      throw new Failure(describeProblem(status, json, "The registry"));
+    if (status === 409) throw new Failure(notCompatible(json.message));
+    throw new Failure(
+      describeProblem(status, { detail: json.message, code: String(json.error_code) }, ""),
+    );
+  }
+
+  version(subject: string, version: number | string | null, query = ""): Promise<SchemaVersion> {
+    return this.ask(`${versionsPath(subject)}/${version ?? "latest"}${query}`);
+  }
+
+  /** Versions of all subjects in all contexts. */
+  async list(query: string): Promise<SchemaVersion[]> {
+    const all: SchemaVersion[] = [];
+    for (;;) {
+      const page = await this.ask<SchemaVersion[]>(
+        `/schemas?subjectPrefix=:*:&${query}&offset=${all.length}&limit=${pageItems}`,
+      );
+      for (const version of page) all.push(version);
+      if (page.length !== pageItems) return all;
+    }
+  }
+}
+
+export const versionsPath = (subject: string): string => `/subjects/${segment(subject)}/versions`;
+
+/** Without a subject: of the whole registry. */
+export const settingPath = (
+  setting: "config" | "mode",
+  subject: string | null | undefined,
+): string => (subject ? `/${setting}/${segment(subject)}` : `/${setting}`);
+
+export const notCompatible = (message: string): string =>
+  ["The schema is not compatible:", ...reasonsIn(message)].join("\n  ");

@@ -1,0 +1,86 @@
+// Options of `rivulet schema`, and those of produce and consume about schemas: rows of the one table (options.ts).
+
+import type { Option } from "./options.ts";
+
+const text = { env: null, kind: "text", default: null } as const;
+const list = { ...text, kind: "list" } as const;
+const flag = { env: null, kind: "flag", default: false, unit: "" } as const;
+const number = { ...text, kind: "integer", min: 1, max: 2 ** 31 - 1, unit: "N" } as const;
+
+export const schemaOptions = {
+  schemaVersion: { ...number, flag: "version", why: "That version of the subject" },
+  schemaId: { ...number, flag: "id", why: "The schema with this id" },
+  schemaType: {
+    ...text,
+    kind: "choice",
+    default: "auto",
+    choices: ["auto", "avro", "protobuf", "json"],
+    flag: "type",
+    unit: "FORMAT",
+    why: "The schema's format; auto: what its file's name or its text shows",
+  },
+  references: {
+    ...list,
+    flag: "reference",
+    unit: "NAME=SUBJECT",
+    why: "A schema that this one imports under NAME: the latest version, or SUBJECT@VERSION",
+  },
+  normalize: { ...flag, flag: "normalize", why: "Ignore the order of what has no order" },
+  deleted: { ...flag, flag: "deleted", why: "What is soft-deleted too" },
+  permanent: {
+    ...flag,
+    flag: "permanent",
+    why: "Remove what is soft-deleted for good: its records can no longer be decoded",
+  },
+  compatibility: {
+    ...text,
+    flag: "compatibility",
+    unit: "LEVEL",
+    why: "NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE",
+  },
+  schemaSettings: {
+    ...list,
+    flag: "set",
+    unit: "NAME=VALUE",
+    why: "Another setting, such as compatibilityPolicy=LENIENT",
+  },
+  schemaMode: {
+    ...text,
+    flag: "to",
+    unit: "MODE",
+    why: "READWRITE, READONLY, READONLY_OVERRIDE or IMPORT",
+  },
+  forceMode: { ...flag, flag: "force", why: "IMPORT although there are schemas" },
+  inherit: { ...flag, flag: "inherit", why: "Remove what is set here, so that the default holds" },
+  otherRegistry: {
+    ...text,
+    form: "url",
+    flag: "source",
+    unit: "URL",
+    why: "Another registry to read instead of the node's",
+  },
+  typeName: {
+    ...text,
+    flag: "name",
+    unit: "NAME",
+    why: "The type's name; without it, the subject's",
+  },
+  release: {
+    ...flag,
+    flag: "release",
+    why: "The other way: let another registry write, and only read here",
+  },
+  schemaFile: {
+    ...text,
+    flag: "schema",
+    unit: "FILE",
+    why: "Register this schema for the topic's values, and encode each line's JSON by it",
+  },
+  decode: { ...flag, flag: "decode", why: "Print Avro, Protobuf and JSON Schema records as JSON" },
+  properties: {
+    ...list,
+    flag: "property",
+    unit: "NAME=VALUE",
+    why: "As in kafka-avro-console-producer and -consumer: value.schema, parse.key, print.key, ...",
+  },
+} as const satisfies Record<string, Option>;

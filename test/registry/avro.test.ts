@@ -1,0 +1,76 @@
+import { expect, test } from "bun:test";
+import { avro } from "../../src/registry/avro/format.ts";
+import { avroRecord } from "./order-schemas.ts";
+
+const parse = (json: unknown, ...references: unknown[]) =>
+  avro.parse({
+    type: "AVRO",
+    text: typeof json === "string" ? json : JSON.stringify(json),
+    references: references.map((one) => ({ name: "", text: JSON.stringify(one) })),
+  });
+const compare = (reader: unknown, writer: unknown) =>
+  avro.compare(
+    { reader: parse(reader), writer: parse(writer) },
+    { readerIs: "new", policy: "STRICT" },
+  );
+
+test("the canonical text has Java's order, no comments, and every digit", () => {
+  const schema = parse(
+    `{"z":1, "a":"//", /* why */ "fields":[{"default":9007199254740993,"type":{"type":"long"},"name":"n"}],"name":"x.R","type":"record"}`,
+  );
+  const start = `{"type":"record","name":"R","namespace":"x","fields":[{"name":"n","type":"long","default":9007199254740993}]`;
+  expect(avro.canonical(schema)).toBe(`${start},"z":1,"a":"//"}`);
+  expect(avro.normalized(schema)).toBe(`${start},"a":"//","z":1}`);
+});
+
+test("a referenced type is printed by name, unless the format is resolved", () => {
+  const schema = parse(["null", "R"], avroRecord("R", {}));
+  expect(avro.canonical(schema)).toBe('["null","R"]');
+  expect(avro.formatted!(schema, "resolved")).toContain('"fields":[]');
+});
+
+test.each([
+  ['"Nope"', "Undefined name"],
+  ['["int","int"]', "Duplicate type"],
+  [JSON.stringify(avroRecord("R", { "a-b": "int" })), "A name must be"],
+  [`${"[".repeat(300)}${"]".repeat(300)}`, "nested"],
+])("invalid schema %# is refused", (text, why) => expect(() => parse(text)).toThrow(why));
+
+test("a wrong default is refused under normalize alone", () => {
+  const schema = parse({
+    type: "record",
+    name: "R",
+    fields: [{ name: "n", type: "int", default: "x" }],
+  });
+  avro.validate!(schema, { normalize: false });
+  expect(() => avro.validate!(schema, { normalize: true })).toThrow("field n: it must be int");
+});
+
+test("a tag is added to a field, and the model stays as it is", () => {
+  const schema = parse(avroRecord("x.R", { n: "int" }));
+  expect(
+    avro.tagged(schema, [
+      { entityType: "sr_field", entityPath: "x.R.n", add: ["PII"], remove: [] },
+    ]),
+  ).toContain('"int","confluent:tags":["PII"]');
+  expect(avro.canonical(schema)).not.toContain("PII");
+});
+
+const order = (fields: Record<string, string>) =>
+  avroRecord("Order", { to: ["null", avroRecord("Place", fields)] });
+
+test("a reason names the field, also inside a union", () => {
+  expect(compare(order({ zip: "long" }), order({ zip: "int" }))).toEqual([]);
+  const [reason] = compare(order({ zip: "int" }), order({}));
+  expect(reason).toMatchObject({ errorType: "MISSING_UNION_BRANCH", path: "/fields/0/type/1" });
+  expect(reason.description).toContain("its field 'zip' in the new schema has no default");
+});
+
+test("types that double at each of 60 levels are compared once each", () => {
+  const tower = (leaf: string, level = 60): unknown =>
+    avroRecord(
+      `T${level}`,
+      level === 0 ? { leaf } : { a: tower(leaf, level - 1), b: `T${level - 1}` },
+    );
+  expect(compare(tower("int"), tower("long"))).toHaveLength(100);
+});

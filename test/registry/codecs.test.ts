@@ -1,0 +1,179 @@
+import avsc from "avsc";
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import * as fc from "fast-check";
+import { avroCodec } from "../../src/registry/avro/codec.ts";
+import { Mismatch, sliceMsMax } from "../../src/registry/codec.ts";
+import { jsonCodec } from "../../src/registry/json-schema/codec.ts";
+import { protobufCodec } from "../../src/registry/protobuf/codec.ts";
+import { RecordCodecs } from "../../src/registry/record-codecs.ts";
+import { systemWorld, type World } from "../../src/world.ts";
+import { avroRecord, order, orderSchemas } from "./order-schemas.ts";
+
+setDefaultTimeout(60_000);
+
+const avro = (json: unknown) =>
+  avroCodec({ type: "AVRO", text: JSON.stringify(json), references: [] });
+const proto = (text: string) => protobufCodec({ type: "PROTOBUF", text, references: [] });
+const decimal = { type: "bytes", logicalType: "decimal", precision: 22, scale: 2 };
+const events = [avroRecord("A", { n: "int" }), avroRecord("B", { n: "int" })];
+
+describe("Avro", () => {
+  const schema = avroRecord("R", {
+    b: "boolean",
+    i: "int",
+    l: "long",
+    d: "double",
+    s: ["null", "string"],
+    e: { type: "enum", name: "E", symbols: ["X", "Y"] },
+    m: { type: "map", values: { type: "array", items: "int" } },
+  });
+  const codec = avro(schema);
+
+  test("the bytes are those of avsc, and come back as the same JSON", () => {
+    const theirs = avsc.Type.forSchema(schema as avsc.Schema);
+    const values = fc.record({
+      b: fc.boolean(),
+      i: fc.integer(),
+      l: fc.integer({ min: -(2 ** 51), max: 2 ** 51 }),
+      d: fc.double({ noNaN: true, noDefaultInfinity: true }),
+      s: fc.option(fc.string({ unit: fc.constantFrom("a", '"', "é", "😀") })),
+      e: fc.constantFrom("X", "Y"),
+      m: fc.dictionary(fc.string(), fc.array(fc.integer())),
+    });
+    fc.assert(
+      fc.property(values, (value) => {
+        const json = JSON.stringify(value);
+        const bytes = theirs.toBuffer(JSON.parse(json));
+        expect(codec.encode(json).toHex()).toBe(bytes.toHex());
+        expect(codec.decode(bytes)).toBe(json);
+      }),
+    );
+  });
+
+  test("any bytes give JSON or a Mismatch", () => {
+    fc.assert(
+      fc.property(fc.uint8Array({ max: 4, minLength: 14 }), (bytes) => {
+        try {
+          JSON.parse(codec.decode(bytes));
+        } catch (thrown) {
+          expect(thrown).toBeInstanceOf(Mismatch);
+        }
+      }),
+    );
+  });
+
+  test.each<[unknown, string, string]>([
+    ["long", "-9223372036854775808", "ffffffffffffffffff01"],
+    ["long", "9007199254740993", "8280808080808020"],
+    ["float", "0.1", "cdcccc3d"],
+    ["double", '"-Infinity"', "000000000000f0ff"],
+    ["bytes", '"aÿ"', "61ff"],
+    [[decimal], "1.28", "00040080"],
+    [[decimal], "-0.01", "0002ff"],
+    [events, '{"B":{"n":1}}', "0202"],
+  ])("%j: %s is %s, and back", (type, json, hex) => {
+    expect(avro(type).encode(json).toHex()).toBe(hex);
+    expect(avro(type).decode(Uint8Array.fromHex(hex))).toBe(json);
+  });
+
+  test("a union may be written as in Avro's own JSON", () => {
+    expect(avro(["null", "string"]).encode('{"string":"a"}').toHex()).toBe("020261");
+  });
+
+  test.each<[unknown, string, string]>([
+    ["int", "2147483648", "must be int"],
+    ["long", "9223372036854775808", "must be long"],
+    [decimal, "1.005", "must be decimal(22,2)"],
+    [events[0], '{"n":1,"m":2}', "is not a field of A"],
+    [events[0], "{}", "is missing"],
+    [
+      { type: "record", name: "R", fields: [{ name: "r", type: "R", default: {} }] },
+      "{}",
+      "nested deeper",
+    ],
+  ])("%j refuses %s", (type, json, why) => expect(() => avro(type).encode(json)).toThrow(why));
+
+  test("2^62 nulls in ten bytes are refused", () => {
+    expect(() =>
+      avro({ type: "array", items: "null" }).decode(Uint8Array.fromHex("feffffffffffffff7f00")),
+    ).toThrow("parts");
+  });
+});
+
+describe("Protobuf", () => {
+  test("another message than the first has its indexes, and an int64 its digits", () => {
+    const codec = proto(
+      'syntax = "proto3"; message A {} message B { message C { int64 big_one = 1; } }',
+    );
+    const bytes = codec.encode('{"@type":"B.C","big_one":9007199254740993}');
+    expect(bytes.toHex()).toStartWith("040200");
+    expect(codec.decode(bytes)).toBe('{"@type":"B.C","big_one":"9007199254740993"}');
+  });
+
+  test("a message without indexes is the first", () => {
+    const codec = proto(orderSchemas.PROTOBUF);
+    expect(JSON.parse(codec.decode(codec.encode(JSON.stringify(order)).subarray(1)))).toEqual(
+      order,
+    );
+  });
+
+  test("empty messages of many fields are refused before they are built", () => {
+    const fields = Array.from({ length: 500 }, (_, i) => `repeated A f${i} = ${i + 1};`);
+    const codec = proto(`syntax = "proto3"; message A { ${fields.join("")} }`);
+    expect(() => codec.decode(Uint8Array.fromHex(`00${"0a00".repeat(500_000)}`))).toThrow(
+      "longer than",
+    );
+  });
+});
+
+test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"])(
+  "JSON Schema %s follows references, and ignores $async",
+  (draft) => {
+    const root = {
+      $schema: `http://json-schema.org/${draft}/schema#`,
+      $async: true,
+      items: { $ref: "code.json" },
+    };
+    const references = [{ name: "code.json", text: JSON.stringify({ pattern: "^a\\-b$" }) }];
+    const codec = jsonCodec({ type: "JSON", text: JSON.stringify(root), references });
+    expect(codec.decode(codec.encode('["a-b", 1.0]'))).toBe('["a-b", 1.0]');
+    expect(() => codec.encode('["ab"]')).toThrow("must match pattern");
+  },
+);
+
+test("a pattern that never ends fails alone, and other topics go before its next", async () => {
+  let isHostile = true;
+  const world = Object.create(systemWorld) as { -readonly [K in keyof World]: World[K] };
+  world.setTimer = (ms, expire) => {
+    if (ms !== sliceMsMax) return systemWorld.setTimer(ms, expire);
+    const timer = systemWorld.setTimer(isHostile ? 100 : 60_000, expire);
+    isHostile = false;
+    return timer;
+  };
+  const codecs = new RecordCodecs(world);
+  const source = {
+    type: "JSON",
+    text: '{"contains":{"pattern":"^(a+)+$"}}',
+    references: [],
+  } as const;
+  const done: string[] = [];
+  const encode = (topic: string, value: string[]) =>
+    codecs
+      .encode(topic, [
+        { schema: { id: 1, guid: "g", source }, bytes: Buffer.from(JSON.stringify(value)) },
+      ])
+      .then(
+        () => done.push(topic),
+        ({ code }: { code: string }) => done.push(code),
+      );
+  await Promise.all([
+    encode(
+      "a",
+      Array.from({ length: 9_999 }, () => `${"a".repeat(60)}!`),
+    ),
+    encode("a", ["a"]),
+    encode("b", ["a"]),
+  ]);
+  codecs.close();
+  expect(done).toEqual(["schema_too_costly", "b", "a"]);
+});

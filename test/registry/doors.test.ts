@@ -1,0 +1,220 @@
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs";
+import { connect, type ReadRecord, type Start } from "../../edge/client/client.ts";
+import { partitionForKey } from "../../src/bytes/murmur2.ts";
+import type { SchemaType } from "../../src/registry/format.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { badOrder, order, orderSchemas, register, schemaConfigs } from "./order-schemas.ts";
+
+setDefaultTimeout(60_000);
+const broker = await startBroker();
+const client = connect(broker.url);
+afterAll(() => broker[Symbol.asyncDispose]());
+
+async function orders(
+  topic: string,
+  schemaType: SchemaType = "AVRO",
+  partitions = 1,
+): Promise<number> {
+  await client.admin.createTopic(topic, { partitions, configs: schemaConfigs(topic) });
+  return await register(broker, `${topic}-value`, { schemaType, schema: orderSchemas[schemaType] });
+}
+
+const post = (path: string, type: string, body: string | Uint8Array) =>
+  client.fetch(`/v1/topics/${path}`, {
+    method: "POST",
+    headers: { "content-type": `application/${type}` },
+    body,
+  });
+const decoded = async (topic: string): Promise<unknown[]> =>
+  (await (await client.fetch(`/v1/topics/${topic}/records?decode=true`)).json()).records;
+const failure = (sent: Promise<unknown>) =>
+  sent.then(
+    () => null,
+    (thrown: unknown) => thrown,
+  );
+const framed = (id: number, ...payload: number[]) => Buffer.from([0, 0, 0, 0, id, ...payload]);
+
+test.each(["AVRO", "PROTOBUF", "JSON"] as const)(
+  "%s: JSON goes in and comes out, and a refusal has the path",
+  async (type) => {
+    const id = await orders(type, type);
+    expect(await failure(client.send(type, [{ value: order }, { value: badOrder }]))).toMatchObject(
+      {
+        status: 422,
+        problem: { errors: [{ index: 1, code: "schema_violation", path: "/lines/1/count" }] },
+      },
+    );
+    await client.send(type, [{ value: order }, { value: null }]);
+    expect((await client.read(type)).records[0].value!.subarray(0, 5).toHex()).toBe(
+      framed(id).toHex(),
+    );
+    expect(await decoded(type)).toMatchObject([
+      { valueJson: order, valueSchemaId: id },
+      { value: null },
+    ]);
+  },
+);
+
+test("lines, a raw body, a webhook and an atomic commit are encoded or refused alike", async () => {
+  const id = await orders("ways");
+  const lines = [order, badOrder, order].map((valueJson) => `${JSON.stringify({ valueJson })}\n`);
+  expect(await (await post("ways/records", "x-ndjson", lines.join(""))).text()).toMatch(
+    /"offset":0.*\n.*schema_violation.*"line":2/,
+  );
+  for (const path of ["ways/records", "ways/webhook", "ways/webhook?each=line"]) {
+    expect((await post(path, "octet-stream", JSON.stringify(order))).status).toBe(200);
+    expect((await post(path, "octet-stream", "hello")).status).toBe(422);
+  }
+  await client.atomically([{ topic: "ways", value: order }]);
+  expect(
+    await failure(
+      client.atomically([
+        { topic: "other", value: "x" },
+        { topic: "ways", value: framed(200) },
+      ]),
+    ),
+  ).toMatchObject({ problem: { errors: [{ index: 1 }] } });
+  expect(await decoded("ways")).toMatchObject(
+    Array.from({ length: 5 }, () => ({ valueJson: order, valueSchemaId: id })),
+  );
+  expect(await decoded("other")).toEqual([]);
+});
+
+const totalsOf = async (records: AsyncIterable<ReadRecord>, count = Infinity) => {
+  const seen = [];
+  for await (const record of records)
+    if (seen.push(record.json<typeof order>().total) === count) break;
+  return seen.sort((a, b) => a - b);
+};
+
+test("every way to read gives each record once, over many slices", async () => {
+  await orders("many", "AVRO", 3);
+  const totals = Array.from({ length: 1_700 }, (_, total) => total);
+  await client.send(
+    "many",
+    totals.map((total) => ({
+      partition: total % 3,
+      value: { ...order, total, id: total % 800 ? "o" : "o".repeat(300_000) },
+    })),
+  );
+  async function* forwards(where?: string, from: Start = "earliest"): AsyncGenerator<ReadRecord> {
+    const { records, partitions, cursor } = await client.read("many", {
+      schema: true,
+      from,
+      where,
+    });
+    yield* records;
+    if (partitions.some((one) => one.nextOffset < one.highWatermark))
+      yield* forwards(where, { cursor });
+  }
+  async function* backwards(where?: string, before = "latest"): AsyncGenerator<ReadRecord> {
+    const page = await client.readBackwards("many", { schema: true, before, where });
+    yield* page.records;
+    if (page.more) yield* backwards(where, page.cursor);
+  }
+  for (const [where, wanted] of [
+    [undefined, totals],
+    ["total>=1000 total<1003", [1000, 1001, 1002]],
+  ] as const) {
+    expect(await totalsOf(forwards(where))).toEqual([...wanted]);
+    expect(await totalsOf(backwards(where))).toEqual([...wanted]);
+    expect(
+      await totalsOf(
+        client.consume("many", { schema: true, from: "earliest", where }),
+        wanted.length,
+      ),
+    ).toEqual([...wanted]);
+  }
+  expect(
+    await totalsOf(client.group("g").consume("many", { schema: true }), totals.length),
+  ).toEqual(totals);
+});
+
+test("live tails with and without decoding do not share their events", async () => {
+  await orders("live");
+  const tails = [true, false].map((schema) => client.consume("live", { schema }));
+  for (const tail of tails) await tail.open();
+  await client.send("live", { value: order });
+  const firstBytes = [];
+  for (const tail of tails) firstBytes.push((await tail.next()).value!.value![0]);
+  for (const tail of tails) await tail.return();
+  expect(firstBytes).toEqual([0x7b, 0]);
+});
+
+test("the encoded key chooses the partition, as for Kafka's producers", async () => {
+  const id = await register(broker, "ids", { schema: '"int"' });
+  await client.admin.createTopic("keyed", {
+    partitions: 7,
+    configs: { "key.schema.subject": "ids" },
+  });
+  const keys = [1, 2, 3, 4];
+  const receipts = await client.send(
+    "keyed",
+    keys.map((key) => ({ key: `${key}`, value: "x" })),
+  );
+  expect(receipts.map(({ partition }) => partition)).toEqual(
+    keys.map((key) => partitionForKey(framed(id, 2 * key), 7)),
+  );
+  expect(await decoded("keyed")).toContainEqual(
+    expect.objectContaining({ keyJson: 1, value: "x" }),
+  );
+  expect(
+    await failure(
+      client.producer({ idempotence: "producer" }).send("keyed", { key: "1", value: "x" }),
+    ),
+  ).toMatchObject({ code: "invalid_option" });
+});
+
+test("a record may name a version of its subject; what cannot be decoded says why", async () => {
+  const id = await register(broker, "loose-value", { schema: '"int"' });
+  await register(broker, "loose-value", { schema: '"double"' });
+  await client.send("loose", [
+    { value: framed(id) },
+    { value: framed(200) },
+    { value: "text" },
+    { value: 7, schema: id },
+  ]);
+  expect(await decoded("loose")).toMatchObject([
+    { valueError: "The value ends too early" },
+    { valueError: expect.stringContaining("schema 200") },
+    { value: "text" },
+    { valueJson: 7, valueSchemaId: id },
+  ]);
+  expect(await failure(client.send("elsewhere", { value: 7, schema: id }))).toMatchObject({
+    code: "schema_violation",
+  });
+});
+
+test("batches with a foreign id or none are refused at both doors", async () => {
+  const id = await orders("strict");
+  const foreign = await register(broker, "foreign", { schema: '"boolean"' });
+  const producer = new Kafka({ brokers: [broker.kafka], logLevel: logLevel.NOTHING }).producer({
+    createPartitioner: Partitioners.DefaultPartitioner,
+  });
+  await producer.connect();
+  // The second is unpacked in a Worker.
+  for (const first of [framed(id), Buffer.concat([framed(id)], 500_000)]) {
+    const send = (value: Buffer | string | null) =>
+      failure(
+        producer.send({
+          topic: "strict",
+          compression: CompressionTypes.GZIP,
+          messages: [{ value: first }, { value }],
+        }),
+      );
+    for (const value of [framed(foreign), "text"])
+      expect(await send(value)).toMatchObject({ type: "INVALID_RECORD" });
+    expect(await send(null)).toBeNull();
+  }
+  await producer.disconnect();
+  await client.send("source", { value: framed(foreign) });
+  const batch = await client.fetch("/v1/topics/source/partitions/0/records", {
+    headers: { accept: "application/vnd.rivulet.record-batch" },
+  });
+  expect(
+    (await post("strict/partitions/0/records", "vnd.rivulet.record-batch", await batch.bytes()))
+      .status,
+  ).toBe(422);
+  expect((await client.read("strict")).partitions[0].highWatermark).toBe(4);
+});
