@@ -8,6 +8,7 @@ import { bug } from "./bug.ts";
 import { leaveJointChange } from "./confchange.ts";
 import { Core } from "./core.ts";
 import { becomeFollower, tickElection, tickLeader } from "./election.ts";
+import { countLeaderAck, isCurrent, leaderAck } from "./leader-ack.ts";
 import { applyConfChange, leaveJointIfDue } from "./membership.ts";
 import { isStorageThread, messageTypes } from "./message.ts";
 import { propose } from "./proposals.ts";
@@ -31,6 +32,7 @@ import type {
   ConfChange,
   ConfState,
   Entry,
+  LeaderAck,
   Message,
   NodeId,
   Proposed,
@@ -193,6 +195,18 @@ export class RawNode<P> {
     if (core.role === "leader") handleReadIndex(core, message);
     else if (core.role !== "follower" || !forwardReadIndex(core, message)) return { ok: false };
     return { ok: true, request: message.context };
+  }
+
+  /** Leader: lets a follower commit up to `index` by itself. Null: it is not durable here, or the two are no majority. */
+  leaderAck(to: NodeId, index: number): LeaderAck | null {
+    return leaderAck(this.core, to, index);
+  }
+
+  /** Follower: commits by it if the entry is durable here; else it may be counted again later. True: a linearizable read
+   *  that was asked before the leader gave it may be served once its index is applied. */
+  countLeaderAck(ack: LeaderAck): boolean {
+    countLeaderAck(this.core, ack);
+    return isCurrent(this.core, ack);
   }
 
   /** The last message to `peer` could not be delivered: appends under way are taken for lost. */

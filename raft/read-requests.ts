@@ -17,6 +17,8 @@ export interface ReadRequest<P> {
 }
 
 export class ReadRequests<P> implements Acknowledged {
+  /** A follower may have committed up to here before its leader knows (leader-ack.ts). */
+  indexMin = 0;
   #waiting: ReadRequest<P>[] = [];
   #confirmed = 0;
   readonly #acks = new Map<NodeId, number>();
@@ -35,6 +37,7 @@ export class ReadRequests<P> implements Acknowledged {
 
   /** A new term: nothing that was asked or answered before counts. */
   reset(): void {
+    this.indexMin = 0;
     this.#waiting = [];
     this.#confirmed = 0;
     this.#acks.clear();

@@ -24,11 +24,12 @@ export function releasePostponedReads<P>(core: Core<P>): void {
 }
 
 function ask<P>(core: Core<P>, message: Message<P>): void {
+  const index = Math.max(core.log.committed, core.reads.indexMin);
   if (needsNoQuorum(core)) {
-    answer(core, message, core.log.committed);
+    answer(core, message, index);
     return;
   }
-  core.reads.add({ message, index: core.log.committed });
+  core.reads.add({ message, index });
   core.reads.acknowledge(core.id, core.reads.round());
   broadcastHeartbeat(core);
 }

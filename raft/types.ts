@@ -153,6 +153,13 @@ export interface ReadState {
   readonly request: number;
 }
 
+/** The leader of `term` tells follower `to`: with your disk, a majority has the log up to `index` (leader-ack.ts). */
+export interface LeaderAck {
+  readonly to: NodeId;
+  readonly term: number;
+  readonly index: number;
+}
+
 /** Work for the host. In asynchronous mode `messages` says it all but softState and readStates. */
 export interface Ready<P> {
   /** Null when unchanged since the last Ready. */

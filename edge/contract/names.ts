@@ -6,6 +6,7 @@ export const headerNames = {
   idempotencyKey: "idempotency-key",
   idempotencyReplayed: "idempotency-replayed",
   idempotencyExpires: "idempotency-expires",
+  reached: "rivulet-reached",
   lastEventId: "last-event-id",
   traceparent: "traceparent",
   expectedOffset: "rivulet-expected-offset",

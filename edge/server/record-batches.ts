@@ -34,6 +34,7 @@ import { LongPoll } from "./long-poll.ts";
 import { fetchInTurn } from "./page.ts";
 import { outOfRange } from "./positions.ts";
 import { problemOf } from "./problem.ts";
+import { setReachedHeader } from "./reached.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
@@ -146,6 +147,7 @@ function tellWritten(
   const { batches, outcomes, acks } = written;
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   if (acks === "none") return call.json(202, { accepted: countOf(batches) });
+  if (acks === "all-regions") setReachedHeader(call, outcomes);
   const [first] = outcomes;
   const appended = outcomes.filter((one) => one.ok);
   if (!first.ok && appended.length === 0) return call.refuse(first);

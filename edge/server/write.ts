@@ -25,6 +25,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { fenceSchema, offsetSchema, timestampSchema } from "../contract/schemas.ts";
+import { setReachedHeader } from "./reached.ts";
 import { wrongMediaType, type RouteContext } from "./route-context.ts";
 import { asUtf8 } from "./charset.ts";
 import { writeLines, type LinePlan } from "./ndjson-write.ts";
@@ -51,9 +52,10 @@ const writeQuery = {
   acks: {
     schema: {
       type: "string",
-      enum: ["all", "1", "0"],
+      enum: ["all", "all-regions", "1", "0"],
       default: "all",
-      description: "all: committed; 1: durable on the leader; 0: nothing is waited for",
+      description:
+        "all: committed; all-regions: also on a disk in each region that has a replica; 1: durable on the leader; 0: nothing is waited for",
     },
   },
   key: { schema: { type: "string", description: "Raw record: its key as text" } },
@@ -150,6 +152,7 @@ const answers: Readonly<Record<number, Answer>> = {
       headerNames.recordsExpired,
       headerNames.idempotencyReplayed,
       headerNames.idempotencyExpires,
+      headerNames.reached,
     ],
   },
   202: { description: "acks=0: taken, nothing is promised", shape: "AcceptedAnswer" },
@@ -435,7 +438,12 @@ function parseBody(call: WriteCall, sent: Uint8Array): RecordsInput | Promise<Re
   return bytes.length > ownStepBytesMin ? call.step().then(parse) : parse();
 }
 
-const acksOf: Readonly<Record<string, Acks>> = { all: "all", "1": "leader", "0": "none" };
+const acksOf: Readonly<Record<string, Acks>> = {
+  all: "all",
+  "all-regions": "all-regions",
+  "1": "leader",
+  "0": "none",
+};
 
 type Outcome = Appended | (Refusal & { readonly partition: number });
 
@@ -517,6 +525,7 @@ function answerOutcomes(
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   const { length } = placed.records;
   if (call.query.acks === "0") return call.json(202, { accepted: length });
+  if (call.query.acks === "all-regions") setReachedHeader(call, outcomes);
   for (const one of outcomes) if (one.ok) call.services.metrics.recordsWritten += one.recordCount;
   const failed = outcomes.filter((outcome) => !outcome.ok);
   const first = failed[0];

@@ -70,6 +70,11 @@ export class Assignments {
     return isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation });
   }
 
+  /** Without its zone; "" when it told none. */
+  regionOf(nodeId: number): string {
+    return this.#cluster().nodes.get(nodeId)?.region?.split("/")[0] ?? "";
+  }
+
   /** URL of the node's HTTP door; null when it told none. */
   httpOf(nodeId: number): string | null {
     return this.#cluster().nodes.get(nodeId)?.http ?? null;

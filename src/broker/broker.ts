@@ -156,6 +156,8 @@ export interface Appended {
   readonly duplicate: boolean;
   /** When the idempotency key is forgotten at the latest, ms since the epoch; null without a key. */
   readonly idempotencyExpires: number | null;
+  /** With acks=all-regions: the regions that have it. */
+  readonly reached?: readonly string[];
 }
 
 export interface FetchPosition {

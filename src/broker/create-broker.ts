@@ -163,7 +163,16 @@ export async function startBroker(
       transactionMetrics,
       writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
     });
-  const logs = new PartitionLogs({ world, nodeId, calls, partitions, assignments, recordMachine });
+  const logs = new PartitionLogs({
+    world,
+    nodeId,
+    calls,
+    partitions,
+    assignments,
+    recordMachine,
+    settings,
+    trips: needs.host,
+  });
   const built = await build({
     ...needs,
     settings,

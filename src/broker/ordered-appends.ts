@@ -16,9 +16,12 @@ import { privateSlice } from "../bytes/slab-pool.ts";
 import { field } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import type { AppendOutcome, AppendRequest, Where } from "../partition/append.ts";
+import { appendInAllRegions } from "./all-regions.ts";
+import type { Assignments } from "./assignments.ts";
 import type { LeaderFinder } from "./leader-finder.ts";
 import { appendCall, leaderIn } from "./partition-verbs.ts";
 import type { Asked, PeerCalls } from "./peer-calls.ts";
+import type { SecondVoter } from "./second-voter.ts";
 
 /** The line gives up this long before the request's own time is over, so that its caller hears why. */
 const answerMs = 100;
@@ -36,6 +39,9 @@ export interface LineParts {
   readonly finder: LeaderFinder;
   readonly peers: PeerCalls;
   readonly budget: ForwardBudget;
+  readonly assignments: Assignments;
+  /** Left out: it is switched off. */
+  readonly secondVoter?: SecondVoter;
 }
 
 export interface LogAppend extends AppendRequest {
@@ -88,20 +94,21 @@ export class OrderedAppends {
   }
 
   #send(waiting: Waiting, to: number): void {
-    const { nodeId, finder, peers, world } = this.#parts;
+    const { nodeId, finder, world } = this.#parts;
     const { append } = waiting;
     const { here } = finder;
+    const settle = (outcome: AppendOutcome): void => this.#settled(waiting, to, outcome);
     if (to === nodeId) {
       // The replica here was dropped meanwhile.
       if (here === null) return this.#enqueue(waiting);
-      here.submit(append, (outcome) => this.#settled(waiting, to, outcome));
-      return;
+      if (append.acks !== "all-regions") return here.submit(append, settle);
+      return void appendInAllRegions(this.#parts, here, append).then(settle);
     }
     if (append.where === "here") return this.#end(waiting, finder.elsewhere(to));
     if (!this.#count(waiting)) return this.#end(waiting, tooMuch());
     const left = waiting.giveUpAt + answerMs - world.monotonic();
     const asked = { to, logId: finder.logId, timeoutMs: Math.max(left, 1) };
-    void ask(peers, asked, append).then((outcome) => this.#settled(waiting, to, outcome));
+    void ask(this.#parts, asked, append).then(settle);
   }
 
   #settled(waiting: Waiting, from: number, outcome: AppendOutcome): void {
@@ -180,7 +187,11 @@ function waitMsOf({ timeoutMs, where }: LogAppend): number {
 }
 
 /** The batch is held until it has left, which may be after the answer; a retry needs a copy where it is stamped. */
-function ask(peers: PeerCalls, asked: Asked, append: LogAppend): Promise<AppendOutcome> {
+function ask(
+  { peers, secondVoter }: LineParts,
+  asked: Required<Asked>,
+  append: LogAppend,
+): Promise<AppendOutcome> {
   const { batch, acks, conditions, idempotency, verification, timeoutMs } = append;
   const { stampTime = false, minInsyncReplicas = 1 } = append;
   const plain = { acks, stampTime, minInsyncReplicas, timeoutMs };
@@ -189,7 +200,7 @@ function ask(peers: PeerCalls, asked: Asked, append: LogAppend): Promise<AppendO
   const question = isPlain ? plain : { ...plain, conditions, idempotency, verification };
   batch.retain();
   const body = { body: [batch.bytes], release: () => batch.release(), flow: asked.logId };
-  return peers.ask(appendCall, question, asked, body);
+  return secondVoter?.append(question, asked, body) ?? peers.ask(appendCall, question, asked, body);
 }
 
 /** The leader knows a second try from a new append. */

@@ -29,6 +29,7 @@ import { nextOffsetAt } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import { AdvanceWatch } from "./advance-watch.ts";
 import type { Assignments } from "./assignments.ts";
+import type { SecondVoter } from "./second-voter.ts";
 import type { Shutdown } from "./shutdown.ts";
 import { LeaderFinder } from "./leader-finder.ts";
 import { OrderedAppends, type ForwardBudget, type LogAppend } from "./ordered-appends.ts";
@@ -51,6 +52,8 @@ export interface LogParts {
   readonly assignments: Assignments;
   readonly peers: PeerCalls;
   readonly budget: ForwardBudget;
+  /** Left out: it is switched off. */
+  readonly secondVoter?: SecondVoter;
   /** The replica here, opened or created if one belongs here; null: none does. Rejects as opening does. */
   readonly host: (logId: string) => Partition | null | Promise<Partition | null>;
   /** What the journal says of a replica that is not open; null: it holds none. */
@@ -80,10 +83,18 @@ export class PartitionLog {
   constructor(parts: LogParts, logId: string) {
     this.logId = logId;
     this.#parts = parts;
-    const { world, nodeId, shutdown, peers, assignments, budget } = parts;
+    const { world, nodeId, shutdown, peers, assignments, budget, secondVoter } = parts;
     const open = (): Promise<Refusal | null> | null => this.open();
     this.finder = new LeaderFinder({ world, shutdown, peers, assignments, open }, logId);
-    this.#appends = new OrderedAppends({ world, nodeId, peers, budget, finder: this.finder });
+    this.#appends = new OrderedAppends({
+      world,
+      nodeId,
+      peers,
+      budget,
+      assignments,
+      secondVoter,
+      finder: this.finder,
+    });
   }
 
   /** The replica on this node, when there is one and it is open. */
@@ -277,6 +288,8 @@ export class PartitionLog {
       return from.consistency === "linearizable"
         ? this.#fetchLinearizable(here, from)
         : here.fetch(from);
+    const voting = from.consistency === "linearizable" ? this.#boundsAsVoter(requestMs) : null;
+    if (voting !== null) return voting.then((bounds) => this.#fetchVoted(from, bounds));
     const isHere = from.offset < readEnd(here.bounds(), from.isolation);
     return isHere ? this.#fetchCopy(from) : this.#fetchLed(from);
   }
@@ -343,10 +356,33 @@ export class PartitionLog {
     timeoutMs: number,
     consistency: ReadConsistency = "leader",
   ): Promise<PartitionBounds | Refusal> {
+    const voting = consistency === "linearizable" ? this.#boundsAsVoter(timeoutMs) : null;
+    const voted = voting && (await voting);
+    if (voted !== null) return voted;
     const told = await this.atLeader(verbs.bounds, { consistency }, timeoutMs);
     if (!told.ok) return told;
     if (!this.isLedHere) this.#heard(told.bounds);
     return told.bounds;
+  }
+
+  /** For a linearizable read, in one trip. Null, at once or later: this node cannot be the second voter now. */
+  #boundsAsVoter(timeoutMs: number): Promise<PartitionBounds | null> | null {
+    const { secondVoter, nodeId } = this.#parts;
+    const asked = { to: this.finder.now() ?? nodeId, logId: this.logId, timeoutMs };
+    const here = secondVoter?.voterHere(asked) ?? null;
+    if (here === null) return null;
+    return secondVoter!.bounds(here, asked).then((bounds) => {
+      if (bounds !== null) this.#heard(bounds);
+      return bounds;
+    });
+  }
+
+  #fetchVoted(from: LogFetch, bounds: PartitionBounds | null): Read | Promise<Read> {
+    const { here } = this;
+    if (bounds === null || here === null || here.replica.highWatermark < bounds.highWatermark)
+      return this.#fetchLed(from);
+    const isOutside = from.offset < bounds.logStartOffset || from.offset > bounds.logEndOffset;
+    return isOutside ? outOfRange(from.offset, bounds) : this.#read(here, from);
   }
 
   async #findHere(): Promise<Refusal | null> {

@@ -10,6 +10,8 @@
 // cluster of one. Left to others: who leads (leader-finder.ts), asking (partition-log.ts), being asked
 // (partition-server.ts).
 
+import type { BrokerSettings } from "../cluster/broker-settings.ts";
+import type { TripTimes } from "../consensus/liveness/round-trips.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { emptyBounds, type PartitionBounds } from "../partition/append.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
@@ -19,6 +21,7 @@ import type { PartitionReport } from "../partition/report.ts";
 import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import type { Assignments } from "./assignments.ts";
+import { SecondVoter } from "./second-voter.ts";
 import { Shutdown } from "./shutdown.ts";
 import { askLeaders, type PartitionReports } from "./leader-reports.ts";
 import { PartitionLog, type LogParts } from "./partition-log.ts";
@@ -35,12 +38,15 @@ export interface PartitionLogsParts {
   readonly calls: Calls;
   readonly partitions: Partitions;
   readonly assignments: Assignments;
+  readonly trips: TripTimes;
+  readonly settings: Pick<BrokerSettings, "secondVoter">;
   /** What the records of a topic's partition mean to this node; undefined: nothing. Left out: no topic's do. */
   readonly recordMachine?: (topic: string) => Promise<RecordMachine> | undefined;
 }
 
 export class PartitionLogs {
   readonly peers: PeerCalls;
+  readonly secondVoter: SecondVoter;
   readonly #parts: PartitionLogsParts;
   readonly #logParts: LogParts;
   readonly #shutdown = new Shutdown();
@@ -53,8 +59,10 @@ export class PartitionLogs {
   constructor(parts: PartitionLogsParts) {
     this.#parts = parts;
     this.peers = new PeerCalls(parts.calls, this.#stop.signal);
+    this.secondVoter = new SecondVoter({ ...parts, peers: this.peers });
     this.#logParts = {
       ...parts,
+      secondVoter: parts.settings.secondVoter ? this.secondVoter : undefined,
       shutdown: this.#shutdown,
       peers: this.peers,
       budget: this.#budget,
@@ -239,6 +247,9 @@ export class PartitionLogs {
       forwarded_append_bytes_total: appendBytes,
       forwarded_fetch_bytes_total: fetchBytes,
       forward_waiting_bytes: this.#budget.bytes,
+      second_voter_writes_total: this.secondVoter.counters.writes,
+      second_voter_reads_total: this.secondVoter.counters.reads,
+      second_voter_fallbacks_total: this.secondVoter.counters.fallbacks,
       leader_searches_total: searches,
       partitions_watched: watches,
       partitions_led: led,

@@ -1,7 +1,7 @@
 // Answering other nodes about the partitions that this node leads.
 //
 // Promise: what this node does not lead is refused with who does (members {leader}), after a bounded wait for an
-// election where nobody is known; nothing is forwarded a second time. Appends are decided in the order of their
+// election where nobody is known; only a relay forwards a second time. Appends are decided in the order of their
 // arrival; a batch is copied once, into a slab. Left to others: finding the leader (leader-finder.ts), the bytes
 // (partition-verbs.ts).
 
@@ -9,6 +9,7 @@ import { assert } from "../assert.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
+import type { AppendOutcome } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
@@ -16,6 +17,7 @@ import type { PartitionReport } from "../partition/report.ts";
 import { inspectBatch } from "../records/batch-layout.ts";
 import type { CallHandler, CallResult, Calls, IncomingCall } from "../transport/calls.ts";
 import type { World } from "../world.ts";
+import { appendInAllRegions } from "./all-regions.ts";
 import type { Assignments } from "./assignments.ts";
 import { fieldsOf, text } from "./call-fields.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -149,28 +151,45 @@ export class PartitionServer {
   }
 
   /** Without an await between arrival and decision while this node leads: the order of arrival is the log's. */
-  #append({ head, body }: IncomingCall): Promise<CallResult> {
+  #append({ from, head, body }: IncomingCall): Promise<CallResult> {
     this.#counters.served += 1;
     const question = appendCall.question(head, appendCall.name);
+    const sent = { origin: from, body };
     const logId = logIdOf(head);
     const partition = this.#parts.partitions.opened(logId);
-    if (partition?.isConfirmedLeader === true) return this.#appendTo(partition, question, body);
+    if (partition?.isConfirmedLeader === true) return this.#appendTo(partition, question, sent);
+    const { relayTo: to, timeoutMs } = question;
+    if (to !== undefined && to !== this.#parts.nodeId)
+      return this.#parts.logs.secondVoter
+        .appendAsVoter(
+          { ...question, relayTo: undefined },
+          { to, logId, timeoutMs },
+          { body: [body], release: () => undefined, flow: logId },
+        )
+        .then((outcome) => ({ head: outcome }));
     return this.#led(logId).then((led) =>
-      "ok" in led ? { head: led } : this.#appendTo(led, question, body),
+      "ok" in led ? { head: led } : this.#appendTo(led, question, sent),
     );
   }
 
-  #appendTo(partition: Partition, question: AppendQuestion, body: Uint8Array): Promise<CallResult> {
+  #appendTo(
+    partition: Partition,
+    question: AppendQuestion,
+    { origin, body }: { readonly origin: number; readonly body: Uint8Array },
+  ): Promise<CallResult> {
     // Its sender has walked the records; what this node's own log relies on is looked at again.
     const header = inspectBatch(body);
     if (!header.ok) return Promise.resolve({ head: header });
     const batch = this.#parts.slabs.allocate(body.length);
     batch.bytes.set(body);
     return new Promise((resolve) => {
-      partition.submit({ ...question, batch }, (head) => {
+      const request = { ...question, batch, origin };
+      const answer = (head: AppendOutcome): void => {
         batch.release();
         resolve({ head });
-      });
+      };
+      if (request.acks !== "all-regions") partition.submit(request, answer);
+      else void appendInAllRegions(this.#parts, partition, request).then(answer);
     });
   }
 

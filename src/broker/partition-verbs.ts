@@ -4,6 +4,8 @@
 // Promise: a refusal is an answer like any other; an answer's batches travel as its body. Left to others: whom to ask,
 // and the bytes of heads (transport).
 
+import type { LeaderAck } from "../consensus/acknowledgements.ts";
+import { deposed } from "../consensus/replica-faults.ts";
 import { codes, refuse, type Code, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type {
@@ -85,6 +87,8 @@ const abortedIn = optional(
 /** -1 where a program without transactions tells nothing. */
 const numberOrNone: Reader<number> = (value, name) => number(value ?? -1, name);
 
+const leaderAckIn = shape<LeaderAck>({ to: number, term: number, index: offset });
+
 export const verbs = {
   bounds: row<{ readonly consistency: ReadConsistency }, Ok<{ readonly bounds: PartitionBounds }>>({
     name: "bounds",
@@ -120,6 +124,35 @@ export const verbs = {
     run: async (partition, from) => {
       const read = await partition.fetch(from);
       return read.ok ? { ...read, bounds: partition.bounds() } : read;
+    },
+  }),
+  /** The bounds for a linearizable read of the voter on that node; without `leaderAck` a majority has confirmed them. */
+  boundsForVoter: row<
+    { readonly nodeId: number },
+    Ok<{ readonly bounds: PartitionBounds; readonly leaderAck?: LeaderAck }>
+  >({
+    name: "bounds-for-voter",
+    question: shape({ nodeId: number }),
+    answer: shape({ ok: yes, bounds: boundsIn, leaderAck: optional(leaderAckIn) }),
+    repeatable: always,
+    run: async (partition, { nodeId }) => {
+      const leaderAck = partition.replica.acks.leaderAck(nodeId, 0);
+      if (leaderAck !== null) return { ok: true, bounds: partition.bounds(), leaderAck };
+      const bounds = await partition.leaderBounds("linearizable");
+      return "ok" in bounds ? bounds : { ok: true, bounds };
+    },
+  }),
+  /** Waits for the commit of an entry, for a second voter that could not count it. */
+  awaitCommit: row<{ readonly entry: LeaderAck; readonly waitMs: number }, Ok>({
+    name: "await-commit",
+    question: shape({ entry: leaderAckIn, waitMs: number }),
+    answer: done,
+    repeatable: always,
+    run: async ({ replica }, { entry, waitMs }) => {
+      const isDeposed = (): boolean => !replica.ready || replica.role.term !== entry.term;
+      const isCommitted = (): boolean => replica.acks.isCommitted(entry);
+      await replica.acks.until(Math.min(waitMs, waitMsMax), () => isCommitted() || isDeposed());
+      return isCommitted() ? { ok: true } : deposed(replica.logId);
     },
   }),
   /** offset -1: there is none. */
@@ -239,7 +272,9 @@ interface FenceQuestion {
   readonly isExpected: boolean;
 }
 
-export type AppendQuestion = Omit<AppendRequest, "batch" | "isOwn" | "marker"> & {
+export type AppendQuestion = Omit<AppendRequest, "batch" | "isOwn" | "marker" | "origin"> & {
+  /** The node that is asked is a voter near the asker, and passes it on to this leader. */
+  readonly relayTo?: number;
   readonly timeoutMs: number;
 };
 
@@ -247,7 +282,7 @@ export type AppendQuestion = Omit<AppendRequest, "batch" | "isOwn" | "marker"> &
 export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
   name: "append",
   question: shape<AppendQuestion>({
-    acks: oneOf("all", "leader", "none"),
+    acks: oneOf("all", "all-regions", "leader", "none"),
     conditions: optional(shape({ expectedOffset: optional(offset), fence: optional(text) })),
     idempotency: optional(
       shape({
@@ -262,6 +297,8 @@ export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
     stampTime: flag,
     minInsyncReplicas: number,
     timeoutMs: number,
+    asVoter: optional(flag),
+    relayTo: optional(number),
   }),
   answer: shape<AppendedBatch>({
     ok: yes,
@@ -273,6 +310,8 @@ export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
     logStartOffset: offset,
     duplicate: flag,
     idempotencyExpires: nullable(number),
+    reached: optional(list(text)),
+    leaderAck: optional(leaderAckIn),
   }),
 };
 

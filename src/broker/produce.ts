@@ -234,6 +234,7 @@ export class Producing {
       logStartOffset: outcome.logStartOffset,
       duplicate: outcome.duplicate,
       idempotencyExpires: outcome.idempotencyExpires,
+      reached: outcome.reached,
     };
   }
 }

@@ -168,6 +168,12 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "A voter that has not held the leader's log end for so long counts as out of sync",
   },
   {
+    name: "replica.second.voter.enable",
+    type: "boolean",
+    default: "false",
+    why: "Writes and linearizable reads take one trip to a far leader; a default read elsewhere may miss a write for half a trip",
+  },
+  {
     name: "transaction.max.timeout.ms",
     type: "int",
     default: "900000",
@@ -209,6 +215,7 @@ export interface BrokerSettings {
   readonly cleanerBackoffMs: number;
   readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
+  readonly secondVoter: boolean;
   /** Of a Kafka client's login; Infinity: no bound. */
   readonly sessionMsMax: number;
   readonly groups: GroupNumbers;
@@ -281,6 +288,7 @@ function typed(values: ConfigValues): BrokerSettings {
     cleanerKeyBytesMax: numberOf(value("log.cleaner.dedupe.buffer.size")),
     retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
+    secondVoter: value("replica.second.voter.enable") === "true",
     sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,
     groups: groupNumbers((name) => numberOf(value(name))),
     transactions: {

@@ -121,6 +121,9 @@ export class HostedReplica implements Replica, LivenessListener {
     return this.#log.configurations.members;
   }
 
+  get acks(): Replica["acks"] {
+    return this.#driver.acks;
+  }
   get ready(): boolean {
     return this.#ready;
   }
@@ -354,12 +357,8 @@ export class HostedReplica implements Replica, LivenessListener {
   /** One step: proposals, what waits to be told, then one Ready. True when there is more to do. */
   turn(): boolean {
     this.#machine.onTurn?.();
-    const { node } = this.#driver;
-    if (node === null) return false;
-    this.#barriers?.ask(() => {
-      const asked = this.#log.configurations.unknown ? null : node.readIndex();
-      return asked?.ok === true ? asked.request : null;
-    });
+    if (this.#driver.node === null) return false;
+    this.#barriers?.ask(() => this.#driver.readIndex());
     this.#driver.turn();
     if (!this.#alone) this.#context.ticking(this);
     return this.#driver.busy;

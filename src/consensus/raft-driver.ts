@@ -21,6 +21,7 @@ import type {
 import { Fault } from "../errors.ts";
 import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
+import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
 import { replicaOf } from "./identity.ts";
@@ -65,6 +66,7 @@ export interface DriverParts {
 
 export class RaftDriver {
   readonly #parts: DriverParts;
+  #acks: Acknowledgements | null = null;
   #snapshots: SnapshotSource | null = null;
   #run: { readonly node: RawNode<Payload>; readonly storage: ReplicaStorage } | null = null;
   /** Changes of configuration are being read before the core can start. */
@@ -84,6 +86,16 @@ export class RaftDriver {
   /** Null while cold. */
   get node(): RawNode<Payload> | null {
     return this.#run?.node ?? null;
+  }
+
+  /** Made when first needed. */
+  get acks(): Acknowledgements {
+    const { context, changed } = this.#parts;
+    return (this.#acks ??= new Acknowledgements({
+      world: context.world,
+      node: () => this.node,
+      changed,
+    }));
   }
 
   /** A start was put off. */
@@ -117,6 +129,7 @@ export class RaftDriver {
     this.sendings?.stop();
     this.#later = [];
     this.#parts.log.fallBack();
+    this.#acks?.look();
   }
 
   /** Appends at a leader that runs. */
@@ -125,6 +138,12 @@ export class RaftDriver {
     const proposed = node.propose(data, draftBytes(data));
     if (proposed.ok && data.batch !== null) storage.hold(data.batch.retain());
     return proposed;
+  }
+
+  /** The number of a new ReadIndex request; null: nobody can be asked now. */
+  readIndex(): number | null {
+    const asked = this.#parts.log.configurations.unknown ? null : this.node?.readIndex();
+    return asked?.ok === true ? asked.request : null;
   }
 
   /** A peer's message to a core that runs; the holds of its batches pass to it. */
@@ -170,6 +189,7 @@ export class RaftDriver {
     const held = storage.takeHeld();
     if (node.hasReady()) this.guarded(() => this.#handle(node));
     for (const one of held) one.release();
+    this.#acks?.look();
   }
 
   reportUnreachable(to: number): void {

@@ -10,6 +10,7 @@ import type { Levels } from "../levels.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { InPacket, Lane } from "../transport/transport.ts";
+import type { Acknowledgements } from "./acknowledgements.ts";
 import type { ReplicaIdentity } from "./identity.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
 import type { TripTimes } from "./liveness/round-trips.ts";
@@ -146,6 +147,7 @@ export interface Replica {
   readonly nextOffset: Offset;
   /** The newest applied log start; the journal's own may lag behind it. */
   readonly logStart: LogStart;
+  readonly acks: Acknowledgements;
   /** save() makes the state machine's state durable, loading it if need be. Rejects with a Fault. */
   readonly states: { save(): Promise<void> };
 

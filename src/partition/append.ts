@@ -5,6 +5,7 @@
 // (appender.ts), whether the batch is one that a client may send (records).
 
 import type { Slice } from "../bytes/slab.ts";
+import type { LeaderAck } from "../consensus/acknowledgements.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -18,8 +19,9 @@ import {
   type Verification,
 } from "./transaction-rules.ts";
 
-/** all: at commit; leader: when durable at the leader; none: at once. */
-export type Acks = "all" | "leader" | "none";
+/** all: at commit; leader: when durable at the leader; none: at once; all-regions: as all, and the broker then waits for a
+ *  replica in each region (broker/all-regions.ts). */
+export type Acks = "all" | "all-regions" | "leader" | "none";
 
 /** All that are given must hold. */
 export interface Conditions {
@@ -60,6 +62,10 @@ export interface AppendRequest {
   readonly verification?: Verification;
   /** The batch is this marker, which Partition.endTransaction() has checked. */
   readonly marker?: TransactionMarker;
+  /** The node that forwarded it; left out: this one took it in. */
+  readonly origin?: number;
+  /** With acks=all: that node takes a `leaderAck` in place of the commit. */
+  readonly asVoter?: boolean;
 }
 
 export interface AppendedBatch {
@@ -75,6 +81,10 @@ export interface AppendedBatch {
   readonly duplicate: boolean;
   /** When the key is forgotten at the latest, ms since the epoch; null without a key. */
   readonly idempotencyExpires: number | null;
+  /** With acks=all-regions: the regions that have it, in order of name. */
+  readonly reached?: readonly string[];
+  /** It is NOT committed yet: the node that asked `asVoter` has to count this (broker/second-voter.ts). */
+  readonly leaderAck?: LeaderAck;
 }
 
 export interface PartitionBounds {

@@ -91,6 +91,8 @@ export class Appender {
     assert(this.#queue.length === 0, () => `${this.#queue.length} appends outlived their term`);
     this.#pendingState.clear();
     this.#nextOffset = this.#parts.replica.nextOffset;
+    // As a follower it may have flushed entries that were replaced.
+    this.#flushed = 0;
     // A turn that was wanted when the last term ended came to a replica that led no longer, and went by.
     this.#wakeWanted = false;
   }
@@ -193,12 +195,13 @@ export class Appender {
 
   /** Entries up to `index` are durable here. */
   flushed(index: LogIndex): void {
-    this.#flushed = Math.max(this.#flushed, index);
+    const before = this.#flushed;
+    this.#flushed = Math.max(before, index);
     // A sole voter commits in its next turn and answers then: as in Kafka, the writer can read what was acknowledged.
     const isSoleVoter = this.#parts.replica.members.voters.length === 1;
     for (const entry of this.#proposer.open) {
       if (isSoleVoter || entry.index > index) break;
-      for (const item of entry.meant) if (isForLeader(item)) this.#answerAppend(item, entry);
+      if (entry.index > before) for (const item of entry.meant) this.#answerFlushed(item, entry);
     }
     if (this.#queue.length > 0) this.#wake();
   }
@@ -241,7 +244,7 @@ export class Appender {
 
   #refuseAppend(request: AppendRequest, { totalBytes }: BatchHeader): Refusal | null {
     const { acks, minInsyncReplicas = 1 } = request;
-    const tooFew = acks === "all" && minInsyncReplicas > 1;
+    const tooFew = minInsyncReplicas > 1 && (acks === "all" || acks === "all-regions");
     const refusal = tooFew ? this.#refuseOutOfSync(minInsyncReplicas) : null;
     return refusal ?? this.#parts.replica.admit(request.isOwn === true ? 0 : totalBytes);
   }
@@ -308,6 +311,17 @@ export class Appender {
   #unproposed(): Pick<EntryUnderWay, "term" | "time"> {
     const { replica } = this.#parts;
     return { term: replica.role.term, time: replica.clock() };
+  }
+
+  /** Answers who waits for this disk alone. */
+  #answerFlushed(item: Pending, entry: EntryUnderWay): void {
+    if (item.kind !== "append") return;
+    if (item.acks === "leader") return this.#answerAppend(item, entry);
+    if (item.voter === undefined || item.answered) return;
+    const leaderAck = this.#parts.replica.acks.leaderAck(item.voter, entry.index);
+    if (leaderAck === null) return;
+    item.answered = true;
+    item.answer({ ...this.#outcome(item, entry), leaderAck });
   }
 
   #answerAppend(item: PendingAppend, entry: Pick<EntryUnderWay, "term" | "time">): void {
@@ -414,6 +428,7 @@ export class Appender {
       batch,
       admitted: request.isOwn === true ? 0 : header.totalBytes,
       acks,
+      voter: request.asVoter === true ? request.origin : undefined,
       baseOffset: this.#nextOffset,
       recordCount: header.recordCount,
       maxTimestamp: header.maxTimestamp,
@@ -446,10 +461,6 @@ function inspectOne(bytes: Uint8Array): BatchHeader | Refusal {
   if (!header.ok || header.totalBytes === bytes.length) return header;
   const detail = `Cannot append: the batch's length must be ${bytes.length} bytes, got ${header.totalBytes}`;
   return refuse("invalid_record", detail);
-}
-
-function isForLeader(item: Pending): item is PendingAppend {
-  return item.kind === "append" && item.acks === "leader";
 }
 
 function isAppends(items: readonly Pending[]): items is readonly PendingAppend[] {

@@ -276,6 +276,12 @@ export class Partition {
   async deleteRecords(
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal> {
+    // A second voter may have acknowledged records that are not committed here yet.
+    const mayBeBehind = before === -1 || before > this.replica.highWatermark;
+    if (mayBeBehind && !isAlone(this.replica) && this.replica.highWatermark < this.#logEnd()) {
+      const barrier = await this.replica.readBarrier(barrierMs);
+      if (!barrier.ok) return barrier;
+    }
     const { highWatermark, logStart } = this.replica;
     const wanted = before === -1 ? highWatermark : before;
     if (wanted < 0 || wanted > highWatermark) {

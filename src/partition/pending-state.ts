@@ -32,6 +32,8 @@ export interface PendingAppend {
   /** Bytes that replica.admit() has counted for it. */
   readonly admitted: number;
   readonly acks: Acks;
+  /** The node that takes the leader's acknowledgement for an answer. */
+  readonly voter?: number;
   readonly baseOffset: number;
   readonly recordCount: number;
   readonly maxTimestamp: number;

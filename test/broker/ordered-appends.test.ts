@@ -55,7 +55,14 @@ class Bench {
       { world, peers, assignments, shutdown, open: nothingToOpen },
       `${topicId}/0`,
     );
-    this.line = new OrderedAppends({ world, nodeId: 1, finder, peers, budget: this.budget });
+    this.line = new OrderedAppends({
+      world,
+      nodeId: 1,
+      finder,
+      peers,
+      assignments,
+      budget: this.budget,
+    });
   }
 
   append(value: string, more: Partial<LogAppend> = {}) {

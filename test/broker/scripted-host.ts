@@ -50,6 +50,9 @@ class ScriptedReplica implements Replica {
   get confirmedTerm() {
     return term(this.applied === 0 ? 0 : 1);
   }
+  get acks(): never {
+    throw new Error("A scripted replica has no peers");
+  }
   clock() {
     return this.host.now();
   }

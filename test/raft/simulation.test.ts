@@ -21,17 +21,20 @@ test("one seed gives one history, twice", () => {
 
 test(`a group stays safe in ${seeds.length} hostile worlds, and recovers when they heal`, () => {
   const sum: Record<string, number> = {};
+  let commitsAhead = 0;
   for (const seed of seeds) {
-    const simulation = new Simulation({ seed, events });
+    const simulation = new Simulation({ seed, events, secondVoter: seed % 2 === 0 });
     try {
       simulation.run(events);
     } catch (error) {
       throw new Error(`seed ${seed}: ${String(error)}`, { cause: error });
     }
+    commitsAhead += simulation.commitsAhead;
     for (const [name, n] of Object.entries(simulation.counts)) sum[name] = (sum[name] ?? 0) + n;
   }
-  if (process.env["RAFT_VERBOSE"] !== undefined) console.log(sum);
+  if (process.env["RAFT_VERBOSE"] !== undefined) console.log(sum, { commitsAhead });
   if (one !== undefined) return;
+  expect(commitsAhead).toBeGreaterThan(seeds.length / 4);
   // The worlds are worth something only if much happens in them.
   for (const [name, n] of Object.entries(sum))
     expect([name, n >= seeds.length]).toEqual([name, true]);

@@ -17,6 +17,7 @@ import {
   hardStateOf,
   RawNode,
   type Entry,
+  type LeaderAck,
   type Message,
 } from "../../raft/index.ts";
 import { checkState, checkTransition, observe } from "./invariants.ts";
@@ -38,6 +39,8 @@ const pastMax = 64;
 export interface SimOptions {
   readonly seed: number;
   readonly events: number;
+  /** Followers also commit and read by their leaders' acknowledgements. */
+  readonly secondVoter?: boolean;
 }
 
 export class Simulation {
@@ -60,10 +63,15 @@ export class Simulation {
   readonly #stormPercent: number;
   readonly #hurryPercent: number;
   #lostSnapshots: Message<number>[] = [];
+  /** With what was committed when each was given; null: none are. */
+  readonly #leaderAcks: (readonly [LeaderAck, number])[] | null;
+  /** Commits of a follower that nobody else knew of. */
+  commitsAhead = 0;
   readonly counts = { elections: 0, commits: 0, reads: 0, crashes: 0, changes: 0, snapshots: 0 };
 
   constructor(options: SimOptions) {
     this.#random = new Random(options.seed);
+    this.#leaderAcks = options.secondVoter === true ? [] : null;
     this.#preVote = this.#chance(70);
     this.#checkQuorum = this.#chance(70);
     this.#lossPercent = this.#random.below(3) * 5;
@@ -121,6 +129,7 @@ export class Simulation {
   /** One thing happens. Half of the time to a node that believes itself leader: perhaps one of several. The weights make
    *  crashes, changes and cuts rare beside messages and ticks. */
   #event(): void {
+    if (this.#leaderAcks !== null) this.#secondVoter(this.#leaderAcks);
     if (this.#chance(this.#hurryPercent)) this.#rush();
     const at = this.#random.below(1000);
     const node = this.#chance(50) ? this.#anyNode() : (this.#anyLeader() ?? this.#anyNode());
@@ -138,6 +147,23 @@ export class Simulation {
     else if (at < 970) this.#change(node);
     else if (at < 977) this.#rush();
     else if (this.#chance(this.#stormPercent)) this.#disturb(at, node);
+  }
+
+  /** A leader acknowledges one of its last entries, and some acknowledgement arrives: new, late or once more. */
+  #secondVoter(acks: (readonly [LeaderAck, number])[]): void {
+    const leader = this.#anyLeader()?.node;
+    const index = (leader?.core.log.lastIndex() ?? 0) - this.#random.below(4);
+    const given = leader?.leaderAck(this.#anyNode().id, index) ?? null;
+    if (given !== null && acks.push([given, this.#lastCommitted]) > 16)
+      acks.splice(this.#random.below(16), 1);
+    if (acks.length === 0) return;
+    const [ack, least] = acks[this.#random.below(acks.length)];
+    const before = this.#lastCommitted;
+    this.#act(this.#nodes.get(ack.to)!, (raft) => {
+      if (raft.countLeaderAck(ack) && ack.index < least)
+        throw new Error(`stale read of a second voter: ${ack.index} < ${least}`);
+      if (raft.core.log.committed > before) this.commitsAhead += 1;
+    });
   }
 
   /** Time passes faster than messages are lost: enough for elections, also on one side of a split. */

@@ -12,6 +12,7 @@ import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
+import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
@@ -432,6 +433,7 @@ export const mutants: readonly Mutant[] = [
   ...nodeMutants,
   ...compactionMutants,
   ...drawnMutants,
+  ...secondVoterMutants,
   ...testedMutants,
   ...transactionMutants,
   ...atomicMutants,

@@ -23,6 +23,7 @@ const controllerSeedsMax = 60;
 /** Many short lives under light load find more than a few long ones. */
 const life = { loadMs: 5_000, restMsMax: 100 };
 const { faults, where, episodes } = mutants.find(({ id }) => id === process.env["MUTANT"]) ?? {};
+const secondVoter = process.env["MUTANT"]?.startsWith("second voter") === true;
 const [raftSeeds, clusterSeeds] = process.argv.slice(2).map(Number);
 let escaped: unknown = null;
 process.on("unhandledRejection", (error) => (escaped ??= error));
@@ -30,7 +31,7 @@ process.on("unhandledRejection", (error) => (escaped ??= error));
 function raftVerdict(): Verdict | null {
   for (let seed = 1; seed <= raftSeeds; seed += 1) {
     try {
-      new Simulation({ seed, events }).run(events);
+      new Simulation({ seed, events, secondVoter }).run(events);
     } catch (error) {
       return { killer: "raft", seeds: seed, by: nameOf(error) };
     }
