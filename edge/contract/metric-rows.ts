@@ -152,6 +152,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_partitions_watched: gauge(
     "Partitions without a replica here of which somebody waits for news",
   ),
+  rivulet_second_voter_writes_total: counter("Appends that this node committed as second voter"),
+  rivulet_second_voter_reads_total: counter("Linearizable reads that it confirmed as second voter"),
+  rivulet_second_voter_fallbacks_total: counter("Those for which it had to ask the leader again"),
   rivulet_leader_searches_total: counter("Rounds of asking who leads a partition"),
   rivulet_replica_leads: gauge(
     "1 when this node leads the partition (no topic: the controller); those open on this node alone are told",

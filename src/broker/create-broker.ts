@@ -71,6 +71,7 @@ import { CoordinatorWatch, writeMarkers, type MarkerParts } from "./transaction-
 import { transactionVerbs } from "./transaction-service.ts";
 import { WaitRoom } from "./wait-room.ts";
 import type { Schemas } from "../registry/lookup.ts";
+import { WriterFollowing } from "./writer-following.ts";
 
 export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   /** From 1. The host must know the node by the same id. */
@@ -244,6 +245,7 @@ interface BuildNeeds extends Needs {
   readonly server: PartitionServer;
   readonly access: PeerAccess | null;
   readonly controller: Controller;
+  readonly assignments: Assignments;
   readonly quarantine: Quarantine | null;
   readonly listen: Listen;
   readonly transactionMetrics: TransactionMetrics;
@@ -365,10 +367,8 @@ function servicesOf(
 }
 
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
-function moversOf(
-  { world, controller, host, journal, options, logs, quarantine }: BuildNeeds,
-  reads: ReadSurvey,
-) {
+function moversOf(needs: BuildNeeds, reads: ReadSurvey) {
+  const { world, controller, host, journal, options, logs, quarantine } = needs;
   const rise = new LevelRise({ world, controller });
   if (quarantine === null) return [rise, reads];
   const { nodeId } = options;
@@ -380,7 +380,7 @@ function moversOf(
     reads,
     tripMs: (from, to) => host.tripBetween(from, to),
   });
-  return [rise, reads, quarantine, planner, new Reconciler(reconciled)];
+  return [rise, reads, quarantine, planner, new Reconciler(reconciled), new WriterFollowing(needs)];
 }
 
 /** Partition logs with damaged rows on this disk: replaced from the others. */

@@ -92,12 +92,12 @@ export class PartitionServer {
   }
 
   /** Asked of the partition's leader. */
-  async #run(verb: AnyVerb, { head }: IncomingCall): Promise<CallResult> {
+  async #run(verb: AnyVerb, { from, head }: IncomingCall): Promise<CallResult> {
     this.#counters.served += 1;
     const question = verb.question(head, verb.name);
     const partition = await this.#led(logIdOf(head));
     if ("ok" in partition) return { head: partition };
-    const answer = await verb.run(partition, question);
+    const answer = await verb.run(partition, question, from);
     if (!answer.ok || answer.batches === undefined) return { head: answer };
     const { batches, release, ...rest } = answer;
     return {

@@ -56,7 +56,12 @@ export interface Verb<Question, Answer extends { readonly ok: true }> extends Ca
   repeatable(question: Question): boolean;
   /** How long the leader may take beyond the wait for one, ms; left out: no longer. */
   answerMs?(question: Question): number;
-  run(partition: Partition, question: Question): Answer | Refusal | Promise<Answer | Refusal>;
+  /** `origin`: the node that asks, unless it is this one. */
+  run(
+    partition: Partition,
+    question: Question,
+    origin?: number,
+  ): Answer | Refusal | Promise<Answer | Refusal>;
 }
 
 /** Logs of one `describe`. */
@@ -245,7 +250,8 @@ export const verbs = {
     // A classic member that joins waits for all others; nobody else's answer takes long, and a leader may be paused.
     answerMs: ({ request }) =>
       "kind" in request && parked.has(String(request.kind)) ? 10 * 60_000 : 0,
-    run: async (partition, { request }) => {
+    run: async (partition, { request, changesNothing }, origin) => {
+      if (!changesNothing) partition.origins.count(origin);
       // With others it waits for no election: who asked may have asked the next leader meanwhile, and gone on.
       const { ready, members } = partition.replica;
       const led = ready || members.voters.length > 1 ? null : await partition.warm();

@@ -55,6 +55,7 @@ import {
   type TransactionMarker,
   type VerifiedProducer,
 } from "./transaction-rules.ts";
+import { WriteOrigins } from "./write-origins.ts";
 
 export interface PartitionOptions {
   readonly host: ReplicaHost;
@@ -110,6 +111,7 @@ export class Partition {
   readonly endWhenOpened: number;
   /** Who leads, who takes part, how far they are; proposals go through the partition alone. */
   readonly replica: Replica;
+  readonly origins = new WriteOrigins();
   readonly #journal: Journal;
   readonly #machine: PartitionMachine;
   readonly #appender: Appender;
@@ -207,6 +209,7 @@ export class Partition {
 
   /** append() without a promise: answers once, perhaps within this call. */
   submit(request: AppendRequest, answer: (outcome: AppendOutcome) => void): void {
+    if (request.isOwn !== true) this.origins.count(request.origin);
     if (request.stampTime === true) this.#stamp(request.batch.bytes);
     if (this.replica.ready) return this.#appender.submit(request, answer);
     // An election would wait for room on a full disk; who wants to append hears of it now.

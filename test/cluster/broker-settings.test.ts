@@ -16,6 +16,7 @@ test("the defaults are Kafka's", () => {
     numPartitions: 1,
     replicationFactor: null,
     sessionMsMax: Infinity,
+    secondVoter: false,
     replicaLagMsMax: 30_000,
     retentionCheckMs: 300_000,
     cleanerBackoffMs: 15_000,

@@ -5,6 +5,20 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
+    id: "an acknowledgement that was not counted is answered",
+    file: "src/broker/second-voter.ts",
+    find: "if (isCounted) return receipt;",
+    replace: "return receipt;",
+    test: "test/broker/far-writes.test.ts",
+  },
+  {
+    id: "acks=all-regions waits for no disk",
+    file: "src/consensus/acknowledgements.ts",
+    find: "match >= index && ",
+    replace: "",
+    test: "test/broker/far-writes.test.ts",
+  },
+  {
     id: "timeouts do not follow the trips",
     file: "src/consensus/liveness/round-trips.ts",
     find: "trips * Math.min(tripMs, tripMsMax)",

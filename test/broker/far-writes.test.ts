@@ -1,0 +1,112 @@
+import { describe, expect, test } from "bun:test";
+import type { ProduceRequest } from "../../src/broker/broker.ts";
+import { batchOf } from "./batches.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+import { at, fetchOf, produce } from "./requests.ts";
+
+const tripMs = 200;
+const secondVoter = { "replica.second.voter.enable": "true" };
+
+/** Node 1 leads, 2 and 3 follow in other regions, and node 4 stands beside node 2 without a replica. */
+async function regions(settings: Record<string, string> = {}) {
+  const cluster = await BrokerCluster.of(4, {
+    settings,
+    regions: ["eu", "us/a", "ap", "us/b"],
+    roundTripMs: tripMs,
+  });
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  await cluster.world.run(1_000);
+  const write = async (nodeId: number, more: Partial<ProduceRequest> = {}) =>
+    (await cluster.broker(nodeId).records.produce(produce("t", batchOf("v"), more)))[0];
+  const read = async (nodeId: number, offset: number) => {
+    const request = { ...fetchOf("t", at(0, offset)), consistency: "linearizable" } as const;
+    const fetched = must(await cluster.broker(nodeId).records.fetch(request));
+    fetched.release();
+    return fetched.partitions[0];
+  };
+  /** The answer, and how many trips it took. */
+  const timed = <T>(work: Promise<T>) => {
+    const began = cluster.world.monotonic();
+    return cluster.until(
+      work.then((answer) => ({
+        ...answer,
+        trips: Math.round((2 * (cluster.world.monotonic() - began)) / tripMs) / 2,
+      })),
+    );
+  };
+  must(await cluster.until(write(4)));
+  await cluster.world.run(tripMs);
+  return { cluster, write, read, timed };
+}
+
+describe("the second voter", () => {
+  test.each([
+    [{}, 2],
+    [secondVoter, 1],
+  ])("with %j far writes and linearizable reads take %d trips", async (settings, trips) => {
+    const { write, read, timed } = await regions(settings);
+    expect(await timed(write(1))).toMatchObject({ baseOffset: 1, trips: 1 });
+    expect(await timed(write(2))).toMatchObject({ baseOffset: 2, trips });
+    expect(await timed(write(4))).toMatchObject({ baseOffset: 3, trips });
+    expect(await timed(read(3, 3))).toMatchObject({ highWatermark: 4, trips });
+    expect(await timed(read(3, 9))).toMatchObject({ code: "offset_out_of_range" });
+  });
+
+  test("a write that its leader never knew to be committed is read at home and outlives that leader", async () => {
+    const { cluster, write, read } = await regions(secondVoter);
+    cluster.network.cut(1, 3);
+    must(await cluster.until(write(2)));
+    expect(cluster.broker(1).records.bounds("t")).toMatchObject([{ highWatermark: 1 }]);
+    cluster.node(1).crash();
+    expect(await cluster.until(cluster.read(2, "t", { consistency: "local" }))).toHaveLength(2);
+    expect(await cluster.until(read(3, 1))).toMatchObject({ highWatermark: 2 });
+  });
+
+  test("the leader's linearizable reads and deletions know such a write", async () => {
+    const { cluster, write, read } = await regions(secondVoter);
+    cluster.node(3).diskMs.append = 700;
+    must(await cluster.until(write(2)));
+    cluster.network.clog(2, 1);
+    const both = Promise.all([read(1, 1), cluster.broker(1).records.deleteRecords("t", 0, 2)]);
+    expect(await cluster.until(both)).toMatchObject([{ highWatermark: 2 }, { logStartOffset: 2 }]);
+  });
+
+  test("with a slow disk of its own it waits for the leader's commit", async () => {
+    const { cluster, write } = await regions(secondVoter);
+    cluster.node(2).diskMs.append = 4_000;
+    expect(await cluster.until(write(2), 1_000)).toMatchObject({ baseOffset: 1 });
+    cluster.node(3).crash();
+    expect(await cluster.until(write(2, { timeoutMs: 2_000 }))).toMatchObject({
+      sideEffects: "unknown",
+    });
+  });
+
+  test("a node whose relay is gone asks the leader itself", async () => {
+    const { cluster, write } = await regions(secondVoter);
+    cluster.node(2).crash();
+    await cluster.world.run(50);
+    expect(await cluster.until(write(4), 1_000)).toMatchObject({ baseOffset: 1 });
+  });
+});
+
+test("acks=all-regions waits for every region, also when it is repeated", async () => {
+  const { cluster, write, timed } = await regions(secondVoter);
+  const reached = ["ap", "eu", "us"];
+  expect(await timed(write(1, { acks: "all-regions" }))).toMatchObject({ reached, trips: 1 });
+  cluster.network.cutOff("ap");
+  const idempotency = { principal: "", key: "k", bodyHash: new Uint8Array(16), partitionCount: 1 };
+  const keyed = { acks: "all-regions", timeoutMs: 3_000, idempotency } as const;
+  for (const nodeId of [1, 4])
+    expect(await cluster.until(write(nodeId, keyed))).toMatchObject({
+      code: "request_timed_out",
+      sideEffects: "unknown",
+      members: { reached: ["eu", "us"], missing: ["ap"] },
+    });
+  cluster.network.heal();
+  expect(await cluster.until(write(2, keyed))).toMatchObject({
+    baseOffset: 2,
+    duplicate: true,
+    reached,
+  });
+});
