@@ -31,6 +31,7 @@ import { PeerCalls } from "./peer-calls.ts";
 const stopGraceMs = 2_000;
 /** Logs of a new topic that hold their first elections at once. */
 const electionsAtOnce = 64;
+const newsMs = 50;
 
 export interface PartitionLogsParts {
   readonly world: World;
@@ -100,6 +101,14 @@ export class PartitionLogs {
 
   /** A peer speaks to that replica. */
   wanted(logId: string, incarnation: number): void {
+    const { assignments, world } = this.#parts;
+    if (assignments.knows(logId)) this.#openWanted(logId, incarnation);
+    // The first request for a vote may pass the news of its topic, which takes another lane.
+    else world.setTimer(newsMs, () => this.#openWanted(logId, incarnation));
+  }
+
+  #openWanted(logId: string, incarnation: number): void {
+    if (this.#shutdown.isOver) return;
     const initialMembers = this.#parts.assignments.initialMembersHere(logId);
     const held = this.incarnationOf(logId);
     if (initialMembers?.incarnation !== incarnation && held !== incarnation) return;

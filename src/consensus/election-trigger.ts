@@ -35,6 +35,8 @@ export interface ElectionTriggerParts {
   readonly number: LocalReplicaId;
   readonly logId: string;
   readonly raftId: number;
+  /** Of a log that was just created: the node that shall lead it. */
+  readonly preferred: number | undefined;
   readonly driver: RaftDriver;
   readonly configurations: Configurations;
   readonly changed: () => void;
@@ -149,10 +151,13 @@ export class ElectionTrigger {
 
   /** In the order of use. */
   #rank(): number {
-    const { configurations, logId, raftId } = this.#parts;
+    const { configurations, logId, raftId, preferred, driver } = this.#parts;
     const left = this.#left();
     // One that is no voter as far as it knows has no say: the core does not let it campaign.
     if (!left.includes(raftId)) return left.length;
+    const first = left.findIndex((id) => nodeOf(id) === preferred);
+    if (first >= 0 && driver.node?.core.term === 0)
+      return (left.indexOf(raftId) - first + left.length) % left.length;
     const isFirstLeft = left[0] === configurations.state.voters[0];
     return isFirstLeft ? left.indexOf(raftId) : campaignRank(logId, raftId, left);
   }

@@ -102,6 +102,7 @@ export class HostedReplica implements Replica, LivenessListener {
       context,
       ...identity,
       raftId: this.raftId,
+      preferred: initialMembers?.voters[0]?.nodeId,
       driver: this.#driver,
       configurations: this.#log.configurations,
       changed: () => context.changed(this),

@@ -21,3 +21,16 @@ test.each(
   },
   60_000,
 );
+
+test.each(Array.from({ length: count }, (_, n) => first + n))(
+  "so do second voters in three regions (seed %d)",
+  async (seed) => {
+    const run = await Nemesis.run(seed, { rounds: 5, nodes: 3 + (seed % 2), far: true });
+    expect(run.faults).toEqual([]);
+    const counted = run.cluster.living.map(
+      ({ broker }) => broker.metrics()["second_voter_writes_total"],
+    );
+    expect(Math.max(...counted)).toBeGreaterThan(0);
+  },
+  60_000,
+);

@@ -20,6 +20,13 @@ import { must } from "./harness.ts";
 const topic = "t";
 const partitions = 2;
 
+/** Of a run that is `far`. */
+const secondVoters = {
+  regions: ["eu", "us", "ap", "us"],
+  roundTripMs: { "eu us": 20, "eu ap": 160, "us ap": 40 },
+  settings: { "replica.second.voter.enable": "true" },
+};
+
 /** plain: sent once. keyed, sequenced: sent until acknowledged, with an idempotency key or a producer's sequence. */
 const writerKinds = ["plain", "keyed", "sequenced"] as const;
 
@@ -59,9 +66,13 @@ export class Nemesis {
   /** With more than three nodes, some have no replica of a partition. */
   static async run(
     seed: number,
-    { rounds, nodes = 3 }: { readonly rounds: number; readonly nodes?: number },
+    {
+      rounds,
+      nodes = 3,
+      far = false,
+    }: { readonly rounds: number; readonly nodes?: number; readonly far?: boolean },
   ): Promise<Nemesis> {
-    const cluster = await BrokerCluster.of(nodes, { seed });
+    const cluster = await BrokerCluster.of(nodes, { seed, ...(far && secondVoters) });
     must(await cluster.until(cluster.broker(1).topics.create({ name: topic, partitions })));
     const nemesis = new Nemesis(cluster);
     await cluster.until(nemesis.#run(rounds), 600_000);

@@ -65,10 +65,10 @@ describe("the second voter", () => {
 
   test("the leader's linearizable reads and deletions know such a write", async () => {
     const { cluster, write, read } = await regions(secondVoter);
-    cluster.node(3).diskMs.append = 700;
+    cluster.node(3).diskMs.append = 300;
     must(await cluster.until(write(2)));
     cluster.network.clog(2, 1);
-    const both = Promise.all([read(1, 1), cluster.broker(1).records.deleteRecords("t", 0, 2)]);
+    const both = Promise.all([read(1, 2), cluster.broker(1).records.deleteRecords("t", 0, 2)]);
     expect(await cluster.until(both)).toMatchObject([{ highWatermark: 2 }, { logStartOffset: 2 }]);
   });
 

@@ -59,3 +59,12 @@ test("nodes that are 1.2 s apart keep their leaders and take writes", async () =
       leaderEpoch,
     });
 });
+
+test("among far nodes a new partition is led by its preferred replica within six trips", async () => {
+  const cluster = await BrokerCluster.of(3, { regions: ["eu", "us", "ap"], roundTripMs: 200 });
+  for (const [at, first] of [1, 1, 1, 2, 3].entries()) {
+    const replicas = [[...new Set([first, 1, 2, 3])]];
+    must(await cluster.until(cluster.broker(1).topics.create({ name: `t${at}`, replicas }), 1_300));
+    expect(cluster.leaderOf(`t${at}`)?.nodeId).toBe(first);
+  }
+});
