@@ -6,6 +6,7 @@
 import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
+import { regionOf } from "../cluster/regions.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 
@@ -72,7 +73,7 @@ export class Assignments {
 
   /** Without its zone; "" when it told none. */
   regionOf(nodeId: number): string {
-    return this.#cluster().nodes.get(nodeId)?.region?.split("/")[0] ?? "";
+    return regionOf(this.#cluster().nodes.get(nodeId)?.region ?? null) ?? "";
   }
 
   /** URL of the node's HTTP door; null when it told none. */

@@ -10,6 +10,7 @@ import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { logIdOf, placeOf } from "../cluster/initial-members.ts";
 import { preferLeader } from "../cluster/leaderships.ts";
+import { rulesOf } from "../cluster/placement-rules.ts";
 import { isCaughtUp } from "../cluster/reconfiguration-step.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { nearMs, type TripTimes } from "../consensus/liveness/round-trips.ts";
@@ -89,10 +90,9 @@ export class WriterFollowing {
   }
 
   #mayMove(logId: string): boolean {
-    const { world, controller, assignments, settings } = this.#parts;
+    const { world, controller, assignments } = this.#parts;
     const topic = controller.state.topic(assignments.topicOf(logId));
-    const configs = { ...settings.topicDefaults, ...topic?.configs };
-    if ((configs["placement.leader"] ?? "auto") !== "auto") return false;
+    if (topic === null || rulesOf(controller.state, topic.configs).leader.length > 0) return false;
     const move = this.#moves.get(logId);
     return move === undefined || world.monotonic() >= move.at + move.restMs;
   }

@@ -219,3 +219,10 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
     return topicId === undefined ? null : this.leading(`${topicId}/${partition}`);
   }
 }
+
+/** Options for up to four nodes in three regions, which write and read as second voters. */
+export const secondVoters = {
+  regions: ["eu", "us", "ap", "us"],
+  roundTripMs: { "eu us": 20, "eu ap": 160, "us ap": 40 },
+  settings: { "replica.second.voter.enable": "true" },
+};

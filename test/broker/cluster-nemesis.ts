@@ -14,18 +14,11 @@ import { codes } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchProducer } from "../../src/records/batch-builder.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { batchOf, valuesIn } from "./batches.ts";
-import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
+import { secondVoters, BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
 const topic = "t";
 const partitions = 2;
-
-/** Of a run that is `far`. */
-const secondVoters = {
-  regions: ["eu", "us", "ap", "us"],
-  roundTripMs: { "eu us": 20, "eu ap": 160, "us ap": 40 },
-  settings: { "replica.second.voter.enable": "true" },
-};
 
 /** plain: sent once. keyed, sequenced: sent until acknowledged, with an idempotency key or a producer's sequence. */
 const writerKinds = ["plain", "keyed", "sequenced"] as const;

@@ -54,7 +54,7 @@ async function movesOf(
     host: { tripBetween: (a: number, b: number) => (a === b ? 0 : 80) },
     partitions: { all: () => partitions },
     assignments: new Assignments(() => state, 1),
-    settings: { topicDefaults: {}, secondVoter },
+    settings: { secondVoter },
   } as unknown as WriterFollowingParts);
   for (let minute = 0; minute < 240; minute += 1) {
     for (const origin of writers(state.topic("t")!.assignments[0][0].nodeId, minute))

@@ -65,8 +65,8 @@ export function checkElected(nodes: Nodes, node: SimNode): void {
   checkMajorities(halvesOf(tracker.configuration), voted, `leader ${id} of ${term} is not elected`);
 }
 
-/** After a leader's commit index has moved. */
-export function checkDurable(nodes: Nodes, node: SimNode): void {
+/** After a leader's commit index has moved, or a second voter's: then by its leader's configuration. */
+export function checkDurable(nodes: Nodes, node: SimNode, configuration?: Configuration): void {
   const { id, log, tracker } = node.node!.core;
   const { committed } = log;
   const term = log.term(committed);
@@ -78,7 +78,7 @@ export function checkDurable(nodes: Nodes, node: SimNode): void {
     );
   };
   checkMajorities(
-    halvesOf(tracker.configuration),
+    halvesOf(configuration ?? tracker.configuration),
     has,
     `leader ${id} commits ${committed} too early`,
   );

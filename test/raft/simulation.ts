@@ -16,6 +16,7 @@ import {
   applyThread,
   hardStateOf,
   RawNode,
+  type Configuration,
   type Entry,
   type LeaderAck,
   type Message,
@@ -43,6 +44,9 @@ export interface SimOptions {
   readonly secondVoter?: boolean;
 }
 
+/** With what was committed, and the leader's configuration, when it was given. */
+type GivenAck = readonly [LeaderAck, number, Configuration];
+
 export class Simulation {
   readonly #random: Random;
   readonly #nodes = new Map<number, SimNode>();
@@ -63,8 +67,8 @@ export class Simulation {
   readonly #stormPercent: number;
   readonly #hurryPercent: number;
   #lostSnapshots: Message<number>[] = [];
-  /** With what was committed when each was given; null: none are. */
-  readonly #leaderAcks: (readonly [LeaderAck, number])[] | null;
+  /** Null: none are given. */
+  readonly #leaderAcks: GivenAck[] | null;
   /** Commits of a follower that nobody else knew of. */
   commitsAhead = 0;
   readonly counts = { elections: 0, commits: 0, reads: 0, crashes: 0, changes: 0, snapshots: 0 };
@@ -150,19 +154,21 @@ export class Simulation {
   }
 
   /** A leader acknowledges one of its last entries, and some acknowledgement arrives: new, late or once more. */
-  #secondVoter(acks: (readonly [LeaderAck, number])[]): void {
+  #secondVoter(acks: GivenAck[]): void {
     const leader = this.#anyLeader()?.node;
     const index = (leader?.core.log.lastIndex() ?? 0) - this.#random.below(4);
     const given = leader?.leaderAck(this.#anyNode().id, index) ?? null;
-    if (given !== null && acks.push([given, this.#lastCommitted]) > 16)
-      acks.splice(this.#random.below(16), 1);
+    if (given !== null) acks.push([given, this.#lastCommitted, leader!.core.tracker.configuration]);
+    if (acks.length > 16) acks.splice(this.#random.below(16), 1);
     if (acks.length === 0) return;
-    const [ack, least] = acks[this.#random.below(acks.length)];
+    const [ack, least, configuration] = acks[this.#random.below(acks.length)];
     const before = this.#lastCommitted;
     this.#act(this.#nodes.get(ack.to)!, (raft) => {
       if (raft.countLeaderAck(ack) && ack.index < least)
         throw new Error(`stale read of a second voter: ${ack.index} < ${least}`);
-      if (raft.core.log.committed > before) this.commitsAhead += 1;
+      if (raft.core.log.committed <= before) return;
+      this.commitsAhead += 1;
+      checkDurable(this.#nodes, this.#nodes.get(ack.to)!, configuration);
     });
   }
 

@@ -403,8 +403,8 @@ export const hostMutants: readonly Mutant[] = [
   {
     id: "acks=all is answered when the leader has flushed",
     file: "src/partition/appender.ts",
-    find: 'return item.kind === "append" && item.acks === "leader";',
-    replace: 'return item.kind === "append" && item.acks !== "none";',
+    find: 'item.acks === "leader"',
+    replace: 'item.acks !== "none"',
   },
   {
     id: "a state is restored from its first part alone",

@@ -8,7 +8,7 @@
 // partition at every node, and all of them see the same. Left to others: what they may see (ledger.ts).
 
 import { offsetsTopic, transactionsTopic } from "../../../src/broker/coordinators.ts";
-import { BrokerCluster, type BrokerNode } from "../../broker/broker-cluster.ts";
+import { secondVoters, BrokerCluster, type BrokerNode } from "../../broker/broker-cluster.ts";
 import { must } from "../../broker/harness.ts";
 import { fetchOffset, topic } from "../../transactions/writer.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -34,6 +34,7 @@ export async function simulateTransactions(seed: number) {
     const cluster = await BrokerCluster.of([3, 3, 4, 1][seed % 4], {
       seed,
       settings: seed % 3 === 1 ? compacting : {},
+      ...(seed % 6 === 2 && secondVoters),
     });
     return await cluster.until(new Simulation(cluster).run(), 600_000);
   } catch (error) {
