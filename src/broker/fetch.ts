@@ -349,7 +349,7 @@ export function visibleBatches({ batches, aborted }: Batches): readonly Uint8Arr
 }
 
 /** Aborted ones keep their offsets, so that reading goes on behind them. */
-function emptied({ batches, aborted }: Batches): readonly Uint8Array[] {
+export function emptied({ batches, aborted }: Batches): readonly Uint8Array[] {
   const known = new AbortedTransactions(aborted);
   return batches.map((batch) => {
     if (known.of(batch) === null) return batch;

@@ -22,6 +22,13 @@ export const registryMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "registry: folds a replica that was away",
+    file,
+    find: "log.atLeader(verbs.fetch, ",
+    replace: "log.fetch(",
+    test,
+  },
+  {
     id: "registry: forgets the highest id",
     file: "src/registry/state.ts",
     find: "value?.maxId ?? 0",

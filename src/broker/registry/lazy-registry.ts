@@ -5,6 +5,7 @@ import type { FormatPort } from "../../registry/format-jobs.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { World } from "../../world.ts";
 import type { Broker } from "../broker.ts";
+import type { Topics } from "../topics.ts";
 import type { Registry } from "./registry.ts";
 
 export interface RegistryParts {
@@ -12,6 +13,7 @@ export interface RegistryParts {
   readonly slabs: SlabPool;
   readonly calls: Calls;
   readonly nodeId: number;
+  readonly topics: Topics;
   readonly broker: Pick<Broker, "topics" | "records" | "cluster">;
   /** Left out: a Worker. */
   readonly openFormats?: () => FormatPort;

@@ -14,6 +14,9 @@ import { registryLimits } from "../../registry/limits.ts";
 import type { RegistryRecord } from "../../registry/records.ts";
 import { RegistryState } from "../../registry/state.ts";
 import { schemasTopic } from "../../registry/topic.ts";
+import { emptied } from "../fetch.ts";
+import { verbs } from "../partition-verbs.ts";
+import { unknownTopic } from "../unknown-names.ts";
 import type { RegistryParts } from "./lazy-registry.ts";
 
 /** The state of the records below `offset`. Both move on in place, a whole batch at a time. */
@@ -110,12 +113,12 @@ export class SchemasLog {
     if (this.#topicId() === null) granted(await broker.cluster.catchUp());
     const topicId = this.#topicId();
     if (topicId === null) return (this.#fold = emptyFold(null));
-    const [{ highWatermark }] = granted(
+    const [{ lastStableOffset: end }] = granted(
       await broker.records.currentBounds(schemasTopic, [0], "linearizable"),
     );
-    const continues = this.#fold.topicId === topicId && this.#fold.offset <= highWatermark;
-    if (continues && (await this.#readOn(highWatermark))) return this.#fold;
-    return (this.#fold = await this.#readAll(topicId, highWatermark));
+    const continues = this.#fold.topicId === topicId && this.#fold.offset <= end;
+    if (continues && (await this.#readOn(end))) return this.#fold;
+    return (this.#fold = await this.#readAll(topicId, end));
   }
 
   /** False: compaction came first, and may have taken a tombstone of something that the fold still has. */
@@ -143,36 +146,33 @@ export class SchemasLog {
     return fold;
   }
 
-  /** At least one offset from `offset` on, which is committed. */
+  /** At least one offset from `offset` on, which is committed. Always the leader's bytes: an ordinary fetch begins in the
+   *  replica here, which after a long absence has values whose tombstones the leader no longer has. */
   async #page(offset: number) {
-    const { broker, world } = this.#parts;
+    const { topics, world } = this.#parts;
     await new Promise<void>((resolve) => world.defer(resolve));
-    const positions = [{ topic: schemasTopic, partition: 0, offset, maxBytes: pageBytes }];
-    const response = granted(
-      await broker.records.fetch({
-        positions,
-        maxBytes: pageBytes,
-        minBytes: 1,
-        maxWaitMs: 1_000,
-        plain: true,
-      }),
-    );
+    const log = granted(topics.byName(schemasTopic)?.log(0) ?? unknownTopic(schemasTopic));
+    const from = { offset, maxBytes: pageBytes, consistency: "leader" } as const;
+    const page = await log.atLeader(verbs.fetch, from);
+    if (!page.ok && page.code === "offset_out_of_range")
+      throw new Fault(
+        "storage_damaged",
+        `Cannot read ${schemasTopic} at ${offset}: its records were deleted. Its cleanup.policy must be compact`,
+      );
+    if (!page.ok) throw faultOf(page);
     try {
-      const [page] = response.partitions;
-      if (!page.ok && page.code === "offset_out_of_range")
-        throw new Fault(
-          "storage_damaged",
-          `Cannot read ${schemasTopic} at ${offset}: its records were deleted. Its cleanup.policy must be compact`,
-        );
-      const { batches, leaderEpoch } = granted(page);
-      const read = recordsIn(batches, offset);
-      if (read.next > offset) return { ...read, leaderEpoch };
+      const { batches, aborted } = page;
+      const read = recordsIn(
+        aborted === undefined ? batches : emptied({ batches, aborted }),
+        offset,
+      );
+      if (read.next > offset) return { ...read, leaderEpoch: page.bounds.leaderEpoch };
       throw new Fault(
         "request_timed_out",
         `Cannot read ${schemasTopic} beyond offset ${offset} yet`,
       );
     } finally {
-      response.release();
+      page.release();
     }
   }
 

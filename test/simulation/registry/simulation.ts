@@ -59,14 +59,19 @@ class Simulation {
     const { nodes } = this.#cluster;
     await Promise.all([this.#faults(), ...Array.from({ length: 4 }, () => this.#client())]);
     await this.#sleep(20_000);
-    // The newest id goes, and then its tombstone, while the other nodes are not looking.
+    // The newest id goes, and then its tombstone, while one node is down and others are not looking.
     const newest = await this.#register("newest");
     await this.#states();
+    const away = nodes.slice(2, 3);
+    this.#crash(away);
+    await this.#sleep(3_000);
     if (newest !== null) await this.#remove(newest);
     for (let round = 0; round < 4; round += 1) {
       await this.#at(nodes[0], (one) => one.change("setConfig", { subject: "", body: {} }));
       await this.#sleep(3_000);
     }
+    await this.#start(away);
+    for (const node of away) await this.#judge(node);
     const before = await this.#states();
     await this.#restart(nodes);
     if (new Set([...before, ...(await this.#states())]).size > 1)
@@ -79,7 +84,7 @@ class Simulation {
     while (!this.#isOver) {
       const stays = world.below(2) === 0;
       const one = await this.#register(stays ? `shared-${world.below(3)}` : `own-${this.#sent}`);
-      await this.#sleep(world.below(600));
+      await this.#sleep(world.below(1_500));
       if (one !== null && !stays) await this.#remove(one);
     }
   }
@@ -135,7 +140,9 @@ class Simulation {
   }
 
   #anywhere<T>(ask: (registry: Registry) => Promise<T>): Promise<T | null> {
-    return this.#at(this.#pick(this.#cluster.nodes), ask);
+    const { nodes } = this.#cluster;
+    const up = nodes.filter((node) => !this.#down.has(node));
+    return this.#at(this.#pick(up.length > 0 ? up : nodes), ask);
   }
 
   /** null: no answer. Every request here is valid, so a refusal by the rules is a violation. */
@@ -173,9 +180,17 @@ class Simulation {
   }
 
   async #restart(nodes: readonly BrokerNode[]): Promise<void> {
+    this.#crash(nodes);
+    await this.#sleep(1_000);
+    await this.#start(nodes);
+  }
+
+  #crash(nodes: readonly BrokerNode[]): void {
     this.#down = new Set(nodes);
     for (const node of nodes) node.crash();
-    await this.#sleep(1_000);
+  }
+
+  async #start(nodes: readonly BrokerNode[]): Promise<void> {
     await Promise.all(nodes.map((node) => node.start()));
     this.#down.clear();
   }
