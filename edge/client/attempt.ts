@@ -34,19 +34,35 @@ export class LinkedSignal {
   readonly #aborted = (event: Event): void => this.abort((event.target as AbortSignal).reason);
 }
 
+const watchMs = 200;
+
 export class Attempt {
   readonly #link: LinkedSignal;
-  readonly #msMax: number;
+  readonly #environment: Environment;
   readonly #cancel: () => void;
-  #late = false;
+  isDisarmed = false;
+  #unwatch: (() => void) | undefined;
+  /** Why it was given up. */
+  #late = "";
 
   constructor(environment: Environment, link: LinkedSignal, msMax: number) {
     this.#link = link;
-    this.#msMax = msMax;
-    this.#cancel = environment.setTimer(msMax, () => {
-      this.#late = true;
-      link.abort();
+    this.#environment = environment;
+    this.#cancel = environment.setTimer(msMax, () => this.#giveUp(`no answer within ${msMax} ms`));
+  }
+
+  /** Gives it up early once its node is lost, which is asked from `afterMs` on, until it is over. */
+  watch(afterMs: number, isLost: () => boolean): void {
+    this.#unwatch = this.#environment.setTimer(afterMs, () => {
+      if (this.signal.aborted) return;
+      if (isLost()) this.#giveUp("the node is silent or not ready");
+      else this.watch(watchMs, isLost);
     });
+  }
+
+  #giveUp(why: string): void {
+    this.#late = why;
+    this.#link.abort();
   }
 
   get signal(): AbortSignal {
@@ -55,12 +71,14 @@ export class Attempt {
 
   /** It has all the time from here on. */
   disarm(): void {
+    this.isDisarmed = true;
     this.#cancel();
   }
 
   /** It is over. */
   end(): void {
     this.#cancel();
+    this.#unwatch?.();
     this.#link.release();
   }
 
@@ -78,7 +96,7 @@ export class Attempt {
     if (thrown instanceof RivuletError) return thrown;
     const action = `${ask.method} ${url}${ask.path}`;
     if (this.#late) {
-      const message = `${action}: no answer within ${this.#msMax} ms`;
+      const message = `${action}: ${this.#late}`;
       const facts = { retryable: true, sideEffects: "unknown", cause: thrown } as const;
       return new RivuletError(message, { ...facts, code: "attempt_timed_out" });
     }

@@ -33,7 +33,7 @@ import {
 import type { ConsumeOptions } from "./tail-follower.ts";
 import type { TokenSource } from "./tokens.ts";
 import { segment, Transport } from "./transport.ts";
-import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk } from "./writing.ts";
+import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk, type Acks } from "./writing.ts";
 
 export type {
   Admin,
@@ -71,10 +71,14 @@ export type {
 } from "./stats.ts";
 export { mintToken, renewing } from "./tokens.ts";
 export type { Right, TokenOptions, TokenSource } from "./tokens.ts";
+export type { Acks } from "./writing.ts";
 
 export interface ConnectOptions {
   /** An API key or a token, sent as `Authorization: Bearer`. A function is asked for each attempt: see renewing(). */
   readonly token?: string | TokenSource;
+  /** Also use the nodes that the cluster names, asked every five minutes. For long-lived processes that reach the nodes at
+   *  their own addresses and may describe the cluster. Default false. */
+  readonly discover?: boolean;
   /** Instead of the platform's. */
   readonly fetch?: Fetch;
   /** Sent with every request. */
@@ -98,12 +102,11 @@ export interface SendOptions {
   readonly fence?: string;
   /** The same key with the same records is written once, by whomever. Default: a new one. */
   readonly idempotencyKey?: string;
-  /** "all" (default): committed. "1": durable on the leader. */
-  readonly acks?: "all" | "1";
+  readonly acks?: Acks;
   readonly signal?: AbortSignal;
 }
 
-/** A client of one node, or of several with failover: a list, or URLs separated by commas as in RIVULET_URL. Throws TypeError
+/** A client of one node, or of the nearest of several that works: a list, or URLs separated by commas as in RIVULET_URL. Throws TypeError
  *  for anything but http(s) URLs. */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   return new Client(urls, options);
@@ -126,6 +129,7 @@ export class Client {
         urls: String(urls)
           .split(/, *(?=http)/)
           .map(baseUrl),
+        discover: options.discover,
         headers,
         token,
         signal,
@@ -156,8 +160,7 @@ export class Client {
     const headers = conditionHeaders({ ...options, idempotencyKey });
     if (list.length === 0) return [];
     const body = `{"records":[${list.map(recordText).join(",")}]}`;
-    const query = new URLSearchParams(acks === undefined ? {} : { acks });
-    const ask = writeAsk({ topic, partition: partition ?? null, body, headers, query, signal });
+    const ask = writeAsk({ topic, partition: partition ?? null, body, headers, acks, signal });
     const places = placesOf(await this.#transport.request(ask), list.length);
     return (Array.isArray(records) ? places : places[0]) as Receipt | readonly Receipt[];
   }
@@ -202,7 +205,7 @@ export class Client {
 
   /** One page, from the earliest on unless told otherwise; go on at its cursor. */
   async read(topic: string, options: ReadOptions = {}): Promise<Page> {
-    return pageOf((await this.#transport.request(readAsk(topic, options))).json);
+    return pageOf(await this.#transport.request(readAsk(topic, options)));
   }
 
   /** One page of the newest records, of all partitions by timestamp, at most 1 MiB; go on before its cursor. */
@@ -211,8 +214,8 @@ export class Client {
     { before = "latest", ...options }: BackwardOptions = {},
   ): Promise<BackwardPage> {
     const from = { before: before instanceof Date ? before.toISOString() : before };
-    const { json } = await this.#transport.request(readAsk(topic, { ...options, from }));
-    return pageOf(json) as BackwardPage;
+    const answer = await this.#transport.request(readAsk(topic, { ...options, from }));
+    return pageOf(answer) as BackwardPage;
   }
 
   /** One record's value as it is stored; null: a tombstone. One attempt; rejects with `record_not_found` or `offset_out_of_range`. */

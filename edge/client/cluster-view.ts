@@ -12,6 +12,8 @@ export interface ClusterView {
     readonly http: string | null;
     readonly kafka: string | null;
     readonly region: string | null;
+    /** There and back from the node that answered; null: not measured. */
+    readonly tripMs: number | null;
     /** Partitions of which it has a replica, and that it leads. */
     readonly replicas: number;
     readonly leads: number;

@@ -32,6 +32,8 @@ export interface ProducerOptions {
   /** "gzip": batches of 4 KiB and more go out compressed, where the platform has CompressionStream. Default "none": on
    *  a quick network it costs more than it saves. */
   readonly compression?: "gzip" | "none";
+  /** "all" (default): committed. "all-regions": also in every region that has a replica. */
+  readonly acks?: "all" | "all-regions";
   /** Aborting it rejects all that waits, with its reason; what is on its way may be written. */
   readonly signal?: AbortSignal;
 }
@@ -182,7 +184,7 @@ export class Producer implements AsyncDisposable {
 
   async #sendBatch(batch: Batch, to: Destination): Promise<readonly Place[]> {
     const { topic, partition } = to;
-    const { signal, idempotence, compression } = this.#options;
+    const { signal, idempotence, compression, acks } = this.#options;
     const { count } = batch;
     // Once, before the first attempt: what is sent again is the same bytes.
     const coded = compression === "gzip" ? await gzipped(batch.body) : null;
@@ -194,7 +196,7 @@ export class Producer implements AsyncDisposable {
           ? (await this.#identities.current()).headers(to.name, count)
           : { [headerNames.idempotencyKey]: newIdempotencyKey(this.#transport.environment) };
       const headers = coded === null ? identity : { ...identity, "content-encoding": "gzip" };
-      const ask = writeAsk({ topic, partition, body, headers, signal });
+      const ask = writeAsk({ topic, partition, body, headers, acks, signal });
       return placesOf(await this.#transport.request(ask), count);
     } catch (thrown) {
       this.#identities.drop();

@@ -1,9 +1,10 @@
 // Reading a page: where it starts, and what comes back.
 
+import { headerNames } from "../contract/names.ts";
 import { RivuletError } from "./errors.ts";
 import { queryOf } from "./query.ts";
 import { ReadRecord, type RecordJson } from "./read-record.ts";
-import { segment, type Ask } from "./transport.ts";
+import { segment, type Answer, type Ask } from "./transport.ts";
 
 /** Where reading begins. An offset is of one partition; `last` counts back in each. */
 export type Start =
@@ -26,6 +27,9 @@ export interface ReadOptions {
   readonly isolation?: "committed" | "uncommitted" | undefined;
   /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
   readonly schema?: boolean | undefined;
+  /** What counts as the end of the log. "leader" (default): the leader's word. "local": what the node has. "bounded=5s": that, if
+   *  it is no older, else the leader's word. "linearizable": all that was acknowledged before. */
+  readonly consistency?: "local" | `bounded=${number}s` | "leader" | "linearizable";
   /** 1 to 10,000; default 500. */
   readonly maxRecords?: number;
   /** Default 1 MiB; one record always comes. */
@@ -37,6 +41,8 @@ export interface ReadOptions {
 
 export interface Page {
   readonly records: readonly ReadRecord[];
+  /** Only where the leader has not confirmed the end: what was written in the last so many ms may be missing. */
+  readonly ageMs?: number;
   /** Where to go on. */
   readonly cursor: string;
   readonly partitions: readonly {
@@ -96,21 +102,34 @@ export function readAsk(
   topic: string,
   options: Omit<ReadOptions, "from"> & { readonly from?: Place },
 ): Ask {
-  const { from = "earliest", signal, maxRecords, maxBytes, waitMs = 0 } = options;
+  const { from = "earliest", signal, maxRecords, maxBytes, consistency, waitMs = 0 } = options;
   const query = startQuery(from, options);
   if (maxRecords !== undefined) query.set("maxRecords", String(maxRecords));
   if (maxBytes !== undefined) query.set("maxBytes", String(maxBytes));
   if (waitMs > 0) query.set("waitMs", String(waitMs));
   const path = `/v1/topics/${segment(topic)}/records`;
-  return { method: "GET", path, query, repeatable: true, signal, waitMs };
+  const headers: Record<string, string> = consistency
+    ? { [headerNames.consistency]: consistency }
+    : {};
+  return {
+    method: "GET",
+    path,
+    query,
+    headers,
+    repeatable: true,
+    hedgeable: !waitMs,
+    signal,
+    waitMs,
+  };
 }
 
 /** Throws RivuletError `bad_answer` when it is no page. */
-export function pageOf(json: unknown): Page {
+export function pageOf({ json, headers }: Answer): Page {
   const page = json as Omit<Page, "records"> & { readonly records: readonly RecordJson[] };
   if (!Array.isArray(page.records) || typeof page.cursor !== "string") {
     throw new RivuletError("The answer to a read holds no records", { code: "bad_answer" });
   }
   const records = page.records.map((record) => new ReadRecord(record));
-  return { ...page, records };
+  const age = headers.get(headerNames.ageMs);
+  return { ...page, records, ...(age !== null && { ageMs: Number(age) }) };
 }

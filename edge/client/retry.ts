@@ -19,7 +19,7 @@ export interface Failure {
   readonly repeatable: boolean;
   /** Attempts that failed before this one. */
   readonly before: number;
-  /** Nodes to try: a lost connection goes to each of them at once, before the first wait. */
+  /** Nodes to try: after a lost connection or `region_cut_off` each is asked at once, before the first wait. */
   readonly urls: number;
   /** In [0, 1). */
   readonly random: number;
@@ -29,7 +29,7 @@ export interface Failure {
 export function retryDelay({ error, repeatable, before, urls, random }: Failure): number | null {
   if (!error.retryable) return null;
   if (error.sideEffects === "unknown" && !repeatable) return null;
-  if (error.status === 0 && before + 1 < urls) return 0;
+  if ((error.status === 0 || error.code === "region_cut_off") && before + 1 < urls) return 0;
   const rounds = Math.max(0, before + 1 - urls);
   const ceiling = Math.min(backOff.maxMs, backOff.baseMs * 2 ** Math.min(rounds, 16));
   return Math.max(error.retryAfterMs ?? 0, ceiling * (0.5 + random / 2));

@@ -1,6 +1,6 @@
 // One request, however many attempts it takes: which node, how long, what an answer or a failure means.
 //
-//   ask -> attempt at the current node -> answer             -> the caller
+//   ask -> attempt at the nearest node -> answer             -> the caller
 //                                      -> failure -> retry.ts -> wait -> the next node, the same bytes
 //
 // Promise: an attempt ends after attemptMsMax (one with a long body after twice as long as the last that was cut off),
@@ -9,9 +9,11 @@
 // others: what is asked.
 
 import { Attempt, connectionFailed, isUntrusted, LinkedSignal } from "./attempt.ts";
+import type { ClusterView } from "./cluster-view.ts";
 import { pause, type Environment } from "./environment.ts";
 import { afterUnknown, errorOfAnswer, RivuletError } from "./errors.ts";
-import { Leaders } from "./leaders.ts";
+import { hedged } from "./hedging.ts";
+import { Nodes, type Node } from "./nodes.ts";
 import { Sessions } from "./sessions.ts";
 import { retryDelay, type Failure } from "./retry.ts";
 import { fetchAtLeader } from "./redirect.ts";
@@ -19,6 +21,7 @@ import type { TokenSource } from "./tokens.ts";
 
 export interface TransportOptions {
   readonly urls: readonly string[];
+  readonly discover: boolean | undefined;
   readonly token: string | TokenSource | undefined;
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
@@ -38,6 +41,8 @@ export interface Ask {
   readonly body?: Uint8Array | string | undefined;
   /** Twice does no more than once. */
   readonly repeatable: boolean;
+  /** Twice at the same time does no more than once either. */
+  readonly hedgeable?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Those that its body writes to, in order of first appearance. */
   readonly topics?: readonly string[];
@@ -59,56 +64,83 @@ export interface OpenAnswer {
   close(): void;
 }
 
+/** From when on an answer is overdue, and the node is probed. A long body may fill the uplink, so that probes fail. */
+const overdueMs = { short: 400, long: 5_000 } as const;
+const probeMsMax = 1_000;
+const discoverEveryMs = 300_000;
+/** No hedge with so many attempts under way: a Worker has six connections. */
+const busyFrom = 4;
+
 export class Transport {
   readonly environment: Environment;
   readonly #options: TransportOptions;
   readonly #sessions = new Sessions();
-  readonly #leaders = new Leaders();
-  /** The node that is asked where no leader is known: the last one that answered. */
-  #at = 0;
+  readonly #nodes: Nodes;
+  #underWay = 0;
+  #discoverAt = 0;
   #wasAnswered = false;
 
   constructor(environment: Environment, options: TransportOptions) {
     this.environment = environment;
     this.#options = options;
+    this.#nodes = new Nodes(environment, (node) => this.#probe(node));
+    this.#nodes.use(options.urls);
   }
 
   /** The whole answer. Rejects with RivuletError, or with the reason of an abort. */
-  request(ask: Ask): Promise<Answer> {
-    return this.#persist(ask, (url, patience) => this.#whole(ask, url, patience));
+  async request(ask: Ask): Promise<Answer> {
+    const until = this.environment.monotonic() + this.#options.retryMsMax;
+    const link = this.linked(ask.signal);
+    let unknown = false;
+    // A long body may need more time on a slow uplink: sent again as before it would be cut off again.
+    let patience = 1;
+    try {
+      for (let before = 0; ; before++) {
+        try {
+          return await this.#hedged(ask, patience);
+        } catch (thrown) {
+          if (!(thrown instanceof RivuletError)) throw thrown;
+          if (thrown.code === "attempt_timed_out" && isLong(ask)) patience *= 2;
+          unknown ||= thrown.sideEffects === "unknown";
+          const error = unknown ? afterUnknown(thrown) : thrown;
+          const delayMs = this.delayAfter(error, { before, repeatable: ask.repeatable });
+          if (delayMs === null || this.environment.monotonic() + delayMs > until) throw error;
+          await pause(this.environment, delayMs, link.signal);
+        }
+      }
+    } finally {
+      link.release();
+    }
   }
 
   /** The answer as soon as its head is there. One attempt: who reads on decides when to come back. */
   async open(ask: Ask): Promise<OpenAnswer> {
-    const at = this.#at;
-    const url = this.#options.urls[at];
-    const attempt = this.#begin(ask);
+    const node = this.#nodes.choose("");
+    const attempt = this.#begin(ask, node);
     try {
-      const response = await this.#fetch(ask, url, attempt.signal);
+      const response = await this.#fetch(ask, node, attempt.signal);
       if (response.status >= 400) await answerOf(response); // it throws what the answer tells
       attempt.disarm();
       return { response, close: () => attempt.close() };
     } catch (thrown) {
-      const failure = attempt.failure(thrown, { ask, url });
+      const failure = this.#failed(node, attempt.failure(thrown, { ask, url: node.url }));
       attempt.close();
-      if (failure instanceof RivuletError && failure.retryable) this.#leave(at);
       throw failure;
     }
   }
 
   /** The answer as it comes, whatever it says. A node that does not answer is passed over if nothing can have come of it. */
   async pass(ask: Ask): Promise<Response> {
-    const { urls, signal: own } = this.#options;
-    const signals = [own, ask.signal].filter((one) => one !== undefined);
+    const signals = [this.#options.signal, ask.signal].filter((one) => one !== undefined);
     const signal = signals.length > 1 ? AbortSignal.any(signals) : signals[0];
-    for (let others = urls.length - 1; ; others--) {
-      const at = this.#at;
+    for (let others = this.#nodes.all.length - 1; ; others--) {
+      const node = this.#nodes.choose("");
       try {
-        return await this.#fetch(ask, urls[at], signal);
+        return await this.#fetch(ask, node, signal);
       } catch (thrown) {
         if (thrown instanceof RivuletError || isAborted(signal)) throw thrown;
-        const failure = connectionFailed(thrown, `${ask.method} ${urls[at]}${ask.path}`);
-        this.#leave(at);
+        const failure = connectionFailed(thrown, `${ask.method} ${node.url}${ask.path}`);
+        this.#failed(node, failure);
         const isSafe = failure.sideEffects === "none" || ask.repeatable;
         if (others === 0 || !isSafe) throw failure;
       }
@@ -117,7 +149,7 @@ export class Transport {
 
   /** The wait before another attempt, ms, or null; see retry.ts. Tells onRetry. */
   delayAfter(error: RivuletError, failed: Pick<Failure, "before" | "repeatable">): number | null {
-    const urls = this.#options.urls.length;
+    const urls = this.#nodes.all.length;
     // At first contact it is a mistake of setup. Later it may be a proxy that restarts.
     if (!this.#wasAnswered && failed.before + 1 >= urls && isUntrusted(error)) return null;
     const random = this.environment.random();
@@ -131,91 +163,107 @@ export class Transport {
     return new LinkedSignal([this.#options.signal, signal]);
   }
 
-  async #persist(
-    ask: Ask,
-    attempt: (url: string, patience: number) => Promise<Answer>,
-  ): Promise<Answer> {
-    const until = this.environment.monotonic() + this.#options.retryMsMax;
-    const link = this.linked(ask.signal);
-    let unknown = false;
-    // A long body may need more time on a slow uplink: sent again as before it would be cut off again.
-    let patience = 1;
-    try {
-      for (let before = 0; ; before++) {
-        const at = this.#leaders.urlFor(ask.path) ?? this.#at;
-        try {
-          const answer = await attempt(this.#options.urls[at], patience);
-          this.#leaders.heard(ask.path, at, answer.headers);
-          return answer;
-        } catch (thrown) {
-          if (!(thrown instanceof RivuletError)) throw thrown;
-          if (thrown.code === "attempt_timed_out" && isLong(ask)) patience *= 2;
-          unknown ||= thrown.sideEffects === "unknown";
-          const error = unknown ? afterUnknown(thrown) : thrown;
-          if (error.retryable) this.#leave(at);
-          const delayMs = this.delayAfter(error, { before, repeatable: ask.repeatable });
-          if (delayMs === null || this.environment.monotonic() + delayMs > until) throw error;
-          await pause(this.environment, delayMs, link.signal);
-        }
-      }
-    } finally {
-      link.release();
-    }
+  /** One attempt, and perhaps a second beside it. */
+  async #hedged(ask: Ask, patience: number): Promise<Answer> {
+    const first = this.#nodes.choose(ask.path);
+    const open = new Set<Attempt>();
+    const attempt = (node: Node): Promise<Answer> => {
+      const begun = this.#begin(ask, node, patience);
+      open.add(begun);
+      return this.#whole(ask, node, begun).finally(() => open.delete(begun));
+    };
+    if (!ask.hedgeable || isLong(ask) || this.#nodes.all.length === 1) return await attempt(first);
+    const second = () => (this.#underWay < busyFrom ? this.#nodes.beside(first) : undefined);
+    const answer = await hedged(this.environment, { first, second, attempt });
+    for (const loser of open) loser.close();
+    return answer;
   }
 
-  /** The next node is asked from now on, unless somebody else has turned already. */
-  #leave(at: number): void {
-    this.#leaders.failed(at);
-    if (this.#at === at) this.#at = (at + 1) % this.#options.urls.length;
-  }
-
-  async #whole(ask: Ask, url: string, patience: number): Promise<Answer> {
-    const attempt = this.#begin(ask, patience);
+  async #whole(ask: Ask, node: Node, attempt: Attempt): Promise<Answer> {
+    this.#underWay++;
     try {
-      const answer = await answerOf(await this.#fetch(ask, url, attempt.signal));
+      const answer = await answerOf(await this.#fetch(ask, node, attempt.signal));
       const judged = ask.judge?.(answer) ?? null;
       if (judged !== null) throw judged;
       return answer;
     } catch (thrown) {
-      throw attempt.failure(thrown, { ask, url });
+      throw this.#failed(node, attempt.failure(thrown, { ask, url: node.url }));
+    } finally {
+      this.#underWay--;
+      attempt.end();
+    }
+  }
+
+  #failed(node: Node, failure: unknown): unknown {
+    if (failure instanceof RivuletError && failure.retryable)
+      this.#nodes.failed(node, failure.code);
+    return failure;
+  }
+
+  #begin(ask: Ask, node: Node, patience = 1): Attempt {
+    const { attemptMsMax, discover } = this.#options;
+    const msMax = attemptMsMax * patience + (ask.waitMs ?? 0);
+    const attempt = new Attempt(this.environment, this.linked(ask.signal), msMax);
+    if (ask.repeatable && (this.#nodes.all.length > 1 || discover))
+      attempt.watch(overdueMs[isLong(ask) ? "long" : "short"] * patience, () =>
+        this.#nodes.isLost(node, ask.waitMs || attempt.isDisarmed ? "long" : "overdue"),
+      );
+    return attempt;
+  }
+
+  async #probe(node: Node): Promise<boolean> {
+    // Not under the client's signal: other clients share the verdict.
+    const attempt = new Attempt(this.environment, new LinkedSignal([]), probeMsMax);
+    try {
+      const response = await this.#send(get("/readyz"), node, { signal: attempt.signal });
+      await response.text();
+      return response.status < 500;
     } finally {
       attempt.end();
     }
   }
 
-  #begin(ask: Ask, patience = 1): Attempt {
-    const msMax = this.#options.attemptMsMax * patience + (ask.waitMs ?? 0);
-    return new Attempt(this.environment, this.linked(ask.signal), msMax);
+  /** Adds the cluster's nodes to the given ones. The credential never goes from https to http. */
+  async #discover(at: Node): Promise<void> {
+    this.#discoverAt = this.environment.monotonic() + discoverEveryMs;
+    const ask = get("/v1/cluster");
+    const { nodes } = (await this.#whole(ask, at, this.#begin(ask, at))).json as ClusterView;
+    const scheme = new URL(at.url).protocol;
+    const told = nodes.flatMap(({ http }) => (http?.startsWith(scheme) ? http : []));
+    this.#nodes.use([...this.#options.urls, ...told]);
   }
 
   /** After a 401 nothing was done: it is sent once more if there is another token. */
-  async #fetch(ask: Ask, url: string, signal: AbortSignal | undefined): Promise<Response> {
+  async #fetch(ask: Ask, node: Node, signal: AbortSignal | undefined): Promise<Response> {
     if (isAborted(signal)) throw signal?.reason;
     const { token } = this.#options;
-    if (typeof token !== "function") return await this.#send(ask, url, { signal, bearer: token });
+    if (typeof token !== "function") return await this.#send(ask, node, { signal, bearer: token });
     const bearer = await unlessAborted(token(), signal);
-    const response = await this.#send(ask, url, { signal, bearer });
+    const response = await this.#send(ask, node, { signal, bearer });
     const renewed = response.status === 401 ? await unlessAborted(token(bearer), signal) : bearer;
     if (renewed === bearer) return response;
     await response.body?.cancel();
-    return await this.#send(ask, url, { signal, bearer: renewed });
+    return await this.#send(ask, node, { signal, bearer: renewed });
   }
 
   async #send(
     ask: Ask,
-    url: string,
-    { signal, bearer }: { signal: AbortSignal | undefined; bearer: string | undefined },
+    node: Node,
+    { signal, bearer }: { signal: AbortSignal | undefined; bearer?: string | undefined },
   ): Promise<Response> {
     const headers: Record<string, string> = {
       ...this.#sessions.headers(ask.path),
       ...this.#options.headers,
-      ...ask.headers,
     };
+    // In another spelling, fetch would join the client's header with the request's.
+    for (const name in headers) if (ask.headers?.[name.toLowerCase()]) delete headers[name];
+    Object.assign(headers, ask.headers);
     if (bearer !== undefined) headers["authorization"] = `Bearer ${bearer}`;
     const query = ask.query === undefined || ask.query.size === 0 ? "" : `?${ask.query}`;
     const init: RequestInit = { method: ask.method, signal: signal ?? null };
     if (ask.body !== undefined) init.body = ask.body as BodyInit;
-    const response = await fetchAtLeader(this.environment.fetch, url + ask.path + query, {
+    const sentAt = this.environment.monotonic();
+    const response = await fetchAtLeader(this.environment.fetch, node.url + ask.path + query, {
       ...init,
       headers,
     }).catch((thrown: unknown) => {
@@ -223,6 +271,9 @@ export class Transport {
     });
     this.#wasAnswered = true;
     this.#sessions.heard(ask, response);
+    this.#nodes.heard(node, { path: ask.path, sentAt }, response);
+    if (this.#options.discover && response.ok && node.heardAt >= this.#discoverAt)
+      this.#discover(node).catch(() => undefined);
     return response;
   }
 }
@@ -251,6 +302,8 @@ function unlessAborted(token: string | Promise<string>, signal?: AbortSignal): P
     link.signal.addEventListener("abort", () => reject(link.signal.reason));
   }).finally(() => link.release());
 }
+
+const get = (path: string): Ask => ({ method: "GET", path, repeatable: true });
 
 const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted === true;
 

@@ -3,7 +3,11 @@
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { Environment } from "./environment.ts";
 import { errorOfProblem, isProblem, RivuletError, type Receipt } from "./errors.ts";
+import { queryOf } from "./query.ts";
 import { segment, type Answer, type Ask } from "./transport.ts";
+
+/** "all" (default): committed. "all-regions": also in every region that has a replica. "1": durable on the leader. */
+export type Acks = "all" | "all-regions" | "1";
 
 export interface WriteParts {
   readonly topic: string;
@@ -12,13 +16,15 @@ export interface WriteParts {
   /** {"records": [...]} as it is sent. Borrowed until the answer. */
   readonly body: Uint8Array | string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly query?: URLSearchParams;
+  readonly acks?: Acks | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Repeatable because headers hold an Idempotency-Key or a sequence: the caller sees to it. */
 export function writeAsk(parts: WriteParts): Ask {
-  const { topic, partition, body, headers, query, signal } = parts;
+  const { topic, partition, body, headers, acks, signal } = parts;
+  if (!/^(all|all-regions|1)$/.test(acks ?? "all"))
+    refuse('acks must be "all", "all-regions" or "1"', acks);
   const place = partition === null ? "" : `/partitions/${partition}`;
   return {
     method: "POST",
@@ -28,7 +34,8 @@ export function writeAsk(parts: WriteParts): Ask {
     repeatable: true,
     signal,
     judge: judgeWrite,
-    ...(query === undefined ? {} : { query }),
+    query: queryOf({ acks }),
+    hedgeable: headerNames.idempotencyKey in headers,
   };
 }
 
@@ -37,14 +44,12 @@ export interface Conditions {
   readonly expectedOffset?: number | undefined;
   readonly fence?: string | undefined;
   readonly idempotencyKey: string;
-  readonly acks?: string | undefined;
 }
 
 /** What a write's options ask for, as headers. Throws RivuletError `invalid_option` in the options' own names, which the
  *  node does not know. */
 export function conditionHeaders(options: Conditions): Record<string, string> {
-  const { partition, expectedOffset, fence, idempotencyKey, acks = "all" } = options;
-  if (!/^(all|1)$/.test(acks)) refuse('acks must be "all" or "1"', acks);
+  const { partition, expectedOffset, fence, idempotencyKey } = options;
   if (!/^[!-~]{1,255}$/.test(idempotencyKey)) {
     refuse("idempotencyKey must be 1 to 255 visible ASCII characters", idempotencyKey);
   }
