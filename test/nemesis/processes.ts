@@ -46,7 +46,9 @@ export interface ClusterProcesses {
 
 /** Forms a cluster of `count` nodes and waits until each is ready. */
 export async function startCluster(options: {
-  readonly network: Network;
+  readonly network: Pick<Network, "ip" | "on" | "canCut">;
+  /** Default: where links can be cut, since both need root. */
+  readonly smallDisk?: boolean;
   readonly count: number;
   readonly args?: readonly string[];
 }): Promise<ClusterProcesses> {
@@ -55,7 +57,8 @@ export async function startCluster(options: {
   const secret = join(folder, "secret");
   writeFileSync(secret, "a secret of this run alone\n", { mode: 0o600 });
   const nodes: Node[] = [];
-  const smallDisk = network.canCut ? mountSmallDisk(join(folder, `node-${count}`)) : null;
+  const smallDisk =
+    (options.smallDisk ?? network.canCut) ? mountSmallDisk(join(folder, `node-${count}`)) : null;
   for (let n = 1; n <= count; n += 1) {
     const ip = network.ip(n);
     // In a namespace of its own any port is free; on loopback the nodes share them.
