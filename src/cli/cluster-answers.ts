@@ -14,6 +14,7 @@ export interface NodeRow {
   readonly region: string | null;
   readonly replicas: number;
   readonly leads: number;
+  readonly tripMs?: number | null;
   readonly clockAheadMs?: number | null;
 }
 

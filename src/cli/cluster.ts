@@ -1,5 +1,6 @@
 // rivulet cluster: what the cluster looks like, and what an operator may ask of it.
 
+import { regionsOf } from "../../edge/client/region-view.ts";
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
 import { Client, isObject } from "./client.ts";
@@ -9,6 +10,7 @@ import {
   partitionName,
   type ClusterAnswer,
   type GroupRow,
+  type MemberRow,
   type NodeRow,
   type PartitionsAnswer,
 } from "./cluster-answers.ts";
@@ -25,7 +27,7 @@ export async function clusterStatus({ options, terminal }: Invocation): Promise<
   // First, since partitions that nobody has used yet are given their leaders by it.
   const partitions = await client.partitions("leaders");
   const cluster = await client.cluster("leaders");
-  const told = { ...cluster, partitionList: partitions.items };
+  const told = { ...cluster, regions: regionsOf(cluster), partitionList: partitions.items };
   if (options.json) await terminal.out(`${JSON.stringify(told)}\n`);
   else await terminal.out(`${describe(cluster, partitions).join("\n")}\n`);
   const leaderless = partitions.items.some(({ leader }) => leader === null);
@@ -37,6 +39,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
   return [
     `Cluster ${clusterId}, as node ${nodeId} sees it`,
     "",
+    ...regionLines(cluster),
     ...nodeTable(nodes),
     ...nodes.flatMap(clockText),
     "",
@@ -44,9 +47,32 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     `controller  ${groupText(controller)}`,
     `partitions  ${partitionsText(partitions)}`,
     ...partitions.items
-      .filter((one) => one.leader === null || one.members.some(({ inSync }) => !inSync))
+      .filter((one) => one.leader === null || one.members.some(isBehind))
       .slice(0, 20)
       .map((one) => `  ${partitionName(one)}: ${groupText(one)}`),
+  ];
+}
+
+/** A learner is never counted as in sync. */
+const isBehind = ({ voter, inSync }: MemberRow): boolean => voter && !inSync;
+
+function regionLines(cluster: ClusterAnswer): readonly string[] {
+  const regions = regionsOf(cluster);
+  if (regions.length === 0) return [];
+  const rows = regions.map(({ name, state, up, nodeIds, leads, isOwn, tripMs }) => [
+    name,
+    state === "up" ? state : state.toUpperCase(),
+    `${up} of ${nodeIds.length}`,
+    String(leads),
+    isOwn ? "here" : tripMs === null ? "-" : `${tripMs} ms`,
+  ]);
+  const warning = regions.some(({ state }) => state === "cut off")
+    ? ["This node hears no other region. Those may be working: ask a node there before you act."]
+    : [];
+  return [
+    ...tableLines([["region", "state", "nodes up", "leads", "trip"], ...rows]),
+    ...warning,
+    "",
   ];
 }
 
@@ -95,7 +121,7 @@ export function groupText({ leader, term, members }: GroupRow): string {
 
 function partitionsText({ items, total }: PartitionsAnswer): string {
   const leaderless = items.filter(({ leader }) => leader === null).length;
-  const behind = items.filter(({ members }) => members.some(({ inSync }) => !inSync)).length;
+  const behind = items.filter(({ members }) => members.some(isBehind)).length;
   const looked = items.length < total ? ` (the first ${items.length} are looked at)` : "";
   const faults = [
     ...(leaderless > 0 ? [`${leaderless} without a leader`] : []),

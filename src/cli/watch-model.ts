@@ -8,6 +8,7 @@
 // at this place could have seen, give or take the time between two questions. Promise: pure; told times in, state and
 // events out. Left to others: asking (watch.ts), showing (watch-view.ts).
 
+import { regionsOf, type RegionView } from "../../edge/client/region-view.ts";
 import { partitionName, type ClusterAnswer, type PartitionsAnswer } from "./cluster-answers.ts";
 import type { ConsumerLag, MemberRow, NodeRow } from "./cluster-answers.ts";
 
@@ -24,6 +25,14 @@ export interface WatchedNode {
   /** "unheard": it does not answer here, but the others hear it. */
   state: "up" | "down" | "unheard";
   /** When the state began, monotonic ms. */
+  since: number;
+}
+
+export interface WatchedRegion {
+  nodeIds: readonly number[];
+  /** "cut off": its nodes answer here, and say so. "down": none answers here or is heard by a node that does. */
+  state: "up" | "cut off" | "down";
+  /** Monotonic ms. */
   since: number;
 }
 
@@ -55,6 +64,12 @@ export interface WatchedLog {
 }
 
 export type WatchEvent =
+  | {
+      readonly kind: "region";
+      readonly at: number;
+      readonly region: string;
+      readonly state: WatchedRegion["state"];
+    }
   | { readonly kind: "nodeDown"; readonly at: number; readonly nodeId: number }
   | { readonly kind: "nodeUp"; readonly at: number; readonly nodeId: number; readonly ms: number }
   | { readonly kind: "nodeJoined"; readonly at: number; readonly nodeId: number }
@@ -82,6 +97,8 @@ const silenceMsMax = 450;
 
 export class WatchModel {
   readonly nodes = new Map<number, WatchedNode>();
+  /** Empty where there is only one. */
+  readonly regions = new Map<string, WatchedRegion>();
   readonly groups = new Map<string, WatchedLog>();
   /** Consumer groups, the first ones by name. */
   consumers: readonly ConsumerLag[] = [];
@@ -92,6 +109,10 @@ export class WatchModel {
   readonly #answered = new Set<number>();
   /** Who was said to be up by somebody else, and when. */
   readonly #heardAt = new Map<number, number>();
+  /** Nodes whose last answer said that their region is cut off. */
+  readonly #cutOff = new Set<number>();
+  /** Longest trip between regions: so much later an answer from afar may come. */
+  #tripMs = 0;
   #events: WatchEvent[] = [];
   /** Newest look or answer. */
   #awakeAt = -Infinity;
@@ -108,13 +129,27 @@ export class WatchModel {
     this.#passOverOwnPause(at);
     const { nodeId, nodes, controller } = cluster;
     this.clusterId = cluster.clusterId;
-    this.partitions = partitions.total;
     this.#answeredAt.set(nodeId, at);
     this.#answered.add(nodeId);
-    this.#takeNodes(nodes, nodeId, at);
+    const regions = regionsOf(cluster);
+    if (regions.some(({ state }) => state === "cut off")) this.#cutOff.add(nodeId);
+    else this.#cutOff.delete(nodeId);
+    for (const row of nodes)
+      if (row.state === "up" && row.nodeId !== nodeId) this.#heardAt.set(row.nodeId, at);
+    if (this.nodes.size === 0 || !this.#cutOff.has(nodeId)) {
+      // A node that is cut off has not heard who came and went since.
+      this.partitions = partitions.total;
+      this.#takeNodes(nodes, at);
+      this.#takeRegions(regions, at);
+    }
     this.#take({ ...controller, name: controllerName, assigned: [] }, nodeId, at);
     for (const one of partitions.items)
       this.#take({ ...one, name: partitionName(one) }, nodeId, at);
+  }
+
+  /** Whether the node answers, and from a region that can ask the leaders. */
+  isInformed(nodeId: number): boolean {
+    return this.nodes.get(nodeId)?.state === "up" && !this.#cutOff.has(nodeId);
   }
 
   /** What leaders told of members and lags; of a node that asked them. */
@@ -135,6 +170,7 @@ export class WatchModel {
     this.#passOverOwnPause(at);
     if (at < this.#graceEnd) return;
     for (const node of this.nodes.values()) this.#judgeNode(node, at);
+    for (const [name, region] of this.regions) this.#judgeRegion(name, region, at);
     for (const group of this.groups.values()) {
       if (group.leader === null || group.lostAt !== null || !this.#isSilent(group, at)) continue;
       group.lostAt = group.provenAt;
@@ -147,13 +183,13 @@ export class WatchModel {
     const pausedMs = at - this.#awakeAt - lookMs;
     this.#awakeAt = at;
     if (pausedMs < pauseMsMin || pausedMs === Infinity) return;
-    this.#graceEnd = at + proofMsMax;
+    this.#graceEnd = at + proofMsMax + this.#tripMs;
     for (const group of this.groups.values()) group.ownMs += pausedMs;
   }
 
   /** A leader whose door cannot be asked from here proves nothing: the others' word must do. */
   #isSilent({ leader, provenAt }: WatchedLog, at: number): boolean {
-    if (at - provenAt < proofMsMax) return false;
+    if (at - provenAt < proofMsMax + this.#tripMs) return false;
     return leader === null || !this.#isOutOfReach(leader, at);
   }
 
@@ -164,17 +200,16 @@ export class WatchModel {
     return !this.#answered.has(nodeId) || at - node.since > closedWayMs;
   }
 
-  #takeNodes(rows: readonly NodeRow[], from: number, at: number): void {
+  #takeNodes(rows: readonly NodeRow[], at: number): void {
+    const isFirst = this.nodes.size === 0;
     for (const row of rows) {
       const known = this.nodes.get(row.nodeId);
-      if (row.state === "up" && row.nodeId !== from) this.#heardAt.set(row.nodeId, at);
       if (known !== undefined) known.row = row;
       else {
         // It has not been asked yet: its silence counts from now on.
         this.#answeredAt.set(row.nodeId, row.state === "up" ? at : -Infinity);
         this.nodes.set(row.nodeId, { row, state: row.state, since: at });
-        if (this.nodes.size > rows.length)
-          this.#events.push({ kind: "nodeJoined", at, nodeId: row.nodeId });
+        if (!isFirst) this.#events.push({ kind: "nodeJoined", at, nodeId: row.nodeId });
       }
     }
     this.#dropGone(rows, at);
@@ -189,10 +224,31 @@ export class WatchModel {
     }
   }
 
+  #takeRegions(told: readonly RegionView[], at: number): void {
+    for (const name of this.regions.keys())
+      if (!told.some((one) => one.name === name)) this.regions.delete(name);
+    for (const { name, nodeIds, state, tripMs } of told) {
+      const first = { state: state === "unreachable" ? "down" : state, since: at } as const;
+      this.regions.set(name, { ...(this.regions.get(name) ?? first), nodeIds });
+      this.#tripMs = Math.min(silenceMsMax, Math.max(this.#tripMs, tripMs ?? 0));
+    }
+  }
+
+  #judgeRegion(name: string, region: WatchedRegion, at: number): void {
+    const living = region.nodeIds.filter((id) => this.nodes.get(id)?.state !== "down");
+    const isCutOff =
+      living.some((id) => this.#cutOff.has(id)) && !living.some((id) => this.isInformed(id));
+    const state = living.length === 0 ? "down" : isCutOff ? "cut off" : "up";
+    if (state === region.state) return;
+    region.state = state;
+    region.since = at;
+    this.#events.push({ kind: "region", at, region: name, state });
+  }
+
   #judgeNode(node: WatchedNode, at: number): void {
     const { nodeId } = node.row;
     const isFresh = (seen: number | undefined): boolean =>
-      seen !== undefined && at - seen < silenceMsMax;
+      seen !== undefined && at - seen < silenceMsMax + this.#tripMs;
     const answers = isFresh(this.#answeredAt.get(nodeId));
     const heard = isFresh(this.#heardAt.get(nodeId));
     const state = answers ? "up" : heard ? "unheard" : "down";

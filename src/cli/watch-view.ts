@@ -36,6 +36,7 @@ export function tableOf(
   const head = [
     `Cluster ${model.clusterId}  ${clockText(clocks, clocks.at)}  (Ctrl-C ends this)`,
     "",
+    ...regionLines(model, clocks.at),
     ...nodeLines(model, clocks.at),
     "",
     ...summaryLines(groups, model, clocks),
@@ -48,6 +49,25 @@ export function tableOf(
   for (const [nodeId, { state }] of model.nodes) if (state === "down") down.add(nodeId);
   const lines = [...head, ...groupLines(shown, down, clocks)];
   return lines.slice(0, size.rows).map((line) => line.slice(0, size.columns));
+}
+
+const regionWords = {
+  up: "up again",
+  "cut off": "cut off: its nodes run, but hear no other region",
+  down: "down, or cut off from here too",
+} as const;
+
+function regionLines({ regions, nodes, groups }: WatchModel, at: number): readonly string[] {
+  if (regions.size === 0) return [];
+  const rows = Array.from(regions, ([name, { nodeIds, state, since }]) => [
+    name,
+    state === "up"
+      ? state
+      : `${state === "down" ? "DOWN or out of reach" : "CUT OFF"} for ${timeText(at - since)}`,
+    `${nodeIds.filter((id) => nodes.get(id)?.state !== "down").length} of ${nodeIds.length}`,
+    String(nodeIds.reduce((sum, id) => sum + ledBy(groups.values(), id), 0)),
+  ]);
+  return [...tableLines([["region", "state", "nodes up", "leads"], ...rows]), ""];
 }
 
 function nodeLines({ nodes, groups }: WatchModel, at: number): readonly string[] {
@@ -196,6 +216,8 @@ export function eventLine(event: WatchEvent, clocks: Clocks): string {
 
 function wordsOf(event: WatchEvent): string {
   switch (event.kind) {
+    case "region":
+      return `region ${event.region} is ${regionWords[event.state]}`;
     case "nodeDown":
       return `node ${event.nodeId} is down`;
     case "nodeUp":

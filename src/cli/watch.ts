@@ -113,7 +113,8 @@ class Watcher {
   /** Members and lags, from whoever answers. */
   async #askLags(): Promise<void> {
     while (!this.#over) {
-      for (const url of this.#asked.keys()) {
+      const informed = [...this.#asked].filter(([, id]) => this.model.isInformed(id ?? 0));
+      for (const [url] of informed.length > 0 ? informed : this.#asked) {
         const client = this.#client(url, patience.leaders);
         const told = await Promise.all([
           client.partitions("leaders"),

@@ -9,7 +9,7 @@ import type {
 } from "../../src/cli/cluster-answers.ts";
 import { WatchModel, type WatchEvent } from "../../src/cli/watch-model.ts";
 import { eventLine, tableOf } from "../../src/cli/watch-view.ts";
-import { startBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "./memory-terminal.ts";
 
 /** A cluster of three in which `leader` leads everything. */
@@ -17,6 +17,9 @@ class MadeUp {
   readonly model = new WatchModel();
   readonly events: WatchEvent[] = [];
   readonly alive = new Set([1, 2, 3]);
+  regions: readonly string[] = [];
+  /** The node that hears no other, and that no other hears. */
+  cutOff = 0;
   leader = 1;
   term = 4;
   at = 0;
@@ -46,11 +49,14 @@ class MadeUp {
       nodeId: id,
       version: "1",
       levels: [2, 2] as const,
-      region: null,
+      region: this.regions[id - 1] ?? null,
       peer: null,
       replicas: 1,
       leads: 0,
-      state: this.alive.has(id) ? ("up" as const) : ("down" as const),
+      state:
+        this.alive.has(id) && (id === this.cutOff) === (nodeId === this.cutOff)
+          ? ("up" as const)
+          : ("down" as const),
       http: `http://n${id}:7480`,
     }));
     const waits = { held: false, next: null, missing: [], risesAt: null };
@@ -306,4 +312,52 @@ test("the table tells which consumer groups are furthest behind", () => {
     "billing         Stable  2        12 records, the first for 3.10 s",
     "audit           Stable  2        none",
   ]);
+});
+
+describe("regions", () => {
+  test("one that is cut off is told from one that is down", () => {
+    const cluster = new MadeUp();
+    cluster.regions = ["eu/a", "us", "ap"];
+    cluster.pass(1_000);
+    cluster.cutOff = 2;
+    cluster.pass(2_100);
+    expect(cluster.screen()).toMatch(/^eu +up +1 of 1 +2\nus +CUT OFF for 2.00 s +1 of 1 +0$/m);
+    cluster.cutOff = 0;
+    cluster.alive.delete(3);
+    cluster.pass(1_000);
+    expect(cluster.events).toMatchObject([
+      { region: "us", state: "cut off" },
+      { region: "us", state: "up" },
+      { kind: "nodeDown", nodeId: 3 },
+      { region: "ap", state: "down" },
+    ]);
+  });
+
+  test("a node that has joined is told once, though a cut-off node does not know it", () => {
+    const cluster = new MadeUp();
+    cluster.regions = ["eu", "us", "ap"];
+    cluster.cutOff = 2;
+    const old = cluster.told(2);
+    for (const at of [0, 1]) {
+      cluster.model.saw({
+        ...old,
+        cluster: { ...old.cluster, nodes: old.cluster.nodes.slice(0, 2) },
+        at,
+      });
+      cluster.answer(1);
+    }
+    expect(cluster.model.takeEvents()).toMatchObject([{ kind: "nodeJoined", nodeId: 3 }]);
+  });
+
+  test("cluster status says on each side of a cut what can be known there", async () => {
+    await using cluster = await startCluster({ regions: ["eu", "us", "ap"], roundTripMs: 20 });
+    cluster.cutOff("ap");
+    const sides = [
+      [1, /ap +UNREACHABLE +0 of 1 .*\neu +up +1 of 1 +0 +here\nus +up +1 of 1 +0 +\d+ ms/],
+      [3, /ap +CUT OFF .*\neu +UNREACHABLE.*\nus +UNREACHABLE.*\nThis node hears no other region/],
+    ] as const;
+    for (const [id, wanted] of sides)
+      while (!wanted.test((await runLine(`cluster status --url ${cluster.node(id).url}`)).out))
+        await Bun.sleep(100);
+  }, 30_000);
 });

@@ -3,6 +3,7 @@
 // Filled: it leads there. A frame: a replica that keeps up. Dashed: one that does not.
 
 import { useState } from "preact/hooks";
+import { regionsOf, type RegionView } from "../../client/region-view.ts";
 import { TransferLeader } from "../actions/transfer.tsx";
 import { go, href, param } from "../address.ts";
 import { counted, duration, exact } from "../format.ts";
@@ -65,10 +66,18 @@ export function ClusterPage() {
         )}
       </header>
       <Pending answer={answer} />
+      <Table
+        label="Regions"
+        columns={regionColumns}
+        rows={regionsOf(cluster.value)}
+        keyOf={({ name }) => name}
+      />
       <div class="nodes">
-        {nodes.map((node) => (
-          <NodeCard key={node.nodeId} {...{ node, rows, pointed, point }} />
-        ))}
+        {nodes
+          .toSorted((a, b) => (a.region ?? "").localeCompare(b.region ?? ""))
+          .map((node) => (
+            <NodeCard key={node.nodeId} {...{ node, rows, pointed, point }} />
+          ))}
       </div>
       {rows.length > 0 && <Legend row={named(pointed)} />}
       <Pager next={next}>{rows.length > 0 && rangeOf(rows)}</Pager>
@@ -214,6 +223,20 @@ export const replicaColumns: readonly Column<ClusterPartition>[] = [
             <span key={id}>{id}</span>
           ),
         ),
+  },
+];
+
+const regionColumns: readonly Column<RegionView>[] = [
+  { title: "Region", cell: ({ name }) => <b>{name}</b> },
+  {
+    title: "State",
+    cell: ({ state }) => <span class={state === "up" ? "" : "late"}>{state}</span>,
+  },
+  { title: "Nodes up", cell: ({ up, nodeIds }) => `${up} of ${nodeIds.length}` },
+  { title: "Leads", cell: ({ leads }) => exact(leads) },
+  {
+    title: "Trip",
+    cell: ({ isOwn, tripMs }) => (isOwn ? "here" : tripMs !== null && `${tripMs} ms`),
   },
 ];
 

@@ -1,7 +1,8 @@
-// The cluster as every page knows it: who is up, in the corner; and a banner when the page's own node is gone.
+// The cluster as every page knows it: who is up, in the corner; and a banner when the page's own node is gone or cut off.
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
+import { cutOffRegion } from "../../client/region-view.ts";
 import { href, withParams } from "../address.ts";
 import { dateTime } from "../format.ts";
 import { pause, useAnswer } from "../polling.ts";
@@ -59,23 +60,38 @@ export function NodeList() {
 
 export function ConnectionBanner() {
   useEffect(() => void watchNode(), []);
-  if (silentSince.value === null) return null;
+  if (silentSince.value === null) return <CutOffBanner />;
   const { nodeId: own, nodes = [] } = cluster.value ?? {};
-  const others = nodes.filter(
-    ({ nodeId, state, http }) =>
-      nodeId !== own && state === "up" && /^https?:\/\//.test(http ?? ""),
-  );
   return (
     <p class="banner" role="alert">
       <b>The node does not answer.</b> This page is as of{" "}
       {dateTime(silentSince.value).slice(11, 19)} and goes on when the node is back.
-      {others.slice(0, 3).map(({ nodeId, http }) => (
-        <a key={nodeId} href={new URL(withParams({}), http!).href}>
-          Open on {nodeName(nodeId)}
-        </a>
-      ))}
+      {linksTo(nodes.filter(({ nodeId, state }) => nodeId !== own && state === "up"))}
     </p>
   );
+}
+
+function CutOffBanner() {
+  const view = cluster.value;
+  const region = view && cutOffRegion(view);
+  if (!region) return null;
+  return (
+    <p class="banner" role="alert">
+      <b>Region {region.name} is cut off.</b> This node hears no other region. Nodes that it shows
+      as down may be working.
+      {linksTo(view.nodes.filter(({ nodeId }) => !region.nodeIds.includes(nodeId)))}
+    </p>
+  );
+}
+
+/** This page at up to three of the nodes. */
+function linksTo(nodes: Cluster["nodes"]) {
+  const others = nodes.filter(({ http }) => /^https?:\/\//.test(http ?? ""));
+  return others.slice(0, 3).map(({ nodeId, http }) => (
+    <a key={nodeId} href={new URL(withParams({}), http!).href}>
+      Open on {nodeName(nodeId)}
+    </a>
+  ));
 }
 
 /** /livez waits for no other node, so a short timeout finds a node that hangs, too. */
