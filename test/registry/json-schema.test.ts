@@ -154,6 +154,25 @@ describe("between two JSON Schemas", () => {
     },
   );
 
+  test("a pointer stays in its document, under an inner $id and when two documents have the same", () => {
+    const [writer, reader] = [number, integer].map((x) =>
+      jsonOf(
+        { $id: "same", items: { $ref: "other" }, $defs: { x: string } },
+        {
+          other: {
+            $id: "same",
+            items: ref("x"),
+            not: { $id: "inner", ...ref("y") },
+            $defs: { x, y: string },
+          },
+        },
+      ),
+    );
+    expect(jsonSchema.compare({ writer, reader }, backward)[0].description).toContain(
+      "#/items/items, the type is number",
+    );
+  });
+
   test("a verdict that relied on a wrong assumption about a recursion is not used again", () => {
     const [writer, reader] = [number, integer].map((id) => ({
       ...open({
@@ -243,6 +262,6 @@ describe("a hostile JSON Schema", () => {
     const reader = closed({ [`${"a".repeat(200)}!`]: number });
     expect(breaks(withPattern("^(a+)+$"), reader)).toBe("");
     expect(breaks(withPattern("^(?=(a+)+$)"), reader)).toContain("NOT_COVERED");
-    expect(() => breaks(withPattern(`(${"a?".repeat(400)}){1000}`), reader)).toThrow("steps");
+    expect(breaks(withPattern(`(${"a?".repeat(400)}){1000}`), reader)).toContain("NOT_COVERED");
   });
 });

@@ -10,6 +10,9 @@ export type Draft = 4 | 6 | 7 | 2019 | 2020;
 export interface Place {
   readonly base: string;
   readonly draft: Draft;
+  /** The nearest schema with an `$id`, or else the document. */
+  readonly resource?: unknown;
+  readonly document?: unknown;
 }
 
 /** Gives relative names something to be relative to. */
@@ -53,12 +56,20 @@ export class Documents {
   /** What `reference`, written in the subschema `from`, points at; undefined if there is nothing. */
   find(reference: string, from: unknown): unknown {
     const [name, fragment = ""] = reference.split("#");
-    const uri = this.#absolute(name, this.placeOf(from).base);
-    let found = this.#byUri.get(uri) ?? this.#byName.get(name) ?? this.#byName.get(reference);
+    const { base, resource, document } = this.placeOf(from);
+    // Generators give subschemas an `$id` and still point from the top of the document.
+    if (name === "") return this.#inside(resource, fragment) ?? this.#inside(document, fragment);
+    const uri = this.#absolute(name, base);
+    const found = this.#byUri.get(uri) ?? this.#byName.get(name) ?? this.#byName.get(reference);
+    if (found !== undefined) return this.#inside(found, fragment);
     // Validators know the drafts' own schemas. They never change, so there is nothing in them to compare.
-    if (found === undefined) return /^https?:\/\/json-schema\.org\//.test(uri) ? true : undefined;
+    return /^https?:\/\/json-schema\.org\//.test(uri) ? true : undefined;
+  }
+
+  #inside(resource: unknown, fragment: string): unknown {
     const [anchor, ...steps] = percentDecoded(fragment).split("/");
-    if (anchor !== "") found = this.#byUri.get(`${this.placeOf(found).base}#${anchor}`);
+    let found =
+      anchor === "" ? resource : this.#byUri.get(`${this.placeOf(resource).base}#${anchor}`);
     for (const step of steps)
       found = member(found, step.replaceAll("~1", "/").replaceAll("~0", "~"));
     return found;
@@ -66,7 +77,7 @@ export class Documents {
 
   #addDocument(json: unknown, place: Place): void {
     this.#name(place.base, json);
-    this.#index(json, place);
+    this.#index(json, { ...place, resource: json, document: json });
   }
 
   #index(json: unknown, outer: Place): void {
@@ -75,7 +86,8 @@ export class Documents {
     const draft = draftOf(json, outer.draft);
     const id = draft === 4 ? json.id : json.$id;
     const [name = "", fragment] = typeof id === "string" ? id.split("#") : [];
-    const place = { draft, base: this.#absolute(name, outer.base) };
+    const resource = name === "" ? outer.resource : json;
+    const place = { ...outer, draft, resource, base: this.#absolute(name, outer.base) };
     this.#places.set(json, place);
     if (name !== "") this.#name(place.base, json);
     for (const anchor of [fragment, json.$anchor, json.$dynamicAnchor])

@@ -1,9 +1,13 @@
 // Whether a key of `patternProperties` matches the name of a property. Patterns come from strangers, so they run on RE2,
 // whose time is bounded by the sizes of pattern and name, and that bound is charged before they run.
 
-import { RE2JS, RE2JSException } from "re2js";
+import type { RE2JS } from "re2js";
 
+import { compilePattern } from "../../name-pattern.ts";
 import type { WorkLimit } from "../work-limit.ts";
+
+/** Characters, and compiled states: `^\w{1,255}$` has about 500. */
+const patternSizeMax = 1_000;
 
 export class Patterns {
   readonly #compiled = new Map<string, RE2JS | undefined>();
@@ -13,7 +17,7 @@ export class Patterns {
     this.#limit = limit;
   }
 
-  /** "unknown" for what RE2 cannot run: lookaround and backreferences. */
+  /** "unknown" for what RE2 cannot run: lookaround, backreferences, and patterns that are too large. */
   test({
     pattern,
     name,
@@ -28,21 +32,9 @@ export class Patterns {
   }
 
   #compile(pattern: string): RE2JS | undefined {
-    // Counted repetitions are unrolled, up to RE2's own limit of 1000 copies.
-    const counts = Array.from(
-      pattern.matchAll(/\{(?:\d+,)?(\d+),?\}/g),
-      ([, count]) => Number(count) || 1,
-    );
-    const copies = Math.min(
-      1000,
-      counts.reduce((product, count) => product * count, 1),
-    );
-    this.#limit.spend(pattern.length * (200 + 4 * copies));
-    try {
-      return RE2JS.compile(RE2JS.translateRegExp(pattern));
-    } catch (thrown) {
-      if (thrown instanceof RE2JSException) return undefined;
-      throw thrown;
-    }
+    // Counted repetitions, Unicode classes and case folding are what makes compiling slow.
+    this.#limit.spend(/\{|\\p|\(\?\w/i.test(pattern) ? 20_000 : 1_000);
+    const compiled = compilePattern(pattern, patternSizeMax);
+    return typeof compiled === "string" ? undefined : compiled;
   }
 }
