@@ -64,7 +64,14 @@ function checkFile(text: string, imports: Record<string, string>): string {
     if (thrown instanceof InvalidSchema && typeof theirs === "string") return "refused by both";
     throw thrown;
   }
-  if (typeof theirs === "string") throw new Error(`only protoc refuses: ${theirs}`);
+  if (typeof theirs === "string") {
+    const isOfOptions = theirs
+      .trim()
+      .split("\n")
+      .every((line) => /Option .* is not defined/.test(line));
+    ok(isOfOptions && ours.uninterpreted.size > 0, `only protoc refuses: ${theirs}`);
+    return "an option is unknown to both, which we allow";
+  }
   const { registry, file } = ours;
   // `rpc ... {}` has empty options for protoc, and none for us.
   const plain = (proto: FileDescriptorProto): unknown =>

@@ -116,6 +116,11 @@ describe("a Protobuf schema is refused", () => {
     expect(() => proto3(text, { loop: 'import "loop";' })).toThrow(message);
   });
 
+  test("in proto2 when two fields choose the same name for JSON", () => {
+    const fields = 'optional M a = 1 [json_name = "x"]; optional M b = 2 [json_name = "x"];';
+    expect(() => protoOf(`message M { ${fields} }`)).toThrow("called x in JSON");
+  });
+
   test("by InvalidSchema and nothing else, however its text or descriptor is damaged", () => {
     const random = seededRandom(1);
     const schema = proto3(

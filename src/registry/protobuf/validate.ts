@@ -12,7 +12,14 @@ import { nestedTypes } from "@bufbuild/protobuf/reflect";
 
 import { InvalidSchema } from "../format.ts";
 import type { ProtobufSchema } from "./link.ts";
-import { fieldNumberMax, messagesIn, type FieldNode, type FileNode, type Range } from "./tree.ts";
+import {
+  fieldNumberMax,
+  jsonNameOf,
+  messagesIn,
+  type FieldNode,
+  type FileNode,
+  type Range,
+} from "./tree.ts";
 
 /** Numbers, and who has them. */
 type Claim = Range & { readonly by: string };
@@ -105,8 +112,11 @@ function checkMessage({ typeName, proto, fields, file }: DescMessage): void {
   checkClaims(typeName, claims);
   checkNames(typeName, fields, proto.reservedName);
   for (const field of fields) checkField(field, `${typeName}.${field.name}`);
-  if (file.proto.syntax === "") return;
-  for (const [jsonName, same] of Map.groupBy(fields, (field) => field.jsonName))
+  // proto2 allows a clash unless both names were chosen by json_name.
+  const named = fields.filter(
+    ({ name, jsonName }) => file.proto.syntax !== "" || jsonName !== jsonNameOf(name),
+  );
+  for (const [jsonName, same] of Map.groupBy(named, (field) => field.jsonName))
     demand(same.length === 1, `${typeName}: two fields are called ${jsonName} in JSON`);
 }
 
