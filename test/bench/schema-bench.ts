@@ -8,7 +8,7 @@ import { startBroker } from "../../src/testing/index.ts";
 import { order, orderSchemas, register } from "../registry/order-schemas.ts";
 
 await using broker = await startBroker();
-const client = connect(broker.url);
+const client = connect(broker.url, { headers: { "accept-encoding": "identity" } });
 const body = JSON.stringify({
   records: Array.from({ length: 1_000 }, () => ({ valueJson: order })),
 });

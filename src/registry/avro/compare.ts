@@ -127,11 +127,13 @@ class Resolution {
   #branches({ reader, writer }: Pair<AvroUnion, AvroType>): Reason[] {
     let cause: Reason | undefined;
     for (const branch of reader.branches) {
-      if ("name" in branch && "name" in writer && names({ reader: branch, writer }).length > 0)
-        continue;
+      // Else a union of n records would cost n * n comparisons.
+      const isOther =
+        "name" in branch && "name" in writer && names({ reader: branch, writer }).length > 0;
+      if (isOther && !this.#known.get(branch)?.has(writer)) continue;
       const [first] = this.reasons({ reader: branch, writer });
       if (first === undefined) return [];
-      if (branch.kind === writer.kind) cause = first;
+      if (branch.kind === writer.kind && !isOther) cause = first;
     }
     const info = `reader union lacking writer type: ${writer.kind.toUpperCase()}`;
     return [{ type: "MISSING_UNION_BRANCH", path: "", found: nameOf(writer), info, cause }];
