@@ -139,6 +139,7 @@ export const codes = {
   shutting_down: row(-1, 503, true, "The node is stopping"),
   storage_full: row(56, 507, true, "No space left on the disk"),
   storage_failed: row(56, 507, false, "The disk failed"),
+  tier_unavailable: row(56, 503, true, "The object store does not deliver"),
   storage_damaged: row(56, 500, false, "Stored data is damaged"),
 } as const satisfies Record<string, CodeRow>;
 

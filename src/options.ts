@@ -393,6 +393,14 @@ export const optionTable = {
     unit: "",
     why: "Remove it now, and lose the records that only this node has",
   },
+  tier: {
+    flag: "tier",
+    env: "RIVULET_TIER",
+    kind: "list",
+    default: null,
+    unit: "[REGION=]URL",
+    why: "s3://BUCKET/PREFIX for the older records of topics with remote.storage.enable",
+  },
   acceptLoss: {
     flag: "accept-loss",
     env: null,

@@ -220,7 +220,8 @@ export interface FetchResponse {
   release(): void;
 }
 
-export type OffsetSpec = "earliest" | "latest" | SoughtRecord;
+export type OffsetSpec =
+  "earliest" | "latest" | "earliestLocal" | "latestTiered" | "earliestUntiered" | SoughtRecord;
 
 export type OffsetsQuery = Pick<FetchRequest, "consistency" | "where" | "isolation">;
 

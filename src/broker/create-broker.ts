@@ -63,6 +63,7 @@ import { Producing } from "./produce.ts";
 import { Compaction } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { Retention } from "./retention.ts";
+import { startTiering, type BrokerTier } from "./tiering.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { Sessions } from "./sessions.ts";
 import { Stats } from "./stats.ts";
@@ -89,6 +90,7 @@ export interface BrokerOptions extends Pick<RegistryParts, "openFormats"> {
   /** File of the read model (state.db); left out: there is none. */
   readonly readModelPath?: string;
   readonly beforeMetadataCut?: BeforeCut;
+  readonly tier?: BrokerTier | undefined;
 }
 
 /** What makes this node one of several. */
@@ -282,18 +284,24 @@ async function build(needs: BuildNeeds): Promise<{
   const schemas: Schemas = () => broker.schemas();
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
   const markers = { world, topics, sessions: services.sessions };
+  const tiered = { ...needs, ...markers, nodeId, intervalMs: settings.tierIntervalMs };
+  const tier = await startTiering(tiered, options.tier);
   const broker = new LocalBroker({
     ...needs,
     ...services,
     shutdown,
     topics,
-    ...startCleanup(needs, topics),
+    ...startCleanup(needs, topics, tier?.purged),
     cluster,
     stats,
     calls,
     openFormats: options.openFormats,
     ...membersOf(needs, reachable),
-    rebalancers: [...moversOf(needs, services.reads), watchCoordinators(markers, listen)],
+    rebalancers: [
+      ...moversOf(needs, services.reads),
+      watchCoordinators(markers, listen),
+      ...(tier ? [tier] : []),
+    ],
     transactionMetrics: needs.transactionMetrics,
     peerMetrics: () => access?.metrics?.() ?? {},
     disconnectReason: () => access?.disconnectReason?.() ?? null,
@@ -313,8 +321,8 @@ function watchCoordinators(parts: MarkerParts, listen: Listen): CoordinatorWatch
 }
 
 /** The rounds of both cleanup policies. */
-function startCleanup(needs: BuildNeeds, topics: Topics) {
-  const retention = new Retention({ ...needs, topics, nodeId: needs.options.nodeId });
+function startCleanup(needs: BuildNeeds, topics: Topics, purged?: ReadonlySet<string>) {
+  const retention = new Retention({ ...needs, topics, purged, nodeId: needs.options.nodeId });
   const compaction = new Compaction({ ...needs, topics });
   retention.start();
   compaction.start();
@@ -346,7 +354,7 @@ function servicesOf(
   const { world, options, logs, controller, large, host } = needs;
   const { topics, shutdown, schemas } = of;
   const sessions = new Sessions(world, topics, controller);
-  const admin = new TopicAdmin({ ...needs, ...of, sessions });
+  const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier: options.tier !== undefined });
   const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
   const calls = needs.access?.calls ?? alone;
   const reads = new ReadSurvey({ world, controller, calls, nodeId: options.nodeId });

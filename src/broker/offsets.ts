@@ -194,7 +194,13 @@ async function find(
     at === "earliest" ? "uncommitted" : isolation,
   );
   if ("ok" in bounds) return { ...bounds, partition };
-  const { logStartOffset, leaderEpoch } = bounds;
-  const offset = at === "earliest" ? logStartOffset : readEnd(bounds, isolation);
+  const { logStartOffset, leaderEpoch, tier } = bounds;
+  const offset = {
+    earliest: logStartOffset,
+    latest: readEnd(bounds, isolation),
+    earliestLocal: tier?.localStartOffset ?? logStartOffset,
+    latestTiered: (tier?.endOffset ?? 0) - 1,
+    earliestUntiered: tier?.endOffset ?? -1,
+  }[at];
   return { ok: true, partition, offset, timestamp: -1, leaderEpoch };
 }

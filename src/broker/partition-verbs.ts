@@ -83,6 +83,7 @@ const boundsIn = shape<PartitionBounds>({
   lastStableOffset: offset,
   logEndOffset: offset,
   leaderEpoch: number,
+  tier: optional(shape({ localStartOffset: offset, endOffset: offset })),
 });
 
 const abortedIn = optional(

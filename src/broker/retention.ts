@@ -24,6 +24,8 @@ export interface RetentionParts {
   readonly journal: Journal;
   readonly host: Pick<ReplicaHost, "clock">;
   readonly nodeId: number;
+  /** With a tier: the deleted topics that have left its buckets. */
+  readonly purged?: ReadonlySet<string> | undefined;
 }
 
 export class Retention {
@@ -112,7 +114,12 @@ export function keepOf(
 
 /** Lets the controller forget deleted topics of which this node's journal holds nothing any more; the last node that
  *  held some ends the record. */
-async function forgetDropped({ controller, journal, nodeId }: RetentionParts): Promise<void> {
+async function forgetDropped({
+  controller,
+  journal,
+  nodeId,
+  purged,
+}: RetentionParts): Promise<void> {
   const { deleted } = controller.state;
   if (deleted.size === 0) return;
   const held = new Set<string>();
@@ -120,6 +127,6 @@ async function forgetDropped({ controller, journal, nodeId }: RetentionParts): P
   const topicIds = [...deleted.values()]
     .filter(({ holders }) => holders.includes(nodeId) || holders.length === 0)
     .map(({ topicId }) => topicId)
-    .filter((topicId) => !held.has(topicId));
+    .filter((topicId) => !held.has(topicId) && (purged?.has(topicId) ?? true));
   if (topicIds.length > 0) await controller.submit({ kind: "forgetTopics", topicIds, nodeId });
 }

@@ -21,8 +21,10 @@ import {
   changeConfigs,
   checkConfigNames,
   checkTopicConfigs,
+  settingsOf,
   type ConfigValues,
 } from "../cluster/topic-settings.ts";
+import { isTiered, tierFault } from "../cluster/tier-settings.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -49,6 +51,7 @@ export interface TopicAdminParts {
   readonly journal: Journal;
   readonly host: Pick<ReplicaHost, "tripBetween">;
   readonly logs: PartitionLogs;
+  readonly hasTier: boolean;
   /** Whether packets reach a node now, or it is this one: new replicas go to those first. */
   readonly reachable: (nodeId: number) => boolean;
 }
@@ -106,7 +109,9 @@ export class TopicAdmin {
     const { topicId, factor, configs } = topic.state;
     const after = changeConfigs(configs, checked.changes);
     const names = Object.keys(changes).filter((config) => after[config] !== configs[config]);
-    const unfit = rulesRefusal(this.#layout(after), { target: name, factor, names });
+    const unfit =
+      this.#checkTier(name, after) ??
+      rulesRefusal(this.#layout(after), { target: name, factor, names });
     if (unfit !== null) return unfit;
     return await this.#change(topic, { kind: "alterConfigs", topicId, changes: checked.changes });
   }
@@ -238,6 +243,7 @@ export class TopicAdmin {
     const layout = this.#layout(topic.configs);
     return (
       this.#checkPlaces(topic, partitions, replicas) ??
+      this.#checkTier(name, topic.configs) ??
       factorFault(topic, layout) ??
       rulesRefusal(layout, { target: name, factor, names: Object.keys(topic.configs) }) ??
       topic
@@ -286,6 +292,19 @@ export class TopicAdmin {
     const applied = await controller.submit(command);
     if (!applied.ok) return applied;
     return topic.deleted ? unknownTopic(topic.name) : topics.describe(topic);
+  }
+
+  /** `configs`: all overrides that the topic would have. */
+  #checkTier(name: string, configs: ConfigValues): Refusal | null {
+    const { topics, settings, hasTier } = this.#parts;
+    const after = settingsOf(configs, settings.topicDefaults);
+    const fault =
+      isTiered(after) && !hasTier
+        ? "remote.storage.enable needs nodes that were started with --tier"
+        : tierFault(topics.byName(name)?.settings ?? null, after);
+    return fault === null
+      ? null
+      : refuse("invalid_config", `Cannot set configs of ${name}: ${fault}`);
   }
 
   #checkName(name: string): Refusal | null {

@@ -57,6 +57,7 @@ const rows: readonly Command[] = [
       "hosts",
       "corsOrigins",
       "durability",
+      "tier",
       "acceptLoss",
       "config",
       "configFile",

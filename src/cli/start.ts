@@ -174,6 +174,7 @@ async function startOrExplain(
       corsOrigins,
       durability,
       acceptLoss,
+      tier: await tierOf(call, log),
       settings,
       log,
     };
@@ -188,6 +189,19 @@ async function startOrExplain(
       fault
     );
   }
+}
+
+async function tierOf({ options, terminal }: Invocation, log: Log) {
+  if (options.tier.length === 0) return undefined;
+  const { parseTier } = await import("../tier/tier-option.ts");
+  const onFault = (fault: Fault) => log.write("warn", "Tiering will try again", { fault });
+  return {
+    ...parseTier(
+      options.tier.flatMap((one) => one.split(",")),
+      terminal.env,
+    ),
+    onFault,
+  };
 }
 
 /** The peer port is bound before the other one, and its fault says so by its cause. */

@@ -160,6 +160,14 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "Offsets that nobody has committed for so long are forgotten",
   },
   {
+    name: "remote.log.manager.task.interval.ms",
+    type: "long",
+    default: "30000",
+    min: 1,
+    max: 2_147_483_647,
+    why: "The pause between two rounds of uploads to the tier and deletions in it",
+  },
+  {
     name: "replica.lag.time.max.ms",
     type: "long",
     default: "30000",
@@ -212,6 +220,7 @@ export interface BrokerSettings {
   /** null: min(3, machines). */
   readonly replicationFactor: number | null;
   readonly retentionCheckMs: number;
+  readonly tierIntervalMs: number;
   readonly cleanerBackoffMs: number;
   readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
@@ -287,6 +296,7 @@ function typed(values: ConfigValues): BrokerSettings {
     cleanerBackoffMs: numberOf(value("log.cleaner.backoff.ms")),
     cleanerKeyBytesMax: numberOf(value("log.cleaner.dedupe.buffer.size")),
     retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
+    tierIntervalMs: numberOf(value("remote.log.manager.task.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
     secondVoter: value("replica.second.voter.enable") === "true",
     sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,

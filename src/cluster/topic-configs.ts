@@ -39,7 +39,7 @@ const timed = (ms: string, minutes: string | null, hours: string): readonly Syno
   { name: hours, scale: 3_600_000 },
 ];
 
-const tiering = "tiered storage is not built yet";
+const uploads = "records are tiered as soon as they fill an object";
 const throttling = "replication has no throttle yet";
 const segments = "partitions have no segment files of their own: all share the journal's files";
 const indexes = "the journal has no per-partition index files";
@@ -176,7 +176,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: "-2",
     min: -2,
     synonyms: from("log.local.retention.bytes"),
-    effect: refused(tiering),
+    effect: works,
   },
   {
     name: "local.retention.ms",
@@ -184,7 +184,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: "-2",
     min: -2,
     synonyms: from("log.local.retention.ms"),
-    effect: refused(tiering),
+    effect: works,
   },
   {
     name: "max.compaction.lag.ms",
@@ -307,7 +307,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: "-1",
     min: -1,
     synonyms: [],
-    effect: refused(tiering),
+    effect: refused(uploads),
   },
   {
     name: "remote.copy.lag.ms",
@@ -315,28 +315,28 @@ export const topicConfigs: readonly TopicConfig[] = [
     default: "0",
     min: -1,
     synonyms: [],
-    effect: refused(tiering),
+    effect: refused(uploads),
   },
   {
     name: "remote.log.copy.disable",
     type: "boolean",
     default: "false",
     synonyms: [],
-    effect: refused(tiering),
+    effect: works,
   },
   {
     name: "remote.log.delete.on.disable",
     type: "boolean",
     default: "false",
     synonyms: [],
-    effect: refused(tiering),
+    effect: works,
   },
   {
     name: "remote.storage.enable",
     type: "boolean",
     default: "false",
     synonyms: [],
-    effect: refused(tiering),
+    effect: works,
   },
   {
     name: "retention.bytes",

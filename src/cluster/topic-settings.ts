@@ -8,6 +8,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import type { Codec } from "../records/batch-layout.ts";
 import { numberOf, parseValue } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
+import { tierSettingsOf, type TierSettings } from "./tier-settings.ts";
 import { topicConfigByName, topicConfigs, type TopicConfig } from "./topic-configs.ts";
 import type { CleaningPolicy } from "../journal/journal.ts";
 import { recordParts, type RecordPart } from "../records/schema-id.ts";
@@ -38,6 +39,7 @@ export interface TopicSettings {
   readonly retentionMs: number | null;
   /** null: without bound. */
   readonly retentionBytes: number | null;
+  readonly tier: TierSettings;
   readonly maxMessageBytes: number;
   /** null: its records are any bytes. */
   readonly schemas: SchemaSettings | null;
@@ -120,6 +122,7 @@ export function settingsOf(overrides: ConfigValues, brokerDefaults: ConfigValues
     compaction: policies.includes("compact") ? compaction : null,
     retentionMs: bounded("retention.ms"),
     retentionBytes: bounded("retention.bytes"),
+    tier: tierSettingsOf(value),
     maxMessageBytes: number("max.message.bytes"),
     schemas: schemasOf(value),
     codec: codecOf(value("compression.type")),

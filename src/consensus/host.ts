@@ -21,7 +21,7 @@ import { nextTurn, type World } from "../world.ts";
 import { AppendQuota } from "./append-quota.ts";
 import { CatchUp } from "./catch-up.ts";
 import { timeoutMs } from "./liveness/round-trips.ts";
-import { createSuccessor, newestReplicas } from "./successor-replica.ts";
+import { adoptedReplica, createSuccessor, newestReplicas } from "./successor-replica.ts";
 import { HostedReplica } from "./hosted-replica.ts";
 import { DamageReports, type KeepBatches } from "./damage-reports.ts";
 import { asksForVote, PendingVoteRequests } from "./pending-vote-requests.ts";
@@ -197,8 +197,9 @@ export class Host implements ReplicaHost {
 
   async open(logId: string, machine: StateMachine): Promise<Replica> {
     this.#assertOpen();
-    const number = this.#numbers.get(logId);
+    const number = this.#numbers.get(logId) ?? adoptedReplica(this.#journal, logId);
     assert(number !== undefined, () => `Log ${logId} is not in the journal`);
+    this.#numbers.set(logId, number);
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
     const state = this.#journal.state(number);
     const commit = committedIn(state);

@@ -25,7 +25,7 @@ import type { Door } from "../../edge/server/door.ts";
 import type { DoorTls } from "../../edge/server/joining.ts";
 import type { Address } from "../address.ts";
 import { assert } from "../assert.ts";
-import type { PeerAccess } from "../broker/create-broker.ts";
+import type { BrokerOptions, PeerAccess } from "../broker/create-broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -75,7 +75,7 @@ import { setAsideIn } from "./set-aside.ts";
 import { forgetOrder, orderObeyed, takeOrder, writeOrder } from "./recovering.ts";
 import { openStorage, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
-export interface NodeOptions {
+export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   /** The data folder, or a store in memory. */
   readonly storage: Storage;
   readonly http: Address;
@@ -409,6 +409,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       nodeId,
       version,
       settings,
+      tier: options.tier,
       ...brokerFiles(opened, identity),
       ...toldOf(parts),
     };

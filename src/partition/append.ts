@@ -95,6 +95,8 @@ export interface PartitionBounds {
   /** In-flight appends included. */
   readonly logEndOffset: number;
   readonly leaderEpoch: number;
+  /** Left out: no record lies in a bucket. `endOffset` is behind the last that does. */
+  readonly tier?: { readonly localStartOffset: number; readonly endOffset: number } | undefined;
 }
 
 /** Of a log that nothing was ever written to. */

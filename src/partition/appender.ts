@@ -42,6 +42,7 @@ import type { ProducerState } from "./producers.ts";
 import { RefusedBatches } from "./refused-batches.ts";
 import { isInSync } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
+import { logStartWith, type ManifestChange } from "./tier-manifest.ts";
 
 /** Proposed in one turn at most, so that one partition's copies do not hold up the others. */
 const turnBytesMax = 2 * limits.entryBytesMax;
@@ -149,6 +150,10 @@ export class Appender {
       return this.#answerStanding(refuse("fence_mismatch", detail, { members }), answer);
     }
     this.#push({ kind: "fence", token, answer });
+  }
+
+  changeManifest(change: ManifestChange, answer: PendingCommand["answer"]): void {
+    this.#push({ kind: "tier", change, answer });
   }
 
   /** From now on refuses keyed appends that were placed without knowing that count. Answers once that is committed. */
@@ -364,7 +369,7 @@ export class Appender {
       logAppendTime,
       maxTimestamp,
       leaderEpoch: entry.term,
-      logStartOffset: this.#parts.replica.logStart.offset,
+      logStartOffset: logStartWith(this.#parts.state.manifest, this.#parts.replica.logStart.offset),
       duplicate: false,
       idempotencyExpires: key === null ? null : keyExpiry(entry.time),
     };
@@ -409,7 +414,7 @@ export class Appender {
       logAppendTime: header.timestampType === "LogAppendTime" ? maxTimestamp : -1,
       maxTimestamp,
       leaderEpoch: replica.confirmedTerm,
-      logStartOffset: replica.logStart.offset,
+      logStartOffset: logStartWith(this.#parts.state.manifest, replica.logStart.offset),
       duplicate: true,
       idempotencyExpires: expires,
     };

@@ -19,11 +19,15 @@ import { AbortedTransactions } from "./aborted-transactions.ts";
 import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
+import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
 
 /** A partition that never saw a transaction is saved as programs without them read it. */
-const snapshotVersions = { plain: 1, withTransactions: 2 } as const;
+const snapshotVersions = { plain: 1, withTransactions: 2, tiered: 3 } as const;
 /** Aborted transactions that stay in memory, 24 bytes each in a snapshot; older ones are read from the log. */
 const abortedKept = 10_000;
+
+/** What an object of the manifest takes in a snapshot, about. */
+const tierObjectBytes = 200;
 
 /** A snapshot's fields; number columns travel as little-endian bytes of their Float64Array. */
 interface PartitionSnapshot {
@@ -36,6 +40,7 @@ interface PartitionSnapshot {
   readonly keyNumbers: Uint8Array;
   readonly producers: Uint8Array;
   readonly producerBatches: Uint8Array;
+  readonly manifest?: Manifest;
   readonly transactions?: {
     readonly producers: Uint8Array;
     /** Producer id, first offset, marker's offset of each. */
@@ -52,6 +57,12 @@ export class PartitionState {
   #time = 0;
   #aborted = new AbortedTransactions();
   #appliedEnd = 0;
+  #manifest: Manifest | null = null;
+
+  /** null: the partition was never tiered. */
+  get manifest(): Manifest | null {
+    return this.#manifest;
+  }
 
   get aborted(): AbortedTransactions {
     return this.#aborted;
@@ -86,7 +97,7 @@ export class PartitionState {
     this.producers.expire(entry.time);
     if (entry.kind === entryKinds.command) this.#applyCommand(entry);
     if (entry.kind === entryKinds.data) this.#applyData(entry);
-    if (entry.kind === entryKinds.logStart) this.#aborted.forgetBefore(logStartOf(entry).offset);
+    if (entry.kind === entryKinds.logStart) this.#applyLogStart(logStartOf(entry).offset);
     this.#appliedEnd = entry.baseOffset + entry.offsetCount;
   }
 
@@ -108,11 +119,14 @@ export class PartitionState {
     const columns = [...Object.values(state), ...Object.values(transactions ?? {})].filter(
       (one) => one instanceof Uint8Array,
     );
+    const manifestBytes = tierObjectBytes * (this.#manifest?.objects.length ?? 0);
     const bytes = packApart(
-      transactions === undefined
-        ? state
-        : { ...state, v: snapshotVersions.withTransactions, transactions },
-      columns.reduce((sum, { length }) => sum + length, 0),
+      {
+        ...state,
+        ...(transactions && { v: snapshotVersions.withTransactions, transactions }),
+        ...(this.#manifest && { v: snapshotVersions.tiered, manifest: this.#manifest }),
+      },
+      columns.reduce((sum, { length }) => sum + length, manifestBytes),
     );
     [state.keyHashes, state.keyNumbers].forEach(freeBytes);
     return bytes;
@@ -122,12 +136,13 @@ export class PartitionState {
    *  */
   restore(bytes: Uint8Array): void {
     const state = unpack(bytes) as PartitionSnapshot;
-    if (state.v !== snapshotVersions.plain && state.v !== snapshotVersions.withTransactions) {
-      const detail = `Cannot restore partition state: version must be 1 or 2, got ${state.v}`;
+    if (!Object.values<number>(snapshotVersions).includes(state.v)) {
+      const detail = `Cannot restore partition state: version must be 1 to 3, got ${state.v}`;
       throw new Fault("storage_damaged", detail);
     }
     this.#time = state.time;
     this.#fence = state.fence;
+    this.#manifest = state.manifest ?? null;
     this.#knownCount = state.knownCount ?? 0;
     this.keys.restore({ hashes: state.keyHashes, numbers: numbersOf(state.keyNumbers) });
     this.producers.restore({
@@ -166,9 +181,16 @@ export class PartitionState {
     this.producers.forgetFrom(offset);
   }
 
+  #applyLogStart(offset: number): void {
+    this.#manifest = followLocalStart(this.#manifest, offset);
+    this.#aborted.forgetBefore(logStartWith(this.#manifest, offset));
+  }
+
   #applyCommand(entry: LogEntry): void {
     const command = decodeCommand(entry);
     if (command.kind === "fence") this.#fence = command.token;
+    else if (command.kind === "tier")
+      this.#manifest = changeManifest(this.#manifest, command.change);
     else this.#knownCount = command.count;
   }
 

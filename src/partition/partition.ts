@@ -19,7 +19,7 @@ import type {
 } from "../consensus/replica.ts";
 import { partsOf, whole } from "../consensus/state-parts.ts";
 import { refusalOf, refuse, type Refusal } from "../errors.ts";
-import { entryKinds, type Journal, type LogEntry } from "../journal/journal.ts";
+import { entryKinds, type Journal, type LogEntry, type LogStart } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { stampLogAppendTime } from "../records/batch-layout.ts";
@@ -43,10 +43,12 @@ import {
   type FetchedBatches,
   type FoundRecord,
   type SoughtRecord,
+  type TierAccess,
 } from "./reader.ts";
 import { partsOfBoth, sinkOfBoth, type RecordMachine } from "./record-machine.ts";
 import { membersOf, type PartitionReport } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
+import { tieredEnd, type Manifest, type ManifestChange } from "./tier-manifest.ts";
 import {
   hasEnded,
   isOpenIn,
@@ -69,6 +71,7 @@ export interface PartitionOptions {
   readonly records?: RecordMachine;
   /** Unpacks what takes long; left out: all is unpacked here. */
   readonly large?: LargeBatches;
+  readonly tier?: TierAccess;
 }
 
 /** How long a read waits for a majority's word that this node leads, ms. */
@@ -124,7 +127,7 @@ export class Partition {
 
   /** Use createPartition() or openPartition(). */
   constructor(options: PartitionOptions, machine: PartitionMachine, replica: Replica) {
-    const { journal, slabs, logId, lagMsMax = lagMsDefault, large = null } = options;
+    const { journal, slabs, logId, lagMsMax = lagMsDefault, large = null, tier } = options;
     this.#lagMsMax = lagMsMax;
     this.logId = logId;
     this.endWhenOpened = replica.nextOffset;
@@ -134,7 +137,14 @@ export class Partition {
     this.replica = replica;
     const { state } = machine;
     this.#appender = new Appender({ replica, slabs, state, lagMsMax });
-    const reader = new Reader({ replica, journal, logEnd: () => this.#logEnd(), state, large });
+    const reader = new Reader({
+      replica,
+      journal,
+      logEnd: () => this.#logEnd(),
+      state,
+      large,
+      tier,
+    });
     this.#reader = reader;
     this.#committed = new CommittedReader({ replica, reader, state });
     machine.attach(this, this.#appender);
@@ -178,13 +188,32 @@ export class Partition {
   /** Cost: one object. */
   bounds(): PartitionBounds {
     const { highWatermark, logStart, confirmedTerm } = this.replica;
-    return {
-      logStartOffset: logStart.offset,
+    const bounds = {
+      logStartOffset: this.#reader.logStart,
       highWatermark,
       lastStableOffset: lastStableOffset(this.replica, this.#machine.state),
       logEndOffset: this.#logEnd(),
       leaderEpoch: confirmedTerm,
     };
+    const endOffset = tieredEnd(this.manifest);
+    if (endOffset === null) return bounds;
+    return { ...bounds, tier: { localStartOffset: logStart.offset, endOffset } };
+  }
+
+  /** What lies in the tier, once the state is loaded; null: nothing ever did. */
+  get manifest(): Manifest | null {
+    return this.#machine.state.manifest;
+  }
+
+  /** Only while the replica is ready. Committed when it resolves. */
+  changeManifest(change: ManifestChange): Promise<Done> {
+    if (!this.replica.ready) return Promise.resolve(termEnded);
+    return new Promise((answer) => this.#appender.changeManifest(change, answer));
+  }
+
+  /** Where the journal's log would start, were that offset its first. Rejects as the journal does. */
+  localStartAt(offset: number): Promise<LogStart> {
+    return this.#reader.startAt(offset);
   }
 
   /** bounds() once the state is loaded, with "linearizable" behind a majority's word that this node leads. */
@@ -256,6 +285,9 @@ export class Partition {
     const { offset, consistency } = from;
     const reader = from.isolation === "uncommitted" ? this.#reader : this.#committed;
     if (consistency === "linearizable") return this.#behindBarrier(() => reader.fetch(from));
+    // Only the state knows whether the tier has it.
+    if (offset < this.replica.logStart.offset && !isLoaded(this.replica))
+      return this.replica.load().then(() => reader.fetch(from));
     if (offset <= this.replica.highWatermark) return reader.fetch(from);
     // Beyond the log end of a follower lies what it has not got yet.
     if (consistency === "local" && !this.leads) return nothing;
@@ -289,13 +321,18 @@ export class Partition {
     const wanted = before === -1 ? highWatermark : before;
     if (wanted < 0 || wanted > highWatermark) {
       const detail = `Cannot delete records before ${before}: the high watermark is ${highWatermark}`;
-      const members = { logStartOffset: logStart.offset, highWatermark };
+      const members = { logStartOffset: this.#reader.logStart, highWatermark };
       const refusal = refuse("offset_out_of_range", detail, { members });
       return stands(this.replica, refusal) ? refusal : await confirmed(this.replica, refusal);
     }
     const past = wanted <= logStart.offset;
-    const done = await (past ? this.replica.advanceLogStart(logStart) : this.#startAt(wanted));
-    return done.ok ? { ok: true, logStartOffset: this.replica.logStart.offset } : done;
+    let done = await (past ? this.replica.advanceLogStart(logStart) : this.#startAt(wanted));
+    // Behind the cut: a manifest that is opened later begins there by itself.
+    if (done.ok && wanted > (this.manifest?.startOffset ?? wanted)) {
+      done = await this.warm();
+      if (done.ok) done = await this.changeManifest({ kind: "trim", offset: wanted });
+    }
+    return done.ok ? { ok: true, logStartOffset: this.#reader.logStart } : done;
   }
 
   /** Drops whole entries from the front by age and size, where that frees something. */
@@ -305,6 +342,9 @@ export class Partition {
       const start = await this.#journal.retentionPoint(this.replica.number, keep, endIndex);
       if (start === null) return { ok: true };
       await this.replica.lead();
+      // Timestamps need not ascend: the tier may hold younger records, and it expires first.
+      if (keep.timestampMin !== null && tieredEnd(this.manifest) !== null)
+        return await this.applyRetention({ ...keep, timestampMin: null });
       return await this.replica.advanceLogStart(start);
     } catch (thrown) {
       return refusalOf(thrown);

@@ -7,10 +7,12 @@ import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
+import type { Adoption, Batches } from "./adoption.ts";
 import type { PartitionBounds } from "./append.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { createPartition, openPartition, type Keep, type Partition } from "./partition.ts";
 import type { RecordMachine } from "./record-machine.ts";
+import type { TierAccess } from "./reader.ts";
 
 /** The controller's log is a replica, but no partition. */
 const controllerLogId = "controller";
@@ -31,6 +33,7 @@ export interface OpenOptions {
 }
 
 export class Partitions {
+  readonly tier: TierAccess = { read: null };
   readonly #options: PartitionsOptions;
   /** States of the partitions that the journal holds; the journal keeps each current. */
   readonly #numbers = new Map<string, ReplicaState["replica"]>();
@@ -47,7 +50,7 @@ export class Partitions {
    *  voter).
    *  Called once until remove(). Rejects with storage_damaged when acknowledged entries are gone. */
   async open(logId: string, { initialMembers, records }: OpenOptions = {}): Promise<Partition> {
-    const options = { ...this.#options, logId, records };
+    const options = { ...this.#options, logId, records, tier: this.tier };
     const known = this.#numbers.has(logId);
     const partition = known
       ? await openPartition(options)
@@ -55,6 +58,16 @@ export class Partitions {
     this.#numbers.set(logId, partition.number);
     this.#open.set(logId, partition);
     return partition;
+  }
+
+  /** In place of open(), for a log that is made of another's batches; nobody opens it meanwhile. Rejects as adoptPartition(). */
+  async adopt(adoption: Adoption, batches: Batches): Promise<Partition> {
+    const { adoptPartition } = await import("./adoption.ts");
+    this.#numbers.set(
+      adoption.logId,
+      await adoptPartition(this.#options.journal, adoption, batches),
+    );
+    return await this.open(adoption.logId);
   }
 
   /** The partition if it is open. */

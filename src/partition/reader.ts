@@ -8,7 +8,7 @@
 
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { Journal, LogEntry, LogStart, ReadFrom, ReadResult } from "../journal/journal.ts";
+import type { Journal, LogStart, ReadFrom, ReadResult } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import { logIndex, offset, term } from "../quantities.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
@@ -17,6 +17,7 @@ import type { PartitionState } from "./partition-state.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { openRecords } from "../records/record-iterator.ts";
 import type { AbortedTransaction } from "./aborted-transactions.ts";
+import { logStartWith, type ReadTier, type TieredBlock } from "./tier-manifest.ts";
 
 /** Offsets of markers and aborted records that one search passes over. */
 const hiddenMax = 10_000;
@@ -40,7 +41,14 @@ export interface FoundRecord {
   readonly timestamp: number;
 }
 
+/** One for all partitions of a node. */
+export interface TierAccess {
+  /** null: the node has no --tier. */
+  read: ReadTier | null;
+}
+
 export interface ReaderParts {
+  readonly tier?: TierAccess | undefined;
   readonly replica: Replica;
   readonly journal: Journal;
   /** Log end, in-flight appends included. */
@@ -50,11 +58,23 @@ export interface ReaderParts {
   readonly large: LargeBatches | null;
 }
 
+/** An entry of the journal, or a block of the tier. */
+interface BatchRun {
+  readonly baseOffset: number;
+  readonly maxTimestamp: number;
+  readonly batch: { readonly bytes: Uint8Array } | null;
+}
+
 export class Reader {
   readonly #parts: ReaderParts;
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
+  }
+
+  /** The first offset that can be read, here or from the tier. */
+  get logStart(): number {
+    return logStartWith(this.#parts.state.manifest, this.#parts.replica.logStart.offset);
   }
 
   /** Batches from the one that holds `offset` on, before `end`; at least one when there is one, more within maxBytes. */
@@ -68,10 +88,15 @@ export class Reader {
     const refusal = this.#refuseOffset(from.offset);
     if (refusal !== null) return refusal;
     if (from.offset >= end) return nothing;
+    if (from.offset < this.#parts.replica.logStart.offset) return this.#fetchTiered(from, end);
     try {
       const found = this.#read({ offset: offset(from.offset) }, from.maxBytes);
       return found instanceof Promise
-        ? found.then((read) => this.#batchesOf(read, from, end), refusalOf)
+        ? found.then(
+            (read) => this.#batchesOf(read, from, end),
+            (thrown: unknown) =>
+              this.#isEvicted(from.offset) ? this.#fetchTiered(from, end) : refusalOf(thrown),
+          )
         : this.#batchesOf(found, from, end);
     } catch (thrown) {
       return refusalOf(thrown);
@@ -80,6 +105,18 @@ export class Reader {
 
   /** null: there is none. */
   async find(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
+    const least = { offset: 0, timestamp: -Infinity, ...sought };
+    for (;;) {
+      const localStart = this.#parts.replica.logStart.offset;
+      const tiered =
+        this.logStart < localStart ? await this.#findTiered(least).catch(refusalOf) : null;
+      const found = tiered ?? (await this.#findLocal(sought));
+      // Records that left the disk meanwhile were in neither search.
+      if (tiered !== null || !this.#isEvicted(Math.max(localStart, this.logStart))) return found;
+    }
+  }
+
+  async #findLocal(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
     const { replica, journal } = this.#parts;
     const start = replica.logStart.offset;
     try {
@@ -114,6 +151,45 @@ export class Reader {
     return { ...at, index, prevTerm };
   }
 
+  /** Only the tier has it. */
+  #isEvicted(wanted: number): boolean {
+    return wanted >= this.logStart && wanted < this.#parts.replica.logStart.offset;
+  }
+
+  async #fetchTiered(
+    from: { readonly offset: number; readonly maxBytes: number },
+    end: number,
+  ): Promise<FetchedBatches | Refusal> {
+    try {
+      const block = await this.#readTier({ offset: from.offset, timestamp: -Infinity });
+      const entries = block === null ? [] : [{ batch: { bytes: block.batches } }];
+      return this.#batchesOf({ entries, release: () => undefined }, from, end);
+    } catch (thrown) {
+      // Retention may have deleted the object meanwhile.
+      return this.#refuseOffset(from.offset) ?? refusalOf(thrown);
+    }
+  }
+
+  async #findTiered(sought: FoundRecord): Promise<FoundRecord | null> {
+    const least = { ...sought, offset: Math.max(sought.offset, this.logStart) };
+    for (let baseOffset = least.offset; baseOffset < this.#parts.replica.logStart.offset;) {
+      const block = await this.#readTier({ ...least, offset: baseOffset });
+      if (block === null) break;
+      const run = { baseOffset, maxTimestamp: Infinity, batch: { bytes: block.batches } };
+      const found = await this.#scanEntry(run, least);
+      if (found !== null) return found;
+      baseOffset = block.nextOffset;
+    }
+    return null;
+  }
+
+  #readTier(least: FoundRecord): Promise<TieredBlock | null> {
+    const { replica, state, tier } = this.#parts;
+    if (tier?.read) return tier.read(replica.logId, state.manifest!, least);
+    const detail = `Cannot read offset ${least.offset}: it is tiered, and node ${replica.identity.nodeId} was started without --tier`;
+    throw new Fault("tier_unavailable", detail);
+  }
+
   #read(from: ReadFrom, maxBytes: number): ReadResult | Promise<ReadResult> {
     const { replica, journal } = this.#parts;
     const endIndex = logIndex(replica.commitIndex + 1);
@@ -122,7 +198,7 @@ export class Reader {
 
   #refuseOffset(wanted: number): Refusal | null {
     const { replica, logEnd } = this.#parts;
-    const logStartOffset = replica.logStart.offset;
+    const logStartOffset = this.logStart;
     if (wanted >= logStartOffset && wanted <= logEnd()) return null;
     const { highWatermark } = replica;
     const detail = `Cannot read offset ${wanted}: the log holds ${logStartOffset} to ${highWatermark}`;
@@ -131,7 +207,7 @@ export class Reader {
 
   /** Entries were read whole; the page is cut at batches. */
   #batchesOf(
-    read: ReadResult,
+    read: { readonly entries: readonly Pick<BatchRun, "batch">[]; release(): void },
     from: { readonly offset: number; readonly maxBytes: number },
     endOffset: number,
   ): FetchedBatches {
@@ -171,7 +247,7 @@ export class Reader {
     }
   }
 
-  async #scanEntry(entry: LogEntry, least: FoundRecord): Promise<FoundRecord | null> {
+  async #scanEntry(entry: BatchRun, least: FoundRecord): Promise<FoundRecord | null> {
     if (entry.maxTimestamp < least.timestamp) return null;
     for (const batch of batchesIn(entry)) {
       const mayHide = least.timestamp === -Infinity && entry.baseOffset < least.offset + hiddenMax;
@@ -208,7 +284,7 @@ const noBytes = new Uint8Array(0);
 export const nothing: FetchedBatches = { ok: true, batches: [], release: () => {} };
 
 /** The batches of an entry, back to back, as views. */
-function* batchesIn(entry: LogEntry): Generator<Uint8Array, void, undefined> {
+function* batchesIn(entry: BatchRun): Generator<Uint8Array, void, undefined> {
   const bytes = entry.batch?.bytes;
   if (bytes === undefined) return;
   for (let at = 0; at < bytes.length;) {

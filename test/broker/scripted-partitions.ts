@@ -111,7 +111,8 @@ export class ScriptedPartition {
   }
 }
 
-export class ScriptedPartitions implements Pick<Partitions, keyof Partitions> {
+export class ScriptedPartitions implements Omit<Partitions, "adopt"> {
+  readonly tier = { read: null };
   readonly logs = new Map<string, ScriptedPartition>();
   readonly removed: string[] = [];
   readonly #open = new Set<string>();

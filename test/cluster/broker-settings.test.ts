@@ -18,6 +18,7 @@ test("the defaults are Kafka's", () => {
     sessionMsMax: Infinity,
     secondVoter: false,
     replicaLagMsMax: 30_000,
+    tierIntervalMs: 30_000,
     retentionCheckMs: 300_000,
     cleanerBackoffMs: 15_000,
     cleanerKeyBytesMax: 67_108_864,
@@ -50,7 +51,7 @@ test("of several synonyms the finest unit wins, as in Kafka", () => {
 test.each<[Record<string, string>, string]>([
   [{ "auto.create.topic.enable": "true" }, "auto.create.topics.enable"],
   [{ "num.partitions": "0" }, "from 1"],
-  [{ "log.local.retention.ms": "1" }, "tiered"],
+  [{ "log.local.retention.ms": "-3" }, "-2"],
   [{ "log.retention.hours": "1.5" }, "integer"],
   [{ "retention.ms": "1" }, "log.retention.ms"],
 ])("refuses %p", (given, part) => {

@@ -53,8 +53,7 @@ describe("checkTopicConfigs()", () => {
   });
 
   test.each([
-    ["local.retention.ms", "1", "tiered"],
-    ["remote.storage.enable", "true", "tiered"],
+    ["remote.copy.lag.ms", "1", "tiered"],
     ["max.message.bytes", "2147483647", "16777216"],
     ["retention.ms", "-2", "-1"],
     ["retention.ms", "7d", '"7d"'],
@@ -83,6 +82,7 @@ describe("settingsOf()", () => {
       compaction: null,
       retentionMs: 604_800_000,
       retentionBytes: null,
+      tier: { mode: "off", localMs: null, localBytes: null },
       maxMessageBytes: 1_048_588,
       schemas: null,
       timestampType: "CreateTime",
@@ -114,5 +114,5 @@ test("describeConfigs() tells value, source and effect of every config", () => {
   expect(row("retention.ms")).toMatchObject({ value: "1", source: "topic", effect: "works" });
   expect(row("segment.ms")).toMatchObject({ value: "2", source: "broker", effect: "no_effect" });
   expect(row("flush.ms")?.note).toContain("already on the disk");
-  expect(row("local.retention.ms")).toMatchObject({ source: "default", effect: "no_effect" });
+  expect(row("remote.copy.lag.ms")).toMatchObject({ source: "default", effect: "no_effect" });
 });

@@ -15,6 +15,7 @@ import { registryMutants } from "./registry-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
+import { tierMutants } from "./tier-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
 
 export interface Mutant {
@@ -430,6 +431,7 @@ export const mutants: readonly Mutant[] = [
   ...coreMutants,
   ...hostMutants,
   ...journalMutants,
+  ...tierMutants,
   ...nodeMutants,
   ...compactionMutants,
   ...drawnMutants,

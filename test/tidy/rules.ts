@@ -38,7 +38,9 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "src/groups": ["src/coordinator", "src/schema", "src/bytes", "."],
   "src/transactions": ["src/coordinator", "src/schema", "."],
   "src/registry": ["src/journal", "src/records", "src/bytes", "."],
+  "src/tier": ["src/partition", "src/journal", "src/records", "src/bytes", "."],
   "src/broker": [
+    "src/tier",
     "src/registry",
     "src/transactions",
     "src/groups",
@@ -104,6 +106,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
+    "src/tier",
     "src/registry",
     "src/security",
     "src/bytes",

@@ -62,12 +62,17 @@ export const listOffsets = api({
 /** Asks for the record with the largest timestamp. */
 const largest = -3;
 
-/** Times below 0 are questions of their own; null: for what nobody here has (tiered storage). */
-function specOf(timestamp: number): OffsetSpec | null {
-  if (timestamp >= 0) return { timestamp };
-  if (timestamp === -1) return "latest";
-  return timestamp === -2 || timestamp === -4 ? "earliest" : null;
-}
+/** Times below 0 are questions of their own (KIP-405, KIP-1005, KIP-1023). */
+const specs: Partial<Record<number, OffsetSpec>> = {
+  [-1]: "latest",
+  [-2]: "earliest",
+  [-4]: "earliestLocal",
+  [-5]: "latestTiered",
+  [-6]: "earliestUntiered",
+};
+
+const specOf = (timestamp: number): OffsetSpec | null =>
+  timestamp >= 0 ? { timestamp } : (specs[timestamp] ?? null);
 
 function told(found: FoundOffset | RefusedAt) {
   if (!found.ok) return { errorCode: errorCode(found) };

@@ -136,7 +136,7 @@ export class Machine {
   }
 
   async #live(world: ProcessWorld, lost: Fault | null): Promise<void> {
-    const node = (await startNode(this.#options(world), lost)) as RunningNode;
+    const node = (await startNode(this.#site.configure(this.#options(world)), lost)) as RunningNode;
     if (!world.alive) return;
     this.broker = node.broker;
     this.nodeId = node.identity.nodeId;

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import type { LocalBroker } from "../../../src/broker/local-broker.ts";
+import type { NodeOptions } from "../../../src/node/node.ts";
 import { Stream } from "../../world/random.ts";
 import { ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
 import { Machine } from "./machine.ts";
@@ -22,6 +23,8 @@ export class Site implements Disposable {
   /** Without those that were removed. */
   machines: readonly Machine[] = [];
   readonly onTrace: ((line: string) => void) | undefined;
+  /** Changes what nodes are started with. */
+  configure = (options: NodeOptions): NodeOptions => options;
   readonly #hash = createHash("sha256");
   #ports = 0;
 

@@ -1,0 +1,224 @@
+// The rounds in which a node looks after the tier of the partitions that it leads, and of deleted topics.
+//
+// Promise: one round at a time, one object a partition in each, and the next at once while there is more: a large backlog
+// does not starve the others. A step that fails stops no other, is logged, and is tried again. No append ever waits for any of it.
+// Left to others: the steps (tier/partition-tiering.ts).
+
+import type { Controller } from "../cluster/controller.ts";
+import { rulesOf } from "../cluster/placement-rules.ts";
+import { isTiered } from "../cluster/tier-settings.ts";
+import type { ReplicaHost } from "../consensus/replica.ts";
+import { Fault } from "../errors.ts";
+import type { Partition } from "../partition/partition.ts";
+import type { Partitions } from "../partition/partitions.ts";
+import { tieredEnd } from "../partition/tier-manifest.ts";
+import { Buckets } from "../tier/buckets.ts";
+import { PartitionTiering, type TieringParts } from "../tier/partition-tiering.ts";
+import { TierReader } from "../tier/tier-reader.ts";
+import type { Timer } from "../world.ts";
+import type { PartitionLogs } from "./partition-logs.ts";
+import { keepOf } from "./retention.ts";
+import type { Sessions } from "./sessions.ts";
+import type { BrokerTier } from "./tiering.ts";
+import type { Topic, Topics } from "./topics.ts";
+
+/** Each holds an object in memory, up to three times. */
+const partitionsAtOnce = 4;
+/** Records that do not fill an object are uploaded at this age. */
+const uploadAfterMs = 24 * 3_600_000;
+
+export interface RoundsParts extends TieringParts, Pick<BrokerTier, "onFault"> {
+  readonly nodeId: number;
+  readonly intervalMs: number;
+  readonly controller: Controller;
+  readonly sessions: Sessions;
+  readonly topics: Topics;
+  readonly logs: PartitionLogs;
+  readonly partitions: Partitions;
+  readonly host: Pick<ReplicaHost, "clock">;
+}
+
+export function startRounds(
+  parts: Omit<RoundsParts, "buckets" | keyof BrokerTier>,
+  tier: BrokerTier,
+): TierRounds {
+  const { world, controller, partitions } = parts;
+  const { stores, onFault, objectBytes = 16 * 1024 * 1024, blockBytes = 1024 * 1024 } = tier;
+  const buckets = new Buckets({ world, stores, clusterId: () => controller.state.clusterId! });
+  const reader = new TierReader(buckets);
+  partitions.tier.read = reader.block.bind(reader);
+  return new TierRounds({ ...parts, buckets, onFault, objectBytes, blockBytes });
+}
+
+export class TierRounds {
+  readonly #parts: RoundsParts;
+  readonly #tierings = new WeakMap<Partition, PartitionTiering>();
+  /** Ids of deleted topics of which no bucket holds anything. */
+  readonly purged = new Set<string>();
+  #timer: Timer;
+  #isClosed = false;
+  /** Logs with more to upload. Only they are visited before the interval is over: others would get many small objects. */
+  readonly #backlog = new Set<string>();
+  #allVisitedAt = 0;
+  #failures = 0;
+  #toldAt = -Infinity;
+
+  constructor(parts: RoundsParts) {
+    this.#parts = parts;
+    this.#timer = parts.world.setTimer(parts.intervalMs, () => void this.#round());
+  }
+
+  /** Cost: the objects of the partitions that are led here. */
+  metrics(): Readonly<Record<string, number>> {
+    const { buckets, partitions } = this.#parts;
+    const led = [...partitions.all()].filter(({ leads }) => leads);
+    const objects = led.flatMap(({ manifest }) => manifest?.objects ?? []);
+    return {
+      tier_objects: objects.length,
+      tier_bytes: objects.reduce((sum, { bytes }) => sum + bytes, 0),
+      tier_uploaded_bytes_total: buckets.counters.uploadedBytes,
+      tier_downloaded_bytes_total: buckets.counters.downloadedBytes,
+      tier_request_failures_total: buckets.counters.failures,
+      tier_task_failures_total: this.#failures,
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer.cancel();
+    this.#parts.buckets.close();
+  }
+
+  async #round(): Promise<void> {
+    const { world, intervalMs, logs } = this.#parts;
+    const visitsAll =
+      this.#backlog.size === 0 || world.monotonic() - this.#allVisitedAt >= intervalMs;
+    if (visitsAll) this.#allVisitedAt = world.monotonic();
+    const wanted = this.#wanted(visitsAll ? logs.logIds() : [...this.#backlog]);
+    this.#backlog.clear();
+    const work = async (): Promise<void> => {
+      for (const { topic, logId } of wanted) await this.#attempt(() => this.#visit(topic, logId));
+    };
+    await Promise.all(Array.from({ length: partitionsAtOnce }, work));
+    if (visitsAll) await this.#attempt(() => this.#purgeDeleted());
+    if (this.#isClosed) return;
+    this.#timer = world.setTimer(this.#backlog.size > 0 ? 0 : intervalMs, () => void this.#round());
+  }
+
+  /** The replicas here that are tiered, or were. */
+  *#wanted(
+    logIds: readonly string[],
+  ): Generator<{ readonly topic: Topic; readonly logId: string }> {
+    const { topics, partitions } = this.#parts;
+    for (const logId of logIds) {
+      const topic = topics.byId(logId.split("/")[0]);
+      const wasTiered = (partitions.opened(logId)?.manifest ?? null) !== null;
+      if (topic !== null && (wasTiered || topic.settings.tier.mode !== "off"))
+        yield { topic, logId };
+    }
+  }
+
+  async #visit(topic: Topic, logId: string): Promise<void> {
+    const partition = await this.#parts.logs.host(logId);
+    if (partition === null) return;
+    // After a start nobody leads a log until somebody wants it.
+    if (!partition.replica.ready)
+      return void partition.replica.leader(this.#parts.intervalMs).catch(() => undefined);
+    const known = this.#tierings.get(partition);
+    const tiering =
+      known?.isCurrent === true ? known : new PartitionTiering(this.#parts, partition);
+    this.#tierings.set(partition, tiering);
+    const steps = isTiered(topic.settings)
+      ? [
+          () => this.#expire(topic, tiering),
+          () => this.#upload(topic, tiering),
+          () => this.#evict(topic, tiering),
+        ]
+      : [() => this.#clear(topic, partition, tiering)];
+    for (const step of [...steps, () => tiering.sweep()])
+      if (tiering.isCurrent) await this.#attempt(step);
+  }
+
+  async #expire({ settings }: Topic, tiering: PartitionTiering): Promise<void> {
+    const keep = keepOf(settings, this.#parts.host.clock);
+    if (keep !== null) await tiering.expire(keep);
+  }
+
+  async #upload(topic: Topic, tiering: PartitionTiering): Promise<void> {
+    const { host, objectBytes } = this.#parts;
+    const { mode, localMs, localBytes } = topic.settings.tier;
+    const regions = this.#regionsFor(topic);
+    const waiting = {
+      timestampMin: host.clock.now() - Math.min(localMs ?? Infinity, uploadAfterMs),
+      bytesMax: Math.min(localBytes ?? Infinity, objectBytes),
+    };
+    if (mode === "on" && (await tiering.upload(regions[0], waiting)))
+      this.#backlog.add(tiering.logId);
+    if (this.#onlyOf(topic) !== null && (await tiering.move(regions)))
+      this.#backlog.add(tiering.logId);
+  }
+
+  async #evict({ settings: { tier } }: Topic, tiering: PartitionTiering): Promise<void> {
+    const local = { deletes: true, retentionMs: tier.localMs, retentionBytes: tier.localBytes };
+    const keep = keepOf(local, this.#parts.host.clock);
+    if (keep !== null) await tiering.evict(keep);
+  }
+
+  /** This node's metadata may be from before tiering was turned on. */
+  async #clear(topic: Topic, { manifest }: Partition, tiering: PartitionTiering): Promise<void> {
+    if (tieredEnd(manifest) === null) return;
+    const caughtUp = await this.#parts.sessions.catchUp();
+    if (caughtUp.ok && !isTiered(topic.settings)) await tiering.clear();
+  }
+
+  /** Those whose buckets may hold the topic, the best first: this node's own, then the one for all. Throws where none may. */
+  #regionsFor(topic: Topic): readonly string[] {
+    const { buckets, controller, nodeId } = this.#parts;
+    const [own] = (controller.state.nodes.get(nodeId)?.region ?? "").split("/");
+    const only = this.#onlyOf(topic);
+    const regions = [own, "", ...buckets.regions].filter(
+      (region) => buckets.regions.includes(region) && (only?.includes(region) ?? true),
+    );
+    if (regions.length > 0) return regions;
+    throw new Fault(
+      "policy_violation",
+      `Cannot tier ${topic.name}: --tier has no bucket in a region that its placement.only allows`,
+    );
+  }
+
+  #onlyOf({ state }: Topic): readonly string[] | null {
+    return rulesOf(this.#parts.controller.state, state.configs).only;
+  }
+
+  /** Behind this node's own uploads. Only where a committed record says so: an unknown topic may be one that the metadata has lost. */
+  async #purgeDeleted(): Promise<void> {
+    const { buckets, controller } = this.#parts;
+    const { deleted } = controller.state;
+    for (const topicId of this.purged) if (!deleted.has(topicId)) this.purged.delete(topicId);
+    for (const topicId of deleted.keys()) {
+      if (!this.purged.has(topicId)) await buckets.sweep(topicId, () => true);
+      this.purged.add(topicId);
+    }
+  }
+
+  async #attempt(step: () => Promise<void>): Promise<void> {
+    const { world, intervalMs, onFault } = this.#parts;
+    try {
+      if (!this.#isClosed) await step();
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      if (this.#isClosed || overtaken.includes(error.code)) return;
+      this.#failures += 1;
+      if (world.monotonic() - this.#toldAt < intervalMs) return;
+      this.#toldAt = world.monotonic();
+      onFault(error);
+    }
+  }
+}
+
+/** An election or a deletion came first. */
+const overtaken: readonly Fault["code"][] = [
+  "not_leader_or_follower",
+  "unknown_topic_or_partition",
+  "offset_out_of_range",
+];

@@ -1,0 +1,114 @@
+// Which objects hold the older records of one partition. It is part of the partition's replicated state.
+//
+//   log start                    local start         tiered end                high watermark
+//       | object | object | object : | object | object |                            |
+//                                  | ................ on the replicas' disks ....... |
+//
+// Promise: pure. The objects follow one another without a gap and reach the local start at least; the log start never falls.
+// Left to others: what an object holds (tier/object-format.ts), who proposes changes (tier/partition-tiering.ts).
+
+import { unreachable } from "../assert.ts";
+
+/** A run of whole batches in a bucket. */
+export interface TierObject {
+  /** Its key behind the partition's prefix, without `.log` or `.index`. */
+  readonly name: string;
+  /** Of the bucket, as --tier names it; "" for the one without a region. */
+  readonly region: string;
+  readonly firstOffset: number;
+  /** Exclusive. */
+  readonly nextOffset: number;
+  readonly maxTimestamp: number;
+  readonly bytes: number;
+  readonly indexBytes: number;
+  /** CRC-32C of the index, which has those of the blocks: nothing that the store says is believed. */
+  readonly indexSum: number;
+}
+
+export interface Manifest {
+  /** The local start when tiering began. Objects before it belong to a manifest that was lost, and are left alone. */
+  readonly originOffset: number;
+  /** Records before it are deleted, also where an object still has them. */
+  readonly startOffset: number;
+  readonly objects: readonly TierObject[];
+}
+
+export type ManifestChange =
+  /** Committed before the first upload, so that a deletion during that upload is recorded. */
+  | { readonly kind: "open"; readonly offset: number }
+  | { readonly kind: "add"; readonly object: TierObject }
+  /** The same records in another bucket. */
+  | { readonly kind: "move"; readonly object: TierObject }
+  | { readonly kind: "trim"; readonly offset: number }
+  | { readonly kind: "clear" };
+
+/** Whole batches, back to back. Shared with other readers: never written to. */
+export interface TieredBlock {
+  readonly batches: Uint8Array;
+  readonly nextOffset: number;
+}
+
+/** The first block that ends behind the offset and has a record of that time or a later one; null: none does. Rejects with
+ *  tier_unavailable. */
+export type ReadTier = (
+  logId: string,
+  manifest: Manifest,
+  least: { readonly offset: number; readonly timestamp: number },
+) => Promise<TieredBlock | null>;
+
+const changeKinds: readonly unknown[] = ["open", "add", "move", "trim", "clear"];
+
+export const isManifestChange = (value: unknown): value is ManifestChange =>
+  changeKinds.includes((value as Partial<ManifestChange> | null | undefined)?.kind);
+
+/** Null is a partition that was never tiered. A change that others have overtaken does nothing. Cost: O(objects). */
+export function changeManifest(before: Manifest | null, change: ManifestChange): Manifest | null {
+  if (change.kind === "open")
+    return before ?? { originOffset: change.offset, startOffset: change.offset, objects: [] };
+  if (before === null) return null;
+  switch (change.kind) {
+    case "add":
+      return added(before, change.object);
+    case "move": {
+      const { object } = change;
+      const objects = before.objects.map((one) =>
+        one.firstOffset === object.firstOffset ? object : one,
+      );
+      return { ...before, objects };
+    }
+    case "trim":
+      return trimmed(before, change.offset);
+    case "clear":
+      return { ...before, objects: [] };
+    default:
+      return unreachable(change);
+  }
+}
+
+/** The local start has moved. Within the objects that only frees the disk; beyond them it deletes all before it. */
+export function followLocalStart(manifest: Manifest | null, offset: number): Manifest | null {
+  if (manifest === null || offset <= (tieredEnd(manifest) ?? 0)) return manifest;
+  return trimmed(manifest, offset);
+}
+
+/** The offset behind the last object; null: there is none. */
+export const tieredEnd = (manifest: Manifest | null): number | null =>
+  manifest?.objects.at(-1)?.nextOffset ?? null;
+
+/** The first offset that can be read, from the disk or from a bucket. */
+export function logStartWith(manifest: Manifest | null, localStart: number): number {
+  if (manifest === null || manifest.objects.length === 0) return localStart;
+  return Math.min(manifest.startOffset, localStart);
+}
+
+function added(manifest: Manifest, object: TierObject): Manifest {
+  if (object.firstOffset !== (tieredEnd(manifest) ?? object.firstOffset)) return manifest;
+  const objects = [...manifest.objects, object];
+  return trimmed({ ...manifest, objects }, objects[0].firstOffset);
+}
+
+function trimmed(manifest: Manifest, offset: number): Manifest {
+  const startOffset = Math.max(manifest.startOffset, offset);
+  const objects = manifest.objects.filter(({ nextOffset }) => nextOffset > startOffset);
+  return { ...manifest, startOffset, objects };
+}

@@ -1,0 +1,166 @@
+// The buckets of a cluster, which are trusted with nothing.
+//
+// Promise: every request ends within its time; what is read has passed its checksum; what is written was read back. All
+// failures are Fault tier_unavailable. Left to others: trying again (the next round, or the client).
+
+import { crc32c } from "../bytes/crc32c.ts";
+import { Fault } from "../errors.ts";
+import type { World } from "../world.ts";
+import type { TierObject } from "../partition/tier-manifest.ts";
+import { encodeIndex, newObjectName, parseKey } from "./object-format.ts";
+import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
+import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
+
+/** A read ends before the call of the node that asked for it does. An upload of 16 MiB needs 140 KB/s. */
+const timeoutsMs = { read: 4_000, write: 120_000, list: 30_000, delete: 30_000 } as const;
+/** Of one listing: a store that never ends it must not hold up the rounds for ever. */
+const pagesMax = 10_000;
+
+export interface BucketsParts {
+  readonly world: World;
+  readonly stores: ReadonlyMap<string, ObjectStore>;
+  readonly clusterId: () => string;
+}
+
+export class Buckets {
+  readonly counters = { uploadedBytes: 0, downloadedBytes: 0, failures: 0 };
+  readonly #parts: BucketsParts;
+  /** Ends each request that is under way. */
+  readonly #underWay = new Set<(why: string) => void>();
+  #isClosed = false;
+
+  constructor(parts: BucketsParts) {
+    this.#parts = parts;
+  }
+
+  get regions(): readonly string[] {
+    return [...this.#parts.stores.keys()];
+  }
+
+  /** Writes a new object of the log. After a failure parts of it may be there. */
+  async upload(
+    logId: string,
+    at: ObjectOrigin & { readonly region: string },
+    { log, blocks }: ObjectContent,
+  ): Promise<TierObject> {
+    const index = encodeIndex(blocks);
+    const object = {
+      name: newObjectName(at, this.#parts.world),
+      region: at.region,
+      firstOffset: at.firstOffset,
+      nextOffset: blocks.at(-1)!.nextOffset,
+      maxTimestamp: Math.max(...blocks.map(({ maxTimestamp }) => maxTimestamp)),
+      bytes: log.length,
+      indexBytes: index.length,
+      indexSum: crc32c(index),
+    };
+    for (const [suffix, bytes] of Object.entries({ log, index })) {
+      const key = `${this.#prefixOf(logId)}${object.name}.${suffix}`;
+      await this.#request({ action: "write", region: at.region, key }, async (store, signal) => {
+        await store.put(key, bytes, signal);
+        const found = await store.get(key, { position: 0, bytes: bytes.length }, signal);
+        if (Buffer.compare(found, bytes) !== 0) throw new Error("it reads back as other bytes");
+      });
+      this.counters.uploadedBytes += bytes.length;
+    }
+    return object;
+  }
+
+  index(logId: string, object: TierObject): Promise<Uint8Array> {
+    const range = { position: 0, bytes: object.indexBytes, sum: object.indexSum };
+    return this.#read(object, `${this.#prefixOf(logId)}${object.name}.index`, range);
+  }
+
+  block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
+    return this.#read(object, `${this.#prefixOf(logId)}${object.name}.log`, block);
+  }
+
+  /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others. */
+  async sweep(id: string, isDead: IsDead): Promise<void> {
+    const prefix = this.#prefixOf(id);
+    const swept = this.regions.map((region) => this.#sweep({ region, prefix }, isDead));
+    await Promise.allSettled(swept);
+    await Promise.all(swept);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const giveUp of this.#underWay) giveUp("the node stops");
+  }
+
+  async #sweep(
+    { region, prefix }: Record<"region" | "prefix", string>,
+    isDead: IsDead,
+  ): Promise<void> {
+    let cursor: string | null = null;
+    for (let pages = 0; pages < pagesMax; pages += 1) {
+      const page: KeyPage = await this.#request(
+        { action: "list", region, key: prefix },
+        (store, signal) => store.list(prefix, cursor, signal),
+      );
+      for (const key of page.keys) {
+        const object = key.startsWith(prefix) ? parseKey(key) : null;
+        if (object === null || !isDead(object)) continue;
+        await this.#request({ action: "delete", region, key }, (store, signal) =>
+          store.delete(key, signal),
+        );
+      }
+      cursor = page.cursor;
+      if (cursor === null) return;
+    }
+  }
+
+  #read(
+    { region }: TierObject,
+    key: string,
+    range: ByteRange & { readonly sum: number },
+  ): Promise<Uint8Array> {
+    return this.#request({ action: "read", region, key }, async (store, signal) => {
+      const bytes = await store.get(key, range, signal);
+      this.counters.downloadedBytes += bytes.length;
+      if (bytes.length === range.bytes && crc32c(bytes) === range.sum) return bytes;
+      throw new Error(`the bytes at ${range.position} fail their checksum`);
+    });
+  }
+
+  async #request<T>(
+    { action, region, key }: BucketRequest,
+    send: (store: ObjectStore, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const store = this.#parts.stores.get(region);
+    const abort = new AbortController();
+    const givenUp = Promise.withResolvers<never>();
+    const giveUp = (why: string): void => {
+      givenUp.reject(new Error(why));
+      abort.abort();
+    };
+    const ms = timeoutsMs[action];
+    const timer = this.#parts.world.setTimer(ms, () => giveUp(`no answer within ${ms} ms`));
+    this.#underWay.add(giveUp);
+    try {
+      if (this.#isClosed) throw new Error("the node stops");
+      if (store === undefined)
+        throw new Error(`--tier has no bucket for ${region || "all regions"}`);
+      return await Promise.race([givenUp.promise, send(store, abort.signal)]);
+    } catch (cause) {
+      this.counters.failures += 1;
+      const why = cause instanceof Error ? cause.message : String(cause);
+      throw new Fault("tier_unavailable", `Cannot ${action} ${store?.name ?? ""}/${key}: ${why}`);
+    } finally {
+      timer.cancel();
+      this.#underWay.delete(giveUp);
+    }
+  }
+
+  #prefixOf(id: string): string {
+    return `${this.#parts.clusterId()}/${id}/`;
+  }
+}
+
+type IsDead = (object: ObjectOrigin & { readonly name: string }) => boolean;
+
+interface BucketRequest {
+  readonly action: keyof typeof timeoutsMs;
+  readonly region: string;
+  readonly key: string;
+}

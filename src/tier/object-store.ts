@@ -1,0 +1,34 @@
+// What the tier needs of a bucket: S3 (s3-store.ts), or the simulator's.
+//
+// A call may fail, hang, take effect after it was given up, or bring wrong bytes: buckets.ts expects all of it.
+
+export interface ByteRange {
+  readonly position: number;
+  readonly bytes: number;
+}
+
+export interface KeyPage {
+  readonly keys: readonly string[];
+  /** Asks for the next page; null: this is the last. */
+  readonly cursor: string | null;
+}
+
+export interface ObjectStore {
+  /** For messages, so without credentials: "s3://bucket/prefix". */
+  readonly name: string;
+  /** The bytes are borrowed until it settles. */
+  put(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
+  /** At most `range.bytes`, owned by the caller. Rejects where there is no such key. */
+  get(key: string, range: ByteRange, signal: AbortSignal): Promise<Uint8Array>;
+  /** A key that is not there is no error. */
+  delete(key: string, signal: AbortSignal): Promise<void>;
+  list(prefix: string, cursor: string | null, signal: AbortSignal): Promise<KeyPage>;
+}
+
+export interface TierOptions {
+  /** By region; "" serves the regions that have none. The same on every node. */
+  readonly stores: ReadonlyMap<string, ObjectStore>;
+  /** Bytes at which an object is full, and a block of it; tests make them tiny. */
+  readonly objectBytes?: number;
+  readonly blockBytes?: number;
+}

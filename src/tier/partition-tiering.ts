@@ -1,0 +1,194 @@
+// What the leader of one partition does for its tier, within one term.
+//
+//   upload, read back --> commit "add" --> move the local start        the disk lets go of what a committed manifest names
+//   commit "trim", "move" or "clear"   --> sweep                       the bucket lets go of what it does not name
+//
+// Promise: a crash or a new leader between any two steps leaves at most an object that nobody names, which a later sweep
+// deletes. Only a leader of the term in an object's name can commit it, and its steps run one at a time: so what a sweep finds
+// unnamed, of this term or an earlier one, will never be named. Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
+
+import { Fault, type Refusal } from "../errors.ts";
+import type { Journal } from "../journal/journal.ts";
+import type { Keep, Partition } from "../partition/partition.ts";
+import { logIndex } from "../quantities.ts";
+import { nextOffsetAt } from "../records/batch-layout.ts";
+import type { World } from "../world.ts";
+import type { Buckets } from "./buckets.ts";
+import { tieredEnd, type ManifestChange, type TierObject } from "../partition/tier-manifest.ts";
+import { contentOf, decodeIndex, type ObjectContent } from "./object-format.ts";
+
+/** Without a reason of its own a sweep looks so often for uploads that arrived after they were given up. */
+const sweepMs = 6 * 3_600_000;
+
+export interface TieringParts {
+  readonly world: World;
+  readonly journal: Journal;
+  readonly buckets: Buckets;
+  readonly objectBytes: number;
+  readonly blockBytes: number;
+}
+
+export class PartitionTiering {
+  readonly #parts: TieringParts;
+  readonly #partition: Partition;
+  readonly #term: number;
+  /** Objects that were named at the last sweep, and uploads begun since: where fewer are named now, something is dead. */
+  #objectsWritten = 0;
+  #sweptAt = -Infinity;
+
+  /** The partition's replica is ready. */
+  constructor(parts: TieringParts, partition: Partition) {
+    this.#parts = parts;
+    this.#partition = partition;
+    this.#term = partition.replica.role.term;
+  }
+
+  get logId(): string {
+    return this.#partition.logId;
+  }
+
+  /** Its term lasts. */
+  get isCurrent(): boolean {
+    const { ready, role } = this.#partition.replica;
+    return ready && role.term === this.#term;
+  }
+
+  /** Deletes the records of the oldest objects, by age and size. What is not uploaded yet does not count. */
+  async expire({ timestampMin, bytesMax }: Keep): Promise<void> {
+    let bytes = this.#objects.reduce((sum, object) => sum + object.bytes, 0);
+    let end: number | null = null;
+    for (const object of this.#objects) {
+      bytes -= object.bytes;
+      if (object.maxTimestamp >= (timestampMin ?? -Infinity) && bytes < (bytesMax ?? Infinity))
+        break;
+      end = object.nextOffset;
+    }
+    if (end !== null) succeed(await this.#partition.deleteRecords(end));
+  }
+
+  /** Uploads one object, if `waiting` does not cover all that the tier lacks. Returns whether it was full, so that more may wait. */
+  async upload(region: string, waiting: Keep): Promise<boolean> {
+    const { journal, world } = this.#parts;
+    const { replica } = this.#partition;
+    const due = await journal.retentionPoint(
+      replica.number,
+      waiting,
+      logIndex(replica.commitIndex + 1),
+    );
+    if (due === null || due.offset <= this.#nextOffset) return false;
+    if (this.#partition.manifest === null)
+      await this.#commit({ kind: "open", offset: this.#nextOffset });
+    const firstOffset = this.#nextOffset;
+    const pages = await this.#readLocal(firstOffset);
+    if (pages.length === 0) return false;
+    const object = await this.#write({ region, firstOffset }, contentOf(pages, world.now()));
+    await this.#commit({ kind: "add", object });
+    return object.bytes >= this.#parts.objectBytes;
+  }
+
+  /** Copies one object that lies in none of the allowed regions to the first of them. Returns whether there was one. */
+  async move(allowed: readonly string[]): Promise<boolean> {
+    const { buckets } = this.#parts;
+    const { logId } = this.#partition;
+    const misplaced = this.#objects.find(({ region }) => !allowed.includes(region));
+    if (misplaced === undefined) return false;
+    const blocks = decodeIndex(await buckets.index(logId, misplaced));
+    const log = new Uint8Array(misplaced.bytes);
+    for (const block of blocks)
+      log.set(await buckets.block(logId, misplaced, block), block.position);
+    const object = await this.#write({ ...misplaced, region: allowed[0] }, { log, blocks });
+    await this.#commit({ kind: "move", object });
+    return true;
+  }
+
+  /** Frees the disks of all replicas of what is tiered and need not stay. */
+  async evict(keep: Keep): Promise<void> {
+    const { journal, buckets } = this.#parts;
+    const { replica, logId } = this.#partition;
+    const end = this.#nextOffset;
+    if (end <= replica.logStart.offset) return;
+    const { index } = await this.#partition.localStartAt(end);
+    this.#checkTerm();
+    const start = await journal.retentionPoint(replica.number, keep, index);
+    if (start === null || start.offset > end || start.offset <= replica.logStart.offset) return;
+    // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
+    for (const object of this.#objects)
+      if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)
+        await buckets.index(logId, object);
+    this.#checkTerm();
+    succeed(await replica.advanceLogStart(start));
+  }
+
+  /** The log starts at its local start from now on. */
+  clear(): Promise<void> {
+    return this.#commit({ kind: "clear" });
+  }
+
+  /** Deletes the objects that the manifest does not name. No request where nothing has died. */
+  async sweep(): Promise<void> {
+    const { buckets, world } = this.#parts;
+    const { manifest, logId } = this.#partition;
+    this.#checkTerm();
+    const isDue = world.monotonic() - this.#sweptAt >= sweepMs;
+    if (manifest === null || (!isDue && manifest.objects.length === this.#objectsWritten)) return;
+    const named = new Set(manifest.objects.map(({ name }) => name));
+    await buckets.sweep(
+      logId,
+      ({ name, term, firstOffset }) =>
+        !named.has(name) && term <= this.#term && firstOffset >= manifest.originOffset,
+    );
+    this.#objectsWritten = named.size;
+    this.#sweptAt = world.monotonic();
+  }
+
+  get #objects(): readonly TierObject[] {
+    return this.#partition.manifest?.objects ?? [];
+  }
+
+  /** The first offset that the tier lacks. */
+  get #nextOffset(): number {
+    return tieredEnd(this.#partition.manifest) ?? this.#partition.replica.logStart.offset;
+  }
+
+  /** Copies of an object's worth of batches, a block each. A committed read, so no open transaction is tiered. */
+  async #readLocal(firstOffset: number): Promise<Uint8Array[]> {
+    const { objectBytes, blockBytes: maxBytes } = this.#parts;
+    const pages: Uint8Array[] = [];
+    const end = this.#partition.replica.highWatermark;
+    for (let offset = firstOffset, bytes = 0; offset < end && bytes < objectBytes;) {
+      this.#checkTerm();
+      const read = succeed(
+        await this.#partition.fetch({ offset, maxBytes, isolation: "committed" }),
+      );
+      const page = Buffer.concat(read.batches);
+      if (page.length > 0) offset = nextOffsetAt(read.batches.at(-1)!, 0);
+      read.release();
+      if (page.length === 0) break;
+      pages.push(page);
+      bytes += page.length;
+    }
+    return pages;
+  }
+
+  #write(
+    at: Pick<TierObject, "region" | "firstOffset">,
+    content: ObjectContent,
+  ): Promise<TierObject> {
+    this.#objectsWritten += 1;
+    return this.#parts.buckets.upload(this.#partition.logId, { ...at, term: this.#term }, content);
+  }
+
+  async #commit(change: ManifestChange): Promise<void> {
+    this.#checkTerm();
+    succeed(await this.#partition.changeManifest(change));
+  }
+
+  #checkTerm(): void {
+    if (!this.isCurrent) throw new Fault("not_leader_or_follower", `Term ${this.#term} has ended`);
+  }
+}
+
+function succeed<T extends { readonly ok: true }>(outcome: T | Refusal): T {
+  if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
+  return outcome;
+}

@@ -1,0 +1,107 @@
+// A bucket in any S3-compatible store, by four requests: PutObject, GetObject, DeleteObject, ListObjectsV2.
+//
+// Promise: no answer is read beyond a bound, no redirect is followed, no message holds a credential. Left to others: signatures
+// (aws4fetch), timeouts and checksums (buckets.ts).
+
+import { AwsV4Signer } from "aws4fetch";
+import { joinBytes } from "../bytes/join.ts";
+import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
+
+export interface S3Place {
+  readonly name: string;
+  /** Of the bucket, without a slash at the end. */
+  readonly url: string;
+  /** Before every key: "", or ending in a slash. Needs no escaping in URLs or XML. */
+  readonly prefix: string;
+  readonly region: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string | undefined;
+}
+
+interface S3Request {
+  readonly method: string;
+  readonly headers?: Record<string, string>;
+  readonly body?: Uint8Array<ArrayBuffer>;
+  readonly answerBytesMax?: number;
+  readonly signal: AbortSignal;
+}
+
+/** A page of a thousand keys takes about 400 KB. */
+const xmlBytesMax = 4 * 1024 * 1024;
+
+export class S3Store implements ObjectStore {
+  readonly name: string;
+  readonly #place: S3Place;
+  /** One a day. */
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+
+  constructor(place: S3Place) {
+    this.name = place.name;
+    this.#place = place;
+  }
+
+  async put(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
+    const headers = { "content-type": "application/octet-stream" };
+    const body = bytes as Uint8Array<ArrayBuffer>;
+    await this.#send(this.#pathOf(key), { method: "PUT", headers, body, signal });
+  }
+
+  get(key: string, { position, bytes }: ByteRange, signal: AbortSignal): Promise<Uint8Array> {
+    const headers = { range: `bytes=${position}-${position + bytes - 1}` };
+    return this.#send(this.#pathOf(key), { method: "GET", headers, answerBytesMax: bytes, signal });
+  }
+
+  async delete(key: string, signal: AbortSignal): Promise<void> {
+    await this.#send(this.#pathOf(key), { method: "DELETE", signal });
+  }
+
+  async list(prefix: string, cursor: string | null, signal: AbortSignal): Promise<KeyPage> {
+    const query = new URLSearchParams({ "list-type": "2", prefix: this.#place.prefix + prefix });
+    if (cursor !== null) query.set("start-after", cursor);
+    const xml = textOf(await this.#send(`?${query}`, { method: "GET", signal }));
+    if (!xml.includes("</ListBucketResult>")) throw new Error("the answer is no list of keys");
+    const keys = elementsOf(xml, "Key");
+    return {
+      keys: keys.map((key) => key.slice(this.#place.prefix.length)),
+      cursor: elementsOf(xml, "IsTruncated")[0] === "true" ? (keys.at(-1) ?? null) : null,
+    };
+  }
+
+  #pathOf(key: string): string {
+    return `/${this.#place.prefix}${key}`;
+  }
+
+  async #send(path: string, request: S3Request): Promise<Uint8Array> {
+    const { method, body, signal, answerBytesMax = xmlBytesMax } = request;
+    const target = { url: this.#place.url + path, service: "s3", cache: this.#signingKeys };
+    const { url, headers } = await new AwsV4Signer({
+      ...this.#place,
+      ...request,
+      ...target,
+    }).sign();
+    const response = await fetch(url, { method, headers, body, signal, redirect: "manual" });
+    if (response.ok) return await bodyOf(response, answerBytesMax);
+    const [code = ""] = elementsOf(textOf(await bodyOf(response, xmlBytesMax)), "Code");
+    // Google's store answers so where Amazon's says 204.
+    if (method === "DELETE" && code === "NoSuchKey") return new Uint8Array(0);
+    throw new Error(`the store answers ${response.status} ${code.slice(0, 100)}`.trim());
+  }
+}
+
+async function bodyOf({ body }: Response, bytesMax: number): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new Error(`the answer has more than ${bytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return joinBytes(chunks);
+}
+
+const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+
+/** Entities stay as they are: our own keys have none. */
+const elementsOf = (xml: string, name: string): string[] =>
+  Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) => text);

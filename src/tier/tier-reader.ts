@@ -1,0 +1,82 @@
+// Reads below a partition's local start: manifest -> index -> block, through one cache for the node.
+//
+// Promise: readers of the same block share one request; memory and requests under way are bounded; a failure is not cached.
+// Left to others: checksums and timeouts (buckets.ts), cutting a block to what was asked for (partition/reader.ts).
+
+import { Fault } from "../errors.ts";
+import { Semaphore } from "../journal/semaphore.ts";
+import type { Buckets } from "./buckets.ts";
+import type { Manifest, TieredBlock, TierObject } from "../partition/tier-manifest.ts";
+import { decodeIndex, type IndexedBlock } from "./object-format.ts";
+
+const cacheBytesMax = 32 * 1024 * 1024;
+/** What a cached piece costs beside its bytes. */
+const overheadBytes = 512;
+const requestsMax = 16;
+/** Under way or waiting. With more, a store that hangs would keep readers waiting for many timeouts. */
+const pendingMax = 4 * requestsMax;
+
+export class TierReader {
+  readonly #buckets: Buckets;
+  readonly #requests = new Semaphore(requestsMax);
+  readonly #pending = new Map<string, Promise<Uint8Array>>();
+  /** Least recently used first. */
+  readonly #cache = new Map<string, Uint8Array>();
+  #cacheBytes = 0;
+
+  constructor(buckets: Buckets) {
+    this.#buckets = buckets;
+  }
+
+  /** A ReadTier. Cost: two requests, one with the index at hand, none for who reads on. */
+  async block(
+    logId: string,
+    { objects }: Manifest,
+    least: { readonly offset: number; readonly timestamp: number },
+  ): Promise<TieredBlock | null> {
+    const fits = (run: TierObject | IndexedBlock): boolean =>
+      run.nextOffset > least.offset && run.maxTimestamp >= least.timestamp;
+    for (const object of objects) {
+      if (!fits(object)) continue;
+      const index = await this.#cached(object.name, () => this.#buckets.index(logId, object));
+      const blocks = decodeIndex(index);
+      const at = blocks.findIndex(fits);
+      if (at < 0) continue;
+      const reading = this.#block(logId, object, blocks[at]);
+      const isSequential = blocks[at - 1]?.nextOffset === least.offset;
+      // Who asks for the next block meets its failure again.
+      if (isSequential && at + 1 < blocks.length && this.#pending.size < requestsMax)
+        this.#block(logId, object, blocks[at + 1]).catch(() => undefined);
+      return { batches: await reading, nextOffset: blocks[at].nextOffset };
+    }
+    return null;
+  }
+
+  #block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
+    const key = `${object.name}@${block.position}`;
+    return this.#cached(key, () => this.#buckets.block(logId, object, block));
+  }
+
+  async #cached(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const bytes = this.#cache.get(key) ?? (await (this.#pending.get(key) ?? this.#load(key, read)));
+    if (!this.#cache.delete(key)) this.#cacheBytes += bytes.length + overheadBytes;
+    this.#cache.set(key, bytes);
+    for (const [oldest, { length }] of this.#cache) {
+      if (this.#cacheBytes <= cacheBytesMax) break;
+      this.#cache.delete(oldest);
+      this.#cacheBytes -= length + overheadBytes;
+    }
+    return bytes;
+  }
+
+  #load(key: string, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    if (this.#pending.size >= pendingMax)
+      throw new Fault(
+        "tier_unavailable",
+        `Cannot read from the tier: ${pendingMax} reads wait for it`,
+      );
+    const loading = this.#requests.run(read).finally(() => this.#pending.delete(key));
+    this.#pending.set(key, loading);
+    return loading;
+  }
+}

@@ -1,0 +1,59 @@
+// --tier and the S3 client against scripted answers. A real server is real-store.ts's part.
+
+import { expect, test } from "bun:test";
+import { parseTier } from "../../src/tier/tier-option.ts";
+
+const env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
+const { signal } = new AbortController();
+
+function scripted(answer: (request: Request) => Response) {
+  const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: answer });
+  const { stores } = parseTier(
+    [`eu=s3://bucket/a/b/?endpoint=${server.url.href}&region=auto`],
+    env,
+  );
+  return { store: stores.get("eu")!, [Symbol.asyncDispose]: () => server.stop(true) };
+}
+
+test.each([
+  [["s3://id:secret@bucket"], "s3://BUCKET"],
+  [["s3://bucket/../other"], "s3://BUCKET"],
+  [["s3://a", "s3://b"], "two buckets"],
+  [["s3://a?endpont=x"], "endpont is none"],
+  [["s3://a?endpoint=minio:9000"], "endpoint must"],
+  [["s3://a?credentials=EU"], "EU_ACCESS_KEY_ID"],
+])("--tier %j is refused", (values, why) => {
+  expect(() => parseTier(values, env)).toThrow(why);
+});
+
+test("a read is signed, and asks for a range below the prefix", async () => {
+  await using s3 = scripted(
+    ({ url, headers }) =>
+      new Response(`${url} ${headers.get("range")} ${headers.get("authorization")}`),
+  );
+  const echo = await s3.store.get("key", { position: 5, bytes: 1_000 }, signal);
+  expect(Buffer.from(echo).toString()).toMatch(
+    /\/bucket\/a\/b\/key bytes=5-1004 AWS4.* Credential=id\/\d+\/auto\/s3/,
+  );
+});
+
+test("a listing goes on behind its last key", async () => {
+  await using s3 = scripted(({ url }) => {
+    const after = new URL(url).searchParams.get("start-after");
+    return new Response(
+      `<ListBucketResult><IsTruncated>${after === null}</IsTruncated><Key>${after ?? "a/b/"}x</Key></ListBucketResult>`,
+    );
+  });
+  const { cursor } = await s3.store.list("", null, signal);
+  expect(await s3.store.list("", cursor, signal)).toEqual({ keys: ["xx"], cursor: null });
+});
+
+test.each([
+  [200, "<html>Log in</html>", "no list of keys"],
+  [200, "x".repeat(5_000_000), "more than"],
+  [403, "<Error><Code>AccessDenied</Code></Error>", "403 AccessDenied"],
+  [307, "", "307"],
+])("a wrong answer with status %d is an error", async (status, body, why) => {
+  await using s3 = scripted(() => new Response(body, { status, headers: { location: "/" } }));
+  expect(await s3.store.list("", null, signal).catch(String)).toContain(why);
+});

@@ -1,0 +1,238 @@
+// Tiered storage on whole nodes in virtual time: the courses of events that seeds seldom draw, and one seed.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { metricRows } from "../../edge/contract/metric-rows.ts";
+import { simulateTier } from "./simulation.ts";
+import { place, tiered, TieredSite } from "./tiered-site.ts";
+import { batchOf } from "../broker/batches.ts";
+
+setDefaultTimeout(120_000);
+
+/** Sixty records that only the tier has. */
+function evicted(nodes = 1, configs = {}): TieredSite {
+  const site = new TieredSite(1, nodes, configs);
+  site.fill(30);
+  site.untilEvicted();
+  return site;
+}
+
+const firstRead = (site: TieredSite) => site.await(site.read(site.broker, 0));
+const unavailable = { code: "tier_unavailable" };
+
+test("records that have left the disk are read and found, right after a restart too", () => {
+  using site = evicted();
+  site.restartAll();
+  const specs = [
+    "earliest",
+    "earliestLocal",
+    "latestTiered",
+    "earliestUntiered",
+    { timestamp: 35 },
+    { offset: 7 },
+  ] as const;
+  expect(specs.map((at) => site.offset(at))).toEqual([0, 60, 59, 60, 33, 7]);
+  site.readAll();
+  expect(
+    Object.keys(site.broker.metrics()).filter((name) => !(`rivulet_${name}` in metricRows)),
+  ).toEqual([]);
+  site.run(1_000);
+  const { requests } = site.eu;
+  site.run(10_000);
+  site.readAll();
+  expect(site.eu.requests).toBe(requests);
+});
+
+test.each(["down", "silent"] as const)(
+  "a store that is %s stops no write, and costs no record",
+  (mode) => {
+    using site = evicted();
+    site.eu.mode = mode;
+    site.fill(10);
+    expect(firstRead(site)).toMatchObject(unavailable);
+    site.run(2_000);
+    expect([site.offset("earliestLocal"), site.offset("latest")]).toEqual([60, 80]);
+    site.eu.mode = "healthy";
+    site.run(120_000);
+    expect(site.faults[0]).toContain("Cannot write s3://simulated/");
+    site.untilEvicted();
+    site.readAll();
+  },
+);
+
+test("a store that lies is not believed", () => {
+  using site = evicted();
+  site.await(site.broker.topics.create({ name: "other", configs: tiered }));
+  site.eu.mode = "lying";
+  const appends = [{ ...place, topic: "other", batch: batchOf("a") }];
+  site.await(
+    site.broker.records.produce({ acks: "all", timeoutMs: 1_000, trusted: false, appends }),
+  );
+  for (let offset = 0; offset < 60; offset += 2) {
+    site.fill(1);
+    site.await(site.read(site.broker, offset));
+    site.run(300);
+  }
+  site.eu.mode = "healthy";
+  site.untilEvicted();
+  site.restartAll();
+  site.readAll();
+});
+
+test("records stay on the disk if their object has vanished", () => {
+  using site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
+  site.fill(30);
+  site.until("all is uploaded", () => site.offset("latestTiered") === 59);
+  site.eu.objects.clear();
+  site.alter({ "local.retention.bytes": "0" });
+  site.run(2_000);
+  site.readAll();
+});
+
+test("records that are deleted during the first upload do not come back with it", () => {
+  using site = new TieredSite(1, 1);
+  const put = site.eu.hold("put");
+  site.fill(5);
+  site.until("an upload begins", () => put.isReached);
+  site.await(site.deleteBefore(site.broker, 1));
+  put.release();
+  site.untilEvicted();
+  expect(site.offset("earliest")).toBe(1);
+});
+
+test("deletion and retention free the bucket", () => {
+  using site = evicted();
+  site.await(site.deleteBefore(site.broker, 5));
+  expect(site.offset("earliest")).toBe(5);
+  site.alter({ "retention.bytes": "1000" });
+  site.run(2_000);
+  expect(site.broker.metrics()["tier_bytes"]).toBeWithin(1_000, 2_000);
+  site.alter({ "retention.ms": "1000" });
+  site.run(2_000);
+  expect([site.offset("earliest"), site.keys]).toEqual([60, 0]);
+});
+
+test("old records on the disk do not take younger tiered ones along; retention by size does", () => {
+  using site = new TieredSite(1, 1, { "retention.ms": "3600000" });
+  site.await(site.write(site.broker, Math.floor(site.broker.controller.replica.clock())));
+  site.untilEvicted();
+  site.alter({ "remote.log.copy.disable": "true" });
+  site.fill(10);
+  site.run(2_000);
+  expect([site.offset("earliest"), site.offset("latestTiered")]).toEqual([0, 1]);
+  site.alter({ "retention.bytes": "200", "retention.ms": "-1" });
+  site.run(2_000);
+  expect([site.offset("earliest"), site.keys]).toEqual([16, 0]);
+});
+
+test("a deleted topic is remembered until its objects are gone", () => {
+  using site = evicted();
+  site.eu.mode = "down";
+  site.await(site.broker.topics.delete("t"));
+  site.run(3_000);
+  site.restartAll();
+  site.eu.mode = "healthy";
+  site.run(3_000);
+  expect([site.keys, site.broker.controller.state.deleted.size]).toEqual([0, 0]);
+});
+
+test("turning it off takes a second word, and it can be turned on again", () => {
+  using site = evicted();
+  const refused: Record<string, string | null>[] = [
+    { "remote.storage.enable": null },
+    { "cleanup.policy": "compact" },
+    { "retention.ms": "5", "local.retention.ms": "6" },
+  ];
+  for (const changes of refused)
+    expect(site.alter(changes)).toMatchObject({ code: "invalid_config" });
+  site.alter({ "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" });
+  site.deleted.asked = 60;
+  site.fill(5);
+  site.run(2_000);
+  expect([site.offset("earliest"), site.keys]).toEqual([60, 0]);
+  site.alter(tiered);
+  site.untilEvicted();
+  expect(site.offset("earliest")).toBe(60);
+  site.readAll();
+});
+
+test("a node without --tier says so, and calls no tiered record deleted", () => {
+  using site = evicted();
+  site.hasTier = false;
+  site.restartAll();
+  expect(site.offset("earliest")).toBe(0);
+  expect(firstRead(site)).toMatchObject({
+    ...unavailable,
+    detail: expect.stringContaining("--tier"),
+  });
+});
+
+test("objects follow placement.only", () => {
+  using site = evicted(2);
+  expect(site.us.objects.size).toBe(0);
+  site.alter({ "placement.only": "us" });
+  site.fill(5);
+  site.until("all have moved", () => site.eu.objects.size === 0);
+  site.readAll();
+});
+
+test("a new replica serves the tier, which it has not copied, and uploads to no forbidden bucket", () => {
+  using site = evicted(2);
+  const newcomer = site.add();
+  site.until("it starts", () => newcomer.broker !== null);
+  site.run(500);
+  site.alter({ "placement.only": "ap" });
+  site.until("it leads", () => site.leader === newcomer);
+  expect(newcomer.broker!.metrics()["tier_downloaded_bytes_total"]).toBe(0);
+  site.fill(5);
+  site.run(1_000);
+  expect([site.offset("latestTiered"), site.faults.at(-1)]).toEqual([
+    59,
+    expect.stringContaining("placement.only"),
+  ]);
+  site.readAll();
+});
+
+test("a deposed leader's sweep spares its successor's objects", () => {
+  using site = evicted(3);
+  const lists = [site.eu.hold("list"), site.us.hold("list")];
+  site.await(site.deleteBefore(site.broker, 40));
+  site.until("a sweep begins", () => lists[0].isReached);
+  site.isolate(site.leader!);
+  site.run(3_000);
+  site.network.heal();
+  site.run(500);
+  site.fill(5);
+  site.untilEvicted();
+  for (const { release } of lists) release();
+  site.run(1_000);
+  site.readAll();
+});
+
+test("an upload is not committed in a later term, for another leader may have swept it", () => {
+  using site = evicted(3);
+  const first = site.leader!;
+  const bucket = first.nodeId === 2 ? site.us : site.eu;
+  const log = bucket.hold("put");
+  site.fill(1);
+  site.until("an upload begins", () => log.isReached);
+  const index = bucket.hold("put");
+  log.release();
+  site.alter({ "remote.log.copy.disable": "true" });
+  site.run(500);
+  site.isolate(first);
+  site.run(3_000);
+  site.network.heal();
+  site.run(1_000);
+  site.await(
+    site.broker.cluster.reassign([{ ...place, nodes: [...new Set([first.nodeId, 1, 2, 3])] }]),
+  );
+  site.until("it leads again", () => site.leader === first);
+  site.run(500);
+  index.release();
+  site.run(1_000);
+  site.readAll();
+});
+
+test("a seed keeps every promise", () => {
+  expect(simulateTier(1)).toBeGreaterThan(20);
+});
