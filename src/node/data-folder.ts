@@ -9,6 +9,7 @@
 //   DIR/join.json            the request id of a join under way (joining.ts)
 //   DIR/peers.json           where the other nodes were last (known-peers.ts); may be deleted
 //   DIR/kafka-port.json      where Kafka's clients first found the node (known-kafka-port.ts); may be deleted
+//   DIR/registry-port.json   the same for the schema registry (registry-port.ts)
 //   DIR/refused.txt          why the node does not serve from this folder (refused-folder.ts)
 //   DIR/journal/             the log of everything
 //   DIR/metadata-copy        for --accept-loss (metadata-copy.ts)

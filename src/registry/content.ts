@@ -1,7 +1,7 @@
 // What an id stands for: a schema's text, references, metadata and rules; and the GUID that Confluent derives from them.
 
 import { Buffer } from "node:buffer";
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { readMetadata, readRuleSet, rulesOf, type Rule, type RuleSet } from "./data-contract.ts";
 import { fail } from "./errors.ts";
@@ -61,7 +61,7 @@ function readReference(value: unknown, at: string): Reference {
   return { name, subject, version };
 }
 
-/** As it stands in records and answers: in Confluent's order. */
+/** As it stands in records: in Confluent's order. */
 export function contentJson({ schemaType, references, metadata, ruleSet, schema }: Content) {
   return {
     schemaType,
@@ -81,6 +81,9 @@ const present = "\u0001";
 
 /** The MD5 of all parts back to back, in the form of a UUID. */
 export function guidOf({ schema, references = [], metadata, ruleSet }: Content): string {
+  // The usual case, without the cost of a Hash object: a start may fold 100,000 of them.
+  if (references.length === 0 && (metadata ?? ruleSet) === undefined)
+    return asUuid(hash("md5", schema));
   const md5 = createHash("md5").update(schema);
   for (const { name, subject, version } of references) {
     const number = Buffer.alloc(4);
@@ -95,7 +98,17 @@ export function guidOf({ schema, references = [], metadata, ruleSet }: Content):
   }
   if (ruleSet !== undefined)
     md5.update([present, ...rulesOf(ruleSet).map(ruleText), ruleSet.enableAt].join(""));
-  return md5.digest("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  return asUuid(md5.digest("hex"));
+}
+
+function asUuid(hex: string): string {
+  return [
+    hex.slice(0, 8),
+    hex.slice(8, 12),
+    hex.slice(12, 16),
+    hex.slice(16, 20),
+    hex.slice(20),
+  ].join("-");
 }
 
 function ruleText(rule: Rule): string {

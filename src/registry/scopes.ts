@@ -1,6 +1,6 @@
 // Which config and mode hold for a subject: its own, then its context's, then that of :.__GLOBAL:.
 //
-// As at Confluent, /config and /mode are those of the default context, and do not reach the others.
+// As at Confluent, /config and /mode are those of the default context, and only READONLY_OVERRIDE reaches the others.
 
 import { fail } from "./errors.ts";
 import type { Config, Mode } from "./records.ts";
@@ -23,7 +23,8 @@ export function configOf(state: RegistryState, subject: string): Config {
 
 export function modeOf(state: RegistryState, subject: string): Mode {
   const modes = scopesOf(subject).flatMap((scope) => state.modes.get(scope) ?? []);
-  return modes.includes("READONLY_OVERRIDE") ? "READONLY_OVERRIDE" : (modes.at(0) ?? "READWRITE");
+  const isOverridden = [...modes, state.modes.get("")].includes("READONLY_OVERRIDE");
+  return isOverridden ? "READONLY_OVERRIDE" : (modes.at(0) ?? "READWRITE");
 }
 
 /** Throws in the read-only modes. */

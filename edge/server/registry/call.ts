@@ -6,7 +6,7 @@
 import { theCluster, type Action, type Resource } from "../../../src/authorize.ts";
 import type { Registry } from "../../../src/broker/registry/registry.ts";
 import { granted } from "../../../src/broker/registry/schemas-log.ts";
-import { contentJson, type Version } from "../../../src/registry/content.ts";
+import type { Version } from "../../../src/registry/content.ts";
 import { fail } from "../../../src/registry/errors.ts";
 import type { Formats } from "../../../src/registry/format-jobs.ts";
 import { int32 } from "../../../src/registry/json-fields.ts";
@@ -152,8 +152,7 @@ export class RegistryCall {
 }
 
 export function versionJson(found: Version) {
-  const { subject, version, id, guid, deleted } = found;
-  return { subject, version, id, guid, ...contentJson(found), deleted: deleted || undefined };
+  return { ...found, deleted: found.deleted || undefined };
 }
 
 function resourceOf(subject: string): Resource {
