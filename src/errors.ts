@@ -132,6 +132,7 @@ export const codes = {
   stale_partition_count: row(-1, 503, true, "Partitions were added meanwhile"),
   overloaded: row(-1, 503, true, "Overloaded"),
   node_unreachable: row(-1, 503, true, "Another node cannot be reached"),
+  region_cut_off: row(-1, 503, true, "This region cannot reach a majority"),
   wrong_cluster: row(-1, 409, false, "A node of another cluster"),
   wrong_node: row(-1, 409, false, "Another node than was asked for"),
   replaced_process: row(-1, 409, false, "A newer process runs as this node"),

@@ -59,6 +59,8 @@ export const limits = {
   pagedBytesMax: 8 * MiB,
   /** Stored bytes that one filtered read looks through before it answers with a cursor. */
   scannedBytesMax: 16 * MiB,
+  /** Consumers leave a replica that is older for its leader. */
+  followerAgeMsMax: 5_000,
   /** Receipts of a stream of lines that may lie unread before no more of it is read ... */
   unreadReceiptBytesMax: 1 * MiB,
   /** ... and how long they may lie. */

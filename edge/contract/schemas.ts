@@ -351,6 +351,23 @@ export const shapes = {
     },
     ["more", "endCursor"],
   ),
+  BlockLine: {
+    anyOf: [
+      ref("RecordRead"),
+      {
+        type: "object",
+        required: ["done", "nextOffset", "next"],
+        properties: {
+          done: { type: "boolean" },
+          nextOffset: offsetSchema,
+          next: {
+            type: ["string", "null"],
+            description: "Relative URL; null: the log ends in this block",
+          },
+        },
+      },
+    ],
+  },
   ReadLine: {
     description:
       "One line: a record; or the last line. done: this is all up to where the log ended at the beginning. error: why it ended before. cursor: where to go on",

@@ -25,6 +25,7 @@ import { TurnBudget } from "../http/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
 import { authenticate } from "./authenticate.ts";
+import { blockRoute } from "./blocks.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import { joiningRoutes } from "./joining.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -35,6 +36,7 @@ import { answerConsole, isConsolePath } from "./console.ts";
 import { fenceRoutes } from "./fences.ts";
 import { redirectOf } from "./forwarding.ts";
 import { answerOptions, refusedAtGate } from "./gate.ts";
+import { GroupCommits } from "./group-commits.ts";
 import { groupRoutes } from "./groups.ts";
 import { DoorMetrics } from "./metrics.ts";
 import { histogramRoute } from "./histogram.ts";
@@ -104,6 +106,7 @@ export const routes: readonly Route[] = [
   ...issuerRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,
+  blockRoute,
   ...withTopicIds([
     ...writeRoutes,
     ...readRoutes,
@@ -133,6 +136,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     codecs: new RecordCodecs(world),
     steps: new Steps(world),
     waiters: new Crowd(limits.waitersMax),
+    groupCommits: new GroupCommits(world),
     feeds: new LiveFeeds(),
     liveStats: new LiveStats(),
     nextKeylessPartition: roundRobin(world),
@@ -215,7 +219,7 @@ function answerCaller(services: Services, context: RequestContext, route: Route)
 
 /** One routed request, from declaration to answer. */
 function answerRouted(services: Services, context: RequestContext, route: Route): Answering {
-  const started = { id: route.id, startedAt: services.world.monotonic() };
+  const started = { id: route.id, startedAt: context.startedAt };
   const told = (outcome: Outcome): HttpAnswer => {
     const answer = finish(services, context, started, outcome);
     if (services.security.mode !== "off" && answer.status < 300)
@@ -226,7 +230,7 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
     if (services.closing.aborted && route.resource !== "public") return told({ refused: stopping });
     const call = openRoute(services, context, route);
     if (!wantsMore(services, context, call)) return handle(call, told);
-    return openRouteBehind(services, context, route).then(
+    return openRouteBehind(services, context, { route, first: call }).then(
       (late) => handle(late, told),
       (thrown: unknown) => told({ thrown }),
     );

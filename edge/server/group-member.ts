@@ -5,6 +5,7 @@
 // Promise: what is done is committed before a partition goes to somebody else; a partition that is new to the member begins
 // where the group stands. Left to others: the group's rules (the coordinator), records (group-page.ts).
 
+import { hash } from "node:crypto";
 import { ownerOf } from "../../src/authorize.ts";
 import { topicsToForbid } from "../../src/broker/forbidden-topics.ts";
 import type { AnswerOf, OfTopic, PartitionOffset, RequestOf } from "../../src/broker/groups.ts";
@@ -32,6 +33,11 @@ export interface Gap {
 }
 
 type Reached = Exclude<Wants["done"], boolean | undefined>[number];
+
+interface Progress {
+  readonly done: readonly Held[];
+  readonly owned: readonly OfTopic<number>[];
+}
 
 export class GroupMember {
   readonly gaps: Gap[] = [];
@@ -129,7 +135,7 @@ export class GroupMember {
 
   /** Nothing is in hand: commits what is done, and takes over what the group gives. */
   async speak(): Promise<Refusal | null> {
-    const done = this.#held.filter(({ start, next }) => next > start);
+    const done = this.#held.filter(isUncommitted);
     const answer = await this.#ask({ done, owned: [] });
     if (!answer.ok) return await this.#fenced(answer, done);
     const had = new Map(this.#held.map((one) => [keyOf(one), one]));
@@ -141,10 +147,46 @@ export class GroupMember {
     this.#held = this.#assigned.flatMap(({ topicId, partitions }) =>
       partitions.flatMap((partition) => {
         const one = had.get(`${topicId}/${partition}`);
-        return one === undefined ? [] : [{ ...one, start: one.next }];
+        return one === undefined ? [] : [{ ...one, start: one.next, isUnconfirmed: false }];
       }),
     );
     return null;
+  }
+
+  /** As speak(), but among regions it does not wait while the coordinator's last word holds (group-commits.ts). */
+  async speakSoon(): Promise<Refusal | null> {
+    const { broker, groupCommits, world } = this.#call.services;
+    if (!broker.cluster.spansRegions()) return await this.speak();
+    // It goes on reading them, so none may be taken for released.
+    const owned = byTopic(this.#held, ({ partition }) => partition);
+    const standing = this.#standing(this.#epoch, owned);
+    const request = this.#pollRequest({ done: this.#held.filter(isUncommitted), owned });
+    const heartbeatMs = groupCommits.sendBehind(this.#key, standing, async () => {
+      const answer = await broker.groups.ask(request, { where: "anywhere" });
+      return (
+        answer.ok &&
+        this.#toForbid(answer) === null &&
+        this.#standing(answer.memberEpoch, answer.assignment) === standing
+      );
+    });
+    if (heartbeatMs !== null) {
+      [this.heartbeatMs, this.#assigned] = [heartbeatMs, owned];
+      this.#held = this.#held.map((one) => ({
+        ...one,
+        start: one.next,
+        isUnconfirmed: isUncommitted(one),
+      }));
+      return null;
+    }
+    const at = world.monotonic();
+    const refusal = await this.speak();
+    if (refusal === null)
+      groupCommits.confirm(this.#key, {
+        standing: this.#standing(this.#epoch, this.#assigned),
+        heartbeatMs: this.heartbeatMs,
+        at,
+      });
+    return refusal;
   }
 
   /** The caller still works on what it has: commits how far it got, and keeps alive. Returns what it should finish soon, for
@@ -153,13 +195,18 @@ export class GroupMember {
     const before = this.#held;
     const refusal = await this.finish(reached);
     if (refusal !== null) return refusal;
-    const done = this.#held.filter(({ start, next }) => next > start);
+    const done = this.#held.filter(isUncommitted);
     const owned = byTopic(before, ({ partition }) => partition);
     const answer = await this.#ask({ done, owned });
     if (!answer.ok) return await this.#fenced(answer, before);
     this.#heard(answer);
     this.#held = this.#held.map((one, at) => {
-      return { ...one, start: one.next, next: Math.max(one.next, before[at].next) };
+      return {
+        ...one,
+        start: one.next,
+        next: Math.max(one.next, before[at].next),
+        isUnconfirmed: false,
+      };
     });
     return owned.flatMap(({ topic, topicId, partitions }) => {
       const stays = answer.assignment.find((one) => one.topicId === topicId)?.partitions ?? [];
@@ -170,12 +217,13 @@ export class GroupMember {
 
   /** Commits what is done; its partitions go to the others at once. Twice is as good as once. */
   async leave(): Promise<Refusal | null> {
-    const done = this.#held.filter(({ start, next }) => next > start);
+    const done = this.#held.filter(isUncommitted);
     if (done.length > 0) {
       const answer = await this.#ask({ done, owned: [] });
       const refusal = answer.ok ? null : await this.#fenced(answer, done);
       if (refusal !== null && !isHarmless(refusal)) return refusal;
     }
+    await this.#call.services.groupCommits.forget(this.#key);
     const gone = await askGroup(this.#call, { ...this.#words(), memberEpoch: -1 });
     return gone.ok || isHarmless(fenced(gone, [])) ? null : gone;
   }
@@ -199,6 +247,7 @@ export class GroupMember {
   async commit(topics: readonly OfTopic<PartitionOffset>[]): Promise<Refusal | null> {
     const request = this.commitRequest(topics);
     if ("ok" in request) return request;
+    await this.#call.services.groupCommits.forget(this.#key);
     const answer = await askGroup(this.#call, request);
     return answer.ok ? refusedPlace(answer.topics) : fenced(answer, placesOf(topics));
   }
@@ -272,20 +321,37 @@ export class GroupMember {
     });
   }
 
-  async #ask(of: {
-    readonly done: readonly Held[];
-    readonly owned: readonly OfTopic<number>[];
-  }): Promise<AnswerOf<"poll">> {
-    const done = offsetsOf(of.done);
-    const owned = of.owned.map(({ topicId, partitions }) => ({ topicId, partitions }));
-    const call = this.#call;
-    const answer = await askGroup(call, { ...this.#words(), kind: "poll", done, owned });
-    if (!answer.ok) return answer;
-    const topics = topicsToForbid(
-      answer,
-      (topicId) => call.services.broker.topics.withId(topicId)?.name,
-      (name) => call.may("read", { type: "topic", name }),
+  get #key(): string {
+    return `${this.#memberId} ${this.#call.group}`;
+  }
+
+  #standing(epoch: number, assignment: readonly Omit<OfTopic<number>, "topic">[]): string {
+    const places = assignment.flatMap(({ topicId, partitions }) =>
+      partitions.map((partition) => keyOf({ topicId, partition })),
     );
+    const { topics, pattern } = this.#wants;
+    return hash("sha256", JSON.stringify([epoch, places.sort(), topics, pattern]), "base64");
+  }
+
+  #pollRequest(of: Progress): RequestOf<"poll"> {
+    const owned = of.owned.map(({ topicId, partitions }) => ({ topicId, partitions }));
+    return { ...this.#words(), kind: "poll", done: offsetsOf(of.done), owned };
+  }
+
+  #toForbid(answer: AnswerOf<"poll"> & { ok: true }) {
+    return topicsToForbid(
+      answer,
+      (topicId) => this.#call.services.broker.topics.withId(topicId)?.name,
+      (name) => this.#call.may("read", { type: "topic", name }),
+    );
+  }
+
+  async #ask(of: Progress): Promise<AnswerOf<"poll">> {
+    const call = this.#call;
+    await call.services.groupCommits.forget(this.#key);
+    const answer = await askGroup(call, this.#pollRequest(of));
+    if (!answer.ok) return answer;
+    const topics = this.#toForbid(answer);
     const who = { groupId: call.group, memberId: this.#memberId };
     // If this is refused, the next poll tries again.
     if (topics !== null) await askGroup(call, { kind: "forbidTopics", ...who, topics });
@@ -301,7 +367,7 @@ export class GroupMember {
       memberId: this.#memberId,
       memberEpoch: this.#epoch,
       instanceId: this.isNew ? instanceId : null,
-      rackId: null,
+      rackId: this.isNew ? this.#call.services.broker.status().region : null,
       rebalanceTimeoutMs,
       topics: topics?.filter((topic) => mayRead(this.#call, topic)) ?? null,
       pattern,
@@ -311,6 +377,9 @@ export class GroupMember {
     };
   }
 }
+
+const isUncommitted = ({ start, next, isUnconfirmed = false }: Held): boolean =>
+  next > start || isUnconfirmed;
 
 function byPlace(a: Held, b: Held): number {
   if (a.topic !== b.topic) return a.topic < b.topic ? -1 : 1;

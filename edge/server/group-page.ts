@@ -29,6 +29,7 @@ export interface GroupPageRequest extends PageRoom {
   /** Not empty. */
   readonly held: readonly Held[];
   readonly isolation: Isolation | undefined;
+  readonly consistency: RouteContext["consistency"];
   readonly waitMs: number;
   readonly signal: AbortSignal;
 }
@@ -37,12 +38,12 @@ export async function readGroupPage(
   { services, context }: RouteContext,
   request: GroupPageRequest,
 ): Promise<GroupPage | Refusal> {
-  const { maxBytes, waitMs, signal, isolation } = request;
+  const { maxBytes, waitMs, signal, isolation, consistency } = request;
   const held = rotate(request.held, ({ next }) => next);
   const positions = held.map(({ topic, partition, next }) => {
     return { topic, partition, offset: next, maxBytes };
   });
-  const room = { positions, maxBytes, minBytes: 1, plain: true, isolation };
+  const room = { positions, maxBytes, minBytes: 1, plain: true, isolation, consistency };
   const fetched = await fetchInTurn(services, context, (again) =>
     services.broker.records.fetch(
       again || waitMs === 0 ? { ...room, maxWaitMs: 0 } : { ...room, maxWaitMs: waitMs, signal },

@@ -15,6 +15,7 @@ import { GroupMember } from "./group-member.ts";
 import { readGroupPage, type GroupPage } from "./group-page.ts";
 import { pause } from "./group-requests.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
+import { followingConsistency } from "./session.ts";
 import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -80,7 +81,8 @@ class GroupPolling {
 
   async run(): Promise<Refusal | null> {
     for (;;) {
-      const refusal = (await this.#member.speak()) ?? (await this.#place()) ?? (await this.#read());
+      const refusal =
+        (await this.#member.speakSoon()) ?? (await this.#place()) ?? (await this.#read());
       if (refusal !== null || this.#records.length > 0 || this.#left <= 0) return refusal;
     }
   }
@@ -108,6 +110,7 @@ class GroupPolling {
   /** Pages until there is enough; for the first record it waits, at most until the member has to be heard again. */
   async #read(): Promise<Refusal | null> {
     const { maxRecords = 500, maxBytes = 1_048_576, decode, as = usualForm(decode) } = this.#poll;
+    const consistency = await followingConsistency(this.#call, this.#member.assignment);
     for (;;) {
       const { missing, heartbeatMs } = this.#member;
       const waitMsMax = missing.length > 0 ? againMs : heartbeatMs;
@@ -125,6 +128,7 @@ class GroupPolling {
         decode,
         isolation: this.#poll.isolation,
         filter: null,
+        consistency,
         waitMs,
         signal: this.wait.signal,
       });

@@ -26,7 +26,7 @@ export async function askGroup<K extends RequestKind>(
 }
 
 function isPassing({ code }: Refusal): boolean {
-  return codes[code].retryable && codes[code].http >= 500;
+  return codes[code].retryable && codes[code].http >= 500 && code !== "region_cut_off";
 }
 
 /** Ends early when the signal aborts. */

@@ -2,6 +2,7 @@
 //
 //   | version 1 | sum 4 | epoch | length of the member's id, the id | n times: topic id 16 | m | m times: partition, start, read |
 //     numbers are varints; partitions as the difference to the one before, `read` as the number of offsets behind `start`
+//     and as its complement where `start` is not confirmed
 //   base64url, without padding
 //
 // Any node can go on with one, for nothing of a member lies in a process. The sum covers the group and the principal too:
@@ -18,6 +19,8 @@ export interface InHand {
   readonly partition: number;
   readonly start: number;
   readonly next: number;
+  /** The commit of `start` was not waited for. */
+  readonly isUnconfirmed?: boolean;
 }
 
 export interface GroupToken {
@@ -53,10 +56,10 @@ export function tokenText({ memberId, epoch, inHand }: GroupToken, owner: TokenO
     at += bytes.write(topicId.replaceAll("-", ""), at, "hex");
     at = writeVarint(bytes, at, partitions.length);
     let previous = 0;
-    for (const { partition, start, next } of partitions) {
+    for (const { partition, start, next, isUnconfirmed } of partitions) {
       at = writeVarint(bytes, at, partition - previous);
       at = writeVarlong(bytes, at, start);
-      at = writeVarlong(bytes, at, next - start);
+      at = writeVarlong(bytes, at, isUnconfirmed === true ? -1 - (next - start) : next - start);
       previous = partition;
     }
   }
@@ -88,7 +91,10 @@ function readTopic(bytes: Buffer, reader: VarintReader, into: InHand[]): void {
   for (let left = reader.varint(); left > 0 && !reader.failed; left -= 1) {
     partition += reader.varint();
     const start = reader.varlong();
-    into.push({ topicId, partition, start, next: start + reader.varlong() });
+    const read = reader.varlong();
+    const rest =
+      read < 0 ? { next: start - 1 - read, isUnconfirmed: true } : { next: start + read };
+    into.push({ topicId, partition, start, ...rest });
   }
 }
 

@@ -55,6 +55,16 @@ export const nodeRoutes: readonly Route[] = [
     id: "isReady",
     method: "GET",
     path: "/readyz",
+    query: {
+      for: {
+        schema: {
+          type: "string",
+          enum: ["writes", "reads"],
+          default: "writes",
+          description: "reads: local ones, which go on in a region that is cut off",
+        },
+      },
+    },
     summary: "The node takes requests, or why not",
     action: "describe",
     resource: "public",
@@ -62,7 +72,7 @@ export const nodeRoutes: readonly Route[] = [
       200: { description: "Ready", shape: "Ready" },
       503: { description: "Not ready, and why", shape: "Ready" },
     },
-    handle: isReady,
+    handle: (call) => isReady(call, call.query.for),
   }),
   route({
     ...none,
@@ -125,9 +135,11 @@ async function docs(call: RouteContext): Promise<HttpAnswer> {
   );
 }
 
-function isReady(call: RouteContext): HttpAnswer {
+function isReady(call: RouteContext, purpose = "writes"): HttpAnswer {
   const { broker, closing, security } = call.services;
-  const status = broker.status();
+  const all = broker.status();
+  const status =
+    purpose === "reads" && all.readyForReads ? { ...all, ready: true, reason: null } : all;
   const refusing = security.mode === "on" ? security.unavailable(anonymous) : null;
   const why = closing.aborted
     ? "The node is stopping"

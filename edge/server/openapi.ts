@@ -129,6 +129,10 @@ function response(answer: Answer): Json {
 const everyAnswer = {
   [headerNames.version]: "The node's version",
   [headerNames.node]: "The node that answered",
+  [headerNames.region]: "The region of that node, if it has one",
+  [headerNames.tookMs]: "Beside the region: ms from the request's head to the answer's",
+  [headerNames.ageMs]:
+    "Of a read whose end no leader confirmed: writes acknowledged in so many ms before it may be missing; or the word unknown",
   [headerNames.term]:
     "The term in which it was so: the partition's, where the answer is about one, else the controller's",
   [headerNames.leader]: "The node that leads the one partition that the answer is about, if known",

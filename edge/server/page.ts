@@ -7,6 +7,7 @@
 import {
   readEnd,
   type FetchedPartition,
+  type FetchRequest,
   type FetchResponse,
   type Isolation,
   type ReadConsistency,
@@ -56,6 +57,7 @@ export interface PageRequest extends PageRoom {
   readonly consistency: ReadConsistency | undefined;
   readonly isolation: Isolation | undefined;
   readonly signal: AbortSignal;
+  readonly history?: FetchRequest["history"];
   /** Nobody reads it any more. */
   readonly isLeft: () => boolean;
 }
@@ -81,6 +83,7 @@ export interface Page {
   readonly full: boolean;
   /** Stored bytes that were looked at. */
   readonly scannedBytes: number;
+  readonly historyAgeMs: FetchResponse["historyAgeMs"];
   /** In order of partition. */
   readonly parts: readonly PagePart[];
 }
@@ -123,7 +126,15 @@ export async function readPage(services: Services, request: PageRequest): Promis
     );
     readers.sort((a, b) => a.partition - b.partition);
     const parts = readers.map((reader) => partOf(reader, request.isolation));
-    return { ok: true, records, bytes, full, scannedBytes: storedBytes(fetched), parts };
+    return {
+      ok: true,
+      records,
+      bytes,
+      full,
+      scannedBytes: storedBytes(fetched),
+      parts,
+      historyAgeMs: fetched.historyAgeMs,
+    };
   } finally {
     fetched.release();
   }
@@ -149,13 +160,22 @@ export async function withFetched<T>(
     view,
     position,
     fetchBytes,
-  }: Pick<PageRequest, "view" | "fetchBytes"> & { readonly position: Position },
+    history,
+  }: Pick<PageRequest, "view" | "fetchBytes" | "history"> & { readonly position: Position },
   use: (part: FetchedPartition) => T | Promise<T>,
 ): Promise<T | Refusal> {
   endTurn(context);
   await services.steps.next(context.request.address);
   const atOnce = { minBytes: 0, waitMs: 0, signal: services.closing };
-  const request = { view, positions: [position], fetchBytes, consistency, isolation, ...atOnce };
+  const request = {
+    view,
+    positions: [position],
+    fetchBytes,
+    consistency,
+    history,
+    isolation,
+    ...atOnce,
+  };
   const fetched = await fetchInTurn(services, context, () => fetchRecords(services, request));
   if ("ok" in fetched) return fetched;
   services.security.quotas.charge(context.caller, "consumer_byte_rate", storedBytes(fetched));
@@ -230,6 +250,7 @@ function fetchRecords(
     maxWaitMs: waitMs,
     isolation: request.isolation,
     plain: true,
+    history: request.history,
     signal: waitMs === 0 ? undefined : signal,
   });
 }

@@ -23,9 +23,9 @@ export const commonHeaders = {
   [headerNames.consistency]: {
     schema: {
       type: "string",
-      enum: ["local", "leader", "linearizable"],
+      pattern: "^(local|leader|linearizable|bounded=[1-9][0-9]{0,5}[smh])$",
       description:
-        "How fresh a read must be. leader (the default): as the partition's leader has it. linearizable: as it has it after a majority has confirmed that it leads. local: as the node that was asked has it, which may lag behind.",
+        "How fresh a read must be. leader (the default): as the partition's leader has it. linearizable: as it has it after a majority has confirmed that it leads. local: as the node that was asked has it, which may lag behind. bounded=5s (or 2m, 1h): local if that is no older, else linearizable.",
     },
   },
   [headerNames.session]: {
@@ -71,7 +71,12 @@ export function parseHeaders(headers: HeaderTable, declared: Fields): Outcome {
     }
     if (name === headerNames.requestId) continue;
     const parsed = valueOf(field.schema, headers[name], name);
-    if (typeof parsed === "object") return bad(parsed.fault);
+    if (typeof parsed === "object")
+      return bad(
+        name === headerNames.consistency
+          ? `${name} must be one of local, bounded=5s (whole s, m or h), leader, linearizable; got "${clipped(headers[name])}"`
+          : parsed.fault,
+      );
     values[name] = parsed;
   }
   return { ok: true, values };

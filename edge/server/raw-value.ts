@@ -19,16 +19,20 @@ export async function readRawValue(
   position: Position,
 ): Promise<HttpAnswer> {
   const { partition, offset } = position;
-  const value = await withFetched(call, { view, position, fetchBytes: 1 }, (part) => {
-    const record = new RecordReader(part, offset).peek();
-    if (record?.offset !== offset)
-      return refuse(
-        "record_not_found",
-        `${view.name}-${partition} has no record at offset ${offset}`,
-      );
-    // A copy: the log's own memory is released before the caller has read.
-    return record.value && new Uint8Array(record.value);
-  });
+  const value = await withFetched(
+    call,
+    { view, position, fetchBytes: 1, history: { records: 0 } },
+    (part) => {
+      const record = new RecordReader(part, offset).peek();
+      if (record?.offset !== offset)
+        return refuse(
+          "record_not_found",
+          `${view.name}-${partition} has no record at offset ${offset}`,
+        );
+      // A copy: the log's own memory is released before the caller has read.
+      return record.value && new Uint8Array(record.value);
+    },
+  );
   if (value !== null && "ok" in value) return call.refuse(value);
   call.services.metrics.recordsRead += 1;
   call.setSessionHeader(view.topicId, [{ partition, offset: offset + 1 }]);

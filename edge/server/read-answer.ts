@@ -21,7 +21,7 @@ import { CursorWriter, type Position } from "./cursor.ts";
 import { partText, positionsOf, readPage, type Page, type PagePart } from "./page.ts";
 import { problemOf } from "./problem.ts";
 import type { RecordFilter } from "./record-filter.ts";
-import { endTurn } from "./request-context.ts";
+import { endTurn, setAgeHeader } from "./request-context.ts";
 import type { ShownAs } from "./record-text.ts";
 import { payDebt } from "./throttling.ts";
 
@@ -71,6 +71,8 @@ export class ReadAnswer {
   #parts: readonly PagePart[] = [];
   /** Where the log ended at the beginning: a reader that is slower than the writers comes to an end too. */
   #ends: ReadonlyMap<number, number> | null = null;
+  /** Whose ends they are. "due": those of this region's replicas are reached, and the next page asks the leaders. */
+  #endsBy: "replicas" | "due" | "leaders" = "replicas";
   #count = 0;
   #bytes = 0;
   #scannedBytes = 0;
@@ -176,6 +178,7 @@ export class ReadAnswer {
       );
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
+        if (page.historyAgeMs !== undefined) setAgeHeader(context, page.historyAgeMs);
         const texts = this.#textsOf(page);
         if (over) texts.push(this.#end());
         return { ok: true, texts, over };
@@ -213,6 +216,10 @@ export class ReadAnswer {
       filter,
       consistency,
       isolation: this.#call.isolation,
+      history:
+        this.#endsBy === "due"
+          ? undefined
+          : { records: filter === null ? maxRecords - this.#count : Infinity },
       signal: this.wait.signal,
       isLeft: () => this.#cancelled,
     });
@@ -220,15 +227,21 @@ export class ReadAnswer {
 
   /** It is full, has looked through its share, or the end is reached; there it waits on for the first record unless it
    *  is `late`: a wake-up may bring markers, or nothing that is wanted. */
-  #isOver({ parts, full, scannedBytes }: Page, late: boolean): boolean {
+  #isOver({ parts, full, scannedBytes, historyAgeMs }: Page, late: boolean): boolean {
     const { maxRecords, maxBytes, form } = this.#request;
     if (this.#count >= maxRecords || this.#bytes >= maxBytes) return true;
     if (full && this.#isLastRoom) return true;
     if (form === "object" && this.#scannedBytes >= limits.scannedBytesMax) return true;
+    if (historyAgeMs === undefined && this.#endsBy !== "leaders")
+      [this.#ends, this.#endsBy] = [null, "leaders"];
     const ends = (this.#ends ??= new Map(parts.map((part) => [part.partition, part.end])));
     const atEnd =
       scannedBytes === 0 ||
       parts.every(({ partition, nextOffset }) => nextOffset >= (ends.get(partition) ?? 0));
+    if (this.#endsBy !== "leaders") {
+      if (atEnd) this.#endsBy = "due";
+      return false;
+    }
     if (atEnd && this.#count === 0) this.#ends = null;
     return atEnd && (this.#count > 0 || late);
   }

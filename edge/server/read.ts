@@ -123,6 +123,21 @@ export const readRoutes: readonly Route[] = [
 ];
 
 function handleRead(call: ReadCall): Answering {
+  const { from = "earliest", offset, cursor, last, timestamp, before } = call.query;
+  const isFromStart =
+    from === "earliest" && (offset ?? cursor ?? last ?? timestamp ?? before) === undefined;
+  if (!isFromStart || !call.services.broker.cluster.spansRegions())
+    return read(call, call.consistency);
+  // Where the log starts is history too, unless it has just moved.
+  return Promise.resolve(read(call, "local")).then((answer) => {
+    if (answer.status !== 416) return answer;
+    delete call.context.ownHeaders["content-encoding"];
+    return read(call, call.consistency);
+  });
+}
+
+/** `consistency`: of the start alone. */
+function read(call: ReadCall, consistency: ReadCall["consistency"]): Answering {
   const { services, query } = call;
   const view = services.broker.topics.named(call.topic);
   if (view === null) return call.refuse(unknownTopic(call));
@@ -132,7 +147,7 @@ function handleRead(call: ReadCall): Answering {
   if (filter !== null && "ok" in filter) return call.refuse(filter);
   const partitions = askedPartitions(call.partition, query.partition);
   const otherwise = "earliest";
-  const { consistency, isolation } = call;
+  const { isolation } = call;
   const place = query.before === undefined ? query : placeOfBefore(query.before);
   const asked = {
     view,

@@ -35,6 +35,7 @@ import { fetchInTurn } from "./page.ts";
 import { outOfRange } from "./positions.ts";
 import { problemOf } from "./problem.ts";
 import { setReachedHeader } from "./reached.ts";
+import { setAgeHeader } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
@@ -208,11 +209,13 @@ async function fetchBatches(
       maxBytes,
       minBytes,
       isolation,
+      history: { records: Infinity },
       maxWaitMs: again ? 0 : waitMs,
       ...(waitMs === 0 ? {} : { signal }),
     }),
   );
   if ("ok" in fetched) return call.refuse(fetched);
+  if (fetched.historyAgeMs !== undefined) setAgeHeader(call.context, fetched.historyAgeMs);
   call.charge("consumer_byte_rate", storedBytes(fetched));
   try {
     const lapsed = call.lapsed();

@@ -16,6 +16,8 @@ export interface RequestContext {
   /** Lower-case names. A name that came twice has its values joined by ", ". */
   readonly headers: HeaderTable;
   readonly requestId: string;
+  /** world.monotonic() */
+  readonly startedAt: number;
   readonly heads: ResponseHeaders;
   /** Headers of this answer beside those that all have; completed by whoever answers. */
   readonly ownHeaders: Record<string, string>;
@@ -40,6 +42,14 @@ export function reachedAt({ headers, request }: RequestContext): string {
   return `${request.secured === undefined ? "http" : "https"}://${headers["host"] ?? "127.0.0.1"}`;
 }
 
+/** The answer is as a replica of this age has it. */
+export function setAgeHeader(
+  { ownHeaders }: Pick<RequestContext, "ownHeaders">,
+  ageMs: number,
+): void {
+  ownHeaders[headerNames.ageMs] = ageMs < Infinity ? String(ageMs) : "unknown";
+}
+
 /** What it had a turn for is done. Idempotent. */
 export function endTurn(context: Pick<RequestContext, "turn">): void {
   context.turn?.end();
@@ -60,6 +70,7 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     requestId,
     path: query < 0 ? target : target.slice(0, query),
     search: query < 0 ? "" : target.slice(query + 1),
+    startedAt: services.world.monotonic(),
     heads: services.heads,
     ownHeaders: {},
     caller: anonymous,

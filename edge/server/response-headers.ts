@@ -14,7 +14,7 @@ const statusMs = 100;
 export class ResponseHeaders {
   readonly #broker: Broker;
   readonly #world: World;
-  #status = { version: "", node: "", term: "" };
+  #status = { version: "", node: "", term: "", region: "" };
   #readAt = -Infinity;
 
   constructor(broker: Broker, world: World) {
@@ -23,10 +23,10 @@ export class ResponseHeaders {
   }
 
   /** Headers of an answer: the common ones, the context's own, and the media type (null: no body). */
-  of({ requestId, ownHeaders }: RequestContext, type: string | null): HeaderTable {
+  of({ requestId, ownHeaders, startedAt }: RequestContext, type: string | null): HeaderTable {
     const now = this.#world.monotonic();
     if (now - this.#readAt >= statusMs) this.#refresh(now);
-    const { version, node, term } = this.#status;
+    const { version, node, term, region } = this.#status;
     const headers: Record<string, string> = {
       "cache-control": "no-cache",
       vary: "Origin, Authorization, Cookie, Accept, Accept-Encoding",
@@ -36,14 +36,23 @@ export class ResponseHeaders {
       [headerNames.term]: term,
       [headerNames.requestId]: requestId,
     };
+    if (region !== "") {
+      headers[headerNames.region] = region;
+      headers[headerNames.tookMs] = String(Math.floor(now - startedAt));
+    }
     if (type !== null) headers["content-type"] = type;
     return Object.assign(headers, ownHeaders);
   }
 
   #refresh(now: number): void {
     this.#readAt = now;
-    const { version, nodeId, term } = this.#broker.status();
-    this.#status = { version, node: String(nodeId), term: String(term) };
+    const { version, nodeId, term, region } = this.#broker.status();
+    this.#status = {
+      version,
+      node: String(nodeId),
+      term: String(term),
+      region: encodeURIComponent(region ?? ""),
+    };
   }
 }
 

@@ -57,6 +57,8 @@ const noPath: PathValues = {
 /** NDJSON has no registered media type, so tools use all of these. */
 const namesOfLines = /^application\/(?:x-)?(?:ndjson|jsonl|json-?lines)$/;
 
+const unitsMs: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
+
 export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> {
   readonly services: Services;
   readonly context: RequestContext;
@@ -78,6 +80,8 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
   readonly keys: KeyScope | null;
   /** How fresh a read must be; undefined: as the leader has it. */
   consistency: ReadConsistency | undefined;
+  /** Of `bounded`: how old a local answer may be, ms. session.ts makes a consistency of it. */
+  readonly ageMsMax: number | undefined;
   /** What the caller has seen of the topic, by the session that it brought. */
   session: Session | null = null;
 
@@ -100,8 +104,10 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     this.transactionalId = parts.path.transactionalId;
     this.name = parts.path.name;
     this.keys = KeyScope.of(this);
-    const header = this.header as { readonly [headerNames.consistency]?: ReadConsistency };
-    this.consistency = header[headerNames.consistency];
+    const level = parts.header[headerNames.consistency] as string | undefined;
+    if (level?.startsWith("bounded="))
+      this.ageMsMax = parseInt(level.slice("bounded=".length), 10) * unitsMs[level.at(-1)!];
+    else this.consistency = level as ReadConsistency | undefined;
   }
 
   /** null: the caller may. Audited. */

@@ -12,6 +12,7 @@ import type { Deadlines } from "./deadlines.ts";
 import type { DoorTls } from "./joining.ts";
 import type { DoorMetrics } from "./metrics.ts";
 import type { Route } from "./route.ts";
+import type { GroupCommits } from "./group-commits.ts";
 import type { LiveFeeds } from "./live-feed.ts";
 import type { LiveStats } from "./live-stats.ts";
 import type { Steps } from "./steps.ts";
@@ -73,6 +74,7 @@ export interface Services {
   readonly steps: Steps;
   /** Long polls and tails. One that makes room answers with what there is; a tail's reader comes back. */
   readonly waiters: Crowd;
+  readonly groupCommits: GroupCommits;
   readonly feeds: LiveFeeds;
   readonly liveStats: LiveStats;
   /** The routing table, for the door's own description. */

@@ -2,19 +2,21 @@
 //
 //   metadata   what is committed comes first, where the answer shows it, or names what is not known here
 //   records    reads of partitions that the session knows wait for them, or ask a majority (broker.reach())
+//   age        `local` and `bounded` find out how old the replicas of this region are
 //
 // Promise: a topic that was made through another node is waited for, never 404; only partitions that are read are
 // waited for. Left to others: the token (contract/session.ts), which each answer tells by
 // RouteContext.setSessionHeader().
 
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
 import { headerNames } from "../contract/names.ts";
 import { mergeSessions, parseSession, sessionSchema, type Session } from "../contract/session.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import type { Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { faultsOf } from "./validate.ts";
-import type { RequestContext } from "./request-context.ts";
+import { setAgeHeader, type RequestContext } from "./request-context.ts";
 
 /** Whether openRouteBehind() may come to more. Cost: three look-ups. */
 export function wantsMore(
@@ -23,6 +25,10 @@ export function wantsMore(
   call: RouteContext | Refusal,
 ): boolean {
   if (context.headers[headerNames.session] !== undefined) return true;
+  return lacksMetadata(services, call) || (!("ok" in call) && wantsAge(call));
+}
+
+function lacksMetadata(services: Services, call: RouteContext | Refusal): boolean {
   if ("ok" in call) return call.code === "unknown_topic_id";
   const { topic, partition, consistency, route } = call;
   if (consistency === "linearizable" && showsMetadata(route)) return true;
@@ -36,22 +42,59 @@ export function wantsMore(
 export async function openRouteBehind(
   services: Services,
   context: RequestContext,
-  route: Route,
+  { route, first }: { readonly route: Route; readonly first: RouteContext | Refusal },
 ): Promise<RouteContext | Refusal> {
   const sessions = sessionsOf(context);
   if ("ok" in sessions) return sessions;
-  const isKnown = sessions.length > 0 && sessions.every((session) => knows(services, session));
-  if (showsMetadata(route) || !isKnown) {
+  const isBehind =
+    sessions.length === 0
+      ? lacksMetadata(services, first)
+      : showsMetadata(route) || !sessions.every((session) => knows(services, session));
+  if (isBehind) {
     const caughtUp = await services.broker.cluster.catchUp();
     if (!caughtUp.ok) return caughtUp;
   }
-  const call = openRoute(services, context, route);
+  const call = isBehind ? openRoute(services, context, route) : first;
   if ("ok" in call) return call;
   const topicId = services.broker.topics.named(call.topic)?.topicId;
   for (const session of sessions)
     if (session.topicId === topicId) call.session = mergeSessions(call.session, session);
+  const ageMs = wantsAge(call)
+    ? await services.broker.records.ageMs(call.topic, partitionsOf(call))
+    : null;
+  // Not "leader": one that was deposed during a long pause would answer with less than the bound promises.
+  if (ageMs !== null && call.ageMsMax !== undefined)
+    call.consistency = ageMs <= call.ageMsMax ? "local" : "linearizable";
   const refusal = route.method === "GET" ? await reach(call) : null;
-  return refusal ?? call;
+  if (ageMs !== null && call.consistency === "local") setAgeHeader(context, ageMs);
+  return refusal ?? call.lostTopic() ?? call;
+}
+
+/** For tails and polls, which come back for what they miss: among regions `local`, unless the replicas lag while their
+ *  leaders can be asked. */
+export async function followingConsistency(
+  { services: { broker }, context, consistency, ageMsMax }: RouteContext,
+  read: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
+): Promise<RouteContext["consistency"]> {
+  const isLocal = consistency === "local";
+  if (!isLocal && (consistency !== undefined || !broker.cluster.spansRegions())) return consistency;
+  const ages = await Promise.all(
+    read.map(({ topic, partitions }) => broker.records.ageMs(topic, partitions)),
+  );
+  const ageMs = Math.max(0, ...ages);
+  const isOld =
+    ageMsMax === undefined
+      ? ageMs > limits.followerAgeMsMax && broker.status().ready
+      : ageMs > ageMsMax;
+  if (isOld && !isLocal) return undefined;
+  setAgeHeader(context, ageMs);
+  return "local";
+}
+
+function wantsAge({ route, topic, consistency, ageMsMax }: RouteContext): boolean {
+  return (
+    (consistency === "local" || ageMsMax !== undefined) && topic !== "" && route.method === "GET"
+  );
 }
 
 /** Topics, partitions and configs, not records. */

@@ -14,6 +14,7 @@ import {
 } from "./positions.ts";
 import { filterOf } from "./record-filter.ts";
 import { route, type Fields, type Route } from "./route.ts";
+import { followingConsistency } from "./session.ts";
 import { TailConnection, type TailStart } from "./tail-connection.ts";
 import { whileAllowed } from "./while-allowed.ts";
 import { usualForm } from "./record-text.ts";
@@ -85,7 +86,9 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
     partitions: askedPartitions(-1, call.query.partition),
     otherwise: "latest",
     filter,
-    consistency: call.consistency,
+    consistency: await followingConsistency(call, [
+      { topic: view.name, partitions: call.query.partition ?? [] },
+    ]),
     isolation: call.isolation,
   });
   if (!start.ok) return call.refuse(start);

@@ -1,4 +1,5 @@
-// Hearing of the advances of a partition of which this node has no replica: one call at a time waits at the leader.
+// Hearing of the advances of a partition of which this node has no replica: one call at a time waits at the leader, or at
+// the replica of this region.
 //
 // Promise: runs only while somebody waits; what it hears is told once for each change; a leader that goes away is
 // looked for again, with pauses. Left to others: who waits (partition-log.ts), reading what has come.
@@ -8,6 +9,7 @@ import type { PartitionBounds } from "../partition/append.ts";
 import type { LeaderFinder } from "./leader-finder.ts";
 import { leaderIn, waitAdvanceCall } from "./partition-verbs.ts";
 import type { PeerCalls } from "./peer-calls.ts";
+import type { Neighbour } from "./regions/neighbour.ts";
 
 /** How long one call waits, ms, and what its answer may take on top. */
 const waitMs = 25_000;
@@ -21,6 +23,7 @@ export interface WatchParts {
   readonly nodeId: number;
   readonly finder: LeaderFinder;
   readonly peers: PeerCalls;
+  readonly neighbour: () => Neighbour | null;
   /** What is known, or null. */
   readonly known: () => PartitionBounds | null;
   readonly told: (bounds: PartitionBounds) => void;
@@ -53,12 +56,30 @@ export class AdvanceWatch {
   async #run(signal: AbortSignal): Promise<void> {
     const { finder, nodeId } = this.#parts;
     while (!signal.aborted) {
+      const neighbour = this.#parts.neighbour();
+      if (neighbour !== null) {
+        await this.#hearNeighbour(neighbour, signal);
+        continue;
+      }
       const leader = await finder.find(waitMs);
       // A replica has come here: its own advances wake.
       if (signal.aborted || leader === nodeId) return;
       if (typeof leader !== "number") await this.#pause(signal);
       else await this.#hear(leader, signal);
     }
+  }
+
+  async #hearNeighbour(neighbour: Neighbour, signal: AbortSignal): Promise<void> {
+    const { highWatermark = -1, logStartOffset = -1 } = neighbour.bounds ?? {};
+    const began = this.#parts.world.monotonic();
+    const answer = await neighbour.ask(
+      waitAdvanceCall,
+      { waitMs, highWatermark, logStartOffset },
+      signal,
+    );
+    const isNews = answer?.ok === true && answer.bounds.highWatermark > highWatermark;
+    const isEarly = this.#parts.world.monotonic() - began < waitMs / 2;
+    if (!isNews && isEarly && !signal.aborted) await this.#pause(signal);
   }
 
   async #hear(leader: number, signal: AbortSignal): Promise<void> {

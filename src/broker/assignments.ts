@@ -7,6 +7,7 @@ import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
 import { regionOf } from "../cluster/regions.ts";
+import { replicasOf } from "../cluster/topic-state.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 
@@ -31,6 +32,14 @@ export class Assignments {
     const place = placeOf(logId);
     if (place === null) return [];
     return this.#cluster().topicById(place.topicId)?.assignments[place.partition] ?? [];
+  }
+
+  /** of(), and the learners behind them. */
+  withReaders(logId: string): readonly ReplicaIdentity[] {
+    const place = placeOf(logId);
+    return place === null
+      ? []
+      : replicasOf(this.#cluster().topicById(place.topicId), place.partition);
   }
 
   /** The log is there, or was: asking again later would tell nothing else. */

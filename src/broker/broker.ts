@@ -84,6 +84,7 @@ export interface TopicView {
   readonly timestampAfterMaxMs: number;
   /** Retention takes records that are older; null: it heeds no age. */
   readonly retentionMs: number | null;
+  readonly compacted: boolean;
   /** This very call created the topic. */
   readonly created: boolean;
 }
@@ -198,6 +199,8 @@ export interface FetchRequest {
   /** For who looks into them: batches come without compression, of those that unpack to much a part, and aborted ones
    *  without their records. */
   readonly plain?: boolean;
+  /** Among regions, no leader is asked when this region has more than fits, or more than these many records. */
+  readonly history?: { readonly records: number } | undefined;
 }
 
 export interface FetchedPartition {
@@ -216,6 +219,8 @@ export interface FetchedPartition {
 export interface FetchResponse {
   /** In the order asked for. */
   readonly partitions: readonly (FetchedPartition | (Refusal & { readonly partition: number }))[];
+  /** It is history: the bounds are those of replicas of this age, ms, and the logs may go on beyond them. */
+  readonly historyAgeMs?: number | undefined;
   /** The caller is done with every batch's bytes. Called exactly once. */
   release(): void;
 }
@@ -361,6 +366,9 @@ export interface BrokerStatus {
   /** Confirmed term of the controller. */
   readonly term: number;
   readonly ready: boolean;
+  /** It answers local reads, with a majority or without. */
+  readonly readyForReads: boolean;
+  readonly region: string | null;
   /** Why the node is not ready, or null. */
   readonly reason: string | null;
   /** What somebody should look after though the node works. */
@@ -462,6 +470,8 @@ export interface RecordVerbs {
     seen: readonly SeenOffset[],
     asked: ReadConsistency | undefined,
   ): ReadConsistency | undefined | Refusal | Promise<ReadConsistency | undefined | Refusal>;
+  /** A local read of the partitions (none named: all) has what was acknowledged so many ms ago; Infinity: not known. */
+  ageMs(topic: string, partitions: readonly number[]): Promise<number>;
   /** Log start, high watermark and log end of the partitions, in order of partition (none named: of every one; those
    *  that are not there are left out); no wait. Of a partition that another node leads: what this node knows, which may
    *  lag behind. Cost: one object for each of them. */
@@ -504,6 +514,8 @@ export interface RecordVerbs {
 
 /** The verbs about nodes and who leads what. */
 export interface ClusterVerbs {
+  /** This node has a region, and some node has another one. */
+  spansRegions(): boolean;
   /** By node id, as this node sees them: nobody is asked. */
   nodes(): readonly Omit<ClusterNode, "leads">[];
   /** Packets reach that node now, or it is this one. */
@@ -513,12 +525,10 @@ export interface ClusterVerbs {
   leaderOf(topic: string, partition: number): PartitionLeader | null;
   /** The node id of leaderOf() alone, for the header of every answer. */
   leaderIdOf(topic: string, partition: number): number | null;
-  /** Node ids where a partition's replicas shall lie, and who of its members is in sync: none where this node does not
-   *  lead it. Cost: one object a member. */
-  replicasOf(
-    topic: string,
-    partition: number,
-  ): { readonly nodes: readonly number[]; readonly inSync: readonly number[] };
+  /** Where this node leads the partition: the nodes, learners too, that are less than a second behind. */
+  freshReplicas(topic: string, partition: number): readonly number[];
+  /** Of the replica here; null: there is none, or it leads. "lagging": readers are better served by the leader. */
+  followerState(topic: string, partition: number): "serving" | "lagging" | null;
   /** Nodes, controller and partitions (of one topic, or of all), as their leaders tell; idle logs are not woken.
    *  Settles within seconds, whoever is down. Refuses unknown_topic_or_partition. */
   status(of?: ClusterQuery): Promise<ClusterStatus | Refusal>;

@@ -23,7 +23,7 @@ import type {
   PartitionLeader,
   PartitionStatus,
 } from "./broker.ts";
-import { isInSync, membersOf } from "../partition/report.ts";
+import { membersOf } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
@@ -36,6 +36,9 @@ type Done = { readonly ok: true } | Refusal;
 const askMs = 3_000;
 /** ... and to hand over a leadership. */
 const transferMs = 10_000;
+
+/** Readers are sent to a replica that is no further behind, ms. */
+const freshMs = 1_000;
 
 export interface ClusterViewParts {
   readonly controller: Controller;
@@ -71,14 +74,24 @@ export class ClusterView {
     return { nodeId, leaderEpoch, http: controller.state.nodes.get(nodeId)?.http ?? null };
   }
 
-  replicasOf(name: string, partition: number) {
-    const topic = this.#parts.topics.byName(name);
-    const log = topic?.log(partition) ?? null;
-    if (topic === null || log === null) return { nodes: [], inSync: [] };
-    const nodes = topic.state.assignments[partition].map(({ nodeId }) => nodeId);
-    const members = log.isLedHere ? (log.here?.replica.progress() ?? []) : [];
-    const inSync = members.filter((member) => isInSync(member, this.#parts.lagMsMax));
-    return { nodes, inSync: inSync.map(({ identity }) => identity.nodeId) };
+  freshReplicas(name: string, partition: number): readonly number[] {
+    const members = this.#parts.topics.byName(name)?.log(partition)?.here?.replica.progress() ?? [];
+    const fresh = members.filter(
+      ({ behindMs, follows, identity }) =>
+        follows && behindMs < freshMs && this.reaches(identity.nodeId),
+    );
+    return fresh.map(({ identity }) => identity.nodeId);
+  }
+
+  followerState(name: string, partition: number): "serving" | "lagging" | null {
+    const { topics, logs } = this.#parts;
+    const log = topics.byName(name)?.log(partition);
+    if (!log?.here || log.isLedHere) return null;
+    const ageMs = logs.regions.marks.ageMs([log.here.replica]);
+    // Without a first mark, the leader's word counts, who has sent the reader here.
+    return ageMs > limits.followerAgeMsMax && ageMs < Infinity && log.cutOff === null
+      ? "lagging"
+      : "serving";
   }
 
   async status(of: ClusterQuery = {}): Promise<ClusterStatus | Refusal> {

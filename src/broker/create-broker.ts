@@ -166,12 +166,12 @@ export async function startBroker(
       transactionMetrics,
       writeMarkers: async (task, term) => await writeMarkers(await markers.promise, task, term),
     });
+  const reachable = (other: number): boolean => access?.reachable(other) === true;
   const logs = new PartitionLogs({
-    world,
-    nodeId,
-    calls,
-    partitions,
-    assignments,
+    ...needs,
+    ...starting,
+    ...metadata,
+    reachable,
     recordMachine,
     settings,
     trips: needs.host,
@@ -353,7 +353,8 @@ function servicesOf(
 ) {
   const { world, options, logs, controller, large, host } = needs;
   const { topics, shutdown, schemas } = of;
-  const sessions = new Sessions(world, topics, controller);
+  const { regions } = logs;
+  const sessions = new Sessions({ world, topics, controller, regions });
   const admin = new TopicAdmin({ ...needs, ...of, sessions, hasTier: options.tier !== undefined });
   const transactions = transactionVerbs({ world, topics, admin, shutdown, levels: host.levels });
   const calls = needs.access?.calls ?? alone;
@@ -365,8 +366,8 @@ function servicesOf(
     large,
     admin,
     transactions,
-    fetching: new Fetching({ world, reads, topics, room, shutdown, large }),
-    producing: new Producing({ world, topics, shutdown, large, transactions, schemas }),
+    producing: new Producing({ world, regions, topics, shutdown, large, transactions, schemas }),
+    fetching: new Fetching({ world, reads, regions, topics, room, shutdown, large }),
     offsets: new Offsets(topics, logs),
     sessions,
     fences: new Fences(topics),

@@ -4,11 +4,14 @@
 //        ^                          \--not enough--> wait --wake--> read on from where each position stands
 //        \____________________________________________/   \--time up, caller gone, node stops--> answer
 //
+// Among regions all leaders are asked at once where their logs end, and the bytes come from the replicas of this region.
+//
 // Promise: positions are filled in the order asked for; the first non-empty one returns at least one whole batch,
 // however large, later batches only while they fit; nothing is read twice and nothing polls; a wait holds no
 // descriptor and no open read. Left to others: finding batches (the partition), records inside them (the doors).
 
 import { refuse, type Refusal } from "../errors.ts";
+import { limits } from "../limits.ts";
 import { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import { readEnd } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
@@ -20,7 +23,8 @@ import type { ReadSurvey } from "../cluster/read-survey.ts";
 import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
-import type { PartitionLog } from "./partition-log.ts";
+import { outOfRange, type PartitionLog } from "./partition-log.ts";
+import type { Regions } from "./regions/regions.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
 import type { WaitRoom } from "./wait-room.ts";
@@ -39,6 +43,7 @@ export interface FetchingParts {
   readonly topics: Topics;
   readonly room: WaitRoom;
   readonly reads: ReadSurvey;
+  readonly regions: Regions;
   readonly shutdown: Shutdown;
   readonly large: LargeBatches;
 }
@@ -55,9 +60,12 @@ export class Fetching {
     if (this.#parts.shutdown.isOver) return stopping();
     this.counters.requests += 1;
     const pending = new PendingFetch(this.#parts, request);
+    const { regions } = this.#parts;
+    const { consistency, where } = request;
+    const isFar = regions.map.areSeveral && consistency !== "local" && where !== "here";
     const opening = pending.open();
     if (opening !== null) await opening;
-    await pending.fill();
+    await (isFar ? pending.fillAtHome(regions) : pending.fill());
     if (!pending.enough && request.maxWaitMs > 0 && request.signal?.aborted !== true) {
       const refusal = await this.#wait(pending, request);
       if (refusal !== null) return refusal;
@@ -81,7 +89,7 @@ export class Fetching {
           return "ok" in batches ? { ...batches, partition: one.partition } : { ...one, batches };
         }),
       );
-      return { partitions: plain, release };
+      return { partitions: plain, historyAgeMs: response.historyAgeMs, release };
     } catch (thrown) {
       release();
       throw thrown;
@@ -124,6 +132,7 @@ class PendingFetch {
   readonly #request: FetchRequest;
   readonly #world: World;
   bytes = 0;
+  #historyAgeMs: number | undefined;
 
   constructor({ topics, world }: FetchingParts, request: FetchRequest) {
     this.#world = world;
@@ -174,6 +183,34 @@ class PendingFetch {
     }
   }
 
+  /** As fill(), in one trip however many positions there are, and history in none. */
+  async fillAtHome(regions: Regions): Promise<void> {
+    await this.#positions[0]?.log?.open();
+    const home = this.#positions.filter(({ log }) => log?.isAtHome === true);
+    const away = this.#positions.filter(({ log }) => log?.isAtHome === false);
+    if (away.length > 1) await Promise.all(away.map((position) => position.skipIfAtEnd()));
+    for (const position of home) position.consistency = "local";
+    const { history } = this.#request;
+    const compacted = home.flatMap((one) => (one.compacted ? [one.log!] : []));
+    if (
+      history !== undefined &&
+      (compacted.length === 0 || (await regions.ageMs(compacted)) <= limits.followerAgeMsMax)
+    ) {
+      await this.fill();
+      const offsets = home.reduce((sum, position) => sum + position.offsetsRead, 0);
+      if (
+        this.bytes > 0 &&
+        this.enough &&
+        (offsets > history.records || home.some(({ hasMore }) => hasMore))
+      ) {
+        this.#historyAgeMs = await regions.ageMs(home.map(({ log }) => log!));
+        return;
+      }
+    }
+    await Promise.all(home.map((position) => position.confirm(regions)));
+    await this.fill();
+  }
+
   onWake(wake: () => void, cleanup: (stop: () => void) => void): void {
     for (const { log } of this.#positions) {
       if (log === null) continue;
@@ -198,6 +235,7 @@ class PendingFetch {
   response(): FetchResponse {
     return {
       partitions: this.#positions.map((position) => position.result()),
+      historyAgeMs: this.#historyAgeMs,
       release: () => this.release(),
     };
   }
@@ -206,11 +244,13 @@ class PendingFetch {
 /** One partition of the request. */
 class Position {
   readonly log: PartitionLog | null;
+  readonly compacted: boolean;
   refusal: Refusal | null = null;
   /** It was read once at least: an offset outside the log would have been refused. */
   asked = false;
   /** There is more to read, but no batch of it fits any more. */
   full = false;
+  consistency: FetchRequest["consistency"];
   readonly #asked: FetchPosition;
   readonly #request: FetchRequest;
   #next: number;
@@ -223,7 +263,9 @@ class Position {
     this.#asked = asked;
     this.#request = request;
     this.#next = asked.offset;
+    this.consistency = request.consistency;
     this.room = asked.maxBytes;
+    this.compacted = topic?.view.compacted === true;
     this.log = topic?.log(asked.partition) ?? null;
     if (topic === null) this.refusal = unknownTopic(asked.topic);
     else if (this.log === null) this.refusal = unknownPartition(asked.topic, asked.partition);
@@ -237,10 +279,37 @@ class Position {
   get behind(): boolean {
     const { log } = this;
     if (log === null || this.refusal !== null || this.full) return false;
-    const { where, consistency, isolation } = this.#request;
+    const { where, isolation } = this.#request;
     if (log.isOver || (where === "here" && !log.isLedHere)) return true;
-    const bounds = log.bounds(consistency);
+    const bounds = log.bounds(this.consistency);
     return readEnd(bounds, isolation) > this.#next || bounds.logStartOffset > this.#next;
+  }
+
+  get offsetsRead(): number {
+    return this.#next - this.#asked.offset;
+  }
+
+  get hasMore(): boolean {
+    return readEnd(this.log!.bounds(this.consistency), this.#request.isolation) > this.#next;
+  }
+
+  /** Asks the leader where the log ends. If the replica of this region does not get there in time, reads go to the leader. */
+  async confirm(regions: Regions): Promise<void> {
+    const log = this.log!;
+    const { consistency } = this.#request;
+    const { offset } = this.#asked;
+    const bounds = await log.currentBounds(consistency);
+    if ("ok" in bounds) this.refusal ??= bounds;
+    else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
+    else if (!(await log.reaches(bounds.highWatermark, regions.commitWaitMs(log))))
+      this.consistency = consistency;
+  }
+
+  /** Positions are read one after another, and each read in another region is a trip. */
+  async skipIfAtEnd(): Promise<void> {
+    const bounds = await this.log!.currentBounds(this.consistency);
+    if ("ok" in bounds) this.refusal = bounds;
+    else this.asked = readEnd(bounds, this.#request.isolation) === this.#next;
   }
 
   /** Reads on; the bytes that were added, at once when the log is open and its cache has them. `first`: one whole
@@ -266,7 +335,7 @@ class Position {
     if (this.refusal !== null) return { ...this.refusal, partition };
     if (log === null || log.isOver) return { ...unknownPartition(topic, partition), partition };
     const { highWatermark, lastStableOffset, logStartOffset, leaderEpoch } = log.bounds(
-      this.#request.consistency,
+      this.consistency,
     );
     const aborted = this.#reads.at(-1)?.aborted;
     const isHiding = aborted !== undefined && this.#request.plain === true;
@@ -298,8 +367,14 @@ class Position {
     const isInDoubt = refusal?.code === "unknown_leader_epoch" && log.isLedHere;
     if (refusal !== null && !isInDoubt) return refusal;
     const { isolation } = this.#request;
-    const consistency = isInDoubt ? "linearizable" : this.#request.consistency;
-    return log.fetch({ offset: this.#next, maxBytes: Math.max(room, 1), consistency, isolation });
+    const consistency = isInDoubt ? "linearizable" : this.consistency;
+    return log.fetch({
+      offset: this.#next,
+      compacted: this.compacted,
+      maxBytes: Math.max(room, 1),
+      consistency,
+      isolation,
+    });
   }
 
   #take(read: FetchedBatches | Refusal, { room, first }: { room: number; first: boolean }): number {

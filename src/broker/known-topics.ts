@@ -1,7 +1,8 @@
 // The cluster's topics as coordinators see them: from the metadata that this node has applied.
 
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
-import type { TopicState } from "../cluster/topic-state.ts";
+import { regionOf } from "../cluster/regions.ts";
+import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import type { KnownTopic, Topics } from "../groups/turn.ts";
 
 export class KnownTopics implements Topics {
@@ -23,6 +24,14 @@ export class KnownTopics implements Topics {
   withId(topicId: string): KnownTopic | null {
     return known(this.#cluster().topicById(topicId));
   }
+
+  readonly regionOf = regionOf;
+  readonly regionsOf = (topicId: string, partition: number): readonly string[] => {
+    const cluster = this.#cluster();
+    const replicas = replicasOf(cluster.topicById(topicId), partition);
+    const labels = replicas.flatMap(({ nodeId }) => cluster.nodes.get(nodeId)?.region ?? []);
+    return [...new Set(labels.flatMap((label) => regionOf(label) ?? []))].sort();
+  };
 
   names(): Iterable<string> {
     return this.#cluster().names;

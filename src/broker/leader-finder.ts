@@ -35,6 +35,8 @@ export interface FinderParts {
   readonly assignments: Assignments;
   /** Opens the replica here, if one belongs here: null, or a promise of that, or of why nobody can lead. */
   readonly open: () => Promise<Refusal | null> | null;
+  /** Why no leader can be reached from this region; null: one may be. */
+  readonly cutOff?: () => Refusal | null;
 }
 
 export class LeaderFinder {
@@ -98,6 +100,8 @@ export class LeaderFinder {
       if (known !== null) return known;
       if (shutdown.isOver) return stopping();
       if (assignments.of(this.logId).length === 0) return unknownLog(this.logId);
+      const cutOff = this.#parts.cutOff?.();
+      if (cutOff) return cutOff;
       const left = until - world.monotonic();
       if (left <= 0) return this.#nobody(timeoutMs);
       this.#searching ??= this.#search().finally(() => {

@@ -149,6 +149,8 @@ export class LocalBroker implements Broker {
       version,
       term: controller.term,
       ready: reason === null,
+      readyForReads: this.#unreadable() === null && !controller.state.removedNodes.has(nodeId),
+      region: this.#parts.logs.regions.map.own,
       reason,
       warnings: this.#warnings(),
       topics: topics.count,
@@ -224,13 +226,22 @@ export class LocalBroker implements Broker {
     return [...clock, ...damageWarning(journal), ...leaderlessWarning(logs.leaderless())];
   }
 
-  #unready(): string | null {
-    if (this.#parts.shutdown.isOver) return "the node is stopping";
-    const { journal, host, controller, nodeId } = this.#parts;
-    if (controller.misfit !== null) return controller.misfit;
+  #unreadable(): string | null {
+    const { shutdown, journal, controller } = this.#parts;
+    if (shutdown.isOver) return "the node is stopping";
     const { state, detail } = journal.health();
-    if (state === "full" || state === "failed") return `storage is ${state}: ${detail}`;
-    if (host.unfit !== null) return host.unfit;
+    return controller.misfit ?? (state === "failed" ? `storage is failed: ${detail}` : null);
+  }
+
+  #unready(): string | null {
+    const { journal, host, controller, nodeId, logs } = this.#parts;
+    const { state, detail } = journal.health();
+    const reason =
+      this.#unreadable() ??
+      (state === "full" ? `storage is full: ${detail}` : null) ??
+      logs.regions.cutOff.of(controller.replica)?.detail ??
+      host.unfit;
+    if (reason !== null) return reason;
     const isMember = !controller.state.removedNodes.has(nodeId);
     if (controller.ready && isMember) return null;
     // Nobody else would: the next command may be far away.

@@ -56,12 +56,8 @@ export class Offsets {
     const wanted = wantedOf(topic, partitions);
     const here = consistency === "linearizable" ? null : boundsLedHere(topic, wanted);
     if (here !== null) return here;
-    if (consistency === "local") {
-      const known = wanted.map((one) => [topic.logId(one), { bounds: topic.bounds(one) }] as const);
-      return askLeaders(topic, wanted, new Map(known), consistency);
-    }
     // Reports save calls where there are many partitions; one partition's readers share their calls.
-    if (consistency === "linearizable" || wanted.length === 1)
+    if ((consistency ?? "leader") !== "leader" || wanted.length === 1)
       return askLeaders(topic, wanted, noBounds, consistency);
     const told = this.#logs.reports(wanted.map((one) => topic.logId(one)));
     if (
@@ -70,6 +66,12 @@ export class Offsets {
     )
       return askLeaders(topic, wanted, told);
     return wanted.map((one) => boundsOf(one, told.get(topic.logId(one))!.bounds));
+  }
+
+  ageMs(name: string, partitions: readonly number[]): Promise<number> {
+    const topic = this.#topics.byName(name);
+    const logs = topic && wantedOf(topic, partitions).flatMap((one) => topic.log(one) ?? []);
+    return this.#logs.regions.ageMs(logs ?? []);
   }
 
   async producers(

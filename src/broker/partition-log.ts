@@ -3,6 +3,7 @@
 //   append         ordered-appends.ts: in order, to whoever leads
 //   fetch          leader: up to where the leader's log is committed, the bytes from the replica here as far as it has them
 //                  linearizable: likewise, behind a majority's word     local: the replica here, up to its own end
+//                  (among regions, a node without a replica reads "local" at its region's: regions/neighbour.ts)
 //   atLeader(verb) the rest (partition-verbs.ts), repeated elsewhere when the leader has moved and nothing can have come of it
 //   advances       of the replica here (it follows the leader), else of the leader, while somebody waits
 //
@@ -35,6 +36,8 @@ import { LeaderFinder } from "./leader-finder.ts";
 import { OrderedAppends, type ForwardBudget, type LogAppend } from "./ordered-appends.ts";
 import { leaderIn, verbs, type Verb } from "./partition-verbs.ts";
 import type { PeerCalls } from "./peer-calls.ts";
+import { Neighbour } from "./regions/neighbour.ts";
+import type { Regions } from "./regions/regions.ts";
 import { unknownLog } from "./unknown-names.ts";
 
 /** How long anything but an append may take, an election included, ms. */
@@ -54,11 +57,15 @@ export interface LogParts {
   readonly budget: ForwardBudget;
   /** Left out: it is switched off. */
   readonly secondVoter?: SecondVoter;
+  /** Left out: there is one. */
+  readonly regions?: Regions;
   /** The replica here, opened or created if one belongs here; null: none does. Rejects as opening does. */
   readonly host: (logId: string) => Partition | null | Promise<Partition | null>;
   /** What the journal says of a replica that is not open; null: it holds none. */
   readonly peek: (logId: string) => { readonly bounds: PartitionBounds } | null;
 }
+
+const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
 
 type Read = FetchedBatches | Refusal;
 
@@ -69,6 +76,7 @@ export class PartitionLog {
   readonly #appends: OrderedAppends;
   /** Made when first needed: most partitions have a replica here, or nobody who waits. */
   #watch: AdvanceWatch | null = null;
+  #neighbour: Neighbour | null = null;
   readonly #wakes = new Set<() => void>();
   #watchers = 0;
   /** Until then nobody is asked for advances: a topic may have thousands of partitions that nobody reads. */
@@ -85,7 +93,8 @@ export class PartitionLog {
     this.#parts = parts;
     const { world, nodeId, shutdown, peers, assignments, budget, secondVoter } = parts;
     const open = (): Promise<Refusal | null> | null => this.open();
-    this.finder = new LeaderFinder({ world, shutdown, peers, assignments, open }, logId);
+    const cutOff = (): Refusal | null => this.cutOff;
+    this.finder = new LeaderFinder({ world, shutdown, peers, assignments, open, cutOff }, logId);
     this.#appends = new OrderedAppends({
       world,
       nodeId,
@@ -105,6 +114,29 @@ export class PartitionLog {
   /** This node leads, and has everything that was committed before. */
   get isLedHere(): boolean {
     return this.here?.isConfirmedLeader === true;
+  }
+
+  /** Where local reads go instead of to the leader; null: the replica is here, or this region has none. */
+  get neighbour(): Neighbour | null {
+    if (this.here !== null || this.#parts.regions?.map.areSeveral !== true) return null;
+    this.#neighbour ??= new Neighbour(this.#parts, this.logId, () => this.#wake());
+    return this.#neighbour.nodeId === null ? null : this.#neighbour;
+  }
+
+  /** A local read asks no leader. */
+  get isAtHome(): boolean {
+    return this.here !== null || this.neighbour !== null;
+  }
+
+  /** region_cut_off, or null. */
+  get cutOff(): Refusal | null {
+    const { regions, assignments } = this.#parts;
+    if (regions?.cutOff.isAnyLost !== true) return null;
+    const voters = this.here?.replica.members.voters ?? [];
+    return regions.cutOff.refusal(
+      voters.length > 0 ? voters : assignments.of(this.logId),
+      this.finder.known() ?? 0,
+    );
   }
 
   /** The topic was deleted. */
@@ -154,9 +186,9 @@ export class PartitionLog {
   bounds(consistency?: ReadConsistency): PartitionBounds {
     const { here } = this;
     const told = this.#leaderBounds;
-    if (here === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
-    const own = here.bounds();
-    if (told === null || consistency === "local" || here.isConfirmedLeader) return own;
+    const own = here?.bounds() ?? this.neighbour?.bounds ?? null;
+    if (own === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
+    if (told === null || consistency === "local" || this.isLedHere) return own;
     const isAhead =
       told.highWatermark > own.highWatermark || told.lastStableOffset > own.lastStableOffset;
     return isAhead ? told : own;
@@ -180,7 +212,9 @@ export class PartitionLog {
 
   /** Answers once, perhaps within this call. */
   append(append: LogAppend, answer: (outcome: AppendOutcome) => void): void {
-    this.#appends.submit(append, answer);
+    if (this.#parts.regions?.map.areSeveral !== true) return this.#appends.submit(append, answer);
+    const submit = () => new Promise<AppendOutcome>((end) => this.#appends.submit(append, end));
+    void this.#unlessCutOff(submit, "unknown").then(answer);
   }
 
   /** Batches from the one that holds `offset` on, up to readEnd(); at least one when there is one, more
@@ -202,6 +236,8 @@ export class PartitionLog {
     const { here } = this;
     const verb = verbs.findRecord;
     if (here !== null && consistency === "local") return await verb.run(here, sought);
+    const near = consistency === "local" ? await this.neighbour?.ask(verb, sought) : null;
+    if (near) return near;
     if (consistency === "linearizable") {
       const bounds = await this.#askBounds(requestMs, consistency);
       if ("ok" in bounds) return bounds;
@@ -215,10 +251,55 @@ export class PartitionLog {
   }
 
   /** Does what the verb says where the partition is led. */
-  async atLeader<Question extends object, Answer extends { readonly ok: true }>(
+  atLeader<Question extends object, Answer extends { readonly ok: true }>(
     verb: Verb<Question, Answer>,
     question: Question,
     timeoutMs = requestMs,
+  ): Promise<Answer | Refusal> {
+    const ask = () => this.#atLeader(verb, question, timeoutMs);
+    return this.#unlessCutOff(ask, reads.has(verb) ? "none" : "unknown");
+  }
+
+  /** A local read shows everything below the offset. */
+  has(offset: number): boolean {
+    return ((this.here?.replica ?? this.neighbour?.bounds)?.highWatermark ?? -1) >= offset;
+  }
+
+  /** has(), after waiting for it for at most `ms`. */
+  reaches(offset: number, ms: number): Promise<boolean> {
+    if (this.has(offset)) return Promise.resolve(true);
+    return new Promise((resolve) => {
+      const over = (): void => {
+        timer.cancel();
+        stopHearing();
+        unwatch?.();
+        resolve(this.has(offset));
+      };
+      const stopHearing = this.onWake(() => {
+        if (this.#isOver || this.has(offset)) over();
+      });
+      const unwatch = this.neighbour && this.watch();
+      const timer = this.#parts.world.setTimer(ms, over);
+    });
+  }
+
+  #unlessCutOff<T extends object>(
+    work: () => Promise<T>,
+    sideEffects: Refusal["sideEffects"],
+  ): Promise<T | Refusal> {
+    const check = (): Refusal | null => {
+      const { cutOff } = this;
+      // What still searches for a leader must not be sent long after its caller was refused.
+      if (cutOff !== null) this.finder.heard();
+      return cutOff;
+    };
+    return this.#parts.regions?.cutOff.guard(work, { check, sideEffects }) ?? work();
+  }
+
+  async #atLeader<Question extends object, Answer extends { readonly ok: true }>(
+    verb: Verb<Question, Answer>,
+    question: Question,
+    timeoutMs: number,
   ): Promise<Answer | Refusal> {
     const { world } = this.#parts;
     const { finder } = this;
@@ -275,14 +356,21 @@ export class PartitionLog {
   ): PartitionBounds | Refusal | Promise<PartitionBounds | Refusal> {
     const { here } = this;
     if (consistency === "linearizable") return this.#askBounds(requestMs, consistency);
-    if (here !== null && (consistency === "local" || here.isConfirmedLeader))
-      return here.leaderBounds();
-    return this.#askBoundsTogether();
+    if (consistency !== "local")
+      return (
+        this.cutOff ??
+        (here?.isConfirmedLeader === true ? here.leaderBounds() : this.#askBoundsTogether())
+      );
+    if (here !== null) return here.leaderBounds();
+    return Promise.resolve(this.neighbour?.ask(verbs.bounds, { consistency })).then((near) =>
+      near?.ok === true ? near.bounds : this.#askBoundsTogether(),
+    );
   }
 
   #fetch(from: LogFetch): Read | Promise<Read> {
     const { here } = this;
-    if (here === null) return this.#fetchLed(from);
+    if (here === null)
+      return from.consistency === "local" ? this.#fetchNear(from) : this.#fetchLed(from);
     if (from.consistency === "local") return this.#fetchLocal(here, from);
     if (here.isConfirmedLeader)
       return from.consistency === "linearizable"
@@ -315,13 +403,22 @@ export class PartitionLog {
     return read instanceof Promise ? read.then(mended) : mended(read);
   }
 
+  async #fetchNear(from: LogFetch): Promise<Read> {
+    const read = await this.neighbour?.ask(verbs.fetch, from);
+    if (!read) return await this.#fetchLed(from);
+    const isBeyond = read.ok && from.offset > read.bounds.logEndOffset;
+    return (isBeyond ? await this.#refuseBeyond(from) : null) ?? read;
+  }
+
   async #lookBeyond(here: Partition, from: LogFetch): Promise<Read> {
-    const known = this.#leaderBounds?.logEndOffset ?? -1;
-    if (from.offset <= known) return await here.fetch(from);
+    return (await this.#refuseBeyond(from)) ?? (await here.fetch(from));
+  }
+
+  async #refuseBeyond({ offset }: LogFetch): Promise<Refusal | null> {
+    if (offset <= (this.#leaderBounds?.logEndOffset ?? -1)) return null;
     const bounds = await this.#askBounds(lookMs);
     // A leader that cannot be asked cannot say that the offset is wrong.
-    if ("ok" in bounds || from.offset <= bounds.logEndOffset) return await here.fetch(from);
-    return outOfRange(from.offset, bounds);
+    return "ok" in bounds || offset <= bounds.logEndOffset ? null : outOfRange(offset, bounds);
   }
 
   /** The leader says how far its log reaches; what this replica has of it is read here, and the rest by the next read.
@@ -329,7 +426,7 @@ export class PartitionLog {
   async #fetchCopy(from: LogFetch): Promise<Read> {
     const bounds = await this.#currentBounds(from.consistency);
     if ("ok" in bounds) return bounds;
-    const { here } = this;
+    const here = from.compacted === true && !this.has(bounds.highWatermark) ? null : this.here;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
     return here === null ? await this.#fetchLed(from) : await this.#read(here, from);
   }
@@ -420,6 +517,7 @@ export class PartitionLog {
     this.#watch ??= new AdvanceWatch({
       ...this.#parts,
       finder: this.finder,
+      neighbour: () => this.neighbour,
       known: () => this.#leaderBounds,
       told: (bounds) => this.#heard(bounds),
     });
@@ -454,7 +552,7 @@ function isOlder(one: PartitionBounds, other: PartitionBounds): boolean {
   return one.leaderEpoch === other.leaderEpoch && one.highWatermark < other.highWatermark;
 }
 
-function outOfRange(offset: number, bounds: PartitionBounds): Refusal {
+export function outOfRange(offset: number, bounds: PartitionBounds): Refusal {
   const { logStartOffset, highWatermark } = bounds;
   const detail = `Cannot read offset ${offset}: the log holds ${logStartOffset} to ${highWatermark}`;
   return refuse("offset_out_of_range", detail, { members: { logStartOffset, highWatermark } });

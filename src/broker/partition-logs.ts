@@ -18,14 +18,12 @@ import type { Keep, Partition } from "../partition/partition.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import type { PartitionReport } from "../partition/report.ts";
-import type { Calls } from "../transport/calls.ts";
-import type { World } from "../world.ts";
-import type { Assignments } from "./assignments.ts";
 import { SecondVoter } from "./second-voter.ts";
 import { Shutdown } from "./shutdown.ts";
 import { askLeaders, type PartitionReports } from "./leader-reports.ts";
 import { PartitionLog, type LogParts } from "./partition-log.ts";
 import { PeerCalls } from "./peer-calls.ts";
+import { Regions, type RegionsParts } from "./regions/regions.ts";
 
 /** How long appends under way to other nodes may hold up a stop, ms. */
 const stopGraceMs = 2_000;
@@ -33,12 +31,8 @@ const stopGraceMs = 2_000;
 const electionsAtOnce = 64;
 const newsMs = 50;
 
-export interface PartitionLogsParts {
-  readonly world: World;
-  readonly nodeId: number;
-  readonly calls: Calls;
+export interface PartitionLogsParts extends RegionsParts {
   readonly partitions: Partitions;
-  readonly assignments: Assignments;
   readonly trips: TripTimes;
   readonly settings: Pick<BrokerSettings, "secondVoter">;
   /** What the records of a topic's partition mean to this node; undefined: nothing. Left out: no topic's do. */
@@ -48,6 +42,7 @@ export interface PartitionLogsParts {
 export class PartitionLogs {
   readonly peers: PeerCalls;
   readonly secondVoter: SecondVoter;
+  readonly regions: Regions;
   readonly #parts: PartitionLogsParts;
   readonly #logParts: LogParts;
   readonly #shutdown = new Shutdown();
@@ -61,8 +56,10 @@ export class PartitionLogs {
     this.#parts = parts;
     this.peers = new PeerCalls(parts.calls, this.#stop.signal);
     this.secondVoter = new SecondVoter({ ...parts, peers: this.peers });
+    this.regions = new Regions(parts, this);
     this.#logParts = {
       ...parts,
+      regions: this.regions,
       secondVoter: parts.settings.secondVoter ? this.secondVoter : undefined,
       shutdown: this.#shutdown,
       peers: this.peers,
@@ -231,6 +228,7 @@ export class PartitionLogs {
   async close(): Promise<void> {
     await Promise.allSettled(this.#opening.values());
     this.#shutdown.close();
+    this.regions.marks.close();
     this.#parts.world.setTimer(stopGraceMs, () => this.#stop.abort());
     for (const log of this.#logs.values()) log.stop();
   }

@@ -95,7 +95,7 @@ export class PartitionServer {
   async #run(verb: AnyVerb, { from, head }: IncomingCall): Promise<CallResult> {
     this.#counters.served += 1;
     const question = verb.question(head, verb.name);
-    const partition = await this.#led(logIdOf(head));
+    const partition = await this.#addressed(head);
     if ("ok" in partition) return { head: partition };
     const answer = await verb.run(partition, question, from);
     if (!answer.ok || answer.batches === undefined) return { head: answer };
@@ -197,12 +197,16 @@ export class PartitionServer {
    *  */
   async #waitAdvance({ head, signal }: IncomingCall): Promise<CallResult> {
     const known = waitAdvanceCall.question(head, waitAdvanceCall.name);
-    const partition = await this.#led(logIdOf(head));
+    const partition = await this.#addressed(head);
     if ("ok" in partition) return { head: partition };
     const hasMoved = (): boolean => {
       const { highWatermark, logStartOffset } = partition.bounds();
       return highWatermark > known.highWatermark || logStartOffset > known.logStartOffset;
     };
+    const answers = (): boolean =>
+      isForAnyReplica(head)
+        ? this.#parts.partitions.opened(partition.logId) === partition
+        : partition.isConfirmedLeader;
     // Each holds a place among the calls under way: others need some too.
     const waitMs = this.#waits < waitsMax ? known.waitMs : 0;
     this.#waits += 1;
@@ -214,7 +218,7 @@ export class PartitionServer {
         resolve();
       };
       const look = (): void => {
-        if (hasMoved() || !partition.isConfirmedLeader) end();
+        if (hasMoved() || !answers()) end();
       };
       const stopHearing = partition.onAdvance(look);
       const timer = this.#parts.world.setTimer(waitMs, end);
@@ -222,8 +226,12 @@ export class PartitionServer {
       look();
     });
     this.#waits -= 1;
-    if (partition.isConfirmedLeader) return { head: { ok: true, bounds: partition.bounds() } };
+    if (answers()) return { head: { ok: true, bounds: partition.bounds() } };
     return { head: this.#notLed(partition.logId, partition.replica.role.leaderId) };
+  }
+
+  #addressed(head: unknown): Promise<Partition | Refusal> {
+    return isForAnyReplica(head) ? this.#hosted(logIdOf(head)) : this.#led(logIdOf(head));
   }
 
   /** The partition, if this node leads it; else who does. */
@@ -279,6 +287,9 @@ const starting: CallResult = {
 };
 
 type AnyVerb = Verb<object, { readonly ok: true } & Partial<FetchedBatches>>;
+
+/** A read by a node of this region (regions/neighbour.ts). */
+const isForAnyReplica = (head: unknown): boolean => fieldsOf(head)["anyReplica"] === true;
 
 function logIdOf(head: unknown): string {
   return text(fieldsOf(head)["logId"], "logId");

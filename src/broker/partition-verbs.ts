@@ -108,10 +108,10 @@ export const verbs = {
   }),
   fetch: row<LogFetch, FetchedBatches & { readonly bounds: PartitionBounds }>({
     name: "fetch",
-    question: shape<LogFetch>({
+    question: shape<Omit<LogFetch, "compacted">>({
       offset,
       maxBytes: upTo(limits.responseBytesMax),
-      consistency: oneOf("leader", "linearizable"),
+      consistency: oneOf("leader", "linearizable", "local"),
       isolation: optional(oneOf("committed", "uncommitted")),
     }),
     answer: (head, name) => {

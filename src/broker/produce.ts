@@ -15,7 +15,8 @@ import type { Appended, PartitionAppend, ProduceRequest } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { isTransactionData } from "../partition/aborted-transactions.ts";
 import type { AppendOutcome } from "../partition/append.ts";
-import type { LargeBatches } from "../partition/large-batches.ts";
+import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
+import type { Regions } from "./regions/regions.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import { Timeouts, type Expiring } from "./timeouts.ts";
 import type { Topic, Topics } from "./topics.ts";
@@ -38,12 +39,16 @@ export interface ProducingParts {
   readonly topics: Topics;
   readonly shutdown: Shutdown;
   readonly large: LargeBatches;
+  readonly regions: Regions;
   readonly transactions: TransactionVerbs;
   readonly schemas: Schemas;
 }
 
 /** A compressed batch takes up to a millisecond. */
 const lateChecksPerTurn = 16;
+
+/** Own batches that cross regions are compressed from so many bytes on, if at most this share of them is left. */
+const crossing = { bytesMin: 4_096, shareMax: 0.8 };
 
 export class Producing {
   readonly #parts: ProducingParts;
@@ -105,8 +110,8 @@ export class Producing {
     const ahead = this.#lines.size === 0 ? undefined : this.#lines.get(sender);
     const checked =
       ahead === undefined
-        ? this.#check(request, append)
-        : ahead.then(() => this.#pause()).then(() => this.#check(request, append));
+        ? this.#prepare(request, append)
+        : ahead.then(() => this.#pause()).then(() => this.#prepare(request, append));
     if (!(checked instanceof Promise)) return this.#submit(pending, at, checked);
     // Its request may be over before.
     append.batch.retain();
@@ -158,6 +163,32 @@ export class Producing {
       },
       answer,
     );
+  }
+
+  #prepare(
+    request: ProduceRequest,
+    append: PartitionAppend,
+  ): Slice | Refusal | Promise<Slice | Refusal> {
+    const checked = this.#check(request, append);
+    if (!request.trusted || append.batch.bytes.length < crossing.bytesMin) return checked;
+    return checked instanceof Promise
+      ? checked.then((late) => this.#forCrossing(late, append))
+      : this.#forCrossing(checked, append);
+  }
+
+  /** Compressed once for all links, disks and readers, unless compression.type decides. */
+  #forCrossing(
+    batch: Slice | Refusal,
+    { topic: name, partition }: PartitionAppend,
+  ): Slice | Refusal | Promise<Slice> {
+    const { topics, regions, large } = this.#parts;
+    const topic = topics.byName(name);
+    if ("ok" in batch || topic?.settings.codec !== null || topic.isInternal) return batch;
+    if (!regions.isSpread(topic.logId(partition)) || !isPlain(batch.bytes)) return batch;
+    const smaller = (made: Slice | Refusal): Slice =>
+      "ok" in made || made.bytes.length > crossing.shareMax * batch.bytes.length ? batch : made;
+    const made = large.recode(batch, "zstd");
+    return made instanceof Promise ? made.then(smaller) : smaller(made);
   }
 
   /** The batch as it is to be stored. A trusted one is walked only when a bound is in doubt. */

@@ -1,7 +1,7 @@
 // Answering from at least what a caller has seen or written before, whichever node it asked then.
 //
 //   the replica here has it, or gets it within a trip  ->  the read goes on as it was asked for
-//   no replica here, or one that lags                  ->  linearizable: a majority's word, once the leader has it
+//   none in this region, or one that lags              ->  linearizable: a majority's word, once the leader has it
 //   the leader has less, however long it is waited for ->  session_ahead_of_log: what was acknowledged is gone
 //
 // Promise: only partitions that are read are waited for, and no longer than waitMs beyond what the leader takes to answer.
@@ -12,10 +12,9 @@ import { refuse, type Refusal } from "../errors.ts";
 import type { World } from "../world.ts";
 import type { ReadConsistency, SeenOffset } from "./broker.ts";
 import type { PartitionLog } from "./partition-log.ts";
+import type { Regions } from "./regions/regions.ts";
 import type { Topics } from "./topics.ts";
 
-/** How long the replica here may take to hear what its leader has committed, ms: a trip between regions. */
-const tripMs = 200;
 /** How long records are waited for that the leader has not committed, ms: those of an append with acks=1 may be on their way. */
 const waitMs = 3_000;
 /** Between the first two questions to the leader, ms; then twice as long each. */
@@ -31,15 +30,24 @@ interface Behind {
   readonly offset: number;
 }
 
+interface SessionsParts {
+  readonly world: World;
+  readonly topics: Topics;
+  readonly controller: Controller;
+  readonly regions: Regions;
+}
+
 export class Sessions {
   readonly #world: World;
   readonly #topics: Topics;
   readonly #controller: Controller;
+  readonly #regions: Regions;
   /** Questions for the metadata: the last one that was asked, and the next one. */
   #underWay: Promise<unknown> = Promise.resolve();
   #following: Promise<Caught> | null = null;
 
-  constructor(world: World, topics: Topics, controller: Controller) {
+  constructor({ world, topics, controller, regions }: SessionsParts) {
+    this.#regions = regions;
     this.#world = world;
     this.#topics = topics;
     this.#controller = controller;
@@ -51,7 +59,10 @@ export class Sessions {
     if (this.#controller.alone) return Promise.resolve({ ok: true });
     this.#following ??= this.#underWay.then(() => {
       this.#following = null;
-      const asked = this.#controller.replica.readBarrier(waitMs);
+      const asked = this.#regions.withController(
+        () => this.#controller.replica.readBarrier(waitMs),
+        "none",
+      );
       this.#underWay = asked;
       return asked;
     });
@@ -68,9 +79,7 @@ export class Sessions {
     const topic = this.#topics.byName(name);
     const behind = seen.flatMap(({ partition, offset }) => {
       const log = topic?.log(partition) ?? null;
-      return log === null || hasHere(log, offset)
-        ? []
-        : [{ log, place: { name, partition }, offset }];
+      return log === null || log.has(offset) ? [] : [{ log, place: { name, partition }, offset }];
     });
     return behind.length === 0 ? asked : this.#reachAll(behind, asked);
   }
@@ -85,37 +94,16 @@ export class Sessions {
   async #find({ log, place, offset }: Behind): Promise<"here" | "leader" | Refusal> {
     const refusal = await log.open();
     if (refusal !== null) return refusal;
-    if (log.here !== null && (await this.#advances(log, offset, tripMs))) return "here";
+    if (log.isAtHome && (await log.reaches(offset, this.#regions.commitWaitMs(log)))) return "here";
     const until = this.#world.monotonic() + waitMs;
     for (let pause = pauseMs; ; pause *= 2) {
       const bounds = await log.currentBounds("linearizable");
       if ("ok" in bounds) return bounds;
       if (bounds.highWatermark >= offset) return "leader";
       if (this.#world.monotonic() >= until) return lost(place, offset, bounds.highWatermark);
-      await this.#advances(log, offset, pause);
+      await log.reaches(offset, pause);
     }
   }
-
-  /** Whether the replica here had it in time. */
-  #advances(log: PartitionLog, offset: number, ms: number): Promise<boolean> {
-    if (hasHere(log, offset)) return Promise.resolve(true);
-    return new Promise((resolve) => {
-      const over = (): void => {
-        timer.cancel();
-        stopHearing();
-        resolve(hasHere(log, offset));
-      };
-      const stopHearing = log.onWake(() => {
-        if (log.isOver || hasHere(log, offset)) over();
-      });
-      const timer = this.#world.setTimer(ms, over);
-    });
-  }
-}
-
-/** A replica of the log on this node has committed everything below the offset. */
-function hasHere({ here }: PartitionLog, offset: number): boolean {
-  return here !== null && here.replica.highWatermark >= offset;
 }
 
 function lost({ name, partition }: Behind["place"], offset: number, found: number): Refusal {

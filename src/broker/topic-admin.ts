@@ -77,7 +77,7 @@ export class TopicAdmin {
   }
 
   async delete(name: string): Promise<Refusal | { readonly ok: true }> {
-    const { topics, controller, settings } = this.#parts;
+    const { topics, settings } = this.#parts;
     const topic = topics.byName(name);
     // Not unknownTopic(): nobody who deletes a topic wants to hear how to create it.
     if (topic === null) {
@@ -88,7 +88,7 @@ export class TopicAdmin {
     if (!settings.deleteTopics)
       return refuse("policy_violation", `Cannot delete ${name}: delete.topic.enable is false`);
     const { topicId } = topic.state;
-    const applied = await controller.submit({ kind: "deleteTopic", topicId });
+    const applied = await this.#command({ kind: "deleteTopic", topicId });
     if (!applied.ok) return applied;
     try {
       await topics.dropped(topicId);
@@ -174,6 +174,11 @@ export class TopicAdmin {
     return await making;
   }
 
+  #command(command: Parameters<Controller["submit"]>[0]) {
+    const { controller, logs } = this.#parts;
+    return logs.regions.withController(() => controller.submit(command), "unknown");
+  }
+
   async #makeInternal(name: string): Promise<Topic | Refusal> {
     const created = await this.#submitNew({
       name,
@@ -251,14 +256,14 @@ export class TopicAdmin {
   }
 
   async #submitNew(topic: CheckedTopic): Promise<Topic | Refusal> {
-    const { world, controller, topics } = this.#parts;
+    const { world, topics } = this.#parts;
     const { name, configs, factor } = topic;
     const homeless = this.#checkPlaces(topic, topic.partitions);
     if (homeless !== null) return homeless;
     const topicId = uuidV4(world);
     const assignments = topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, topic);
     const explicitFactor = factor !== null;
-    const applied = await controller.submit({
+    const applied = await this.#command({
       kind: "createTopic",
       name,
       topicId,
@@ -288,8 +293,8 @@ export class TopicAdmin {
     topic: Topic,
     command: Parameters<Controller["submit"]>[0],
   ): Promise<TopicDescription | Refusal> {
-    const { controller, topics } = this.#parts;
-    const applied = await controller.submit(command);
+    const { topics } = this.#parts;
+    const applied = await this.#command(command);
     if (!applied.ok) return applied;
     return topic.deleted ? unknownTopic(topic.name) : topics.describe(topic);
   }

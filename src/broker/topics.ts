@@ -78,6 +78,7 @@ export class Topic {
       maxMessageBytes: this.#settings.maxMessageBytes,
       schemas: this.#settings.schemas,
       retentionMs: this.#settings.deletes ? this.#settings.retentionMs : null,
+      compacted: this.#settings.compaction !== null,
       timestampType: this.#settings.timestampType,
       timestampBeforeMaxMs: this.#settings.timestampBeforeMaxMs,
       timestampAfterMaxMs: this.#settings.timestampAfterMaxMs,

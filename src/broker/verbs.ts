@@ -50,6 +50,7 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     listOffsets: (wanted, options) => offsets.list(wanted, options),
     reach: (topic, seen, asked) =>
       shutdown.isOver ? stopping() : sessions.reach(topic, seen, asked),
+    ageMs: (topic, partitions) => offsets.ageMs(topic, partitions),
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
     currentBounds: (topic, partitions, consistency) =>
       offsets.currentBounds(topic, partitions, consistency),
@@ -68,11 +69,13 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
   const reaches = (nodeId: number): boolean => cluster.reaches(nodeId);
   const reassignments = new Reassignments({ ...parts, reaches });
   return {
+    spansRegions: () => parts.logs.regions.map.areSeveral,
     nodes: () => cluster.nodes(),
     reaches: (nodeId) => cluster.reaches(nodeId),
     leaderOf: (topic, partition) => cluster.leaderOf(topic, partition),
     leaderIdOf: (topic, partition) => topics.byName(topic)?.leaderOf(partition) ?? null,
-    replicasOf: (topic, partition) => cluster.replicasOf(topic, partition),
+    freshReplicas: (topic, partition) => cluster.freshReplicas(topic, partition),
+    followerState: (topic, partition) => cluster.followerState(topic, partition),
     status: (of) => cluster.status(of),
     replicas: () => replicaCounts(host, topics),
     catchUp: () => shutdown.whileOpen(() => sessions.catchUp()),

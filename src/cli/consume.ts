@@ -157,8 +157,18 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
   };
   let page = await client.read(topic, { ...startOf(call, "earliest"), ...wanted });
   if (page.partitions.length === 0) return await readOwnKeys(client, page, { call, printer });
+  // Among regions, a page that stops before the end tells the ends of the replicas there, which may lag.
+  const isWhole = page.partitions.every((one) => one.nextOffset >= one.highWatermark);
+  const latest = isWhole
+    ? page
+    : await client.read(topic, {
+        ...startOf(call, "earliest"),
+        from: "latest",
+        isolation: wanted.isolation,
+        maxRecords: 1,
+      });
   const ends = new Map(
-    page.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
+    latest.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
   );
   const endOf = (partition: number): number => ends.get(partition) ?? 0;
   for (;;) {

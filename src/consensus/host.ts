@@ -217,6 +217,10 @@ export class Host implements ReplicaHost {
     return this.#context.liveness?.live(nodeId) ?? false;
   }
 
+  peers(): ReturnType<ReplicaHost["peers"]> {
+    return this.#context.liveness?.peers() ?? [];
+  }
+
   tripMs(nodeId: number): number | null {
     return this.tripBetween(this.#context.nodeId, nodeId);
   }

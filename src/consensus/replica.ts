@@ -13,6 +13,7 @@ import type { InPacket, Lane } from "../transport/transport.ts";
 import type { Acknowledgements } from "./acknowledgements.ts";
 import type { ReplicaIdentity } from "./identity.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
+import type { PeerView } from "./liveness/failure-detector.ts";
 import type { TripTimes } from "./liveness/round-trips.ts";
 
 /** An entry before the core gave it index and term. The host stamps `time`. */
@@ -212,6 +213,8 @@ export interface ReplicaHost extends TripTimes {
   incarnationOf(logId: string): number | null;
   /** The open replica of a log. */
   replica(logId: string): Replica | null;
+  /** What heartbeats tell of the other nodes. Cost: one object each. */
+  peers(): readonly PeerView[];
   /** Open replicas that lead. */
   led(): Iterable<Replica>;
   /** Why this node hands its leaderships over and takes none (a flush that hangs, appends that reach no majority), for

@@ -77,6 +77,7 @@ export function groupMachine(given: {
         classic: new Map(),
         commits: new CommitHistory(),
         seen: new Map(),
+        misplaced: new Set(),
         searches: new Map(),
         heard: new Map(),
         usage: null,

@@ -8,6 +8,7 @@
 // Promise: a sweep writes a bounded batch and goes on soon; a group without members and offsets goes with it.
 
 import { groupTombstones, subscribedTopics, tombstoneOf } from "./administration.ts";
+import { followReplicas } from "./consumer/assignment.ts";
 import { offsetsOf, type GroupOffsets } from "./group-offsets.ts";
 import { groupIds, groupState, offsetsState } from "./group-state.ts";
 import { pendingOffsets } from "./pending-offsets.ts";
@@ -27,6 +28,7 @@ export function sweep(turn: Turn): void {
   }
   if (records.length > 0) turn.write(records);
   const isDone = records.length < recordsMax;
+  if (isDone) followReplicas(turn);
   turn.remind("sweep", "", "", isDone ? turn.settings.sweepIntervalMs : 100);
 }
 

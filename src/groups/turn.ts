@@ -7,6 +7,7 @@ import type { Refusal } from "../errors.ts";
 import type { Usage } from "./bounds.ts";
 import { ClassicGroup } from "./classic/classic-group.ts";
 import type { CommitHistory } from "./commit-history.ts";
+import type { RegionsOf } from "./consumer/assignors.ts";
 import type { Search } from "./consumer/patterns.ts";
 import { applyRecords, groupState, type GroupState } from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
@@ -22,6 +23,8 @@ export interface GroupMemory {
   readonly commits: CommitHistory;
   /** Topics.version that each consumer group has taken into account. */
   readonly seen: Map<string, number>;
+  /** Groups that the last sweep found far from their replicas. */
+  readonly misplaced: Set<string>;
   /** Searches for topics by pattern that are under way. */
   readonly searches: Map<string, Search>;
   /** When a member's session began last, by the name of its deadline; monotonic, ms. */
@@ -46,6 +49,9 @@ export interface KnownTopic {
 export interface Topics {
   /** Another one after each change. */
   readonly version: number;
+  /** Left out: there are no regions. */
+  readonly regionsOf?: RegionsOf;
+  readonly regionOf?: (rackId: string | null) => string | null;
   named(name: string): KnownTopic | null;
   withId(topicId: string): KnownTopic | null;
   /** Internal ones too: a pattern finds them, as in Kafka. */

@@ -1,12 +1,14 @@
-// Consumers read from the replica next to them (KIP-392): a client's `client.rack` is a region.
+// Consumers read from the replica next to them (KIP-392): a client's `client.rack` is a region, or "region/zone".
 //
 //   consumer in b --fetch--> leader in a      "read it from node 2"; no records
 //            \--fetch--> node 2, in b         up to its own high watermark; what lies beyond is not there yet
 //
-// Promise: the leader alone sends consumers away, and only to a replica that is in sync; a follower serves those of its own
-// region, others hear who leads. Left to others: reading a follower's log (the broker's consistency "local").
+// Promise: the leader alone sends consumers away, and only to a replica or learner less than a second behind; a follower
+// serves those of its own region until it lags (KAFKA-14372), others hear who leads.
+// Left to others: reading a follower's log (the broker's consistency "local").
 
 import type { Broker } from "../broker/broker.ts";
+import { distance } from "../cluster/regions.ts";
 import type { World } from "../world.ts";
 
 /** How old the table of regions may be, ms: making it looks at every partition. */
@@ -31,23 +33,22 @@ export class ClosestReplica {
   }
 
   /** The node that a consumer of this region shall ask instead of this one, which leads; null: none. */
-  elsewhere(region: string, { topic, partition }: Place): number | null {
-    if (this.#regionOf(this.#nodeId) === region) return null;
-    const { cluster } = this.#broker;
-    const { inSync } = cluster.replicasOf(topic, partition);
-    const isNear = (nodeId: number): boolean =>
-      this.#regionOf(nodeId) === region && cluster.reaches(nodeId);
-    return inSync.find(isNear) ?? null;
+  elsewhere(rack: string, { topic, partition }: Place): number | null {
+    let best = this.#nodeId;
+    for (const nodeId of this.#broker.cluster.freshReplicas(topic, partition))
+      if (distance(rack, this.#labelOf(nodeId)) < distance(rack, this.#labelOf(best)))
+        best = nodeId;
+    return best === this.#nodeId ? null : best;
   }
 
-  /** This node does not lead the partition, and answers a consumer of this region from its own replica. */
-  serves(region: string, { topic, partition }: Place): boolean {
-    if (this.#regionOf(this.#nodeId) !== region) return false;
-    const { nodes, inSync } = this.#broker.cluster.replicasOf(topic, partition);
-    return inSync.length === 0 && nodes.includes(this.#nodeId);
+  /** null: this node is no follower in the consumer's region. */
+  followerState(rack: string, { topic, partition }: Place): "serving" | "lagging" | null {
+    return distance(rack, this.#labelOf(this.#nodeId)) === 2
+      ? null
+      : this.#broker.cluster.followerState(topic, partition);
   }
 
-  #regionOf(nodeId: number): string | null {
+  #labelOf(nodeId: number): string | null {
     const now = this.#world.monotonic();
     if (now - this.#readAt >= regionsMs) {
       this.#readAt = now;

@@ -40,6 +40,7 @@ const translated: Partial<Record<Code, number>> = {
   // Of a transaction's coordinator, behind a partition's leader.
   coordinator_not_available: errorCodes.notEnoughReplicas,
   shutting_down: errorCodes.notLeaderOrFollower,
+  region_cut_off: errorCodes.notLeaderOrFollower,
   node_unreachable: errorCodes.notLeaderOrFollower,
 };
 
@@ -81,6 +82,7 @@ export function errorFields(outcome: Refusal | { readonly ok: true }) {
 const ofCoordinator: Partial<Record<Code, Code>> = {
   not_leader_or_follower: "not_coordinator",
   shutting_down: "not_coordinator",
+  region_cut_off: "not_coordinator",
   node_unreachable: "not_coordinator",
   storage_failed: "not_coordinator",
   overloaded: "coordinator_not_available",

@@ -132,6 +132,8 @@ export function readEnd(
 }
 
 export interface LogFetch {
+  /** The records of a replica that lags must not be continued at the leader, whose tombstones for them may be gone. */
+  readonly compacted?: boolean;
   /** "committed" when left out. */
   readonly isolation?: Isolation;
   readonly offset: number;

@@ -22,7 +22,7 @@ const decisions: Readonly<Record<string, string>> = {
     addAcls removeAcls setAuthMode createInvitation setUser removeUser`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
-  "read topic": "readRecords readPartitionRecords tailTopic createTicket",
+  "read topic": "readRecords readPartitionRecords readBlock tailTopic createTicket",
   "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",
   "create topic": "createTopic ensureTopic",
   "alter topic": "addPartitions setFence clearFence",

@@ -13,6 +13,7 @@ import { drawnMutants } from "./drawn-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
+import { readingMutants } from "./reading-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { tierMutants } from "./tier-mutants.ts";
@@ -437,6 +438,7 @@ export const mutants: readonly Mutant[] = [
   ...drawnMutants,
   ...secondVoterMutants,
   ...testedMutants,
+  ...readingMutants,
   ...transactionMutants,
   ...atomicMutants,
   ...registryMutants,

@@ -349,6 +349,7 @@ function watch(
     onDown: (node) => host.onDown(node),
     remove: (logId) => host.remove(logId),
     close: () => host.close(),
+    peers: () => [],
     tripMs: () => null,
     tripBetween: () => null,
     metrics: () => host.metrics(),

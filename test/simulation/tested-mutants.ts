@@ -215,7 +215,7 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     id: "a session is not waited for",
     episodes: ["partition"],
     file: "src/broker/sessions.ts",
-    find: "return log === null || hasHere(log, offset)",
+    find: "return log === null || log.has(offset)",
     replace: "return log === null || offset >= 0",
     test: "test/broker/sessions.test.ts",
   },

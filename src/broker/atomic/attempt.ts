@@ -189,7 +189,11 @@ async function check({ broker }: AtomicNeeds, condition: Condition): Promise<Ref
 type Answer = { readonly ok: true } | Refusal;
 
 /** Retryable, but not so soon that a commit should wait here and take the room of others. */
-const lastingCodes: ReadonlySet<Code> = new Set(["shutting_down", "too_many_idempotency_keys"]);
+const lastingCodes: ReadonlySet<Code> = new Set([
+  "shutting_down",
+  "region_cut_off",
+  "too_many_idempotency_keys",
+]);
 
 /** Asks again while the refusal is retryable and `deadline` (monotonic ms) has not passed. */
 export async function retryUntil<A extends Answer>(

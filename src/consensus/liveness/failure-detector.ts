@@ -52,6 +52,10 @@ export interface PeerView {
   /** Waking time since its last heartbeat, ms; Infinity before the first. */
   readonly silentMs: number;
   readonly oldestFlushMs: number;
+  /** Since the newest of our heartbeats that it echoed was sent, ms; unlike waking time it includes our own pauses. */
+  readonly unheardMs: number;
+  /** It has heard us throughout the last silentMs, so we know of any election that it took part in before. */
+  readonly isSteady: boolean;
 }
 
 interface Peer {
@@ -64,6 +68,10 @@ interface Peer {
   heardAtMs: number;
   /** When the newest of our heartbeats that it echoed was sent, in waking time. */
   hearsUsSince: number;
+  /** The same moment, monotonic. */
+  hearsUsSinceMs: number;
+  /** When its echoes began, or resumed after a silence; monotonic. */
+  resumedAtMs: number;
   differing: number;
   /** Differing heartbeats that the next question waits for. */
   questionAt: number;
@@ -201,14 +209,19 @@ export class FailureDetector {
 
   peers(nowMs: number): PeerView[] {
     const awake = this.#awakeAt(nowMs);
-    return [...this.#peers].map(([nodeId, { live, heartbeat, heardAt }]) => ({
-      nodeId,
-      live,
-      hearsUs: this.active(nodeId, nowMs),
-      healthy: live && heartbeat!.healthy,
-      silentMs: awake - heardAt,
-      oldestFlushMs: heartbeat?.oldestFlushMs ?? 0,
-    }));
+    return [...this.#peers].map(
+      ([nodeId, { live, heartbeat, heardAt, hearsUsSinceMs, resumedAtMs }]) => ({
+        nodeId,
+        live,
+        hearsUs: this.active(nodeId, nowMs),
+        healthy: live && heartbeat!.healthy,
+        silentMs: awake - heardAt,
+        oldestFlushMs: heartbeat?.oldestFlushMs ?? 0,
+        unheardMs: nowMs - hearsUsSinceMs,
+        isSteady:
+          nowMs - hearsUsSinceMs < this.#silenceMs(nodeId) && nowMs - resumedAtMs >= silentMs,
+      }),
+    );
   }
 
   #silenceMs(node: number): number {
@@ -229,8 +242,11 @@ export class FailureDetector {
     const known = echoSequence > this.#sequence - sentKept && echoSequence <= this.#sequence;
     if (echoBootId !== this.#bootId || echoSequence < 1 || !known) return;
     peer.hearsUsSince = Math.max(peer.hearsUsSince, this.#sentAt[echoSequence % sentKept]);
+    if (peer.heardAtMs - peer.hearsUsSinceMs >= this.#silenceMs(from))
+      peer.resumedAtMs = peer.heardAtMs;
+    peer.hearsUsSinceMs = this.#sentAtMs[echoSequence % sentKept];
     if (heldMs === undefined) return;
-    this.trips.sampled(from, peer.heardAtMs - this.#sentAtMs[echoSequence % sentKept] - heldMs);
+    this.trips.sampled(from, peer.heardAtMs - peer.hearsUsSinceMs - heldMs);
   }
 
   /** True when it is time to ask: a difference that lasts; the same one again after twice as long each time. */
@@ -273,6 +289,8 @@ function newPeer(): Peer {
     heardAt: -Infinity,
     heardAtMs: 0,
     hearsUsSince: -Infinity,
+    hearsUsSinceMs: -Infinity,
+    resumedAtMs: Infinity,
     differing: 0,
     questionAt: differingBeatsMin,
     asked: null,

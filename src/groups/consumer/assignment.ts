@@ -8,10 +8,11 @@
 import { murmur2 } from "../../bytes/murmur2.ts";
 import { settingsOf } from "../group-configs.ts";
 import type { ConsumerState, MemberState, TopicPartitions } from "../group-state.ts";
-import { groupState } from "../group-state.ts";
+import { groupIds, groupState } from "../group-state.ts";
 import type { GroupRecord } from "../record-types.ts";
 import type { KnownTopic, Topics, Turn } from "../turn.ts";
 import { assignors, defaultAssignor, type Shares } from "./assignors.ts";
+import { countAtHome } from "./locality.ts";
 
 /** The group as it stands, when it is a consumer group. */
 export function consumerState(turn: Turn, groupId: string): ConsumerState | null {
@@ -94,7 +95,33 @@ export function assignWhenDue(turn: Turn, groupId: string): void {
       turn.remind("revoke", groupId, memberId, metadata.rebalanceTimeoutMs);
 }
 
-function targetRecords(turn: Turn, groupId: string, group: ConsumerState): GroupRecord[] {
+/** At each sweep. Replicas that have moved cause a rebalance only when a tenth of the partitions would come home by it, now
+ *  and at the sweep before. */
+export function followReplicas(turn: Turn): void {
+  const before = new Set(turn.memory.misplaced);
+  turn.memory.misplaced.clear();
+  for (const groupId of Array.from(groupIds(turn.states))) {
+    if (!isMisplaced(turn, consumerState(turn, groupId))) continue;
+    if (before.has(groupId)) {
+      refresh(turn, groupId, "replicas moved to other regions");
+      assignWhenDue(turn, groupId);
+    } else turn.memory.misplaced.add(groupId);
+  }
+}
+
+function isMisplaced(turn: Turn, group: ConsumerState | null): boolean {
+  const { regionsOf } = turn.topics;
+  if (group === null || regionsOf === undefined) return false;
+  if (new Set(Array.from(group.members.values(), ({ metadata }) => metadata.rackId)).size < 2)
+    return false;
+  const { subscribers, sizes, assignment = new Map() } = assign(turn, group);
+  const present = new Map(subscribers.map(({ memberId, had }) => [memberId, had]));
+  const gain =
+    countAtHome(assignment, subscribers, regionsOf) - countAtHome(present, subscribers, regionsOf);
+  return gain > 0 && 10 * gain >= [...sizes.values()].reduce((sum, size) => sum + size, 0);
+}
+
+function assign(turn: Turn, group: ConsumerState) {
   const { members } = group;
   const topics = topicsOf(group, turn.topics);
   const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
@@ -102,11 +129,17 @@ function targetRecords(turn: Turn, groupId: string, group: ConsumerState): Group
   const subscribers = Array.from(members, ([memberId, member]) => ({
     memberId,
     instanceId: member.metadata.instanceId,
+    region: turn.topics.regionOf?.(member.metadata.rackId),
     topics: new Set([...wantedTopics(group, member)].flatMap((name) => ids.get(name) ?? [])),
     had: new Map(member.target.map(({ topicId, partitions }) => [topicId, partitions])),
   }));
   const assignor = assignors.get(assignorOf(group)) ?? assignors.get(defaultAssignor);
-  const assignment = assignor?.(subscribers, sizes);
+  return { subscribers, sizes, assignment: assignor?.(subscribers, sizes, turn.topics.regionsOf) };
+}
+
+function targetRecords(turn: Turn, groupId: string, group: ConsumerState): GroupRecord[] {
+  const { members } = group;
+  const { assignment } = assign(turn, group);
   const records: GroupRecord[] = [];
   for (const [memberId, { target }] of members) {
     const shares = assignment?.get(memberId) ?? new Map();

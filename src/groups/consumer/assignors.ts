@@ -1,14 +1,18 @@
 // Who gets which partitions: pure functions from subscriptions to an assignment.
 //
-//   uniform   everybody gets as many as the others, give or take one, and keeps what it had as far as that goes
+//   uniform   everybody gets as many as the others, give or take one; then partitions with a replica in its region
+//             (locality.ts); then what it had
 //   range     of each topic, everybody gets partitions that lie side by side; topics that are keyed alike stay together
 //
 // Promise: every partition of a topic that somebody wants has exactly one owner, who wants the topic; the same question has
 // the same answer. Left to others: when to ask (assignment.ts), how partitions change hands (reconciliation.ts).
 
+import { nearer } from "./locality.ts";
+
 export interface Subscriber {
   readonly memberId: string;
   readonly instanceId: string | null;
+  readonly region?: string | null;
   /** Topic ids; only those with partitions. */
   readonly topics: ReadonlySet<string>;
   /** What it had before. */
@@ -20,10 +24,14 @@ export type Shares = ReadonlyMap<string, readonly number[]>;
 /** By member id; whoever gets nothing has an empty map. */
 export type Assignment = ReadonlyMap<string, Shares>;
 
+/** Where a partition has replicas, sorted. */
+export type RegionsOf = (topicId: string, partition: number) => readonly string[];
+
 /** `sizes`: partitions of each topic, by id. */
 export type Assignor = (
   subscribers: readonly Subscriber[],
   sizes: ReadonlyMap<string, number>,
+  regionsOf?: RegionsOf,
 ) => Assignment;
 
 export const assignors: ReadonlyMap<string, Assignor> = new Map([
@@ -72,6 +80,7 @@ interface Load {
 export function uniform(
   subscribers: readonly Subscriber[],
   sizes: ReadonlyMap<string, number>,
+  regionsOf?: RegionsOf,
 ): Assignment {
   const loads = inOrder(subscribers).map((subscriber) => ({
     subscriber,
@@ -89,7 +98,10 @@ export function uniform(
   for (const [topicId, partitions] of topics)
     spread(wanted.get(topicId) ?? [], topicId, partitions);
   if (!isEqual) even(loads, wanted);
-  return new Map(loads.map(({ subscriber, shares }) => [subscriber.memberId, sorted(shares)]));
+  const balanced = new Map(
+    loads.map(({ subscriber, shares }) => [subscriber.memberId, sorted(shares)]),
+  );
+  return regionsOf === undefined ? balanced : nearer(balanced, inOrder(subscribers), regionsOf);
 }
 
 /** Who wants each topic that anybody wants. */

@@ -221,10 +221,12 @@ async function read(
       if (!call.may("read", { type: "topic", name }))
         return { error: errorCodes.topicAuthorizationFailed };
       if (region !== "") {
-        const place = { topic: name, partition: one.partition };
+        const place = { topic: name, partition: one.partition, offset: one.fetchOffset };
         const away = sentAway(region, place, services);
         if (away !== null) return away;
-        if (services.closest?.serves(region, place) === true) consistency = "local";
+        const state = services.closest?.followerState(region, place);
+        if (state === "lagging") return { error: errorCodes.notLeaderOrFollower };
+        if (state === "serving") consistency = "local";
       }
       return {
         topic: name,
@@ -244,6 +246,7 @@ async function read(
     consistency,
     positions,
     rack: limit.rackId,
+    history: { records: Infinity },
     isolation: isolationOf(limit.isolationLevel),
     minBytes: limit.minBytes,
     // One whole batch comes in any case (KIP-74).
@@ -267,11 +270,19 @@ async function read(
   );
 }
 
-function sentAway(region: string, place: Place, { closest, broker }: Services): SentAway | null {
+function sentAway(
+  region: string,
+  place: Place & { readonly offset: number },
+  { closest, broker }: Services,
+): SentAway | null {
   const preferredReadReplica = closest?.elsewhere(region, place) ?? null;
   if (preferredReadReplica === null) return null;
   const bounds = broker.records.bounds(place.topic, [place.partition]);
-  return "ok" in bounds ? null : { preferredReadReplica, ...bounds[0] };
+  if ("ok" in bounds) return null;
+  // A follower would send it back for an offset outside the log, and so on for ever.
+  const isOutside =
+    place.offset < bounds[0].logStartOffset || place.offset > bounds[0].highWatermark;
+  return isOutside ? null : { preferredReadReplica, ...bounds[0] };
 }
 
 function told(

@@ -60,6 +60,21 @@ class Scene {
 
 const nothing: DetectorActions = { silent: [], restored: [], ask: [] };
 
+test("a peer is steady after a second of echoes, and not right after a pause of this node", () => {
+  const scene = new Scene();
+  const isSteadyAfter = (beats: number): boolean => {
+    for (let beat = 0; beat < beats; beat++) {
+      scene.wait(heartbeatMs).tick();
+      scene.echo = { echoBootId: 11, echoSequence: scene.echo.echoSequence + 1 };
+      scene.heartbeat();
+    }
+    return scene.liveness.peers(scene.now)[0].isSteady;
+  };
+  expect([isSteadyAfter(2), isSteadyAfter(7)]).toEqual([false, true]);
+  scene.wait(30_000);
+  expect([isSteadyAfter(0), isSteadyAfter(2), isSteadyAfter(7)]).toEqual([false, false, true]);
+});
+
 describe("a node", () => {
   test("lives from its first heartbeat on", () => {
     const scene = new Scene();

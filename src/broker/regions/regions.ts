@@ -1,0 +1,110 @@
+// What reading at home needs: where nodes are, which logs are cut off, and how old the replicas of this region are.
+
+import type { Controller } from "../../cluster/controller.ts";
+import type { ReplicaHost } from "../../consensus/replica.ts";
+import type { Refusal } from "../../errors.ts";
+import type { Calls } from "../../transport/calls.ts";
+import type { World } from "../../world.ts";
+import type { Assignments } from "../assignments.ts";
+import { list, nullable, number, shape, text, yes } from "../call-fields.ts";
+import type { PartitionLog } from "../partition-log.ts";
+import type { PartitionLogs } from "../partition-logs.ts";
+import { describedMax } from "../partition-verbs.ts";
+import { CutOff } from "./cut-off.ts";
+import { Marks } from "./marks.ts";
+import { RegionMap } from "./region-map.ts";
+
+const askMs = 1_000;
+/** Of the oldest of these replicas; null: not known. */
+const ageCall = {
+  name: "age",
+  question: shape({ logIds: list(text, describedMax) }),
+  answer: shape({ ok: yes, ageMs: nullable(number) }),
+};
+
+export interface RegionsParts {
+  readonly world: World;
+  readonly nodeId: number;
+  readonly host: ReplicaHost;
+  readonly calls: Calls;
+  readonly controller: Controller;
+  readonly assignments: Assignments;
+  readonly reachable: (nodeId: number) => boolean;
+}
+
+export class Regions {
+  readonly map: RegionMap;
+  readonly cutOff: CutOff;
+  readonly marks: Marks;
+  readonly #parts: RegionsParts;
+  readonly #logs: PartitionLogs;
+
+  constructor(parts: RegionsParts, logs: PartitionLogs) {
+    const { controller, nodeId, calls, assignments } = parts;
+    this.#parts = parts;
+    this.#logs = logs;
+    this.map = new RegionMap(controller, nodeId);
+    this.cutOff = new CutOff({ ...parts, map: this.map });
+    this.marks = new Marks({ ...parts, map: this.map });
+    this.marks.start();
+    controller.onChange(() => this.marks.start());
+    calls.serve(ageCall.name, async ({ head }) => {
+      const { logIds } = ageCall.question(head, ageCall.name);
+      const known = logIds.filter((logId) => assignments.of(logId).length > 0);
+      const ageMs = await this.#ageHere(known.map((logId) => logs.log(logId)));
+      return { head: { ok: true, ageMs: ageMs < Infinity ? ageMs : null } };
+    });
+  }
+
+  /** How long a replica may take to hear what its leader has committed, ms. */
+  commitWaitMs({ finder }: PartitionLog): number {
+    return Math.max(200, 2 * (this.#parts.host.tripMs(finder.known() ?? 0) ?? 0));
+  }
+
+  /** Its replicas lie in several regions. */
+  isSpread(logId: string): boolean {
+    const replicas = this.map.areSeveral ? this.#parts.assignments.withReaders(logId) : [];
+    return replicas.some(({ nodeId }) => this.map.of(nodeId) !== this.map.of(replicas[0].nodeId));
+  }
+
+  /** Other nodes of this region that hold a replica and are reached. */
+  neighboursOf(logId: string): readonly number[] {
+    const { assignments, nodeId: own, reachable } = this.#parts;
+    const nodes = assignments.withReaders(logId).map(({ nodeId }) => nodeId);
+    return nodes.filter(
+      (one) => one !== own && this.map.of(one) === this.map.own && reachable(one),
+    );
+  }
+
+  /** Of the oldest replica that a local read of these logs uses, ms; Infinity: not known. Asks no other region. */
+  async ageMs(logs: readonly PartitionLog[]): Promise<number> {
+    if (this.#parts.assignments.isAlone) return 0;
+    const ages = [await this.#ageHere(logs)];
+    for (const [to, some] of Map.groupBy(logs, ({ neighbour }) => neighbour?.nodeId ?? null)) {
+      if (to === null) continue;
+      for (let at = 0; at < some.length; at += describedMax) {
+        const logIds = some.slice(at, at + describedMax).map(({ logId }) => logId);
+        const told = await this.#logs.peers.ask(ageCall, { logIds }, { to, timeoutMs: askMs });
+        ages.push((told.ok ? told.ageMs : null) ?? Infinity);
+      }
+    }
+    return Math.max(...ages);
+  }
+
+  /** Work that needs the controller's majority, as CutOff.guard() does it. */
+  withController<T extends object>(
+    work: () => Promise<T>,
+    sideEffects: Refusal["sideEffects"],
+  ): Promise<T | Refusal> {
+    const check = () => this.cutOff.of(this.#parts.controller.replica);
+    return this.cutOff.guard(work, { check, sideEffects });
+  }
+
+  async #ageHere(logs: readonly PartitionLog[]): Promise<number> {
+    await Promise.all(logs.flatMap((log) => log.open() ?? []));
+    // An idle log has no leader after a restart, and so no marks.
+    for (const { here, finder } of logs)
+      if (here?.replica.role.leaderId === 0) void finder.find(askMs);
+    return this.marks.ageMs(logs.flatMap(({ here }) => here?.replica ?? []));
+  }
+}
