@@ -120,6 +120,8 @@ export const limits = {
    *  client costs it CPU: 16 KB packets took 2.2 CPU seconds a GB to send with 4 MiB, 1.25 with 1 MiB (November 2026).
    *  */
   laneWindowBytes: 1 * MiB,
+  /** What that window may grow to toward a far peer. */
+  laneWindowBytesMax: 16 * MiB,
   /** Packets of one lane whose fragments are under way together. */
   openPacketsMax: 8,
   /** A hello, a question to join and their answers. */

@@ -20,6 +20,7 @@ import type {
 } from "../../raft/types.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type Journal, type ReplicaWrite } from "../journal/journal.ts";
+import { limits } from "../limits.ts";
 import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quantities.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
@@ -36,8 +37,8 @@ import { latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts
 const seedRange = 2 ** 31;
 /** Snapshots on their way from this node at a time: each is one replica's whole state in memory. */
 const snapshotsMax = 8;
-/** Appends under way to one follower: more than a few only wait in a queue. */
-const inflight = { maxInflightMessages: 128, maxInflightBytes: 8 * 1024 * 1024 };
+/** Appends under way to one follower: a flush each millisecond over the longest link, and a far lane's window. */
+const inflight = { maxInflightMessages: 512, maxInflightBytes: limits.laneWindowBytesMax };
 
 export interface DriverParts {
   readonly context: ReplicaContext;

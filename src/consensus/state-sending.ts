@@ -3,7 +3,7 @@
 //   leader    part 0, part 1 ------------> part 2 -> ... ------> MsgSnap with the last part
 //   follower  each is durable: "1 next", "2 next" ...            one write: the log begins anew, the state counts
 //
-// Of a compacted log a copy goes first, a page at a time, as the follower asks for them (copy-store.ts).
+// Of a compacted log a copy goes first, in pages, from where the follower asks for it (copy-store.ts).
 //
 // Promise: at most windowParts parts of a state are under way, so neither the lane nor the follower's memory grow with
 // it; the core hears once how it went: the last part has left, or the follower lost what it had, was silent for long,
@@ -24,6 +24,8 @@ import { encodeBlocks } from "./wire/block-pages.ts";
 
 /** Two: one is written while the other travels. */
 const windowParts = 2;
+/** Of 1 MiB, shared by the copies that leave this node: with one, a copy moves a page a trip. */
+const windowPages = 8;
 /** A follower whose disk hangs may take this long for a part. */
 const silenceMsMax = 10_000;
 
@@ -43,6 +45,16 @@ interface Sending {
   /** The follower has all parts below. */
   taken: number;
   timer: Timer | null;
+  /** Of the copy, once the follower has its head. */
+  pages?: Pages;
+}
+
+interface Pages {
+  /** Of the entry with which the next one begins. */
+  index: number;
+  sent: number;
+  stored: number;
+  isReading: boolean;
 }
 
 export interface StateSendingsParts {
@@ -90,7 +102,7 @@ export class StateSendings {
     const { of, from, transfer, number } = mark;
     const sending = this.#underWay.get(from);
     if (sending?.transfer !== transfer) return;
-    if (of === "copy" && number > 0) return void this.#copyOn(sending, mark);
+    if (of === "copy" && number > 0) return this.#copyWanted(sending, mark);
     if (number <= sending.taken) {
       this.#end(sending, "failed");
       return;
@@ -110,15 +122,31 @@ export class StateSendings {
     for (const sending of this.#underWay.values()) this.#forget(sending);
   }
 
-  async #copyOn(sending: Sending, { index, number }: StateMark): Promise<void> {
-    const { logId, isSoleVoter } = this.#parts;
+  /** The follower's answer to the head says where the pages begin; each later one, that a page is stored. */
+  #copyWanted(sending: Sending, { index, number }: StateMark): void {
+    const pages = (sending.pages ??= { index, sent: 0, stored: 0, isReading: false });
+    pages.stored = Math.max(pages.stored, number - 1);
+    this.#awaitAnswer(sending);
+    if (pages.index > sending.snapshot.index && pages.stored === pages.sent) this.#goOn(sending);
+    else if (!pages.isReading) void this.#sendPages(sending, pages);
+  }
+
+  async #sendPages(sending: Sending, pages: Pages): Promise<void> {
+    const { context, logId, isSoleVoter } = this.#parts;
     const { copy, snapshot, message } = sending;
+    const isOver = (): boolean => this.#underWay.get(message.to) !== sending;
+    const hasRoom = (): boolean =>
+      pages.sent - pages.stored < windowPages / context.counters.snapshotsUnderWay;
     if (copy === null) return;
-    if (index > snapshot.index) return this.#goOn(sending);
     try {
-      const blocks = await copy.read(index, { lost: isSoleVoter() ? "skip" : "fail" });
-      if (this.#underWay.get(message.to) === sending)
-        this.#sendPage(sending, number, encodeBlocks(logId, blocks));
+      pages.isReading = true;
+      while (!isOver() && pages.index <= snapshot.index && hasRoom()) {
+        const blocks = await copy.read(pages.index, { lost: isSoleVoter() ? "skip" : "fail" });
+        if (isOver() || blocks.length === 0) return this.#end(sending, "failed");
+        pages.index = blocks.at(-1)!.lastIndex + 1;
+        this.#sendPage(sending, ++pages.sent, encodeBlocks(logId, blocks));
+      }
+      pages.isReading = false;
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
       this.#end(sending, "failed");
@@ -137,8 +165,7 @@ export class StateSendings {
       index: 0,
       number,
     } as const;
-    sending.timer?.cancel();
-    sending.timer = context.world.setTimer(silenceMsMax, () => this.#end(sending, "failed"));
+    this.#awaitAnswer(sending);
     if (!context.sender.sendState(to, encodeStatePacket(mark, bytes))) this.#end(sending, "failed");
   }
 
@@ -165,7 +192,14 @@ export class StateSendings {
       sending.next = state.parts.next().value!;
     }
     if (sending.next.last && sending.next.number === taken) this.#finish(sending);
-    else sending.timer = context.world.setTimer(silenceMsMax, () => this.#end(sending, "failed"));
+    else this.#awaitAnswer(sending);
+  }
+
+  #awaitAnswer(sending: Sending): void {
+    sending.timer?.cancel();
+    sending.timer = this.#parts.context.world.setTimer(silenceMsMax, () =>
+      this.#end(sending, "failed"),
+    );
   }
 
   #finish(sending: Sending): void {

@@ -19,6 +19,7 @@ import {
   type WireAnswer,
   type WireTarget,
 } from "./peer-client.ts";
+import type { StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
 type Headers = Readonly<Record<string, string>>;
@@ -76,6 +77,15 @@ export class Http2Wire implements PeerClient {
   }
 
   openLane(lane: Lane, headers: Headers, events: LaneEvents): Promise<LaneWire> {
+    return this.#open(`lanes/${lane}`, headers, events);
+  }
+
+  /** As openLane(), of a lane that is open on another connection. */
+  openStripe(name: StripeName, headers: Headers, onEnd: LaneEvents["onEnd"]): Promise<LaneWire> {
+    return this.#open(`stripes/${name}`, headers, { onAck: () => undefined, onEnd });
+  }
+
+  #open(route: string, headers: Headers, events: LaneEvents): Promise<LaneWire> {
     return new Promise((resolve, reject) => {
       let isOpen = false;
       let isOver = false;
@@ -86,7 +96,7 @@ export class Http2Wire implements PeerClient {
         if (isOpen) events.onEnd(why);
         else reject(why);
       };
-      const stream = this.#request(`/peer/v1/lanes/${lane}`, headers, over);
+      const stream = this.#request(`/peer/v1/${route}`, headers, over);
       if (stream === null) return;
       const acks = new AckReader((bytes) => {
         if (!isOver) events.onAck(bytes);
@@ -101,7 +111,7 @@ export class Http2Wire implements PeerClient {
           if (told !== null) over(told);
         });
       });
-      stream.on("end", () => over(unreachable(this.#target, `lane ${lane} ended`)));
+      stream.on("end", () => over(unreachable(this.#target, `${route} ended`)));
     });
   }
 

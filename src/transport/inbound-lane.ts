@@ -12,6 +12,7 @@ import { type Refusal, refuse } from "../errors.ts";
 import type { Timer, World } from "../world.ts";
 import { encodeFault } from "./call-message.ts";
 import type { LaneReceiver } from "./lane-receiver.ts";
+import { StripedBytes, type StripeName } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
 /** An acknowledgement at once after so many bytes: well below limits.laneWindowBytes ... */
@@ -36,6 +37,9 @@ export class InboundLane {
   readonly #options: InboundLaneOptions;
   /** null: of batches, which are acknowledged by their answers. */
   #acks: Writable | null = null;
+  /** Their answers, which carry nothing but their end. */
+  readonly #stripes = new Map<StripeName, Writable>();
+  #striped: StripedBytes | null = null;
   #ackTimer: Timer | null = null;
   #ackedBytes = 0;
   #heardAt: number;
@@ -67,6 +71,19 @@ export class InboundLane {
     void this.#read(body).then(() => this.end(null));
   }
 
+  /** Reads one of the lane's stripes, each once. When one breaks, the sender ends the lane. */
+  stripe(name: StripeName, body: Readable, answer: Writable): void {
+    if (this.#ended || this.#stripes.has(name)) return void answer.end();
+    this.#stripes.set(name, answer);
+    const read = (this.#striped ??= new StripedBytes()).reader();
+    answer.write(int64(0));
+    body.on("data", (chunk: Uint8Array) => {
+      if (this.#ended) return;
+      if (read(chunk)) this.#takeStriped();
+      else this.end(refuse("corrupt_message", `Stripe ${name} is beyond the lane's window`));
+    });
+  }
+
   /** Takes one batch of the lane's bytes. Answers how many bytes were taken of the lane, or what is wrong. */
   async batch(body: Readable): Promise<number | Refusal> {
     if (this.#busy || this.#ended)
@@ -86,6 +103,9 @@ export class InboundLane {
     this.#ackTimer?.cancel();
     if (why !== null) this.#tell(why);
     this.#acks?.end();
+    for (const answer of this.#stripes.values()) answer.end();
+    this.#stripes.clear();
+    this.#striped = null;
     // The session remembers the lane for a while, so that it is not opened twice.
     this.#options.receiver.close();
     this.#options.onEnd(why);
@@ -96,10 +116,16 @@ export class InboundLane {
     return new Promise((resolve) => {
       body.on("data", (chunk: Uint8Array) => {
         if (!this.#ended) this.#take(chunk);
+        this.#takeStriped();
       });
       body.on("end", () => resolve(true));
       body.on("close", () => resolve(false));
     });
+  }
+
+  #takeStriped(): void {
+    const next = () => this.#striped?.take(this.#options.receiver.receivedBytes);
+    for (let piece = next(); piece !== undefined; piece = next()) this.#take(piece);
   }
 
   #take(chunk: Uint8Array): void {

@@ -22,6 +22,7 @@ import {
   putFrameChecksum,
   putFrameHeader,
 } from "./frame.ts";
+import { LaneWindow } from "./lane-window.ts";
 import type { OutPacket } from "./transport.ts";
 
 export interface LaneSenderOptions {
@@ -32,7 +33,7 @@ export interface LaneSenderOptions {
   readonly defer: (fn: () => void) => void;
   /** Takes bytes that stay as they are until they are acknowledged. */
   readonly write: (bytes: Uint8Array) => void;
-  /** Default limits.laneWindowBytes. */
+  /** Left out: it follows the link (lane-window.ts). */
   readonly windowBytes?: number;
 }
 
@@ -62,7 +63,7 @@ const turnBytesMax = 128 * 1024;
 
 export class LaneSender {
   readonly #options: LaneSenderOptions;
-  readonly #windowBytes: number;
+  readonly #window = new LaneWindow();
   #fifo: Sending[] = [];
   #fifoAt = 0;
   readonly #open: Sending[] = [];
@@ -85,7 +86,6 @@ export class LaneSender {
 
   constructor(options: LaneSenderOptions) {
     this.#options = options;
-    this.#windowBytes = options.windowBytes ?? limits.laneWindowBytes;
   }
 
   /** Bytes of packets that wait, those that have begun to leave included. */
@@ -117,6 +117,13 @@ export class LaneSender {
     return Math.min(this.waitingMs, this.#options.now() - this.#ackedAt);
   }
 
+  /** Much waits for a far peer, and for long: one connection does not carry it. */
+  get isBackedUp(): boolean {
+    return (
+      this.outstandingBytes >= limits.fragmentBytesMax && this.#window.isOverdue(this.waitingMs)
+    );
+  }
+
   /** How long nothing has left, ms. */
   get silentMs(): number {
     const latest = this.#written.at(-1)?.at ?? this.#ackedAt;
@@ -144,11 +151,14 @@ export class LaneSender {
     if (!(bytes >= this.#ackedBytes && bytes <= this.#sentBytes)) return false;
     if (bytes > this.#ackedBytes) this.#ackedAt = this.#options.now();
     this.#ackedBytes = bytes;
+    let sentAt: number | null = null;
     while (this.#writtenAt < this.#written.length && this.#written[this.#writtenAt].end <= bytes) {
-      const { chunk } = this.#written[this.#writtenAt];
+      const { chunk, at } = this.#written[this.#writtenAt];
+      sentAt = at;
       this.#writtenAt += 1;
       if (chunk !== null) this.#options.pool.give(chunk);
     }
+    if (sentAt !== null) this.#window.acked(bytes, { sentAt, now: this.#ackedAt });
     if (this.#writtenAt === this.#written.length || this.#writtenAt > 1_000) {
       this.#written = this.#written.slice(this.#writtenAt);
       this.#writtenAt = 0;
@@ -181,8 +191,9 @@ export class LaneSender {
   }
 
   #flush(): void {
+    const { windowBytes = this.#window.bytes } = this.#options;
     const turnEnd = this.#sentBytes + turnBytesMax;
-    while (!this.#closed && this.#hasFrames() && this.outstandingBytes < this.#windowBytes) {
+    while (!this.#closed && this.#hasFrames() && this.outstandingBytes < windowBytes) {
       if (this.#sentBytes >= turnEnd) {
         this.#schedule();
         break;

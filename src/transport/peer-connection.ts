@@ -19,6 +19,7 @@ import { LaneSender } from "./lane-sender.ts";
 import type { PeerAuth } from "./peer-auth.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { LaneWire, PeerClient, WireTarget } from "./peer-client.ts";
+import { StripedWire, stripesOf } from "./stripes.ts";
 import type { Lane } from "./transport.ts";
 
 export interface Timings {
@@ -80,6 +81,9 @@ export class PeerConnection {
   readonly #target: WireTarget;
   readonly #events: ConnectionEvents;
   readonly #senders = new Map<Lane, LaneSender>();
+  /** Lanes that may still be striped, and how. It is tried once while the connection lasts. */
+  readonly #unstriped = new Map<Lane, () => Promise<void>>();
+  readonly #stripes: Http2Wire[] = [];
   #wire: PeerClient | null = null;
   #state: "idle" | "connecting" | "open" | "stopped" = "idle";
   #failures = 0;
@@ -156,6 +160,7 @@ export class PeerConnection {
         return this.#broken(new Fault("request_timed_out", detail));
       }
       if (sender.silentMs > pingMs) sender.ping();
+      if (sender.isBackedUp) void this.#unstriped.get(lane)?.();
     }
     const { protocol, world } = this.#self;
     const isFallback = protocol === "auto" && this.#wire?.protocol === "HTTP/1.1";
@@ -232,18 +237,48 @@ export class PeerConnection {
           },
           onEnd: (why) => this.#laneEnded(wire, why),
         });
+        const striped = new StripedWire(laneWire);
+        if (wire.protocol === "HTTP/2" && this.#wire === wire)
+          this.#unstriped.set(lane, async () => {
+            striped.stripes = await this.#openStripes(wire, handshake, lane);
+          });
         sender = new LaneSender({
           seed: seedOf(handshake.transcript, lane),
           pool,
           now: () => world.monotonic(),
           defer: (fn) => world.defer(fn),
-          write: (bytes) => laneWire.write(bytes),
+          write: (bytes) => striped.write(bytes),
         });
         return [lane, sender] as const;
       }),
     );
     if (this.#wire !== wire) return;
     for (const [lane, sender] of opened) this.#senders.set(lane, sender);
+  }
+
+  /** Null: the lane goes on without them. Once they are open, the end of one is the end of the connection. */
+  async #openStripes(
+    main: PeerClient,
+    handshake: Handshake,
+    lane: Lane,
+  ): Promise<LaneWire[] | null> {
+    this.#unstriped.delete(lane);
+    const names = stripesOf(lane);
+    const wires = names.map(() => new Http2Wire(this.#target, (fn) => this.#self.world.defer(fn)));
+    this.#stripes.push(...wires);
+    let isGivenUp = false;
+    const onEnd = (why: Fault): void => {
+      if (!isGivenUp) this.#laneEnded(main, why);
+    };
+    try {
+      return await Promise.all(
+        names.map((name, at) => wires[at].openStripe(name, handshake.headersFor(name), onEnd)),
+      );
+    } catch {
+      isGivenUp = true;
+      for (const wire of wires) wire.close();
+      return null;
+    }
   }
 
   #laneEnded(wire: PeerClient, why: Fault): void {
@@ -300,6 +335,8 @@ export class PeerConnection {
   #dropLanes(): void {
     for (const sender of this.#senders.values()) sender.close();
     this.#senders.clear();
+    this.#unstriped.clear();
+    for (const stripe of this.#stripes.splice(0)) stripe.close();
   }
 }
 

@@ -1,4 +1,4 @@
-// The routes of the peer port: hello, lanes, batches, join. One function from request to answer.
+// The routes of the peer port: hello, lanes, stripes, batches, join. One function from request to answer.
 //
 // Promise: nothing but a hello and the authority's certificate is answered to a stranger; no lane is opened without the proof that fits its session,
 // nor twice in one session; of several processes of one node the newest is believed, and the former stay out. Refusals
@@ -28,6 +28,7 @@ import type { Asker, PeerAuth, Shown } from "./peer-auth.ts";
 import type { PeerLog } from "./peer-log.ts";
 import type { PeerAnswer, PeerRequest } from "./peer-server.ts";
 import { sha256 } from "./sha256.ts";
+import { stripesOf } from "./stripes.ts";
 import { type InPacket, type Lane, lanes } from "./transport.ts";
 
 export const sessionHeader = "rivulet-session";
@@ -134,10 +135,11 @@ export class PeerRoutes {
       return octets(Buffer.from(authority));
     if (method !== "POST" || !path.startsWith("/peer/v1/"))
       return problem(refuse("not_found", `There is no ${method} ${path} on a peer port`));
-    const [route = "", name = ""] = path.slice("/peer/v1/".length).split("/");
+    const [route = "", name = "", ...more] = path.slice("/peer/v1/".length).split("/");
     const lane = lanes.find((lane) => lane === name);
     if (route === "hello" && name === "") return this.#hello(request);
     if (route === "join" && name === "") return this.#join(request);
+    if (route === "stripes" && lane !== undefined) return this.#stripe(request, lane, more.join());
     if (route === "lanes" && lane !== undefined) return this.#lane(request, lane);
     if (route === "batches" && lane !== undefined) return this.#batch(request, lane);
     return problem(refuse("not_found", `There is no ${path} on a peer port`));
@@ -230,6 +232,19 @@ export class PeerRoutes {
     const opened = this.#open(request, lane, false);
     if ("code" in opened) return problem(opened);
     return { status: 200, body: (acks) => opened.stream(request.body, acks) };
+  }
+
+  #stripe(request: PeerRequest, lane: Lane, number: string): PeerAnswer {
+    const name = stripesOf(lane).find((one) => one === `${lane}/${number}`);
+    const session = this.#sessionOf(request);
+    const inbound = session?.opened.get(lane)?.inbound;
+    if (name === undefined || session === undefined || inbound === undefined)
+      return problem(
+        refuse("peer_authentication_failed", "Cannot open stripe: its lane is wanted first"),
+      );
+    const refused = this.#unproven(request, session, name);
+    if (refused !== null) return problem(refused);
+    return { status: 200, body: (answer) => inbound.stripe(name, request.body, answer) };
   }
 
   async #batch(request: PeerRequest, lane: Lane): Promise<PeerAnswer> {

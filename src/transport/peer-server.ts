@@ -133,12 +133,12 @@ export class PeerServer {
 
   /** Hands a socket to the protocol that its first bytes are of. */
   #protocols(): (socket: Socket) => void {
-    const settings = { initialWindowSize: 2 * limits.laneWindowBytes };
+    const settings = { initialWindowSize: limits.laneWindowBytesMax };
     const http2 = createHttp2({ settings: { ...settings, maxConcurrentStreams: streamsMax } });
     const http1 = createHttp1();
     http2.on("session", (session) => {
       session.on("error", () => undefined);
-      session.setLocalWindowSize(4 * limits.laneWindowBytes);
+      session.setLocalWindowSize(2 * limits.laneWindowBytesMax);
     });
     for (const server of [http2, http1]) {
       server.on("request", (request: Incoming, response: ServerResponse) => {

@@ -10,6 +10,8 @@ export class Proxy {
   #paused = false;
   /** Answers who speaks HTTP/2 like a proxy that knows HTTP/1.1 alone. */
   onlyHttp1 = false;
+  /** Each way; to be set before the first connection. */
+  delayMs = 0;
   readonly port: number;
 
   private constructor(server: Server) {
@@ -42,6 +44,19 @@ export class Proxy {
     for (const pair of this.#pairs) for (const socket of pair) socket.resume();
   }
 
+  get connections(): number {
+    return this.#pairs.size;
+  }
+
+  /** That the caller has sent on it. */
+  get newestBytes(): number {
+    return [...this.#pairs].at(-1)?.[0].bytesRead ?? 0;
+  }
+
+  cutNewest(): void {
+    [...this.#pairs].at(-1)?.[0].destroy();
+  }
+
   /** Ends every connection. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
@@ -66,6 +81,7 @@ export class Proxy {
         if (opens) isFirst = false;
         if (opens && this.onlyHttp1 && bytes.toString().startsWith("PRI *"))
           socket.end("HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n");
+        else if (this.delayMs > 0) setTimeout(() => to.write(bytes), this.delayMs);
         else to.write(bytes);
       });
       from.on("error", () => to.destroy());
