@@ -117,6 +117,11 @@ export class LaneSender {
     return Math.min(this.waitingMs, this.#options.now() - this.#ackedAt);
   }
 
+  /** How long it has been stuck, ms. A far link may take many seconds for a window, and is no worse for this node than for another. */
+  get stuckMs(): number {
+    return this.#window.isFar ? this.stalledMs : this.waitingMs;
+  }
+
   /** Much waits for a far peer, and for long: one connection does not carry it. */
   get isBackedUp(): boolean {
     return (

@@ -19,9 +19,13 @@ export class LaneWindow {
     return this.#bytes;
   }
 
+  get isFar(): boolean {
+    return this.#tripMs >= farMs && this.#tripMs < Infinity;
+  }
+
   /** The peer is far, and bytes that wait for so long were lost on the way, or stand in a queue. */
   isOverdue(waitingMs: number): boolean {
-    return this.#tripMs >= farMs && waitingMs > 2 * this.#tripMs;
+    return this.isFar && waitingMs > 2 * this.#tripMs;
   }
 
   /** The peer has taken `total` bytes of the lane, the last of which left at `sentAt`. */
@@ -31,7 +35,7 @@ export class LaneWindow {
     if (elapsedMs < 2 * Math.max(this.#tripMs, farMs)) return;
     const perTrip = ((total - this.#round.total) * this.#tripMs) / elapsedMs;
     this.#round = { beganAt: now, total };
-    const wanted = this.#tripMs < farMs ? 0 : Math.max(tripsInWindow * perTrip, 0.9 * this.#bytes);
+    const wanted = this.isFar ? Math.max(tripsInWindow * perTrip, 0.9 * this.#bytes) : 0;
     this.#bytes = Math.min(Math.max(wanted, limits.laneWindowBytes), limits.laneWindowBytesMax);
   }
 }

@@ -5,6 +5,8 @@
 //   append, call       appends and questions: two streams of one connection
 //   bulk               catching up
 //
+// A far lane that is backed up gets four more (stripes.ts).
+//
 // Promise: connected means that every lane is open, and to the same process of the peer. What is wrong is logged once
 // for the peer until something else is wrong; that a peer is not there yet, only after a while. Left to others: what
 // comes from the peer (peer-routes.ts), telling the events to the node (http2-transport.ts).
@@ -76,7 +78,7 @@ export class PeerLink {
       nodeId: this.peer.nodeId,
       connected: this.connected,
       queuedBytes: senders.reduce((sum, sender) => sum + (sender?.queuedBytes ?? 0), 0),
-      appendStalledMs: Math.round(this.sender("append")?.waitingMs ?? 0),
+      appendStalledMs: Math.round(this.sender("append")?.stuckMs ?? 0),
     };
   }
 

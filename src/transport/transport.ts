@@ -50,7 +50,8 @@ export interface LinkState {
   readonly connected: boolean;
   /** Bytes of all lanes that wait here. */
   readonly queuedBytes: number;
-  /** How long the oldest packet of the append lane waits for the peer's acknowledgement, ms; 0: none waits. */
+  /** How long the oldest packet of the append lane waits for the peer's acknowledgement, ms; 0: none waits. Of a far peer,
+   *  only since it last acknowledged anything. */
   readonly appendStalledMs: number;
 }
 

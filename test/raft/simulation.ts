@@ -153,11 +153,11 @@ export class Simulation {
     else if (this.#chance(this.#stormPercent)) this.#disturb(at, node);
   }
 
-  /** A leader acknowledges one of its last entries, and some acknowledgement arrives: new, late or once more. */
+  /** A leader acknowledges one of its last entries or, for a read, none; and some acknowledgement arrives: new, late or once more. */
   #secondVoter(acks: GivenAck[]): void {
     const leader = this.#anyLeader()?.node;
     const index = (leader?.core.log.lastIndex() ?? 0) - this.#random.below(4);
-    const given = leader?.leaderAck(this.#anyNode().id, index) ?? null;
+    const given = leader?.leaderAck(this.#anyNode().id, this.#chance(25) ? 0 : index) ?? null;
     if (given !== null) acks.push([given, this.#lastCommitted, leader!.core.tracker.configuration]);
     if (acks.length > 16) acks.splice(this.#random.below(16), 1);
     if (acks.length === 0) return;

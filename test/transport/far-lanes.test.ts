@@ -2,6 +2,8 @@ import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import * as fc from "fast-check";
 import { limits } from "../../src/limits.ts";
+import { ChunkPool } from "../../src/transport/chunk-pool.ts";
+import { LaneSender } from "../../src/transport/lane-sender.ts";
 import { LaneWindow } from "../../src/transport/lane-window.ts";
 import { StripedBytes, StripedWire } from "../../src/transport/stripes.ts";
 import { startNode } from "./http2-nodes.ts";
@@ -22,6 +24,20 @@ test.each([
     window.acked(total, { sentAt: now - tripMs, now });
   }
   expect(window.bytes / MiB).toBeCloseTo(wanted);
+});
+
+test("a far lane that moves slowly is not stuck", () => {
+  let now = 0;
+  const lane = new LaneSender({
+    seed: 1,
+    pool: new ChunkPool(),
+    now: () => now,
+    defer: (fn) => fn(),
+    write: () => undefined,
+  });
+  lane.push(textPacket("", [new Uint8Array(MiB)]), MiB);
+  for (now = 1_000; now < 9_000; now += 1_000) lane.acked(now * 80);
+  expect([lane.waitingMs, lane.stuckMs, lane.isBackedUp]).toEqual([9_000, 1_000, true]);
 });
 
 test("striped bytes are put in order, however they are cut and whichever stripe is first", () => {
@@ -57,9 +73,6 @@ test("a far lane that is backed up goes on over four more connections, and break
   const [one, two] = await Promise.all([startNode(1, { timings }), startNode(2)]);
   const proxy = await Proxy.to(two.transport.address.port);
   proxy.delayMs = 20;
-  const until = async (holds: () => boolean) => {
-    while (!holds()) await Bun.sleep(5);
-  };
   const [body, sent] = [randomBytes(300_000), [] as string[]];
   const send = (count: number) => {
     for (let left = count; left > 0; left -= 1) {
@@ -90,3 +103,7 @@ test("a far lane that is backed up goes on over four more connections, and break
     await Promise.all([one.transport.close(), two.transport.close(), proxy.close()]);
   }
 }, 60_000);
+
+async function until(holds: () => boolean): Promise<void> {
+  while (!holds()) await Bun.sleep(5);
+}
