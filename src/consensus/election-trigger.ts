@@ -59,6 +59,12 @@ export class ElectionTrigger {
     this.standIn = new StandIn(parts.context.world);
   }
 
+  /** A peer may still tell that the disk had more: until then no campaign, also not by the core's timeout. */
+  get waits(): boolean {
+    const { context, number, driver } = this.#parts;
+    return context.recollection?.waits(number) === true && driver.node?.core.role !== "leader";
+  }
+
   /** The replica is used: starts the core, and an election where no leader is known. */
   use(): void {
     const node = this.#parts.driver.start();
@@ -190,10 +196,8 @@ export class ElectionTrigger {
   }
 
   #campaign(node: RawNode<unknown>): void {
-    const { context, number, raftId, driver, configurations, changed } = this.#parts;
-    const { liveness, recollection } = context;
-    const waits = recollection?.waits(number) === true;
-    const mayNot = liveness?.fit === false || waits || this.#isElecting(node);
+    const { context, raftId, driver, configurations, changed } = this.#parts;
+    const mayNot = context.liveness?.fit === false || this.waits || this.#isElecting(node);
     if (mayNot && !configurations.isAlone(raftId)) return;
     driver.guarded(() => node.campaign());
     changed();

@@ -295,9 +295,9 @@ export class Host implements ReplicaHost {
     this.#lookForDamageLater();
   }
 
-  /** A member calls that the transport does not know yet. */
-  onUnknown(nodeId: number): void {
-    this.#context.recollection?.onUnknown(nodeId);
+  /** To be told of callers that the transport does not know; null: the node is alone. */
+  get recollection(): Pick<Recollection, "onUnknown" | "onRemoved"> | null {
+    return this.#context.recollection;
   }
 
   onBroken(nodeId: number, lane: Lane): void {

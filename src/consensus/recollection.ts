@@ -71,6 +71,10 @@ export class Recollection {
     this.#disks.onUnknown(nodeId);
   }
 
+  onRemoved(nodeId: number): void {
+    this.#disks.onRemoved(nodeId);
+  }
+
   /** True when the packet was meant for this. */
   onPacket(packet: InPacket): boolean {
     if (packet.head[0] !== packetKinds.reach) return false;

@@ -256,8 +256,8 @@ export class PeerSide {
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. */
   #onSender(from: number): void {
-    if (from > this.#newestSender && !this.transport.links().some(({ nodeId }) => nodeId === from))
-      this.#host?.onUnknown(from);
+    if (from > this.#newestSender && this.#isUnknown(from))
+      this.#host?.recollection?.onUnknown(from);
     this.#newestSender = Math.max(this.#newestSender, from);
     if (!this.#knowsNobody && !this.#hasForgotten(from)) return;
     const knows = this.#knowsNobody ? "knows of no other node" : "does not know it";
@@ -271,6 +271,12 @@ export class PeerSide {
   #onUnknown(from: number): void {
     if (this.#tls === undefined || this.#owner?.state().removedNodes.size === 0)
       this.#onSender(from);
+  }
+
+  #isUnknown(from: number): boolean {
+    return (
+      this.#admit(from) === null && !this.transport.links().some(({ nodeId }) => nodeId === from)
+    );
   }
 
   #hasForgotten(nodeId: number): boolean {
@@ -388,6 +394,7 @@ export class PeerSide {
   #setPeers(all: readonly Peer[]): void {
     const state = this.#owner!.state();
     if (state.removedNodes.has(this.#nodeId)) this.#wasRemoved();
+    for (const nodeId of state.removedNodes.keys()) this.#host?.recollection?.onRemoved(nodeId);
     const peers = all.filter(({ nodeId }) => nodeId !== this.#nodeId);
     const known = JSON.stringify(peers);
     // Before its own row is there the state is behind the others that this node was told of.

@@ -200,3 +200,15 @@ test("a restored voter waits for the warning of a member that joined after the c
     ["t"],
   ]);
 }, 60_000);
+
+test("a voter does not wait for a removed node that still calls", () => {
+  using site = new Site(1);
+  const [first, second, third, fourth] = [site.add(), site.add(), site.add(), site.add()];
+  site.run(3_000);
+  site.await(first.broker!.cluster.removeNode(fourth.nodeId));
+  site.run(8_000);
+  for (const machine of [first, second]) machine.kill();
+  second.start();
+  expect(site.waitFor(() => second.broker?.controller.reachesLeader === true, 7_000)).toBe(true);
+  expect(third.broker!.controller.reachesLeader).toBe(true);
+}, 60_000);

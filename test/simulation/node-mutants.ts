@@ -84,8 +84,15 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a restored voter ignores a member that it does not know",
     file: "src/node/peer-side.ts",
-    find: "this.#host?.onUnknown(from);",
+    find: "this.#host?.recollection?.onUnknown(from);",
     replace: "void from;",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a voter waits for a removed node",
+    file: "src/node/peer-side.ts",
+    find: "this.#host?.recollection?.onRemoved(nodeId);",
+    replace: "void nodeId;",
     test: "test/simulation/controller.test.ts",
   },
 ];

@@ -96,6 +96,11 @@ export class DiskMemory {
     this.#patience = world.setTimer(leftMs, () => this.#greeted());
   }
 
+  /** A node that called unknown was removed from the cluster, so it is never asked. */
+  onRemoved(nodeId: number): void {
+    if (this.#unknown.has(nodeId)) this.#recalled(nodeId, 0);
+  }
+
   /** False: the packet cannot be read. */
   onPacket({ from, head }: InPacket): boolean {
     const reach = decodeReach(head);

@@ -110,16 +110,17 @@ async function auditPartition({ site, ledger, clients }: Scene, place: Place) {
   const earlier = [...ledger.receipts];
   const receipt = await clients.write(site.brokers[0], place);
   if ("ok" in receipt) return receipt.detail;
-  const logStart = ledger.logStarts.get(logIdOf(place)) ?? 0;
-  const views = new Set<string>();
+  const copies: ReadonlyMap<number, string>[] = [];
   for (const broker of site.brokers) {
     const records = await clients.readAfter(broker, receipt);
     if (records === null) return `${place.topic}-${place.partition} cannot be read everywhere`;
     ledger.check(place, records, earlier);
-    views.add(
-      [...records].filter(([offset]) => offset >= logStart && offset <= receipt.offset).join(" "),
-    );
+    copies.push(records);
   }
+  // Read last: a client may have deleted records between the reads.
+  const logStart = ledger.logStarts.get(logIdOf(place)) ?? 0;
+  const isKept = ([offset]: [number, string]) => offset >= logStart && offset <= receipt.offset;
+  const views = new Set(copies.map((records) => [...records].filter(isKept).join(" ")));
   if (views.size > 1) throw new Violation("equal replicas", [...views].join(" | "));
   return null;
 }
