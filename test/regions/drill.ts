@@ -11,17 +11,8 @@ import { seededRandom } from "../durability/seeded-random.ts";
 import { checkHistory } from "../nemesis/checker.ts";
 import { checkTail } from "../nemesis/mixed-checker.ts";
 import { readLog, Workload } from "../nemesis/workload.ts";
-import {
-  createTopic,
-  enterRegions,
-  net,
-  regions,
-  run,
-  startNodes,
-  until,
-  User,
-  type Region,
-} from "./sites.ts";
+import { regions, type Region } from "../simulation/distances.ts";
+import { createTopic, enterRegions, net, run, startNodes, until, User } from "./sites.ts";
 
 enterRegions();
 const partitions = 3;

@@ -8,14 +8,10 @@ import { createInterface } from "node:readline";
 import { connect } from "../../edge/client/client.ts";
 import type { PartitionsAnswer } from "../../src/cli/cluster-answers.ts";
 import { startCluster, type ClusterNode } from "../nemesis/processes.ts";
+import { regionOfNode, type Region } from "../simulation/distances.ts";
 import type { UserEvent, UserOptions } from "./user.ts";
 
-export const regions = ["eu", "us", "ap"] as const;
-export type Region = (typeof regions)[number];
-
 const script = join(import.meta.dirname, "net.sh");
-
-export const regionOfNode = (n: number): Region => regions[(n - 1) % 3];
 
 /** Returns only within net.sh: elsewhere it runs this program there, and exits as that does. */
 export function enterRegions(env: { TRIP_MS?: string; LOSS_PERCENT?: string } = {}): void {

@@ -1,4 +1,4 @@
-// bun run test/simulation/cluster-run.ts --seeds N [--from SEED] [--load-ms MS] [--faults a,b] [--members N] [--compacted] [--twice] [--trace]
+// bun run test/simulation/cluster-run.ts --seeds N [--from SEED] [--load-ms MS] [--faults a,b] [--members N] [--compacted] [--regions] [--twice] [--trace]
 //
 // Runs seeds of the simulated cluster one by one; a failing one prints its command and ends with 1.
 
@@ -18,6 +18,7 @@ const { values } = parseArgs({
     members: { type: "string" },
     /** With one more log, which is compacted; and damaged ranges are mended. */
     compacted: { type: "boolean", default: false },
+    regions: { type: "boolean", default: false },
     /** Every seed runs twice, and must give the same trace. */
     twice: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
@@ -54,6 +55,7 @@ async function runSeed(seed: number): Promise<ClusterResult> {
   const members = values.members === undefined ? {} : { members: Number(values.members) };
   const options = {
     seed,
+    regions: values.regions,
     compacted: values.compacted,
     ...(loadMs && { loadMs }),
     ...(faults && { faults }),

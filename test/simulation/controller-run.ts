@@ -1,4 +1,4 @@
-// bun test/simulation/controller-run.ts --seeds N [--from SEED] [--episodes a,b] [--twice] [--trace]
+// bun test/simulation/controller-run.ts --seeds N [--from SEED] [--episodes a,b] [--regions] [--twice] [--trace]
 //
 // Runs seeds of whole nodes with their controller (controller/simulation.ts); ends with 1 when one has failed.
 
@@ -11,6 +11,7 @@ const { values } = parseArgs({
     seeds: { type: "string", default: "100" },
     from: { type: "string", default: "1" },
     episodes: { type: "string" },
+    regions: { type: "boolean", default: false },
     /** Every seed runs twice, and must give the same trace. */
     twice: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
@@ -18,6 +19,7 @@ const { values } = parseArgs({
 });
 
 const episodes = values.episodes?.split(",") as Episode[] | undefined;
+const { regions } = values;
 const onTrace = values.trace ? console.log : undefined;
 const [first, count] = [Number(values.from), Number(values.seeds)];
 const failed = new Set<number>();
@@ -32,10 +34,15 @@ function fail(error: unknown): void {
 process.on("unhandledRejection", fail);
 for (; seed < first + count; seed += 1) {
   try {
-    const { hash, acknowledged, excused } = simulateController({ seed, episodes, onTrace });
+    const { hash, acknowledged, excused } = simulateController({
+      seed,
+      episodes,
+      regions,
+      onTrace,
+    });
     sums.acknowledged += acknowledged;
     sums.excused += excused;
-    if (values.twice && simulateController({ seed, episodes }).hash !== hash)
+    if (values.twice && simulateController({ seed, episodes, regions }).hash !== hash)
       fail("two runs differ");
   } catch (error) {
     fail(error);

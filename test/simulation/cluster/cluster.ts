@@ -23,6 +23,7 @@ import { Placement } from "./placement.ts";
 import { Stream } from "../../world/random.ts";
 import { scenarioOf, type FaultKind, type Scenario } from "./scenario.ts";
 import { epochMs, ProcessWorld, VirtualTime } from "../../world/virtual-time.ts";
+import { regionOfNode, roundTripsOf } from "../distances.ts";
 import { tellViolations, Violation } from "./violation.ts";
 import { Table } from "./table.ts";
 import { Upgrade } from "./upgrade.ts";
@@ -68,6 +69,8 @@ export interface ClusterOptions {
   readonly members?: number;
   /** One more log, which is compacted; and damaged ranges of all logs are mended. */
   readonly compacted?: boolean;
+  /** The nodes stand in three regions that are far apart. */
+  readonly regions?: boolean;
   readonly onTrace?: (line: string) => void;
 }
 
@@ -118,6 +121,7 @@ export class Cluster {
     this.#mends = options.compacted === true;
     const world = new ProcessWorld(this.time, this.#stream("network"));
     this.network = new MemoryNetwork(world, { delay: this.scenario.delay });
+    if (options.regions === true) this.network.roundTripMs = roundTripsOf(seed);
     this.#nemesis = new Nemesis(this, this.#stream("faults"));
     this.#upgrade = new Upgrade(this, this.#stream("upgrade"));
     for (let i = 0; i < this.scenario.nodes; i += 1) this.#addNode();
@@ -210,6 +214,7 @@ export class Cluster {
   #addNode(): SimulatedNode {
     const { time, network, scenario } = this;
     const id = this.#nextNode++;
+    network.locate(id, regionOfNode(id));
     this.#lineages += 1;
     const clocks = this.#stream(`clock ${id}`);
     const { clockOffsetMsMax, clockDriftMax, diskSlowness, fileRowsMax, cacheBytesMax } = scenario;

@@ -12,6 +12,8 @@ import { Violation } from "../cluster/violation.ts";
 import type { Ledger, Place, Receipt } from "./ledger.ts";
 import type { Site } from "./site.ts";
 
+/** Stays as the cluster has placed it. */
+export const unmovedTopic = "unmoved";
 const topicsMax = 3;
 const partitionsMax = 3;
 
@@ -84,8 +86,9 @@ export class Clients {
       return await (random.chance(0.5) ? this.#create(broker) : this.#writeFirst());
     if (places.length === 0) return null;
     const place = random.pick(places);
-    if (random.chance(0.15)) return await this.#move(broker, place);
-    if (random.chance(0.04)) return await this.#growOrDelete(broker, place);
+    const mayChange = place.topic !== unmovedTopic;
+    if (mayChange && random.chance(0.15)) return await this.#move(broker, place);
+    if (mayChange && random.chance(0.04)) return await this.#growOrDelete(broker, place);
     if (random.chance(0.15) && this.#sent.length > 0) {
       const earlier = random.pick(this.#sent.slice(-20));
       return await this.write(broker, earlier.place, earlier.value);

@@ -19,6 +19,7 @@ import { SimulatedStore } from "../../journal/simulated-store.ts";
 import { Stream } from "../../world/random.ts";
 import { ProcessWorld } from "../../world/virtual-time.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
+import { regionOfNode } from "../distances.ts";
 import type { Site } from "./site.ts";
 
 export interface FolderCopy {
@@ -28,6 +29,7 @@ export interface FolderCopy {
 
 export class Machine {
   readonly port: number;
+  readonly region: string | null;
   /** Null while it is down or starting. */
   broker: LocalBroker | null = null;
   /** Why it has stopped by itself. */
@@ -46,6 +48,7 @@ export class Machine {
 
   constructor(site: Site, port: number) {
     this.port = port;
+    this.region = site.hasRegions ? regionOfNode(port) : null;
     this.#site = site;
     this.#dir = join(site.dir, String(port));
     this.#random = new Stream(site.seed, `machine ${port}`);
@@ -153,7 +156,7 @@ export class Machine {
 
   #options(world: ProcessWorld): NodeOptions {
     const { network } = this.#site;
-    const { port } = this;
+    const { port, region } = this;
     const current = () => this.#currentStore();
     const memory = {
       get disk() {
@@ -168,8 +171,8 @@ export class Machine {
       version: "0.1.0",
       storage: { dir: this.#dir, journal: memory },
       http: { host: "memory", port, loopback: true },
-      peer: new MemoryMeeting(network).place(port),
-      network: network.forProcess(port, world),
+      peer: { ...new MemoryMeeting(network).place(port), region },
+      network: network.forProcess(port, world, region),
       serve: () => Promise.resolve({ url: "", port, stop: () => Promise.resolve() }),
       log: {
         level: "info",

@@ -20,11 +20,12 @@ export class Network extends MemoryNetwork {
   readonly #listeners = new Map<number, Listener>();
 
   /** What the process at that port is started with. */
-  forProcess(port: number, world: ProcessWorld): PeerNetwork {
+  forProcess(port: number, world: ProcessWorld, region: string | null): PeerNetwork {
     return {
-      callMsMax: 500,
+      callMsMax: region === null ? 500 : 2_500,
       transport: (self) => {
         this.#listeners.set(self.identity.nodeId, { self, world, port });
+        this.locate(self.identity.nodeId, region);
         return this.transport(self.identity.nodeId);
       },
       join: (place, request) => this.#join(world, place.port, request),
@@ -33,6 +34,8 @@ export class Network extends MemoryNetwork {
 
   override canConnect(from: number, to: number): boolean {
     if (!super.canConnect(from, to)) return false;
+    // A start that was killed at once still gets as far as its transport.
+    if (![from, to].every((nodeId) => this.#listeners.get(nodeId)!.world.alive)) return false;
     const { clusterId } = this.#listeners.get(from)!.self.identity;
     const { self, world } = this.#listeners.get(to)!;
     if (clusterId === self.identity.clusterId) return self.admit(from) === null;

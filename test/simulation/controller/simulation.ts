@@ -7,34 +7,52 @@
 
 import { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
+import { roundTripsOf } from "../distances.ts";
 import { Clients } from "./clients.ts";
 import { Ledger } from "./ledger.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
+import { burnRegion, cutRegion } from "./regions.ts";
 import { Site } from "./site.ts";
 
 const episodesPerSeed = 4;
-const nodesMax = 5;
+const nodesMax = { plain: 5, regions: 7 };
 
-const episodes = { kill, partition, join, remove, restore, loseDisk, loseMajority };
+const anywhere = { kill, partition, join, remove, restore, loseDisk, loseMajority };
+const episodes = { ...anywhere, cutRegion, burnRegion };
 export type Episode = keyof typeof episodes;
 const destructive: readonly Episode[] = ["restore", "restore", "loseDisk", "loseMajority"];
-const mix = [...(Object.keys(episodes) as Episode[]), ...destructive];
+const mix = [...(Object.keys(anywhere) as Episode[]), ...destructive];
+const regionalMix = [...(Object.keys(episodes) as Episode[]), "cutRegion", "burnRegion"] as const;
 
 export interface ControllerOptions {
   readonly seed: number;
   /** Drawn from; left out: all. */
   readonly episodes?: readonly Episode[] | undefined;
+  /** Three to seven nodes in three regions; under odd seeds an asking node is the second voter. */
+  readonly regions?: boolean;
   readonly onTrace?: ((line: string) => void) | undefined;
 }
 
 /** Throws Violation, or what a node threw. */
-export function simulateController({ seed, episodes: drawn = mix, onTrace }: ControllerOptions) {
+export function simulateController(options: ControllerOptions) {
+  const { seed, regions = false, episodes: drawn = regions ? regionalMix : mix, onTrace } = options;
   using site = new Site(seed, onTrace);
+  if (regions) {
+    site.hasRegions = true;
+    site.network.roundTripMs = roundTripsOf(seed);
+    const settings = { "replica.second.voter.enable": String(seed % 2 === 1) };
+    site.configure = (node) => ({ ...node, settings });
+  }
   const ledger = new Ledger(site);
   const scene = { site, ledger, clients: new Clients(site, ledger) };
   const random = new Stream(seed, "episodes");
   try {
-    for (let nodes = random.pick([2, 3, 3, 3, 4, 5]); nodes > 0; nodes -= 1) join(scene, random);
+    for (
+      let nodes = random.pick(regions ? [3, 3, 4, 5, 6] : [2, 3, 3, 3, 4, 5]);
+      nodes > 0;
+      nodes -= 1
+    )
+      join(scene, random);
     heal(scene, { mayRecover: false });
     for (let left = episodesPerSeed; left > 0; left -= 1) {
       const name = random.pick(drawn);
@@ -42,7 +60,7 @@ export function simulateController({ seed, episodes: drawn = mix, onTrace }: Con
       site.trace(`EPISODE ${name}`);
       scene.clients.pauseMs = 200;
       episodes[name](scene, random);
-      heal(scene, { mayRecover: destructive.includes(name) });
+      heal(scene, { mayRecover: destructive.includes(name) || name === "burnRegion" });
     }
   } finally {
     describe(site);
@@ -82,7 +100,7 @@ function partition({ site }: Scene, random: Stream): void {
 
 function join(scene: Scene, random: Stream): void {
   const { site } = scene;
-  if (site.machines.length === nodesMax) return;
+  if (site.machines.length === nodesMax[site.hasRegions ? "regions" : "plain"]) return;
   const machine = site.add();
   site.waitFor(() => machine.broker !== null, 30_000);
   if (random.chance(0.5)) work(scene, random);

@@ -25,6 +25,8 @@ export class Site implements Disposable {
   readonly onTrace: ((line: string) => void) | undefined;
   /** Changes what nodes are started with. */
   configure = (options: NodeOptions): NodeOptions => options;
+  /** Of the machines that are added from now on. */
+  hasRegions = false;
   readonly #hash = createHash("sha256");
   #ports = 0;
 
