@@ -41,7 +41,8 @@ export interface ReadOptions {
 
 export interface Page {
   readonly records: readonly ReadRecord[];
-  /** Only where the leader has not confirmed the end: what was written in the last so many ms may be missing. */
+  /** Only where the leader has not confirmed the end: what was written in the last so many ms may be missing. Infinity: the
+   *  node does not know. */
   readonly ageMs?: number;
   /** Where to go on. */
   readonly cursor: string;
@@ -131,5 +132,9 @@ export function pageOf({ json, headers }: Answer): Page {
   }
   const records = page.records.map((record) => new ReadRecord(record));
   const age = headers.get(headerNames.ageMs);
-  return { ...page, records, ...(age !== null && { ageMs: Number(age) }) };
+  return {
+    ...page,
+    records,
+    ...(age !== null && { ageMs: age === "unknown" ? Infinity : Number(age) }),
+  };
 }

@@ -1,4 +1,4 @@
-// bun test/regions/bench.ts [--lossy] [-- options of rivulet start]
+// bun test/regions/bench.ts [--lossy] [--second-voter]
 //
 // Three real nodes in three regions, one partition led in eu. At 80 ms: what writes and reads wait, and what writers wait when eu
 // goes. With --lossy, at 200 ms and 1% loss: what the partition carries. Plain TCP is measured beside each. Needs what net.sh needs.
@@ -18,13 +18,15 @@ import {
   User,
 } from "./sites.ts";
 
-const { values: options, positionals } = parseArgs({
-  options: { lossy: { type: "boolean" } },
-  allowPositionals: true,
+const { values: options } = parseArgs({
+  options: { lossy: { type: "boolean" }, "second-voter": { type: "boolean", default: false } },
 });
 enterRegions(options.lossy ? { TRIP_MS: "200", LOSS_PERCENT: "1" } : {});
 const topic = "bench";
-const nodes = await startNodes(3, positionals);
+const nodes = await startNodes(3, [
+  "--config",
+  `replica.second.voter.enable=${options["second-voter"]}`,
+]);
 const urls = nodes.map(({ url }) => url);
 const [eu, us] = urls.map((url) => `${url}/v1/topics/${topic}/partitions/0/records`);
 await createTopic(urls[0], topic, 1);

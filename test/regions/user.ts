@@ -64,6 +64,6 @@ async function follow(): Promise<void> {
 async function read(): Promise<void> {
   for (; ; await Bun.sleep(500)) {
     const { ageMs = 0 } = await client.read(topic, { from: { last: 1 }, consistency: "local" });
-    tell({ kind: "read", ageMs });
+    tell({ kind: "read", ageMs: Math.min(ageMs, Number.MAX_VALUE) });
   }
 }

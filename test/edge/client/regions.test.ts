@@ -73,7 +73,7 @@ class Regions {
       "rivulet-leader": this.leader,
       "rivulet-region": `${region}/${host}`,
       "rivulet-took-ms": String(tookMs),
-      "rivulet-age-ms": "230",
+      "rivulet-age-ms": region === "ap" ? "230" : "unknown",
     };
     const refusal = (status: number, code: string) => {
       const facts = { retryable: status === 503, sideEffects: "none", retryAfterMs: 1_000 };
@@ -220,4 +220,5 @@ test("consistency and acks are sent, and the age is told", async () => {
     "?acks=all-regions",
     "?acks=all-regions",
   ]);
+  expect((await world.until(regions.connect({}, ["eu1"]).read("t"))).ageMs).toBe(Infinity);
 });
