@@ -1,8 +1,9 @@
 // A schema as a person hands it to a command, made into the body of a request to the registry.
 
 import { readFile } from "node:fs/promises";
-import { text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import type { SchemaVersion } from "../../edge/contract/schema-text.ts";
+import { utf16Of } from "../bytes/unicode.ts";
 import { isObject } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
@@ -13,9 +14,8 @@ export type SchemaBody = Required<Pick<SchemaVersion, "schema" | "schemaType" | 
 /** "-" is standard input. Throws Failure. */
 export async function readText({ terminal }: Invocation, file: string): Promise<string> {
   try {
-    return file === "-"
-      ? await text(terminal.input())
-      : new TextDecoder().decode(await readFile(file));
+    const bytes = await (file === "-" ? buffer(terminal.input()) : readFile(file));
+    return new TextDecoder(utf16Of(bytes) ?? "utf-8").decode(bytes);
   } catch (thrown) {
     throw new Failure(`Cannot read ${file}: ${reasonOf(thrown)}`);
   }

@@ -11,6 +11,7 @@ import {
   type SchemaSource,
   type SchemaType,
   type TagEdit,
+  type TaggedEntity,
 } from "./format.ts";
 import { jsonSchema } from "./json-schema/format.ts";
 import { protobuf } from "./protobuf/format.ts";
@@ -22,6 +23,8 @@ const formats: Readonly<Record<SchemaType, Format>> = {
 };
 /** Of the sources whose models are kept. */
 const cachedCharsMax = 1_000_000;
+/** Of the paths of a schema's records and fields together: each repeats the names above it. */
+const pathCharsMax = 8_000_000;
 
 /** Hashes by which two spellings of one schema are recognized. */
 export interface Fingerprints {
@@ -70,6 +73,22 @@ export class FormatVerbs {
     return this.#with(source, (format, model) => format.tagged(model, edits));
   }
 
+  /** The records and fields that have one of the tags; "*" stands for any. */
+  findTags(source: SchemaSource, wanted: readonly string[]): TaggedEntity[] {
+    const names = new Set(wanted);
+    return this.#entitiesOf(source).filter(({ tags }) =>
+      tags.some((tag) => names.has(tag) || names.has("*")),
+    );
+  }
+
+  /** The inline tags of `earlier`, for the records and fields that `source` still has. */
+  inheritedTags(source: SchemaSource, earlier: SchemaSource): TagEdit[] {
+    const paths = new Set(this.#entitiesOf(source).map(({ entityPath }) => entityPath));
+    return this.findTags(earlier, ["*"])
+      .filter(({ entityPath }) => paths.has(entityPath))
+      .map(({ tags, ...entity }) => ({ ...entity, add: tags, remove: [] }));
+  }
+
   /** Both are of one type. */
   compare(
     pair: { readonly reader: SchemaSource; readonly writer: SchemaSource },
@@ -78,6 +97,15 @@ export class FormatVerbs {
     return this.#with(pair.reader, (format, reader) =>
       format.compare({ reader, writer: this.#modelOf(pair.writer) }, options),
     );
+  }
+
+  #entitiesOf(source: SchemaSource): TaggedEntity[] {
+    return this.#with(source, (format, model) => {
+      const entities = [...format.entities(model)];
+      if (entities.reduce((chars, one) => chars + one.entityPath.length, 0) > pathCharsMax)
+        throw new InvalidSchema("the paths of its fields are too long for tags");
+      return entities;
+    });
   }
 
   #with<T>(source: SchemaSource, use: (format: Format, model: unknown) => T): T {

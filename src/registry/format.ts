@@ -41,10 +41,18 @@ export interface CompareOptions {
   readonly policy: "STRICT" | "LENIENT";
 }
 
-/** Tags to add to and remove from a record or field, named by Confluent's entity path. */
-export interface TagEdit {
+/** A record or field, named by Confluent's entity path. */
+interface Entity {
   readonly entityType: "sr_record" | "sr_field";
   readonly entityPath: string;
+}
+
+export interface TaggedEntity extends Entity {
+  readonly tags: readonly string[];
+}
+
+/** Inline tags to add and to remove. */
+export interface TagEdit extends Entity {
   readonly add: readonly string[];
   readonly remove: readonly string[];
 }
@@ -68,6 +76,8 @@ export interface Format<Model = unknown> {
   ): Incompatibility[];
   /** The names of the top-level fields, which `confluent:reserved` is checked against. */
   fieldNames(model: Model): string[];
+  /** The records and fields that the schema itself defines, with their inline tags, if any. */
+  entities(model: Model): Iterable<TaggedEntity>;
   /** The canonical text with its inline tags edited. */
   tagged(model: Model, edits: readonly TagEdit[]): string;
 }
@@ -75,4 +85,9 @@ export interface Format<Model = unknown> {
 /** A schema that is malformed, or too costly to work on. Clients see the message, with error 42201. */
 export class InvalidSchema extends Error {
   override readonly name = "InvalidSchema";
+}
+
+/** The inline tags among the members of an Avro or JSON Schema. */
+export function tagsIn(members: Readonly<Record<string, unknown>>): string[] {
+  return [members["confluent:tags"]].flat().filter((tag) => typeof tag === "string");
 }

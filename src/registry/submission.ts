@@ -6,7 +6,8 @@ import { contentReaders, isSameContent, type Content, type Version } from "./con
 import { mergeMetadata, mergeRuleSets } from "./data-contract.ts";
 import { fail, RegistryError } from "./errors.ts";
 import type { Fingerprints } from "./format-verbs.ts";
-import { int32, objectOf } from "./json-fields.ts";
+import type { SchemaSource, TagEdit } from "./format.ts";
+import { flag, int32, objectOf } from "./json-fields.ts";
 import { sourceOf, targetOf, type SubjectContent } from "./references.ts";
 import { configOf } from "./scopes.ts";
 import type { RegistryState } from "./state.ts";
@@ -14,7 +15,12 @@ import { readTagEdits } from "./tag-edits.ts";
 
 export const versionProperty = "confluent:version";
 
-const readMembers = objectOf({ ...contentReaders, id: int32, version: int32 });
+const readMembers = objectOf({
+  ...contentReaders,
+  id: int32,
+  version: int32,
+  propagateSchemaTags: flag,
+});
 
 export function readSubmission(body: unknown) {
   const edits = readTagEdits(body, { add: "schemaTagsToAdd", remove: "schemaTagsToRemove" });
@@ -33,7 +39,7 @@ export async function canonicalOf(
   submission: Submission,
   age: "new" | "existing",
 ): Promise<SubjectContent> {
-  const { subject, schemaType = "AVRO", schema = "", metadata, ruleSet, edits } = submission;
+  const { subject, schemaType = "AVRO", schema = "", metadata, ruleSet } = submission;
   if (schema.trim() === "") fail("invalid_schema", "Empty schema");
   const config = configOf(state, subject);
   const normalize = submission.normalize || config.normalize === true;
@@ -46,11 +52,25 @@ export async function canonicalOf(
   if (normalize && schemaType !== "AVRO") references?.sort((a, b) => (a.name < b.name ? -1 : 1));
   const content = { subject, schemaType, references, metadata, ruleSet, schema };
   const source = sourceOf(state, content);
+  const edits = [
+    ...(await inheritedTags({ state, formats }, submission, source)),
+    ...submission.edits,
+  ];
   const text = edits.length === 0 ? schema : await formats.call("tagged", source, edits);
   return {
     ...content,
     schema: await formats.call("canonical", { ...source, text }, { normalize, validate }),
   };
+}
+
+async function inheritedTags(
+  { state, formats }: Means,
+  { subject, propagateSchemaTags }: Submission,
+  source: SchemaSource,
+): Promise<readonly TagEdit[]> {
+  const latest = state.latest(subject);
+  if (propagateSchemaTags !== true || latest?.schemaType !== source.type) return [];
+  return await formats.call("inheritedTags", source, sourceOf(state, latest));
 }
 
 /** Its own metadata and rules, or else the latest version's, between the config's defaults and overrides. */

@@ -104,3 +104,43 @@ test("a version that differs only in order comes with a warning", async () => {
   });
   expect(headers.get("warning")).toContain("normalize=true");
 }, 60_000);
+
+const withFields = {
+  AVRO: recordOf,
+  PROTOBUF: (...names: string[]) =>
+    `syntax = "proto3"; message Order { ${names.map((name, at) => `string ${name} = ${at + 1};`).join(" ")} }`,
+  JSON: (...names: string[]) =>
+    JSON.stringify({ properties: Object.fromEntries(names.map((name) => [name, {}])) }),
+};
+
+test.each([
+  ["AVRO", "Order"],
+  ["PROTOBUF", "Order"],
+  ["JSON", "object"],
+] as const)(
+  "%s: tags pass to the fields that the next version keeps, and are found",
+  async (schemaType, path) => {
+    const schemaTagsToAdd = ["x", "y"].map((name) => ({
+      schemaEntity: { entityPath: `${path}.${name}`, entityType: "sr_field" },
+      tags: ["PII"],
+    }));
+    const found = async (tag: string) =>
+      (await ask(`GET /subjects/a/versions/latest?findTags=${tag}`)).json["schemaTags"];
+    await ask(toA, { schemaType, schema: withFields[schemaType]("x", "y"), schemaTagsToAdd });
+    expect(await found("*")).toEqual(schemaTagsToAdd);
+    await ask(toA, {
+      schemaType,
+      schema: withFields[schemaType]("x", "z"),
+      propagateSchemaTags: true,
+    });
+    expect(await found("PII")).toEqual(schemaTagsToAdd.slice(0, 1));
+    expect(await found("OTHER")).toEqual([]);
+  },
+);
+
+test("a caller that accepts only plain JSON gets that type", async () => {
+  const { headers } = await registryAt(node.registry, { accept: "application/json" })(
+    "GET /subjects",
+  );
+  expect(headers.get("content-type")).toBe("application/json");
+});

@@ -31,7 +31,12 @@ export const operations: readonly Operation[] = [
   ...settingOperations,
 ];
 
-const type = "application/vnd.schemaregistry.v1+json";
+/** The first that the caller accepts is used, else the first of all. */
+const mediaTypes = [
+  "application/vnd.schemaregistry.v1+json",
+  "application/vnd.schemaregistry+json",
+  "application/json",
+];
 
 const table = operations.map((operation) => {
   const [line, action, on] = operation;
@@ -111,9 +116,13 @@ async function perform(
   if (value === null) return respond(context, { status: 204, type: null }, null);
   return respond(
     context,
-    { status: 200, type },
+    { status: 200, type: mediaTypeFor(context) },
     typeof value === "string" ? value : JSON.stringify(value),
   );
+}
+
+function mediaTypeFor({ headers }: RequestContext): string {
+  return mediaTypes.find((type) => headers["accept"]?.includes(type)) ?? mediaTypes[0];
 }
 
 function paramsOf(path: string, pattern: RegExp): RegistryCall["params"] {
@@ -154,5 +163,9 @@ function answerError(context: RequestContext, errorCode: number, message: string
   const status = Number(String(errorCode).slice(0, 3));
   // Not Basic: a browser would ask for a password, and send it unasked from then on.
   if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
-  return respond(context, { status, type }, JSON.stringify({ error_code: errorCode, message }));
+  return respond(
+    context,
+    { status, type: mediaTypeFor(context) },
+    JSON.stringify({ error_code: errorCode, message }),
+  );
 }

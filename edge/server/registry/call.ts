@@ -147,7 +147,13 @@ export class RegistryCall {
         ...one,
         subject: qualify(one.subject, contextOf(found.subject)),
       }));
-    return json;
+    const wanted = this.query.getAll("findTags");
+    if (wanted.length === 0) return json;
+    const tagged = await this.formats.call("findTags", sourceOf(state, found), wanted);
+    return {
+      ...json,
+      schemaTags: tagged.map(({ tags, ...schemaEntity }) => ({ schemaEntity, tags })),
+    };
   }
 }
 

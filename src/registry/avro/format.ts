@@ -1,6 +1,6 @@
 // Avro as the registry sees it.
 
-import { InvalidSchema, type Format, type TagEdit } from "../format.ts";
+import { InvalidSchema, tagsIn, type Format, type TagEdit, type TaggedEntity } from "../format.ts";
 import { Mismatch } from "../codec.ts";
 import { printAvro } from "./canonical.ts";
 import { compareAvro } from "./compare.ts";
@@ -26,6 +26,7 @@ export const avro: Format<AvroSchema> = {
   compare: ({ reader, writer }, options) =>
     compareAvro({ reader: reader.root, writer: writer.root }, options),
   fieldNames: ({ root }) => (root.kind === "record" ? root.fields.map(({ name }) => name) : []),
+  entities,
   tagged,
 };
 
@@ -42,6 +43,19 @@ function checkDefaults({ named }: AvroSchema): void {
         );
       }
     }
+}
+
+function* entities({ named, imported }: AvroSchema): Iterable<TaggedEntity> {
+  for (const type of named.values()) {
+    if (type.kind !== "record" || imported.has(type.name)) continue;
+    yield { entityType: "sr_record", entityPath: type.name, tags: tagsIn(type.properties) };
+    for (const { name, properties } of type.fields)
+      yield {
+        entityType: "sr_field",
+        entityPath: `${type.name}.${name}`,
+        tags: tagsIn(properties),
+      };
+  }
 }
 
 function tagged(schema: AvroSchema, edits: readonly TagEdit[]): string {

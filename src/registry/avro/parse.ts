@@ -57,7 +57,9 @@ function jsonOf(text: string): unknown {
       text.replaceAll(/("[^"\\]*(?:\\.[^"\\]*)*"?)|\/\/.*|\/\*[^]*?(?:\*\/|$)/g, "$1 "),
     );
   } catch (thrown) {
-    return fail(`An Avro schema must be JSON: ${(thrown as Error).message}`);
+    return fail(
+      `An Avro schema must be JSON: ${(thrown as Error).message}. Protobuf needs "schemaType": "PROTOBUF"`,
+    );
   }
 }
 
@@ -91,10 +93,12 @@ function lookUp(name: string, properties: Properties, { named, namespace }: Scop
   const kind = primitives.find((one) => one === name);
   if (kind !== undefined) return { kind, properties };
   const found = named.get(fullName(name, namespace)) ?? named.get(name);
-  return (
-    found ??
-    fail(`Undefined name ${shown(name)}: define the type before it is used, or add a reference`)
-  );
+  if (found !== undefined) return found;
+  const advice =
+    name === "object"
+      ? 'a JSON Schema needs "schemaType": "JSON"'
+      : "define the type before it is used, or add a reference";
+  return fail(`Undefined name ${shown(name)}: ${advice}`);
 }
 
 function parseUnion(json: readonly unknown[], scope: Scope): AvroType {

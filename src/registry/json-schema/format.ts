@@ -6,7 +6,7 @@ import { explain } from "./changes.ts";
 import { changesBetween } from "./compare.ts";
 import { load } from "./load.ts";
 import { resolved, type JsonSchema } from "./schema.ts";
-import { editTags } from "./tags.ts";
+import { editTags, entitiesIn } from "./tags.ts";
 import { sortedText } from "./text.ts";
 
 export const jsonSchema = {
@@ -23,6 +23,7 @@ export const jsonSchema = {
     const parts = top.kind === "combined" ? top.parts.map(resolved) : [top];
     return parts.flatMap((part) => (part.kind === "object" ? [...part.properties.keys()] : []));
   },
+  entities: ({ text }) => entitiesIn(parseExact(text)),
   tagged({ text }, edits) {
     const json = parseExact(text);
     for (const edit of edits) editTags(json, edit);

@@ -1,7 +1,7 @@
 // Inline tags of a JSON Schema: the keyword `confluent:tags`.
 
 import { isJsonObject } from "../exact-json.ts";
-import { InvalidSchema, type TagEdit } from "../format.ts";
+import { InvalidSchema, tagsIn, type TagEdit, type TaggedEntity } from "../format.ts";
 import { member } from "./documents.ts";
 
 const keyword = "confluent:tags";
@@ -14,6 +14,25 @@ const containers = new Map([
   ["anyof", "anyOf"],
   ["oneof", "oneOf"],
 ]);
+/** The steps that take neither. */
+const wrappers = new Map([
+  ["array", "items"],
+  ["not", "not"],
+  ["if", "if"],
+  ["then", "then"],
+  ["else", "else"],
+]);
+
+/** A property counts as a field, every other subschema as a record. */
+export function* entitiesIn(json: unknown, prefix = "", isField = false): Iterable<TaggedEntity> {
+  if (!isJsonObject(json)) return;
+  const entityPath = isField ? prefix.slice(0, -1) : `${prefix}object`;
+  yield { entityType: isField ? "sr_field" : "sr_record", entityPath, tags: tagsIn(json) };
+  for (const [step, name] of wrappers) yield* entitiesIn(json[name], `${prefix}${step}.`);
+  for (const [step, container] of containers)
+    for (const [name, child] of Object.entries(json[container] ?? {}))
+      yield* entitiesIn(child, `${prefix}${step}.${name}.`, step === "object");
+}
 
 /**
  * Changes `json`. A path is Confluent's: `object.lines.array.object.price` is a field, `object.lines.array.object` a record,
@@ -37,8 +56,7 @@ function find(root: unknown, steps: readonly string[]): unknown {
     const container = containers.get(step.toLowerCase());
     if (step === "conditional" || (step === "object" && at === steps.length - 1)) continue;
     if (container) json = member(member(json, container), steps[(at += 1)]);
-    else if (step === "array") json = member(json, "items");
-    else if (["not", "if", "then", "else"].includes(step)) json = member(json, step);
+    else if (wrappers.has(step)) json = member(json, wrappers.get(step)!);
     else return undefined;
   }
   return json;

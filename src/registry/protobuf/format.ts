@@ -13,7 +13,7 @@ import { normalize } from "./normalize.ts";
 import { isCustom } from "./options.ts";
 import { parseFile } from "./parse.ts";
 import { printFile } from "./print.ts";
-import { editTags } from "./tags.ts";
+import { editTags, entitiesIn } from "./tags.ts";
 import { messagesIn, optionHolders, type FileNode } from "./tree.ts";
 import { validate } from "./validate.ts";
 
@@ -30,6 +30,7 @@ export const protobuf = {
   compare: ({ reader, writer }, options) =>
     explain(changesBetween({ reader: reader.file, writer: writer.file }), options),
   fieldNames: ({ tree }) => tree.messages.flatMap(({ fields }) => fields.map(({ name }) => name)),
+  entities: ({ tree }) => entitiesIn(tree),
   tagged: ({ tree }, edits) =>
     printChanged(tree, (copy) => edits.forEach((edit) => editTags(copy, edit))),
 } satisfies Format<ProtobufSchema>;

@@ -1,24 +1,32 @@
 // Inline tags of messages and fields: `tags` in the options (confluent.message_meta) and (confluent.field_meta).
 
-import { InvalidSchema, type TagEdit } from "../format.ts";
+import { InvalidSchema, type TagEdit, type TaggedEntity } from "../format.ts";
 import { stringValue, type FileNode, type MessageNode, type Option, type Value } from "./tree.ts";
 
 const metaPath = "confluent/meta.proto";
+const metaOptions = { sr_record: "(confluent.message_meta)", sr_field: "(confluent.field_meta)" };
+
+export function* entitiesIn(
+  { messages }: FileNode | MessageNode,
+  prefix = "",
+): Iterable<TaggedEntity> {
+  for (const message of messages) {
+    const path = prefix + message.name;
+    yield entityOf("sr_record", path, message.options);
+    for (const { name, options } of message.fields)
+      yield entityOf("sr_field", `${path}.${name}`, options);
+    yield* entitiesIn(message, `${path}.`);
+  }
+}
 
 /** Changes `file`. A path is `Outer.Inner.field`, with or without the package; `InvalidSchema` if it leads nowhere. */
 export function editTags(file: FileNode, edit: TagEdit): void {
   const holder = find(file, edit);
   if (holder === undefined)
     throw new InvalidSchema(`Cannot tag ${edit.entityPath}: the schema has nothing of that name`);
-  const name =
-    edit.entityType === "sr_field" ? "(confluent.field_meta)" : "(confluent.message_meta)";
-  const meta = holder.options.flatMap((option) => {
-    if (option.name.startsWith(`${name}.`))
-      return [{ ...option, name: option.name.slice(name.length + 1) }];
-    return option.name === name && option.value.kind === "message" ? option.value.fields : [];
-  });
-  const old = meta.flatMap((field) => (field.name === "tags" ? stringsOf(field.value) : []));
-  const tags = [...new Set([...old, ...edit.add]).difference(new Set(edit.remove))];
+  const name = metaOptions[edit.entityType];
+  const meta = metaOf(holder.options, name);
+  const tags = [...new Set([...tagsOf(meta), ...edit.add]).difference(new Set(edit.remove))];
   const fields = meta.filter((field) => field.name !== "tags");
   if (tags.length > 0)
     fields.push({ name: "tags", value: { kind: "list", items: tags.map(stringValue) } });
@@ -26,6 +34,27 @@ export function editTags(file: FileNode, edit: TagEdit): void {
   if (fields.length === 0) return;
   holder.options.push({ name, value: { kind: "message", fields } });
   if (!file.imports.some(({ path }) => path === metaPath)) file.imports.push({ path: metaPath });
+}
+
+function entityOf(
+  entityType: TaggedEntity["entityType"],
+  entityPath: string,
+  options: readonly Option[],
+): TaggedEntity {
+  return { entityType, entityPath, tags: tagsOf(metaOf(options, metaOptions[entityType])) };
+}
+
+/** The fields of the option `name`, whether it is set whole or field by field. */
+function metaOf(options: readonly Option[], name: string): Option[] {
+  return options.flatMap((option) => {
+    if (option.name.startsWith(`${name}.`))
+      return [{ ...option, name: option.name.slice(name.length + 1) }];
+    return option.name === name && option.value.kind === "message" ? option.value.fields : [];
+  });
+}
+
+function tagsOf(meta: readonly Option[]): string[] {
+  return meta.flatMap(({ name, value }) => (name === "tags" ? stringsOf(value) : []));
 }
 
 function find(
