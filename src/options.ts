@@ -9,6 +9,7 @@
 import { accessOptions } from "./access-options.ts";
 import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
+import { machineOptions } from "./machine-options.ts";
 import { tokenOptions } from "./token-options.ts";
 import { userOptions } from "./user-options.ts";
 import { registryOptions } from "./registry-options.ts";
@@ -140,14 +141,7 @@ export const optionTable = {
     unit: "HOST:PORT",
     why: "Where the other nodes reach this one; the default is --peer, needed when that is 0.0.0.0 or [::]",
   },
-  region: {
-    flag: "region",
-    env: "RIVULET_REGION",
-    kind: "text",
-    default: null,
-    unit: "NAME",
-    why: "The node's region, e.g. eu, or eu/a with a zone; the default is FLY_REGION",
-  },
+  ...machineOptions,
   clusterSecret: {
     flag: "cluster-secret",
     env: "RIVULET_CLUSTER_SECRET",
@@ -533,6 +527,7 @@ export const peerOptionNames = [
   "advertiseHttp",
   "advertisePeer",
   "region",
+  "machine",
   "clusterSecret",
   "clusterSecretFile",
   "peerTlsCert",

@@ -9,6 +9,7 @@ import { accessShapes, type AccessBodies } from "./access-schemas.ts";
 import { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 import { groupShapes, type GroupBodies } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
+import { placementShapes } from "./placement-schemas.ts";
 import { statsShapes } from "./stats-schemas.ts";
 import { tokenShapes, type TokenBodies } from "./token-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
@@ -547,6 +548,7 @@ export const shapes = {
   ...userShapes,
   ...groupShapes,
   ...statsShapes,
+  ...placementShapes,
   ...accessShapes,
   ...tokenShapes,
   ...transactionShapes,

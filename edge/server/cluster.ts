@@ -8,6 +8,7 @@ import type { RecoveryPlan, RecoveryRow } from "../../src/cluster/recovery.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
+import { placementRoutes } from "./cluster-placement.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
@@ -156,6 +157,7 @@ export const clusterRoutes: readonly Route[] = [
       return outcome.ok ? call.json(200, levelJson(outcome.level)) : call.refuse(outcome);
     },
   }),
+  ...placementRoutes,
 ];
 
 /** Rivulet-Consistency: local: as the node knows it by itself, at once, whoever is down. */

@@ -196,7 +196,7 @@ export const topicRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("AlterConfigs");
       if (!body.ok) return call.refuse(body);
-      const changes = mapValues(body.value, (value) => (value === null ? null : String(value)));
+      const changes = configChanges(body.value);
       return answerTopic(call, await call.services.broker.topics.alterConfigs(call.topic, changes));
     },
   }),
@@ -392,4 +392,11 @@ async function deleteRecords(call: RouteContext<typeof deleteRecordsFields>): Pr
   if (!outcome.ok) return call.refuse(outcome);
   const { logStartOffset } = outcome;
   return call.json(200, { partition: call.partition, logStartOffset });
+}
+
+/** Values as text; null resets. */
+export function configChanges(
+  body: BodyTypes["AlterConfigs"],
+): Readonly<Record<string, string | null>> {
+  return mapValues(body, (value) => (value === null ? null : String(value)));
 }

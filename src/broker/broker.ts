@@ -7,6 +7,7 @@
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
+import type { PlacementVerbs } from "./cluster-placement.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
 import type { RecoveryPlan } from "../cluster/recovery.ts";
 import type { Refusal } from "../errors.ts";
@@ -513,7 +514,7 @@ export interface RecordVerbs {
 }
 
 /** The verbs about nodes and who leads what. */
-export interface ClusterVerbs {
+export interface ClusterVerbs extends PlacementVerbs {
   /** This node has a region, and some node has another one. */
   spansRegions(): boolean;
   /** By node id, as this node sees them: nobody is asked. */

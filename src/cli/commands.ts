@@ -54,6 +54,7 @@ const rows: readonly Command[] = [
       "registry",
       ...tlsOptionNames,
       ...peerOptionNames,
+      "nodes",
       "hosts",
       "corsOrigins",
       "durability",
@@ -71,6 +72,7 @@ const rows: readonly Command[] = [
       ["rivulet start --data /var/lib/rivulet --http 127.0.0.1:9000", "elsewhere"],
       ["rivulet start --http 0.0.0.0:7480 --secure", "for other machines, with keys and TLS"],
       ["rivulet start --config num.partitions=3", "new topics get three partitions"],
+      ["rivulet start --nodes 4", "four nodes as one machine, on ports 7480 to 7483"],
       ["rivulet start --peer 127.0.0.1:7490", "the first node of a cluster"],
       [
         "rivulet start --data ./node-2 --http 127.0.0.1:7481 --peer 127.0.0.1:7491 --join http://127.0.0.1:7480",
@@ -113,6 +115,7 @@ const rows: readonly Command[] = [
       "registry",
       ...tlsOptionNames,
       ...peerOptionNames,
+      "nodes",
       "hosts",
       "corsOrigins",
       "durability",
@@ -448,6 +451,20 @@ const rows: readonly Command[] = [
       ["rivulet cluster remove 3 --force", "now, even if records are lost with it"],
     ],
     load: async () => (await import("./cluster.ts")).clusterRemove,
+  },
+  {
+    name: "cluster placement",
+    positionals: [],
+    summary: "Show or set where topics lie by default",
+    about:
+      "Shows the placement.* configs of topics that do not set them, the machines, and each topic that does not lie as its\n" +
+      "configs want; then the exit code is 1. A changed default moves existing topics too.",
+    options: ["url", "configFile", "set", "reset", "json"],
+    examples: [
+      ["rivulet cluster placement", "is every promise kept?"],
+      ["rivulet cluster placement --set placement.leader=eu", "leaders stand in eu"],
+    ],
+    load: async () => (await import("./cluster-placement.ts")).clusterPlacement,
   },
   {
     name: "cluster transfer",

@@ -4,6 +4,7 @@
 // refused; files are read once, and nothing is listened on. Left to others: joining (node/join.ts), the port itself
 // (src/transport), its certificates (start-tls.ts).
 
+import { readFileSync } from "node:fs";
 import { parseAddress, type Address } from "../address.ts";
 import { optionTable, peerOptionNames, type Options } from "../options.ts";
 import { isRegionName, placeName } from "../cluster/regions.ts";
@@ -48,6 +49,7 @@ export function peerOptions(call: Invocation, { isSecure, auth }: Protection): P
     advertisePeer: advertisedPeer(peer, options),
     advertiseHttp: options.advertiseHttp,
     region: labelOf(call),
+    ...machineIn(options, peer),
     secret,
     tls: null,
   };
@@ -102,6 +104,24 @@ function labelOf({ options, terminal }: Invocation): string | null {
   throw new WrongUsage(
     `--region must have 1 to 64 letters, digits, ".", "_" or "-", then perhaps "/" and such a zone, and not be all, auto or none, got "${label}"`,
   );
+}
+
+/** Nodes on loopback that name no machine are a trial in three terminals: nobody need warn that they share a host. */
+function machineIn({ machine }: Options, peer: Address): Pick<PeerOptions, "machine" | "kernel"> {
+  if (machine !== null && !placeName.test(machine))
+    throw new WrongUsage(
+      `--machine must have 1 to 64 letters, digits, ".", "_" or "-", got "${machine}"`,
+    );
+  return { machine, kernel: machine === null && peer.loopback ? null : bootId() };
+}
+
+/** null: the system tells none. */
+function bootId(): string | null {
+  try {
+    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  } catch {
+    return null;
+  }
 }
 
 function secretOf(call: Invocation): string | null {

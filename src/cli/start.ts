@@ -2,9 +2,11 @@
 
 import { existsSync } from "node:fs";
 import process from "node:process";
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { assert } from "../assert.ts";
 import { parseAddress, type Address } from "../address.ts";
+import { sharedKernels } from "../cluster/placement-faults.ts";
+import { identityFile } from "../node/data-folder.ts";
 import { createLog, type Log } from "../node/logs.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import { watchMemory } from "../node/memory-watch.ts";
@@ -19,7 +21,7 @@ import { nearestName } from "../cluster/nearest-name.ts";
 import { version } from "../version.ts";
 import { systemWorld } from "../world.ts";
 import type { Invocation } from "./commands.ts";
-import { Failure } from "./failure.ts";
+import { Failure, WrongUsage } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
 import { kafkaOptions, kafkaPortTaken } from "./kafka-options.ts";
 import { peerOptions } from "./peer-options.ts";
@@ -28,12 +30,6 @@ import type { startTls, StartTls } from "./start-tls.ts";
 
 export async function start(call: Invocation): Promise<number> {
   const { options, terminal } = call;
-  const protection = protectionOf(call);
-  const { isSecure, auth } = protection;
-  const address = addressOf(call);
-  const kafka = kafkaOptions(call);
-  const peer = peerOptions(call, protection);
-  const settings = nameValues(options.config, "--config");
   const format = options.logFormat === "auto" ? autoFormat(call) : options.logFormat;
   const log = createLog({
     level: options.logLevel,
@@ -42,6 +38,18 @@ export async function start(call: Invocation): Promise<number> {
     write: (line) => terminal.say(line.slice(0, -1)),
   });
   reportUnexpected((cause) => log.write("error", "Unexpected error", { cause }));
+  if (options.nodes > 1)
+    return await (await import("./start-machine.ts")).startMachine({ ...call, log, format });
+  if (existsSync(identityFile(join(options.data, "1"))) && !existsSync(identityFile(options.data)))
+    throw new WrongUsage(
+      `${options.data} holds the folders of several nodes: start them with --nodes N`,
+    );
+  const protection = protectionOf(call);
+  const { isSecure, auth } = protection;
+  const address = addressOf(call);
+  const kafka = kafkaOptions(call);
+  const peer = peerOptions(call, protection);
+  const settings = nameValues(options.config, "--config");
   warnOfUnknownVariables(terminal.env, log);
   warnOfUnreadFile(options.configFile, log);
   const { reload, ...secured } = await tlsOf(call, { isSecure, peer, log });
@@ -76,6 +84,8 @@ async function runOnce(
   const { url, startMs } = node;
   const readyMs = Math.round(startMs);
   log.write("info", "Ready", { url, data: resolve(options.data), readyMs, pid: process.pid });
+  for (const warning of sharedKernels(node.broker.controller.state.nodes.values()))
+    log.write("warn", warning);
   const end = await Promise.race([wish, node.ended]);
   const why = "next" in end ? end.why.message : end.why;
   await stop(node, { why, log, graceMs: options.stopTimeoutMs });

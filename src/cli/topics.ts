@@ -127,10 +127,7 @@ function itemsOf(json: unknown): readonly Readonly<Record<string, unknown>>[] {
 
 export async function alterTopic({ options, positionals, terminal }: Invocation): Promise<number> {
   const [name] = positionals;
-  const changes = {
-    ...nameValues(options.set, "--set"),
-    ...Object.fromEntries(options.reset.map((config) => [config, null])),
-  };
+  const changes = configChanges(options);
   const changesConfigs = Object.keys(changes).length > 0;
   if (options.partitions === null && !changesConfigs)
     throw new Failure("Nothing to alter: give --partitions N, --set NAME=VALUE or --reset NAME");
@@ -155,4 +152,15 @@ export async function deleteTopic({ options, positionals, terminal }: Invocation
   if (options.json) await terminal.out(`${JSON.stringify({ deleted: name })}\n`);
   else terminal.say(`Deleted ${name}`);
   return 0;
+}
+
+/** --set and --reset as the body of a PATCH. */
+export function configChanges({
+  set,
+  reset,
+}: Invocation["options"]): Readonly<Record<string, string | null>> {
+  return {
+    ...nameValues(set, "--set"),
+    ...Object.fromEntries(reset.map((config) => [config, null])),
+  };
 }

@@ -38,19 +38,24 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
   const among = layout.nodes.filter(
     ({ nodeId }) => current.includes(nodeId) || !view.silent.has(nodeId),
   );
-  const chosen = layout.choose({
-    size: Math.min(controllerSize(state), votersWanted(machinesIn(among))),
-    current,
-    among,
-    avoid: view.down,
-    weight: ({ nodeId, region }, others) => [
-      Number(nodeId !== view.leader),
-      Number(view.silent.has(nodeId)),
-      others.filter((other) => other.region === region).length,
-    ],
-  });
-  const voters = idsOf(chosen).sort((a, b) => a - b);
-  return sameNumbers(voters, current) || !hasMajority(voters, view.silent) ? null : voters;
+  const choose = (avoid: ReadonlySet<number>) =>
+    layout.choose({
+      size: Math.min(controllerSize(state), votersWanted(machinesIn(among))),
+      current,
+      among,
+      avoid,
+      weight: ({ nodeId, region }, others) => [
+        Number(nodeId !== view.leader),
+        Number(view.silent.has(nodeId)),
+        others.filter((other) => other.region === region).length,
+      ],
+    });
+  const best = idsOf(choose(view.down));
+  const isAble = hasMajority(best, view.silent);
+  // One that leaves cannot wait: after a recovery most voters are silent for good.
+  if (!isAble && layout.among(current).length === current.length) return null;
+  const voters = isAble ? best : idsOf(choose(view.silent));
+  return voters.length === 0 || sameNumbers(voters, current) ? null : voters.sort((a, b) => a - b);
 }
 
 /** Whether these members of the controller's log are right, given that all nodes are up. */

@@ -33,8 +33,28 @@ export async function placementStorm(seed: number, rounds: number): Promise<read
     await storm.loseRegion();
     return storm.struck;
   } catch (cause) {
-    throw new Error(`seed ${seed}: ${String(cause)}\n${storm.story.join("\n")}`, { cause });
+    throw new Error(
+      `seed ${seed}: ${String(cause)}\n${storm.story.join("\n")}\n${replicasIn(cluster)}`,
+      { cause },
+    );
   }
+}
+
+function replicasIn({ living }: MemoryCluster): string {
+  const { assignments, moves } = living[0].state.topic("t")!;
+  const held = logIds.flatMap((logId) => living.flatMap(({ host }) => host.replica(logId) ?? []));
+  const rows = held.map(({ logId, identity, role, members, lastIndex, commitIndex }) => [
+    logId.at(-1),
+    identity,
+    role,
+    members,
+    lastIndex,
+    commitIndex,
+  ]);
+  return [assignments, ...moves, ...rows]
+    .map((row) => JSON.stringify(row))
+    .join("\n")
+    .replaceAll(/{"nodeId":(\d+),"incarnation":(\d+)}/g, "$1#$2");
 }
 
 const regionOf = ({ region }: MemoryNode): string => region!.slice(0, 2);
@@ -170,10 +190,7 @@ class Storm {
 
   #judge(): void {
     const { state, replica } = this.#cluster.leading("controller")!.controller;
-    ok(
-      state.unsettled === 0,
-      `unsettled: ${JSON.stringify([...state.topic("t")!.moves, state.topic("t")!.assignments, logIds.map((one) => this.#membersOf(one))])}`,
-    );
+    ok(state.unsettled === 0, "a move has not ended");
     ok(![...state.nodes.values()].some(({ draining }) => draining), "a node drains");
     ok(isFormed(state, replica.members), "the controller's voters change");
     deepStrictEqual(reassignments(state, 1), []);

@@ -16,10 +16,10 @@ const decisions: Readonly<Record<string, string>> = {
   public:
     "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
   "describe cluster":
-    "getMetrics getCluster getRecovery listSigningKeys getJwks listProviders listApiKeys listAcls listUsers",
+    "getMetrics getCluster getRecovery getPlacement listSigningKeys getJwks listProviders listApiKeys listAcls listUsers",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
-    addAcls removeAcls setAuthMode createInvitation setUser removeUser`,
+    addAcls removeAcls setAuthMode createInvitation setUser removeUser alterPlacement`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
   "read topic": "readRecords readPartitionRecords readBlock tailTopic createTicket",

@@ -19,3 +19,13 @@ export async function sparePort(): Promise<number> {
   }
   throw new Error(`None of ${count} ports from ${first} is free`);
 }
+
+/** The first of so many free ports in a row. */
+export async function sparePorts(wanted: number): Promise<number> {
+  let run = [await sparePort()];
+  while (run.length < wanted) {
+    const port = await sparePort();
+    run = port === run[0] + run.length ? [...run, port] : [port];
+  }
+  return run[0];
+}
