@@ -5,7 +5,6 @@ import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { defaultFactorMax, idsOf, Layout } from "./layout.ts";
 import { allows } from "./placement-rules.ts";
 import { machineOf } from "./regions.ts";
-import { isInternalTopic } from "./topic-names.ts";
 
 export const isPlacementConfig = (name: string): boolean => name.startsWith("placement.");
 
@@ -64,8 +63,7 @@ export function topicFault(
   topic: TopicState,
   machines: number,
 ): string | null {
-  const own = isInternalTopic(topic.name) && { "placement.readers": "none" };
-  const layout = Layout.of(state, { ...topic.configs, ...own });
+  const layout = Layout.of(state, topic.configs);
   const wanted = topic.factor ?? Math.min(defaultFactorMax, machines);
   const seen = new Set<string>();
   for (const [partition, assignment] of topic.assignments.entries()) {

@@ -24,7 +24,6 @@ import { sameNumbers } from "./node-registry.ts";
 import { rulesOf } from "./placement-rules.ts";
 import type { ReadDemand } from "./read-demand.ts";
 import { machineOf, regionOf } from "./regions.ts";
-import { isInternalTopic } from "./topic-names.ts";
 import type { ConfigValues } from "./topic-settings.ts";
 import { readersOf, type TopicState } from "./topic-state.ts";
 
@@ -171,7 +170,7 @@ class Plan {
         readIn: this.#readIn(layout, topic, partition),
         settled: topic.moves.get(partition)?.settled ?? true,
       };
-      const key = JSON.stringify(placed);
+      const key = `${placed.factor} ${placed.settled} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
       const change = resting.has(key) ? null : this.#change(layout, placed);
       if (change === null) resting.add(key);
       else changes.push({ partition, expected: placed.voters, ...change });
@@ -187,7 +186,7 @@ class Plan {
   }
 
   #readIn({ rules, regions }: Layout, topic: TopicState, partition: number): readonly string[] {
-    if (regions.size === 0 || isInternalTopic(topic.name)) return [];
+    if (regions.size === 0) return [];
     if (rules.readers !== "auto")
       return rules.readers === "all" ? [...regions.keys()] : rules.readers;
     const having = readersOf(topic, partition).flatMap(

@@ -109,6 +109,7 @@ class Storm {
         return this.#judge();
       } catch (fault) {
         if (second === 90) throw fault;
+        await cluster.world.run(100);
       }
     }
   }
