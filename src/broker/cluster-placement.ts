@@ -8,29 +8,15 @@ import {
   rulesRefusal,
   sharedKernels,
   topicFault,
+  type ClusterPlacement,
 } from "../cluster/placement-faults.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { machineOf } from "../cluster/regions.ts";
-import { changeConfigs, describeConfigs, type ConfigValues } from "../cluster/topic-settings.ts";
+import { changeConfigs, describeConfigs } from "../cluster/topic-settings.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { checkChanges } from "./topic-admin.ts";
 
 const faultsMax = 100;
-
-export interface ClusterPlacement {
-  /** The four placement configs of a topic that sets none. */
-  readonly defaults: ConfigValues;
-  /** The region, of several, that has the voters of such a topic; null: none has. */
-  readonly home: string | null;
-  readonly machines: readonly {
-    readonly name: string;
-    readonly region: string | null;
-    readonly nodes: readonly number[];
-  }[];
-  /** The first fault of each topic that has one, by name; 100 at most. */
-  readonly faults: readonly { readonly topic: string; readonly detail: string }[];
-  readonly warnings: readonly string[];
-}
 
 export interface PlacementVerbs {
   /** As this node's metadata says, of the topics that `shows` passes. Cost: their partitions. */

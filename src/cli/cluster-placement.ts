@@ -1,6 +1,6 @@
 // rivulet cluster placement: the defaults, the machines, and the topics that do not lie as they should.
 
-import type { ClusterPlacement } from "../broker/cluster-placement.ts";
+import type { ClusterPlacement } from "../cluster/placement-faults.ts";
 import { Client } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { tableLines } from "./format.ts";

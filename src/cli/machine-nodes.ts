@@ -26,6 +26,7 @@ export class MachineNodes {
   readonly #isSecure: boolean;
   /** Else each node takes the next free port, as a single one does. */
   readonly #namesKafka: boolean;
+  readonly #namesRegistry: boolean;
   readonly #shared: Readonly<Record<string, string | null>>;
 
   /** Makes the folder. Throws WrongUsage. */
@@ -33,6 +34,7 @@ export class MachineNodes {
     const options = { ...call.options, peer: call.options.peer ?? usualPeer };
     this.#options = options;
     this.#namesKafka = call.origins.has("kafka") || options.kafkaAdvertise !== null;
+    this.#namesRegistry = call.origins.has("registry");
     this.numbers = Array.from({ length: options.nodes }, (_, i) => i + 1);
     this.#checkFolder();
     this.#checkPorts();
@@ -89,6 +91,7 @@ export class MachineNodes {
       http: countedUp(http, n),
       peer: countedUp(peer, n),
       kafka: this.#namesKafka ? countedUp(kafka, n) : null,
+      registry: this.#namesRegistry ? countedUp(this.#options.registry, n) : null,
       "kafka-advertise": countedUp(kafkaAdvertise, n),
       "advertise-peer": countedUp(advertisePeer, n),
       "advertise-http": advertiseHttp && this.url(n),
@@ -125,9 +128,15 @@ export class MachineNodes {
 
   #checkPorts(): void {
     const { nodes } = this.#options;
-    const firsts = (["http", "peer", "kafka"] as const).flatMap((flag) => {
+    const firsts = (["http", "peer", "kafka", "registry"] as const).flatMap((flag) => {
       const port = parseAddress(this.#options[flag])?.port ?? 0;
-      return flag === "kafka" && port === 0 ? [] : { flag, port };
+      const isNamed = {
+        http: true,
+        peer: true,
+        kafka: this.#namesKafka && port > 0,
+        registry: this.#namesRegistry && port > 0,
+      };
+      return isNamed[flag] ? { flag, port } : [];
     });
     for (const { flag, port } of firsts) {
       const what = `--nodes ${nodes} counts ports up from --${flag}`;

@@ -5,6 +5,23 @@ import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { defaultFactorMax, idsOf, Layout } from "./layout.ts";
 import { allows } from "./placement-rules.ts";
 import { machineOf } from "./regions.ts";
+import type { ConfigValues } from "./topic-settings.ts";
+
+/** What an operator is shown. */
+export interface ClusterPlacement {
+  /** The four placement configs of a topic that sets none. */
+  readonly defaults: ConfigValues;
+  /** The region, of several, that has the voters of such a topic; null: none has. */
+  readonly home: string | null;
+  readonly machines: readonly {
+    readonly name: string;
+    readonly region: string | null;
+    readonly nodes: readonly number[];
+  }[];
+  /** The first fault of each topic that has one, by name; 100 at most. */
+  readonly faults: readonly { readonly topic: string; readonly detail: string }[];
+  readonly warnings: readonly string[];
+}
 
 export const isPlacementConfig = (name: string): boolean => name.startsWith("placement.");
 

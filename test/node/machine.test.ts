@@ -16,9 +16,12 @@ const pidOf = (n: number): number =>
   (JSON.parse(readFileSync(join(data, `${n}`, "lock.json"), "utf8")) as { pid: number }).pid;
 
 test("two nodes are one machine, come back when both are killed, and end with their parent", async () => {
-  const port = await sparePorts(4);
+  const port = await sparePorts(6);
   const urls = [port, port + 1].map((one) => `http://127.0.0.1:${one}`);
-  const flags = `--nodes 2 --machine m --kafka off --http :${port} --peer :${port + 2}`.split(" ");
+  const flags =
+    `--nodes 2 --machine m --kafka off --registry :${port + 4} --http :${port} --peer :${port + 2}`.split(
+      " ",
+    );
   await using parent = Bun.spawn([process.execPath, main, "start", "--data", data, ...flags], {
     env: { ...process.env, FLY_REGION: "fra" },
     stdio: ["ignore", "ignore", "ignore"],
