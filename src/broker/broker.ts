@@ -266,6 +266,8 @@ export interface PartitionLeadership {
   readonly leaderEpoch: number;
   /** Node ids, the preferred leader first. */
   readonly replicas: readonly number[];
+  /** Learners, for the readers of their regions. */
+  readonly readers: readonly number[];
 }
 
 /** A member node as the answering node sees it. */

@@ -34,7 +34,7 @@ import type { SecondVoter } from "./second-voter.ts";
 import type { Shutdown } from "./shutdown.ts";
 import { LeaderFinder } from "./leader-finder.ts";
 import { OrderedAppends, type ForwardBudget, type LogAppend } from "./ordered-appends.ts";
-import { leaderIn, verbs, type Verb } from "./partition-verbs.ts";
+import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
 import type { PeerCalls } from "./peer-calls.ts";
 import { Neighbour } from "./regions/neighbour.ts";
 import type { Regions } from "./regions/regions.ts";
@@ -462,13 +462,21 @@ export class PartitionLog {
     return told.bounds;
   }
 
-  /** For a linearizable read, in one trip. Null, at once or later: this node cannot be the second voter now. */
+  /** For a linearizable read, in one trip. Null, at once or later: neither this node nor its neighbour can be the second voter now. */
   #boundsAsVoter(timeoutMs: number): Promise<PartitionBounds | null> | null {
     const { secondVoter, nodeId } = this.#parts;
     const asked = { to: this.finder.now() ?? nodeId, logId: this.logId, timeoutMs };
     const here = secondVoter?.voterHere(asked) ?? null;
-    if (here === null) return null;
-    return secondVoter!.bounds(here, asked).then((bounds) => {
+    const near = secondVoter && this.neighbour?.nodeId;
+    if (here === null && !near) return null;
+    // Not Neighbour.ask(): it would pass over a replica that only lacks a majority.
+    const asking =
+      here !== null
+        ? secondVoter!.bounds(here, asked)
+        : this.#parts.peers
+            .ask(confirmCall, {}, { ...asked, to: near! })
+            .then((told) => (told.ok ? told.confirmed : null));
+    return asking.then((bounds) => {
       if (bounds !== null) this.#heard(bounds);
       return bounds;
     });

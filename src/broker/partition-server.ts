@@ -24,6 +24,7 @@ import type { ClusterView } from "./cluster-view.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import {
   appendCall,
+  confirmCall,
   describeCall,
   describeControllerCall,
   leaderCall,
@@ -66,6 +67,7 @@ export class PartitionServer {
     serve(transfer, (call) => this.#transfer(call));
     serve(appendCall, (call) => this.#append(call));
     serve(waitAdvanceCall, (call) => this.#waitAdvance(call));
+    serve(confirmCall, (call) => this.#confirm(call));
     serve(leaderCall, (call) => this.#leader(call));
     serve(describeCall, (call) => this.#describe(call));
     serve(describeControllerCall, () => Promise.resolve(this.#describeController()));
@@ -114,6 +116,13 @@ export class PartitionServer {
     if ("ok" in partition) return { head: partition };
     if (partition.isConfirmedLeader) return { head: { ok: true, leader: this.#parts.nodeId } };
     return { head: { ok: true, leader: await partition.replica.leader(waitMs) } };
+  }
+
+  async #confirm({ head }: IncomingCall): Promise<CallResult> {
+    const partition = await this.#hosted(logIdOf(head));
+    if ("ok" in partition) return { head: partition };
+    const confirmed = await this.#parts.logs.log(partition.logId).currentBounds("linearizable");
+    return { head: "ok" in confirmed ? confirmed : { ok: true, confirmed } };
   }
 
   async #describe({ head }: IncomingCall): Promise<CallResult> {

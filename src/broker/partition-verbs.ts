@@ -332,6 +332,13 @@ export const waitAdvanceCall: CallShape<
   answer: verbs.bounds.answer,
 };
 
+/** Linearizable bounds, which a replica near the asker gets from the leader as its second voter. */
+export const confirmCall: CallShape<object, Ok<{ readonly confirmed: PartitionBounds }>> = {
+  name: "confirm",
+  question: nothingAsked,
+  answer: shape({ ok: yes, confirmed: boundsIn }),
+};
+
 /** Who leads a log, after a wait for its election. */
 export const leaderCall: CallShape<{ readonly waitMs: number }, Ok<{ readonly leader: number }>> = {
   name: "leader",

@@ -19,6 +19,7 @@ import type {
   TopicDescription,
   TopicView,
 } from "./broker.ts";
+import { readersOf } from "../cluster/topic-state.ts";
 import type { PartitionBounds } from "../partition/append.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
@@ -191,6 +192,7 @@ export class Topic {
       leader: this.leaderOf(partition),
       leaderEpoch: this.bounds(partition).leaderEpoch,
       replicas: replicas.map(({ nodeId }) => nodeId),
+      readers: readersOf(this.#state, partition).map(({ nodeId }) => nodeId),
     }));
   }
 

@@ -86,16 +86,18 @@ export class Services {
         leader: nodeId,
         leaderEpoch: -1,
         replicas: all,
+        readers: [],
         inSyncReplicas: all,
       }));
     const isUp = (node: number): boolean => this.broker.cluster.reaches(node);
-    return found.map(({ partition, leader, leaderEpoch, replicas }) => ({
+    return found.map(({ partition, leader, leaderEpoch, replicas, readers }) => ({
       partition,
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
       ...(leader !== null && isUp(leader)
         ? { leader, leaderEpoch }
         : { leader: replicas.find(isUp) ?? nodeId, leaderEpoch: -1 }),
       replicas,
+      readers: readers.filter(isUp),
       inSyncReplicas: replicas.filter(isUp),
     }));
   }

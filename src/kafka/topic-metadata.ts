@@ -56,14 +56,17 @@ export async function describeTopic(
     ...(tellsRights
       ? { topicAuthorizedOperations: authorizedOperations({ type: "topic", name }, call) }
       : {}),
-    partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, inSyncReplicas }) => ({
-      errorCode: leader === null ? errorCodes.leaderNotAvailable : 0,
-      partitionIndex: partition,
-      leaderId: leader ?? -1,
-      leaderEpoch,
-      replicaNodes: replicas,
-      isrNodes: inSyncReplicas,
-      offlineReplicas: [],
-    })),
+    partitions: partitions.map(
+      ({ partition, leader, leaderEpoch, replicas, readers, inSyncReplicas }) => ({
+        errorCode: leader === null ? errorCodes.leaderNotAvailable : 0,
+        partitionIndex: partition,
+        leaderId: leader ?? -1,
+        leaderEpoch,
+        // Java's consumer ignores a preferred replica that is not listed.
+        replicaNodes: [...replicas, ...readers],
+        isrNodes: [...inSyncReplicas, ...readers],
+        offlineReplicas: [],
+      }),
+    ),
   };
 }

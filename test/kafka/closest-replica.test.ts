@@ -80,3 +80,37 @@ test("a session names a partition that is to be read elsewhere every time", asyn
   const again = await client.ask(fetching(near, { sessionId, sessionEpoch: 1, topics: [] }));
   expect(partitionsIn(again)[0]?.preferredReadReplica).toBeGreaterThan(0);
 }, 30_000);
+
+test("a learner is named to the consumers of its region, and listed among the replicas", async () => {
+  await using cluster = await startCluster({
+    nodes: 4,
+    regions: ["north/a", "north/b", "south/a", "north/c"],
+  });
+  await cluster.createTopic("orders", {
+    replicationFactor: 3,
+    configs: { "placement.leader": "north", "placement.readers": "south" },
+  });
+  await cluster.send("orders", { value: "first" });
+  const learner = cluster.nodes[2];
+  await using client = await WireClient.connect(
+    cluster.node(await cluster.leaderOf("orders", 0)).kafka,
+  );
+  while (
+    partitionsIn(await client.ask(fetching("south/b", {}, 1, 50)))[0].preferredReadReplica !==
+    learner.id
+  );
+  expect(
+    await client.ask({ name: "Metadata", version: 1, body: { topics: [{ name: "orders" }] } }),
+  ).toMatchObject({
+    topics: [
+      {
+        partitions: [
+          {
+            replicaNodes: [expect.any(Number), expect.any(Number), expect.any(Number), learner.id],
+          },
+        ],
+      },
+    ],
+  });
+  expect(partitionsIn(await client.ask(fetching("south/b", {}, 9)))[0].errorCode).toBe(1);
+}, 60_000);

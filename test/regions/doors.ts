@@ -11,9 +11,10 @@ import type { Json } from "../edge/harness.ts";
 export const tripMs = 80;
 export const at = (level: string) => ({ "rivulet-consistency": level });
 
-export async function openDoors(partitions = 1) {
+export async function openDoors(partitions = 1, settings = {}) {
   const cluster = await BrokerCluster.of(4, {
     regions: ["eu", "us", "ap", "us"],
+    settings,
     roundTripMs: tripMs,
   });
   const { world } = cluster;

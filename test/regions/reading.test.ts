@@ -46,6 +46,13 @@ describe.each([
       expect((await ask(node, `${records}?partition=0&offset=99`, at(level))).status).toBe(416);
   });
 
+  test("reads linearizably in one trip where it can be the second voter", async () => {
+    const { ask, write } = await openDoors(2, { "replica.second.voter.enable": "true" });
+    await write(3);
+    const { trips, json } = await ask(node, records, at("linearizable"));
+    expect([trips, json.records.length]).toEqual([1, 3]);
+  });
+
   test("does not take a replica that lags for the log", async () => {
     const { ask, write, world, cluster } = await openDoors();
     for (let i = 0; i < 60; i++) await write(1, { value: "x".repeat(3_000) });
