@@ -2,6 +2,7 @@
 //
 // Promise: one slice of the Worker's time covers some records of each partition, at least one in all; a RecordReader ends
 // behind them, and the next fetch goes on there. A record that cannot be decoded holds up nobody: it says why.
+// A schema that the caller may not see is as if the registry did not have it.
 
 import type { FetchResponse } from "../../src/broker/broker.ts";
 import { Fault, refusalOf, type Refusal } from "../../src/errors.ts";
@@ -14,14 +15,22 @@ import {
   type SchemaId,
 } from "../../src/records/schema-id.ts";
 import type { FoundSchema } from "../../src/registry/lookup.ts";
-import { findSchema, subjectOf } from "../../src/registry/topic-schemas.ts";
+import { subjectOf } from "../../src/registry/topic-schemas.ts";
 import { RecordReader, type DecodedPartition } from "./record-reader.ts";
 import type { Services } from "./services.ts";
+import { storedBytes } from "./filter-ahead.ts";
+import { endTurn, type RequestContext } from "./request-context.ts";
+import { isOwnSubject, resourceOf } from "./subject-rights.ts";
 
 /** About a page of small ones. */
 const decodedRecordsMax = 500;
 /** Each may cost a question to the registry's leader, and a copy of its text. */
 const schemasMax = 32;
+
+interface Reading {
+  readonly services: Services;
+  readonly context: Pick<RequestContext, "caller" | "turn">;
+}
 
 interface Range {
   readonly topic: string;
@@ -40,7 +49,7 @@ interface Wanted {
 
 /** The same partitions with `decoded`; `ranges` has one for each. The caller holds the bytes meanwhile. */
 export async function decodeAhead(
-  services: Services,
+  reading: Reading,
   partitions: FetchResponse["partitions"],
   {
     ranges,
@@ -51,10 +60,15 @@ export async function decodeAhead(
   const parts = partitions.map((part) => (part.ok ? { ...part, decoded: new Map() } : part));
   const filled = parts.filter((part) => part.ok && part.batches.length > 0).length;
   const share = Math.ceil(Math.min(maxRecords, decodedRecordsMax) / Math.max(1, filled));
+  const stepAside = (): number => {
+    endTurn(reading.context);
+    return storedBytes({ partitions });
+  };
   try {
     await decode(
-      services,
+      reading,
       parts.flatMap((part, i) => (part.ok ? wantedIn(part, ranges[i], share) : [])),
+      stepAside,
     );
     return parts;
   } catch (thrown) {
@@ -96,15 +110,20 @@ function wantedIn(
 }
 
 /** Fills `decoded` for the first of the records. */
-async function decode(services: Services, wanted: readonly Wanted[]): Promise<void> {
-  const schemas = await schemasOf(services, wanted);
+async function decode(
+  reading: Reading,
+  wanted: readonly Wanted[],
+  stepAside: () => number,
+): Promise<void> {
+  const { codecs } = reading.services;
+  const schemas = await schemasOf(reading, wanted);
   const data = schemas.flatMap((own, i) =>
     own.flatMap((schema, at) => (schema ? [{ schema, bytes: wanted[i].framed[at].payload }] : [])),
   );
-  const texts = data.length === 0 ? [] : await services.codecs.decode(wanted[0].topic, data);
+  const asker = { topic: [...new Set(wanted.map(({ topic }) => topic))].sort().join(), stepAside };
+  const texts = data.length === 0 ? [] : await codecs.decode(asker, data);
   // The slice may have ended between the first record's key and its value.
-  if (texts.length === 1 && data.length > 1)
-    texts.push(...(await services.codecs.decode(wanted[0].topic, [data[1]])));
+  if (texts.length === 1 && data.length > 1) texts.push(...(await codecs.decode(asker, [data[1]])));
   let next = 0;
   for (const [i, own] of schemas.entries()) {
     const { offset, framed, decoded } = wanted[i];
@@ -112,7 +131,7 @@ async function decode(services: Services, wanted: readonly Wanted[]): Promise<vo
     for (const [at, { part, id }] of framed.entries()) {
       const text = own[at]
         ? texts.at(next++)
-        : { message: `names schema ${id}, which the registry does not have` };
+        : { message: `names schema ${id}, which the registry does not have or does not show you` };
       if (text === undefined) return;
       parts[part] =
         typeof text === "string"
@@ -125,7 +144,7 @@ async function decode(services: Services, wanted: readonly Wanted[]): Promise<vo
 
 /** For the first of the records, the schema of each framed part. */
 async function schemasOf(
-  { broker }: Services,
+  { services: { broker, security }, context: { caller } }: Reading,
   wanted: readonly Wanted[],
 ): Promise<(FoundSchema | undefined)[][]> {
   const asked: { topic: string; part: RecordPart; id: SchemaId }[] = [];
@@ -144,7 +163,12 @@ async function schemasOf(
   const found = await Promise.all(
     asked.map(async ({ topic, part, id }) => {
       const subject = subjectOf(broker.topics.named(topic) ?? { name: topic, schemas: null }, part);
-      return await findSchema(await broker.schemas(), id, subject);
+      const shows = (one: string): boolean =>
+        isOwnSubject({ topic }, one) || security.allows(caller, "describe", resourceOf(one));
+      const lookup = await broker.schemas();
+      return await (typeof id === "number"
+        ? lookup.byId(id, subject, shows)
+        : lookup.byGuid(id, subject, shows));
     }),
   );
   return places.map((own) => own.map((at) => found[at]));

@@ -52,7 +52,10 @@ export async function readGroupPage(
   if ("ok" in fetched) return fetched;
   try {
     const partitions = request.decode
-      ? await decodeAhead(services, fetched.partitions, { ...request, ranges: positions })
+      ? await decodeAhead({ services, context }, fetched.partitions, {
+          ...request,
+          ranges: positions,
+        })
       : fetched.partitions;
     if ("ok" in partitions) return partitions;
     const page = pageOf(partitions, held, request);

@@ -58,7 +58,10 @@ export class LiveFeeds {
 
   /** The feed of a subject: a new one begins at the end of the log. */
   of(services: Services, subject: TailSubject): LiveFeed {
-    const { topicId, as, decode, isolation, partitions, filter } = subject;
+    const { topicId, as, decodeFor, isolation, partitions, filter } = subject;
+    // Who shares decoded events must have the same rights on schemas.
+    const host = services.security.mode === "off" ? "" : decodeFor?.host;
+    const decode = decodeFor && JSON.stringify([decodeFor.principal, host, decodeFor.narrowed]);
     const key = `${topicId} ${as} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
     const known = this.#feeds.get(key);
     if (known !== undefined) return known;
@@ -74,7 +77,7 @@ export class LiveFeeds {
     if (!this.#watches.has(key))
       this.#watches.set(
         key,
-        new KeyWatch(services, { subject: { ...subject, decode: false }, places }, forget),
+        new KeyWatch(services, { subject: { ...subject, decodeFor: undefined }, places }, forget),
       );
     return this.#watches.get(key)!;
   }

@@ -33,7 +33,7 @@ import { problemOf } from "./problem.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
 import { invalidRecords, parseRecord } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
-import type { Turn } from "./turns.ts";
+import type { Holder } from "./turns.ts";
 import { payDebt } from "./throttling.ts";
 import { applySchemas, schemaViolation, usesSchemas } from "./schema-write.ts";
 
@@ -213,16 +213,18 @@ class LineWriter {
 
   /** One batch of lines, appended and told. */
   async #step(): Promise<Step> {
-    let turn: Turn | null = null;
+    const holder: Holder = { turn: null };
     try {
       const known = this.#view!;
       const view = this.#call.services.broker.topics.withId(known.topicId);
       if (view === null) return this.#deleted(known.name);
       const room = Math.min(view.maxMessageBytes, limits.messageBytesMax);
       const lines = await this.#lines.next(room);
-      ({ turn } = lines);
+      const turn = (holder.turn = lines.turn);
       if (turn !== null) await this.#call.step();
-      const encoded = usesSchemas(view, lines.records) ? await this.#encoded(lines, view) : lines;
+      const encoded = usesSchemas(view, lines.records)
+        ? await this.#encoded(lines, view, holder)
+        : lines;
       const batch = this.#placeable(this.#permitted(encoded), view);
       if (batch.records.length === 0) return this.#told(batch, []);
       const placed = this.#call.lapsed() ?? placeRecords(this.#call, view, batch.records);
@@ -233,7 +235,7 @@ class LineWriter {
     } catch (thrown) {
       return this.#ending(refusalOf(thrown), { line: this.#lines.line + 1, receipts: "" });
     } finally {
-      turn?.end();
+      holder.turn?.end();
     }
   }
 
@@ -244,8 +246,8 @@ class LineWriter {
   }
 
   /** Ends before the first record that does not fit its schema. */
-  async #encoded(batch: LineBatch, view: TopicView): Promise<LineBatch> {
-    const first = await applySchemas(this.#call.services, view, batch.records).then(
+  async #encoded(batch: LineBatch, view: TopicView, holder: Holder): Promise<LineBatch> {
+    const first = await applySchemas(this.#call, view, { records: batch.records, holder }).then(
       (all) => all.at(0),
       refusalOf,
     );

@@ -43,7 +43,7 @@ export interface PageRoom {
 
 export interface PageRequest extends PageRoom {
   /** Whose work it is. A large page takes a turn, which it keeps. */
-  readonly context: Pick<RequestContext, "request" | "turn">;
+  readonly context: Pick<RequestContext, "request" | "turn" | "caller">;
   readonly view: TopicView;
   /** In order of partition. */
   readonly positions: readonly Position[];
@@ -102,7 +102,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
   const rotated = rotate(request.positions, offsetOf);
   try {
     const partitions = request.decode
-      ? await decodeAhead(services, fetched.partitions, {
+      ? await decodeAhead({ services, context }, fetched.partitions, {
           ranges: rotated.map(({ offset }) => ({ topic: request.view.name, offset })),
           maxRecords: request.filter === null ? request.maxRecords : Infinity,
         })

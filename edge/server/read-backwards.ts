@@ -138,7 +138,7 @@ async function readWindow(
       const { address } = call.context.request;
       const range = { topic: request.view.name, offset: position.offset, end: reader.position };
       const parts = request.decode
-        ? await decodeAhead(call.services, [fetched], { ranges: [range] })
+        ? await decodeAhead(call, [fetched], { ranges: [range] })
         : [fetched];
       if ("ok" in parts) return parts;
       const part = parts[0] as DecodedPartition;

@@ -24,6 +24,8 @@ export interface RecordInput extends NewRecord {
   /** By which schema its JSON is to be encoded (schema-write.ts). */
   keySchemaId?: number;
   valueSchemaId?: number;
+  /** It came as keyJson or valueJson. Only told where it has headers, one of which may claim that it is encoded. */
+  sentAsJson?: { readonly key: boolean; readonly value: boolean };
   partition: number;
   /** It brought its own timestamp. */
   dated: boolean;
@@ -280,6 +282,11 @@ class RecordsParser {
     for (let first = true; reader.more("object", first); first = false) {
       seen = this.#field(record, index, seen);
     }
+    if (record.headers.length > 0)
+      record.sentAsJson = {
+        key: (seen & bit("keyJson")) !== 0,
+        value: (seen & bit("valueJson")) !== 0,
+      };
     this.#headers += record.headers.length;
     if (this.#headers > limits.headersPerRequestMax)
       reader.fail(`at most ${limits.headersPerRequestMax} headers in all records`);

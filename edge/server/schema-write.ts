@@ -6,6 +6,7 @@
 import type { TopicView } from "../../src/broker/broker.ts";
 import { Fault, refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { batchBytes } from "../../src/records/batch-builder.ts";
 import {
   noteUse,
   recordParts,
@@ -15,9 +16,12 @@ import {
   type SchemaUse,
 } from "../../src/records/schema-id.ts";
 import type { FoundSchema } from "../../src/registry/lookup.ts";
+import { qualify } from "../../src/registry/subject-names.ts";
 import { firstForeign, subjectOf } from "../../src/registry/topic-schemas.ts";
 import { errorsMax, type RecordInput } from "./record-json.ts";
-import type { Services } from "./services.ts";
+import { endTurn } from "./request-context.ts";
+import type { Holder } from "./turns.ts";
+import { isOwnSubject, resourceOf } from "./subject-rights.ts";
 import type { RouteContext } from "./route-context.ts";
 
 export interface Violation {
@@ -35,6 +39,14 @@ interface Plain {
   readonly id: number | undefined;
 }
 
+interface Writing {
+  readonly records: readonly RecordInput[];
+  /** All that the request holds, if it has records for other topics too. */
+  readonly held?: readonly RecordInput[];
+  /** Of the turn for large bodies, if the request itself is not. */
+  readonly holder?: Holder;
+}
+
 export const usesSchemas = (view: TopicView, records: readonly RecordInput[]): boolean =>
   view.schemas !== null ||
   records.some((one) => (one.valueSchemaId ?? one.keySchemaId) !== undefined);
@@ -45,21 +57,27 @@ export async function encodeRecords(
   view: TopicView,
   records: readonly RecordInput[],
 ): Promise<Refusal | null> {
-  const violations = await applySchemas(call.services, view, records);
+  const violations = await applySchemas(call, view, { records });
   if (violations.length > 0) return schemaViolation(view.name, violations);
   // A token's keys are those that are stored.
   return call.lapsed() ?? call.keys?.refusedRecord(call, records)?.refusal ?? null;
 }
 
 /** Encodes the records in place, at least those before the first violation; violations come by index. Rejects with a Fault
- *  while the registry cannot be read, and when the records take too much time or memory. */
+ *  while the registry cannot be read, when the caller may not see the subject, and when the records take too much time or
+ *  memory. */
 export async function applySchemas(
-  services: Services,
+  call: RouteContext,
   view: TopicView,
-  records: readonly RecordInput[],
+  { records, held = records, holder = call.context }: Writing,
 ): Promise<readonly Violation[]> {
+  const { services } = call;
   const { schemas } = services.broker;
   const { plain, uses } = survey(view, records);
+  const stepAside = (): number => {
+    endTurn(holder);
+    return batchBytes(held);
+  };
   let last = await firstForeign(schemas, view, uses);
   const found = {
     key: new Map<Plain["id"], FoundSchema>(),
@@ -70,7 +88,7 @@ export async function applySchemas(
     if (last !== null && index >= last.index) break;
     let schema = found[part].get(id);
     if (schema === undefined) {
-      const [lookup, subject] = [await schemas(), subjectOf(view, part)];
+      const [lookup, subject] = [await schemas(), permittedSubject(call, view, part)];
       schema = await (id === undefined ? lookup.latest(subject) : lookup.byId(id, subject));
       if (schema !== undefined) found[part].set(id, schema);
       else
@@ -83,7 +101,10 @@ export async function applySchemas(
   }
   const violations: Violation[] = [];
   for (let at = 0, bytes = 0; at < data.length && violations.length < errorsMax;) {
-    for (const encoded of await services.codecs.encode(view.name, data.slice(at))) {
+    for (const encoded of await services.codecs.encode(
+      { topic: view.name, stepAside },
+      data.slice(at),
+    )) {
       const { index, part } = plain[at++];
       if (encoded instanceof Uint8Array) bytes += (records[index][part] = encoded).length;
       else
@@ -103,6 +124,15 @@ export async function applySchemas(
   return last === null ? violations : [...violations, last];
 }
 
+/** Refusals name a schema's fields, and what is stored has its defaults. */
+function permittedSubject(call: RouteContext, view: TopicView, part: RecordPart): string {
+  const subject = qualify(subjectOf(view, part));
+  if (isOwnSubject({ topic: view.name }, subject)) return subject;
+  const refusal = call.forbidden("describe", resourceOf(subject));
+  if (refusal === null) return subject;
+  throw new Fault(refusal.code, `Cannot encode by subject ${subject}: ${refusal.detail}`);
+}
+
 /** What is to be encoded, and which schema ids must be the subject's. */
 function survey({ schemas }: TopicView, records: readonly RecordInput[]) {
   const plain: Plain[] = [];
@@ -113,14 +143,14 @@ function survey({ schemas }: TopicView, records: readonly RecordInput[]) {
       if (bytes === null) continue;
       const id = part === "key" ? record.keySchemaId : record.valueSchemaId;
       const framed = id === undefined ? unframe(part, bytes, record.headers) : null;
-      if (id !== undefined) {
-        noteUse(uses, { index, part, id });
-        // A record that was read decoded still has it, and readers would believe it.
-        record.headers = record.headers.filter(([name]) => name !== schemaHeaders[part]);
-      }
-      if (id !== undefined || (framed === null && schemas?.subjects[part]))
+      const isJson = framed === null || record.sentAsJson?.[part] === true;
+      if (id !== undefined) noteUse(uses, { index, part, id });
+      if (id !== undefined || (isJson && schemas?.subjects[part])) {
         plain.push({ index, part, id });
-      else if (schemas?.validated.includes(part))
+        // A record that was read decoded still has it, and readers would believe it.
+        if (record.headers.length > 0)
+          record.headers = record.headers.filter(([name]) => name !== schemaHeaders[part]);
+      } else if (schemas?.validated.includes(part))
         noteUse(uses, { index, part, id: framed?.id ?? null });
     }
   });

@@ -6,6 +6,7 @@
 // passed over. Left to others: when to read, and who gets the events (live-feed.ts for all, tail-connection.ts for one
 // that is behind).
 
+import type { Caller } from "../../src/authorize.ts";
 import type {
   FetchedPartition,
   FetchResponse,
@@ -34,7 +35,8 @@ export interface TailSubject {
   readonly topic: string;
   readonly topicId: string;
   readonly as: ShownAs;
-  readonly decode?: boolean;
+  /** Given: records are decoded by the schemas that this caller may see. */
+  readonly decodeFor?: Caller | undefined;
   readonly isolation: Isolation;
   readonly filter: RecordFilter | null;
   /** In order; null: all, also those that are made later. */
@@ -144,7 +146,7 @@ export class TailReader {
   async look(places: readonly number[], address: string): Promise<Found> {
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
-    const { topic, isolation, filter, decode } = this.#subject;
+    const { topic, isolation, filter, decodeFor: caller } = this.#subject;
     const fetched = await this.#services.broker.records.fetch({
       positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
       maxBytes: readBytes,
@@ -155,12 +157,16 @@ export class TailReader {
       // By this node's own replica, which wakes its tails: a tail asks nobody else.
       consistency: "local",
     });
-    if ((filter === null && !decode) || "ok" in fetched) return { indexes, fetched, filter };
+    if ((filter === null && !caller) || "ok" in fetched) return { indexes, fetched, filter };
     const ranges = indexes.map((i) => ({ topic, ...this.#places[i] }));
     const scan = { filter, address, ranges, maxBytes: 3 * eventCharsMax };
     try {
-      const partitions = decode
-        ? await decodeAhead(this.#services, fetched.partitions, scan)
+      const partitions = caller
+        ? await decodeAhead(
+            { services: this.#services, context: { caller, turn: null } },
+            fetched.partitions,
+            scan,
+          )
         : fetched.partitions;
       if ("ok" in partitions) {
         fetched.release();

@@ -98,7 +98,8 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { positions } = start;
   const partitions = start.all ? null : positions.map(({ partition }) => partition);
   const { decode = false, as = usualForm(decode), isolation = "committed" } = call.query;
-  const subject = { topic, topicId, as, decode, isolation, filter, partitions };
+  const decodeFor = decode ? call.caller : undefined;
+  const subject = { topic, topicId, as, decodeFor, isolation, filter, partitions };
   return events(call, { subject, positions });
 }
 

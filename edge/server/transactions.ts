@@ -168,7 +168,7 @@ async function refuseRecords(
     const own = places.map((at) => records[at]);
     if (view.created) call.setHeader(headerNames.topicCreated, "true");
     if (usesSchemas(view, own)) {
-      const violations = await applySchemas(services, view, own);
+      const violations = await applySchemas(call, view, { records: own, held: records });
       if (violations.length > 0)
         return schemaViolation(
           topic,

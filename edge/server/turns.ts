@@ -59,6 +59,11 @@ export interface Turn {
   end(): void;
 }
 
+/** Whoever ends its turn sets it to null. */
+export interface Holder {
+  turn: Turn | null;
+}
+
 /** Turns for what is of one size. */
 class Lane {
   readonly #bytesMax: number;

@@ -40,12 +40,15 @@ export class SchemaClient {
   /** Versions of all subjects in all contexts. */
   async list(query: string): Promise<SchemaVersion[]> {
     const all: SchemaVersion[] = [];
-    for (;;) {
-      const page = await this.ask<SchemaVersion[]>(
-        `/schemas?subjectPrefix=:*:&${query}&offset=${all.length}&limit=${pageItems}`,
+    for (let limit = pageItems; ;) {
+      const page = await this.ask<SchemaVersion[] | null>(
+        `/schemas?subjectPrefix=:*:&${query}&offset=${all.length}&limit=${limit}`,
+        { accept: limit > 1 ? [422] : [] },
       );
-      for (const version of page) all.push(version);
-      if (page.length !== pageItems) return all;
+      all.push(...(page ?? []));
+      // The page would have been too large.
+      if (page === null) limit = Math.ceil(limit / 4);
+      else if (page.length !== limit) return all;
     }
   }
 }

@@ -182,6 +182,13 @@ export const brokerSettings: readonly BrokerSetting[] = [
     why: "Writes and linearizable reads take one trip to a far leader; a default read elsewhere may miss a write for half a trip",
   },
   {
+    name: "schema.registry.max.bytes",
+    type: "long",
+    default: "268435456",
+    min: 1,
+    why: "The memory that all schemas may take in each node; one subject may have an eighth of it",
+  },
+  {
     name: "transaction.max.timeout.ms",
     type: "int",
     default: "900000",
@@ -225,6 +232,7 @@ export interface BrokerSettings {
   readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
   readonly secondVoter: boolean;
+  readonly registryBytesMax: number;
   /** Of a Kafka client's login; Infinity: no bound. */
   readonly sessionMsMax: number;
   readonly groups: GroupNumbers;
@@ -299,6 +307,7 @@ function typed(values: ConfigValues): BrokerSettings {
     tierIntervalMs: numberOf(value("remote.log.manager.task.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
     secondVoter: value("replica.second.voter.enable") === "true",
+    registryBytesMax: numberOf(value("schema.registry.max.bytes")),
     sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,
     groups: groupNumbers((name) => numberOf(value(name))),
     transactions: {

@@ -1,4 +1,4 @@
-// The Worker behind record-codecs.ts. It keeps a codec for each schema that it was sent.
+// The Worker behind codec-port.ts. It keeps a codec for each schema that it was sent.
 
 import { Buffer } from "node:buffer";
 import { createContext, runInContext } from "node:vm";
@@ -7,10 +7,17 @@ import { serveVerbs, Transferred } from "../journal/worker-port.ts";
 import { schemaPrefixBytes } from "../records/schema-id.ts";
 import { systemWorld } from "../world.ts";
 import { avroCodec } from "./avro/codec.ts";
-import { Mismatch, sliceMsMax, valueBytesMax, type Codec } from "./codec.ts";
+import { Mismatch, valueBytesMax, type Codec } from "./codec.ts";
 import type { SchemaSource } from "./format.ts";
 import { jsonCodec } from "./json-schema/codec.ts";
 import { protobufCodec } from "./protobuf/codec.ts";
+
+export interface CodecSetup {
+  /** After which the Worker is ended. */
+  readonly jobMsMax: number;
+  /** Shared: the index of the value that is being worked on. */
+  readonly progress: Int32Array;
+}
 
 export interface Job {
   /** `source` only the first time. */
@@ -36,6 +43,7 @@ const sliceBytes = 262_144;
 
 const makers = { AVRO: avroCodec, JSON: jsonCodec, PROTOBUF: protobufCodec };
 const codecs = new Map<number, () => Codec>();
+let setup: CodecSetup;
 
 const verbs = {
   ready: () => true,
@@ -63,14 +71,17 @@ const verbs = {
 
 export type CodecVerbs = typeof verbs;
 
-serveVerbs(() => ({ ...verbs, encode: stoppable(verbs.encode), decode: stoppable(verbs.decode) }));
+serveVerbs((given: CodecSetup) => {
+  setup = given;
+  return { ...verbs, encode: stoppable(verbs.encode), decode: stoppable(verbs.decode) };
+});
 
 /** On Deno, terminate() leaves a Worker running that is inside a regular expression. The timeout of node:vm ends it. */
 function stoppable(verb: (job: Job) => unknown): (job: Job) => unknown {
   if (!("Deno" in globalThis)) return verb;
   const context = createContext({ verb });
   return (job) =>
-    runInContext("verb(job)", Object.assign(context, { job }), { timeout: sliceMsMax + 1_000 });
+    runInContext("verb(job)", Object.assign(context, { job }), { timeout: setup.jobMsMax + 1_000 });
 }
 
 function slice<T>(
@@ -85,6 +96,7 @@ function slice<T>(
   const dueAt = systemWorld.monotonic() + sliceMs;
   for (let i = 0, made = 0; i < ends.length; i++) {
     const { id, slot } = schemas[uses[i]];
+    Atomics.store(setup.progress, 0, i);
     try {
       const [result, size] = work(
         codecs.get(slot)!(),

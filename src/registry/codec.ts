@@ -14,8 +14,6 @@ export interface Codec {
 /** Of one value, as data or as JSON. A few bytes of Avro can stand for a list of 2^60 nulls. */
 export const valueBytesMax = 16 * 1_048_576;
 export const valueDepthMax = 200;
-/** A slice of the Worker's time is meant to take 20 ms, but cannot end within a value. */
-export const sliceMsMax = 5_000;
 
 /** A value that does not fit its schema. The message goes on from the value's name: "must be a string, got 5". */
 export class Mismatch extends Error {

@@ -9,7 +9,7 @@ import type { Timer, World } from "../world.ts";
 import { fail } from "./errors.ts";
 import type { FormatVerbs } from "./format-verbs.ts";
 import { registryLimits } from "./limits.ts";
-import { SerialQueue } from "./serial-queue.ts";
+import { FairQueue } from "./fair-queue.ts";
 
 export type FormatPort = Pick<WorkerPort<FormatVerbs>, "call" | "dead" | "terminate">;
 export type Formats = Pick<FormatPort, "call">;
@@ -19,7 +19,7 @@ const idleMs = 30_000;
 export class FormatJobs {
   readonly #world: World;
   readonly #open: () => FormatPort;
-  readonly #queue = new SerialQueue();
+  readonly #queue = new FairQueue(registryLimits.waitingMax);
   #port: FormatPort | null = null;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -30,10 +30,10 @@ export class FormatJobs {
   }
 
   /** The jobs of one request: none begins after `deadline` (World.monotonic). They reject with invalid_schema, or with the
-   *  Faults request_timed_out, overloaded and shutting_down. */
-  until(deadline: number): Formats {
+   *  Faults request_timed_out, overloaded and shutting_down. Owners take turns. */
+  until(deadline: number, owner = ""): Formats {
     const call: Formats["call"] = (verb, ...args) =>
-      this.#queue.run(() => {
+      this.#queue.run(owner, () => {
         if (this.#world.monotonic() > deadline)
           throw new Fault("request_timed_out", "The work on schemas took too long");
         return this.#run((port) => port.call(verb, ...args));

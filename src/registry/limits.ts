@@ -9,9 +9,15 @@ export const registryLimits = {
   /** Direct and indirect references of one schema, and the length of their texts together. */
   referencesMax: 1_000,
   referencedCharsMax: 8_000_000,
+  /** The same, each counted as often as it is named: they are followed on the main thread. */
+  referenceUsesMax: 20_000,
+  /** Of schema.registry.max.bytes, for the versions of one subject. */
+  subjectShareMax: 1 / 8,
+  /** Of a list of schemas, as RegistryState counts them. */
+  pageBytesMax: 32 * 1_048_576,
   /** One parse or comparison. */
   jobMsMax: 5_000,
-  /** Changes that wait at one node; and jobs. */
+  /** At one node: the changes of a subject that wait, and the jobs of a principal. */
   waitingMax: 256,
   /** From the arrival of a request until it is no longer tried. */
   requestMsMax: 15_000,

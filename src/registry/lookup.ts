@@ -10,14 +10,16 @@ export interface FoundSchema {
   readonly source: SchemaSource;
 }
 
+export type Shows = (subject: string) => boolean;
+
 /**
  * Checks no rights: that is the door's job. Methods reject with a retryable Fault while `_schemas` has no
  * leader. "Not found" is only ever said after catching up with the leader.
  */
 export interface SchemaLookup {
-  /** From memory if the id is known. `subject` chooses the context. */
-  byId(id: number, subject?: string): Promise<FoundSchema | undefined>;
-  byGuid(guid: string): Promise<FoundSchema | undefined>;
+  /** From memory if the id is known. `subject` chooses the context. With `shows` it must be in a subject that is shown. */
+  byId(id: number, subject?: string, shows?: Shows): Promise<FoundSchema | undefined>;
+  byGuid(guid: string, subject?: string, shows?: Shows): Promise<FoundSchema | undefined>;
   /** Sees every registration that was answered before the call, at the cost of a question to the leader. */
   latest(subject: string): Promise<(FoundSchema & { readonly version: number }) | undefined>;
   /** Whether a version of `subject` that is not deleted has this id. Yes is said from memory. */

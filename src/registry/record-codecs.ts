@@ -1,140 +1,112 @@
-// Encodes and decodes records' data in a Worker (codec-worker.ts).
+// Encodes and decodes records' data in two Workers.
 //
-// Promise: no schema and no value is parsed on this thread. Topics take turns, a slice of work each; a slice that takes
-// too long ends the Worker and fails alone. The Worker comes with the first job and ends when it has rested.
+//   every topic --> the fast one --(a job over 250 ms: it is done again, and its topic follows)--> the slow one, 5 s a job
+//
+// Promise: no schema and no value is parsed on this thread. In each Worker topics take turns, a slice of work each. So a
+// topic with a hostile schema holds up the others once, and from then on only topics that are slow themselves.
 
-import { isDeepStrictEqual } from "node:util";
 import { Fault } from "../errors.ts";
-import { WorkerPort } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
-import type { CodecVerbs, Decoded, Job, Misfit } from "./codec-worker.ts";
-import type { FoundSchema } from "./lookup.ts";
-import { sliceMsMax } from "./codec.ts";
+import { CodecPort, type Ask, type Datum, type Overdue } from "./codec-port.ts";
+import type { Decoded, Misfit } from "./codec-worker.ts";
+import { FairQueue } from "./fair-queue.ts";
 
-const restMs = 60_000;
-/** Of the schemas that one Worker has compiled: beyond it a new one begins. */
-const schemaCharsMax = 8 * 1_048_576;
-/** What a codec counts for, however short its schema is. */
-const schemaCharsMin = 4_096;
-/** Copied for one slice, unless one value is larger. */
-const jobBytesMax = 262_144;
+export const codecLimits = {
+  /** Of a job. It is meant to take 20 ms, but cannot end within a value. */
+  fastMsMax: 250,
+  slowMsMax: 5_000,
+  /** So long a topic stays with the slow Worker. */
+  slowForMs: 300_000,
+  /** Held by the requests that wait for the slow Worker. */
+  slowBytesMax: 32 * 1_048_576,
+} as const;
 
-export interface Datum {
-  readonly schema: FoundSchema;
-  /** JSON to encode, or a payload to decode. Borrowed until the answer. */
-  readonly bytes: Uint8Array;
+export interface Asker {
+  /** Or the list of them, for a group's poll: a slow one must not give the others a bad name. */
+  readonly topic: string;
+  /** The wait may be long: gives up what other requests wait for, and returns the bytes that the request still holds. */
+  readonly stepAside: () => number;
 }
 
-/** Both verbs answer for the first of the data, at least one. They reject with Fault `schema_too_costly`. */
+const askEncode = ((worker, job) => worker.call("encode", job)) satisfies Ask<unknown>;
+const askDecode = ((worker, job) => worker.call("decode", job)) satisfies Ask<unknown>;
+const tooCostly = `takes its schema more than ${codecLimits.slowMsMax} ms`;
+
+/** Both verbs answer for the first of the data, at least one. They reject with the Faults overloaded and shutting_down. */
 export class RecordCodecs {
   readonly #world: World;
-  #worker: WorkerPort<CodecVerbs> | null = null;
-  /** The schemas that the Worker has, by slot. */
-  #sent: FoundSchema[] = [];
-  #sentChars = 0;
-  #rest: Timer | null = null;
-  #isClosed = false;
-  /** The last job of each topic. A topic has one at a time in #line. */
-  readonly #topics = new Map<string, Promise<unknown>>();
-  #line: Promise<unknown> = Promise.resolve();
+  readonly #fast: { readonly queue: FairQueue; readonly port: CodecPort };
+  readonly #slow: { readonly queue: FairQueue; readonly port: CodecPort };
+  readonly #slowTopics = new Map<string, Timer>();
+  #slowBytes = 0;
 
   constructor(world: World) {
     this.#world = world;
+    this.#fast = { queue: new FairQueue(), port: new CodecPort(world, codecLimits.fastMsMax) };
+    this.#slow = { queue: new FairQueue(), port: new CodecPort(world, codecLimits.slowMsMax) };
   }
 
-  /** Each with its schema's id in front. */
-  async encode(topic: string, data: readonly Datum[]): Promise<(Uint8Array | Misfit)[]> {
-    const { bytes, sizes } = await this.#inTurn(topic, (worker) =>
-      worker.call("encode", this.#jobOf(data)),
-    );
+  /** Each with its schema's id in front. Also rejects with the Fault schema_too_costly. */
+  async encode(asker: Asker, data: readonly Datum[]): Promise<(Uint8Array | Misfit)[]> {
+    const done = await this.#run(asker, data, askEncode);
+    if ("overdueAt" in done) throw new Fault("schema_too_costly", `A record ${tooCostly}`);
     let at = 0;
-    return sizes.map((size) =>
-      typeof size === "number" ? bytes.subarray(at, (at += size)) : size,
+    return done.sizes.map((size) =>
+      typeof size === "number" ? done.bytes.subarray(at, (at += size)) : size,
     );
   }
 
-  decode(topic: string, data: readonly Datum[]): Promise<Decoded[]> {
-    return this.#inTurn(topic, (worker) => worker.call("decode", this.#jobOf(data)));
+  /** A value that takes too long is a Misfit: it is in the log, and its readers must get past it. */
+  async decode(asker: Asker, data: readonly Datum[]): Promise<Decoded[]> {
+    const done = await this.#run(asker, data, askDecode);
+    if (!("overdueAt" in done)) return done;
+    const { overdueAt } = done;
+    const before = overdueAt === 0 ? [] : await this.decode(asker, data.slice(0, overdueAt));
+    return before.length < overdueAt ? before : [...before, { message: tooCostly, path: "" }];
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#endWorker();
+    this.#fast.port.close();
+    this.#slow.port.close();
+    for (const timer of this.#slowTopics.values()) timer.cancel();
   }
 
-  async #inTurn<T>(topic: string, ask: (worker: WorkerPort<CodecVerbs>) => Promise<T>): Promise<T> {
-    const run = (): Promise<T> => this.#run(ask);
-    const enter = (): Promise<T> => (this.#line = this.#line.then(run, run));
-    const job = this.#topics.get(topic)?.then(enter, enter) ?? enter();
-    this.#topics.set(topic, job);
+  async #run<T extends object>(
+    asker: Asker,
+    data: readonly Datum[],
+    ask: Ask<T>,
+  ): Promise<T | Overdue> {
+    const { topic } = asker;
+    const fast = await this.#fast.queue.run(topic, async () => {
+      if (this.#slowTopics.has(topic)) return null;
+      const done = await this.#fast.port.run(data, ask);
+      if (!("overdueAt" in done)) return done;
+      const forget = (): void => void this.#slowTopics.delete(topic);
+      this.#slowTopics.set(topic, this.#world.setTimer(codecLimits.slowForMs, forget));
+      return null;
+    });
+    return fast ?? (await this.#runSlowly(asker, data, ask));
+  }
+
+  async #runSlowly<T>(
+    { topic, stepAside }: Asker,
+    data: readonly Datum[],
+    ask: Ask<T>,
+  ): Promise<T | Overdue> {
+    if (this.#slowBytes > codecLimits.slowBytesMax) throw crowded();
+    const bytes = stepAside();
+    // Nobody waits for the answer any more by then.
+    const deadline = this.#world.monotonic() + 4 * codecLimits.slowMsMax;
+    this.#slowBytes += bytes;
     try {
-      return await job;
+      return await this.#slow.queue.run(topic, () => {
+        if (this.#world.monotonic() > deadline) throw crowded();
+        return this.#slow.port.run(data, ask);
+      });
     } finally {
-      if (this.#topics.get(topic) === job) this.#topics.delete(topic);
+      this.#slowBytes -= bytes;
     }
-  }
-
-  async #run<T>(ask: (worker: WorkerPort<CodecVerbs>) => Promise<T>): Promise<T> {
-    if (this.#isClosed) throw stopping();
-    this.#rest?.cancel();
-    if (this.#worker?.dead || this.#sentChars > schemaCharsMax) this.#endWorker();
-    const worker = (this.#worker ??= new WorkerPort<CodecVerbs>("codec-worker"));
-    let limit: Timer | null = null;
-    try {
-      // Its start is not the job's time.
-      if (this.#sent.length === 0) await worker.call("ready");
-      limit = this.#world.setTimer(sliceMsMax, () => this.#endWorker());
-      return await ask(worker);
-    } catch (thrown) {
-      if (this.#isClosed) throw stopping();
-      if (this.#worker === worker) throw thrown;
-      throw new Fault(
-        "schema_too_costly",
-        `Cannot apply the schema to a record within ${sliceMsMax} ms`,
-      );
-    } finally {
-      limit?.cancel();
-      if (this.#worker !== null) this.#rest = this.#world.setTimer(restMs, () => this.#endWorker());
-    }
-  }
-
-  /** One buffer: a message of many small ones costs more than the work. */
-  #jobOf(data: readonly Datum[]): Job {
-    let [count, length] = [0, 0];
-    while (count < data.length && length < jobBytesMax) length += data[count++].bytes.length;
-    const [bytes, ends, uses] = [
-      new Uint8Array(length),
-      new Int32Array(count),
-      new Int32Array(count),
-    ];
-    const schemas: FoundSchema[] = [];
-    for (let i = 0, at = 0; i < count; i++) {
-      bytes.set(data[i].bytes, at);
-      ends[i] = at += data[i].bytes.length;
-      if (!schemas.includes(data[i].schema)) schemas.push(data[i].schema);
-      uses[i] = schemas.indexOf(data[i].schema);
-    }
-    return { bytes, ends, uses, schemas: schemas.map((schema) => this.#toSend(schema)) };
-  }
-
-  #toSend({ id, guid, source }: FoundSchema): Job["schemas"][number] {
-    // In two contexts one GUID may stand for different references.
-    const slot = this.#sent.findIndex(
-      (one) => one.guid === guid && isDeepStrictEqual(one.source, source),
-    );
-    if (slot >= 0) return { id, slot };
-    for (const { text } of [source, ...source.references])
-      this.#sentChars += Math.max(text.length, schemaCharsMin);
-    return { id, slot: this.#sent.push({ id, guid, source }) - 1, source };
-  }
-
-  #endWorker(): void {
-    this.#rest?.cancel();
-    this.#worker?.terminate();
-    this.#worker = null;
-    this.#sent = [];
-    this.#sentChars = 0;
   }
 }
 
-const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");
+const crowded = (): Fault => new Fault("overloaded", "Too many records wait for slow schemas");

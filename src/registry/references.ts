@@ -28,12 +28,17 @@ export function noTarget({ subject, version }: Reference): never {
 
 /** Throws invalid_schema for a missing reference and for too many. Imported records may form a cycle. */
 export function sourceOf(state: RegistryState, content: SubjectContent): SchemaSource {
-  const { referencesMax, referencedCharsMax } = registryLimits;
+  const { referencesMax, referencedCharsMax, referenceUsesMax } = registryLimits;
   const references: { name: string; text: string }[] = [];
   const names = new Set<string>();
-  let chars = 0;
+  let [chars, uses] = [0, 0];
   const visit = (from: SubjectContent): void => {
     for (const reference of from.references ?? []) {
+      if (++uses > referenceUsesMax)
+        fail(
+          "invalid_schema",
+          `Invalid schema: it and its references may name ${referenceUsesMax} references in all`,
+        );
       if (names.has(reference.name)) continue;
       names.add(reference.name);
       const target = targetOf(state, from.subject, reference);

@@ -31,6 +31,20 @@ export class RegistryState {
   readonly #referrers = new VersionIndex<string>();
   /** By key as we write it: the other spellings under which the log holds a value. */
   readonly #spellings = new Map<string, Set<string>>();
+  /** Of versions, by subject. */
+  readonly #subjectBytes = new Map<string, number>();
+  /** Of versions and configs. */
+  #bytes = 0;
+
+  /** About what it takes of memory. */
+  get bytes(): number {
+    return this.#bytes + entryBytes * (this.modes.size + this.contexts.size + this.maxIds.size);
+  }
+
+  /** The same of one subject's versions. */
+  bytesOf(subject: string): number {
+    return this.#subjectBytes.get(subject) ?? 0;
+  }
 
   /** Sorted, the soft-deleted ones included. */
   subjects(): string[] {
@@ -106,6 +120,7 @@ export class RegistryState {
       case "SCHEMA":
         return this.#replace(this.version(subject, record.version), value);
       case "CONFIG":
+        this.#bytes += configBytes(value) - configBytes(this.configs.get(subject) ?? null);
         return put(this.configs, subject, value);
       case "MODE":
         return put(this.modes, subject, value?.mode ?? null);
@@ -136,6 +151,9 @@ export class RegistryState {
   }
 
   #index(one: Version, verb: "add" | "remove"): void {
+    const grown = verb === "add" ? versionBytes(one) : -versionBytes(one);
+    this.#bytes += grown;
+    put(this.#subjectBytes, one.subject, this.bytesOf(one.subject) + grown || null);
     this.#bySubject[verb](one.subject, one);
     this.#byId[verb](one.id, one);
     this.#byGuid[verb](one.guid, one);
@@ -147,6 +165,18 @@ export class RegistryState {
     const context = contextOf(subject);
     if (id > (this.maxIds.get(context) ?? 0)) this.maxIds.set(context, id);
   }
+}
+
+/** Objects and index entries: 100,000 small schemas take some 130 MB. */
+const entryBytes = 1_024;
+/** Many small strings and objects take several times their JSON. */
+const objectBytes = (value?: object): number => (value ? 4 * JSON.stringify(value).length : 0);
+const configBytes = (config: Config | null): number =>
+  config ? entryBytes + objectBytes(config) : 0;
+
+export function versionBytes({ subject, schema, references, metadata, ruleSet }: Version): number {
+  const objects = objectBytes(references) + objectBytes(metadata) + objectBytes(ruleSet);
+  return entryBytes + subject.length + schema.length + objects;
 }
 
 type Place = Pick<Version, "subject" | "version">;

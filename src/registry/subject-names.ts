@@ -20,10 +20,11 @@ export function splitSubject(subject: string): { context: string; name: string }
 
 export const contextOf = (subject: string): string => splitSubject(subject).context;
 
-/** The one spelling of a subject. `within` is its context unless it names its own. */
+/** The one spelling of a subject. `within` is its context unless it names its own. Idempotent, or a change would be
+ *  authorized and decided under one name and folded under another. */
 export function qualify(subject: string, within = defaultContext): string {
   const { context, name } = subject.startsWith(":.")
-    ? splitSubject(subject)
+    ? splitSubject(subject.replace(/^(?::\.:)+(?=:\.)/, ""))
     : { context: within, name: subject };
   return context === defaultContext ? name : `:${context}:${name}`;
 }

@@ -1,8 +1,9 @@
 // A schema as a client sends it: read, made canonical, completed from the subject, and recognized among its versions.
 
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Means } from "./compatibility.ts";
-import { contentReaders, isSameContent, type Content, type Version } from "./content.ts";
+import { contentReaders, guidOf, isSameContent, type Content, type Version } from "./content.ts";
 import { mergeMetadata, mergeRuleSets } from "./data-contract.ts";
 import { fail, RegistryError } from "./errors.ts";
 import type { Fingerprints } from "./format-verbs.ts";
@@ -91,7 +92,8 @@ export async function findEquivalent(
   content: SubjectContent,
   versions: readonly Version[],
 ): Promise<Version | undefined> {
-  const same = versions.findLast((one) => isSameContent(one, content));
+  const guid = guidOf(content);
+  const same = versions.findLast((one) => one.guid === guid && isSameContent(one, content));
   if (same !== undefined) return same;
   const inherited = withInherited(means.state, content);
   for (const one of versions.toReversed()) {
@@ -115,12 +117,20 @@ export async function findEquivalent(
 /** Whether it has the same rules and metadata. The version in the metadata counts only if `wanted` names one. */
 function hasContract(stored: Version, wanted: Content): boolean {
   const version = stored.metadata?.properties?.[versionProperty] ?? String(stored.version);
-  const base = { properties: { [versionProperty]: version } };
-  return (
-    isDeepStrictEqual(stored.ruleSet ?? {}, wanted.ruleSet ?? {}) &&
-    (stored.metadata === wanted.metadata ||
-      isDeepStrictEqual(mergeMetadata(base, stored.metadata), mergeMetadata(base, wanted.metadata)))
-  );
+  const named = wanted.metadata?.properties?.[versionProperty] ?? version;
+  return named === version && contractOf(stored) === contractOf(wanted);
+}
+
+const contracts = new WeakMap<Content, string>();
+
+/** A hash of rules and metadata, without the version. Made once: a megabyte of them may be held against each version. */
+function contractOf(content: Content): string {
+  if (!contracts.has(content)) {
+    const metadata = mergeMetadata(content.metadata, { properties: { [versionProperty]: "" } });
+    const json = JSON.stringify([metadata, mergeRuleSets(content.ruleSet, {})]);
+    contracts.set(content, hash("sha256", json));
+  }
+  return contracts.get(content)!;
 }
 
 const fingerprints = new WeakMap<SubjectContent, Fingerprints | null>();

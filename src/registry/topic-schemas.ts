@@ -7,7 +7,7 @@ import {
   type SchemaId,
   type SchemaUse,
 } from "../records/schema-id.ts";
-import type { FoundSchema, SchemaLookup, Schemas } from "./lookup.ts";
+import type { SchemaLookup, Schemas } from "./lookup.ts";
 
 interface Topic {
   readonly name: string;
@@ -17,14 +17,6 @@ interface Topic {
 /** By the topic's config, else by Confluent's TopicNameStrategy. */
 export const subjectOf = ({ name, schemas }: Topic, part: RecordPart): string =>
   schemas?.subjects[part] ?? `${name}-${part}`;
-
-/** `subject` chooses the context. */
-export const findSchema = (
-  lookup: SchemaLookup,
-  id: SchemaId,
-  subject: string,
-): Promise<FoundSchema | undefined> =>
-  typeof id === "number" ? lookup.byId(id, subject) : lookup.byGuid(id);
 
 /** The first use that the topic does not allow, and why; null: there is none. Rejects while the registry cannot be read. */
 export async function firstForeign(

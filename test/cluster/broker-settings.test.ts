@@ -17,6 +17,7 @@ test("the defaults are Kafka's", () => {
     replicationFactor: null,
     sessionMsMax: Infinity,
     secondVoter: false,
+    registryBytesMax: 268_435_456,
     replicaLagMsMax: 30_000,
     tierIntervalMs: 30_000,
     retentionCheckMs: 300_000,

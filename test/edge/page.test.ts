@@ -5,6 +5,7 @@ import { endTurn } from "../../edge/server/request-context.ts";
 import type { Services } from "../../edge/server/services.ts";
 import { Steps } from "../../edge/server/steps.ts";
 import { Turns } from "../../edge/server/turns.ts";
+import { anonymous } from "../../src/authorize.ts";
 import type { FetchResponse } from "../../src/broker/broker.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
@@ -13,7 +14,11 @@ test("a reader of a large page does not wait for all who have left at its addres
   const large = { partitions: [{ ok: true, batches: [new Uint8Array(100_000)] }], release() {} };
   const served: string[] = [];
   const read = async (name: string, signal: AbortSignal): Promise<void> => {
-    const context = { request: { address: "a", signal } as HttpRequest, turn: null };
+    const context = {
+      request: { address: "a", signal } as HttpRequest,
+      turn: null,
+      caller: anonymous,
+    };
     await fetchInTurn(services as Services, context, async () => large as unknown as FetchResponse);
     served.push(name);
     endTurn(context);

@@ -2,11 +2,10 @@ import avsc from "avsc";
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import * as fc from "fast-check";
 import { avroCodec } from "../../src/registry/avro/codec.ts";
-import { Mismatch, sliceMsMax } from "../../src/registry/codec.ts";
+import { Mismatch } from "../../src/registry/codec.ts";
 import { jsonCodec } from "../../src/registry/json-schema/codec.ts";
 import { protobufCodec } from "../../src/registry/protobuf/codec.ts";
-import { RecordCodecs } from "../../src/registry/record-codecs.ts";
-import { systemWorld, type World } from "../../src/world.ts";
+import { besideAvsc } from "./beside-avsc.ts";
 import { avroRecord, order, orderSchemas } from "./order-schemas.ts";
 
 setDefaultTimeout(60_000);
@@ -70,6 +69,10 @@ describe("Avro", () => {
     ["bytes", '"aÿ"', "61ff"],
     [[decimal], "1.28", "00040080"],
     [[decimal], "-0.01", "0002ff"],
+    ["double", "-0", "0000000000000080"],
+    [["double", "long"], "9007199254740993", "028280808080808020"],
+    [["double", "string"], '"NaN"', "02064e614e"],
+    [[decimal, "string"], '"1"', "020231"],
     [events, '{"B":{"n":1}}', "0202"],
   ])("%j: %s is %s, and back", (type, json, hex) => {
     expect(avro(type).encode(json).toHex()).toBe(hex);
@@ -92,6 +95,16 @@ describe("Avro", () => {
       "nested deeper",
     ],
   ])("%j refuses %s", (type, json, why) => expect(() => avro(type).encode(json)).toThrow(why));
+
+  test.each([
+    ["int", "8080808010"],
+    ["long", "ffffffffffffffffff02"],
+  ])("%s refuses the bytes %s", (type, hex) => {
+    expect(() => avro(type).decode(Uint8Array.fromHex(hex))).toThrow("bits");
+  });
+
+  test("random schemas and values are as at avsc", () =>
+    expect(besideAvsc(150).faults).toEqual([]));
 
   test("2^62 nulls in ten bytes are refused", () => {
     expect(() =>
@@ -140,40 +153,3 @@ test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"]
     expect(() => codec.encode('["ab"]')).toThrow("must match pattern");
   },
 );
-
-test("a pattern that never ends fails alone, and other topics go before its next", async () => {
-  let isHostile = true;
-  const world = Object.create(systemWorld) as { -readonly [K in keyof World]: World[K] };
-  world.setTimer = (ms, expire) => {
-    if (ms !== sliceMsMax) return systemWorld.setTimer(ms, expire);
-    const timer = systemWorld.setTimer(isHostile ? 100 : 60_000, expire);
-    isHostile = false;
-    return timer;
-  };
-  const codecs = new RecordCodecs(world);
-  const source = {
-    type: "JSON",
-    text: '{"contains":{"pattern":"^(a+)+$"}}',
-    references: [],
-  } as const;
-  const done: string[] = [];
-  const encode = (topic: string, value: string[]) =>
-    codecs
-      .encode(topic, [
-        { schema: { id: 1, guid: "g", source }, bytes: Buffer.from(JSON.stringify(value)) },
-      ])
-      .then(
-        () => done.push(topic),
-        ({ code }: { code: string }) => done.push(code),
-      );
-  await Promise.all([
-    encode(
-      "a",
-      Array.from({ length: 9_999 }, () => `${"a".repeat(60)}!`),
-    ),
-    encode("a", ["a"]),
-    encode("b", ["a"]),
-  ]);
-  codecs.close();
-  expect(done).toEqual(["schema_too_costly", "b", "a"]);
-});

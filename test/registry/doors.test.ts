@@ -218,3 +218,13 @@ test("batches with a foreign id or none are refused at both doors", async () => 
   ).toBe(422);
   expect((await client.read("strict")).partitions[0].highWatermark).toBe(4);
 });
+
+test("JSON is checked and encoded even if a header that it was read with names a schema", async () => {
+  const id = await orders("again");
+  const headers = { __value_schema_id: framed(id) };
+  expect(await failure(client.send("again", { value: badOrder, headers }))).toMatchObject({
+    code: "schema_violation",
+  });
+  await client.send("again", { value: order, headers });
+  expect(await decoded("again")).toMatchObject([{ valueJson: order, headers: [] }]);
+});

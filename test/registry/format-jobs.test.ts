@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { FairQueue } from "../../src/registry/fair-queue.ts";
 import { FormatJobs } from "../../src/registry/format-jobs.ts";
 import { registryLimits } from "../../src/registry/limits.ts";
 import { systemWorld, type World } from "../../src/world.ts";
@@ -25,3 +26,12 @@ test("a job whose time is over fails alone, and the next one gets a new Worker",
     { value: ["x"] },
   ]);
 }, 60_000);
+
+test("who fills its share of the queue keeps another waiting for one job", async () => {
+  const queue = new FairQueue(3);
+  const done: string[] = [];
+  await Promise.allSettled(
+    ["a", "a", "a", "a", "b"].map((owner) => queue.run(owner, async () => done.push(owner))),
+  );
+  expect(done).toEqual(["a", "b", "a", "a"]);
+});

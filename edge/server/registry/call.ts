@@ -1,9 +1,6 @@
 // One request to the registry: its parameters, and what its caller may do.
-//
-// A subject has the rights of the topic that it is named after: "orders-value" and "orders-key" those of "orders"; any
-// other subject those of a topic of its own name. A whole context has those of the cluster.
 
-import { theCluster, type Action, type Resource } from "../../../src/authorize.ts";
+import type { Action } from "../../../src/authorize.ts";
 import type { Registry } from "../../../src/broker/registry/registry.ts";
 import { granted } from "../../../src/broker/registry/schemas-log.ts";
 import type { Version } from "../../../src/registry/content.ts";
@@ -14,16 +11,12 @@ import { registryLimits } from "../../../src/registry/limits.ts";
 import { sourceOf } from "../../../src/registry/references.ts";
 import { resolveAlias } from "../../../src/registry/scopes.ts";
 import type { RegistryState } from "../../../src/registry/state.ts";
-import {
-  contextOf,
-  defaultContext,
-  qualify,
-  splitSubject,
-} from "../../../src/registry/subject-names.ts";
+import { contextOf, defaultContext, qualify } from "../../../src/registry/subject-names.ts";
 import { decodeUtf8 } from "../../../src/bytes/unicode.ts";
 import { endTurn } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method } from "../route.ts";
+import { resourceOf } from "../subject-rights.ts";
 
 /** One row of the API. */
 export type Operation = readonly [
@@ -55,6 +48,7 @@ export class RegistryCall {
     this.registry = registry;
     this.formats = registry.formats.until(
       http.services.world.monotonic() + registryLimits.requestMsMax,
+      http.caller.principal,
     );
     this.params = params;
     this.query = new URLSearchParams(http.context.search);
@@ -159,9 +153,4 @@ export class RegistryCall {
 
 export function versionJson(found: Version) {
   return { ...found, deleted: found.deleted || undefined };
-}
-
-function resourceOf(subject: string): Resource {
-  if (splitSubject(subject).name === "") return theCluster;
-  return { type: "topic", name: subject.replace(/(?<=.)-(?:key|value)$/, "") };
 }

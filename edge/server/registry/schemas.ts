@@ -4,8 +4,9 @@ import type { Version } from "../../../src/registry/content.ts";
 import { rulesOf } from "../../../src/registry/data-contract.ts";
 import { fail } from "../../../src/registry/errors.ts";
 import { SCHEMA_TYPES } from "../../../src/registry/format.ts";
+import { registryLimits } from "../../../src/registry/limits.ts";
 import { resolveAlias } from "../../../src/registry/scopes.ts";
-import type { RegistryState } from "../../../src/registry/state.ts";
+import { versionBytes, type RegistryState } from "../../../src/registry/state.ts";
 import { contextOf, qualify } from "../../../src/registry/subject-names.ts";
 import { versionsWithId } from "../../../src/registry/versions.ts";
 import { versionJson, type Operation, type RegistryCall } from "./call.ts";
@@ -78,10 +79,14 @@ async function listSchemas(call: RegistryCall) {
     .filter(
       ({ ruleSet }) => ruleType === "" || rulesOf(ruleSet).some(({ type }) => type === ruleType),
     );
-  return call
-    .page(versions)
-    .slice(0, listedMax)
-    .map((one) => ({ ...versionJson(one), aliases: aliases.get(one.subject) }));
+  const page = call.page(versions).slice(0, listedMax);
+  let bytes = 0;
+  const fitting = page.findIndex(
+    (one) => (bytes += versionBytes(one)) > registryLimits.pageBytesMax,
+  );
+  if (fitting > 0)
+    fail("too_large", `These schemas are too large for one page: ask with limit=${fitting}`);
+  return page.map((one) => ({ ...versionJson(one), aliases: aliases.get(one.subject) }));
 }
 
 async function shown(call: RegistryCall): Promise<readonly Version[]> {

@@ -14,6 +14,7 @@ export interface RegistryParts {
   readonly calls: Calls;
   readonly nodeId: number;
   readonly topics: Topics;
+  readonly settings: { readonly registryBytesMax: number };
   readonly broker: Pick<Broker, "topics" | "records" | "cluster">;
   /** Left out: a Worker. */
   readonly openFormats?: () => FormatPort;

@@ -16,12 +16,12 @@ import { deleteContext, deleteSubject, deleteVersion } from "../../registry/dele
 import { fail, RegistryError, type ErrorKind } from "../../registry/errors.ts";
 import { FormatJobs, type Formats } from "../../registry/format-jobs.ts";
 import { registryLimits } from "../../registry/limits.ts";
-import type { FoundSchema, SchemaLookup } from "../../registry/lookup.ts";
+import type { FoundSchema, SchemaLookup, Shows } from "../../registry/lookup.ts";
 import { maxIdRecord, type Decision } from "../../registry/records.ts";
 import { sourceOf } from "../../registry/references.ts";
 import { register, retag } from "../../registry/register.ts";
 import { resolveAlias } from "../../registry/scopes.ts";
-import { SerialQueue } from "../../registry/serial-queue.ts";
+import { FairQueue } from "../../registry/fair-queue.ts";
 import type { RegistryState } from "../../registry/state.ts";
 import { qualify, splitSubject } from "../../registry/subject-names.ts";
 import { schemasTopic, writerConfig, type Writer } from "../../registry/topic.ts";
@@ -49,11 +49,13 @@ type AnswerOf<K extends Kind> = Awaited<ReturnType<(typeof changes)[K]>>["answer
 /** Both travel between nodes as JSON. */
 interface Change {
   readonly kind: Kind;
-  readonly request: unknown;
+  readonly request: { readonly subject: string } | undefined;
 }
 type Outcome =
   { readonly answer: unknown } | { readonly kind: ErrorKind; readonly message: string };
 
+/** Not modes, which only an operator sets, and may need in order to delete. */
+const growing: ReadonlySet<Kind> = new Set(["register", "retag", "setConfig"]);
 const retryMs = 20;
 const ownConfigs = {
   [writerConfig]: "rivulet",
@@ -65,7 +67,7 @@ export class Registry implements SchemaLookup {
   readonly formats: FormatJobs;
   readonly #parts: RegistryParts;
   readonly #log: SchemasLog;
-  readonly #queue = new SerialQueue();
+  readonly #queue = new FairQueue(registryLimits.waitingMax);
 
   constructor(parts: RegistryParts) {
     this.#parts = parts;
@@ -123,16 +125,21 @@ export class Registry implements SchemaLookup {
     if (writer === "rivulet") await this.change("keepMaxIds", undefined);
   }
 
-  async byId(id: number, subject = ""): Promise<FoundSchema | undefined> {
+  async byId(id: number, subject = "", shows?: Shows): Promise<FoundSchema | undefined> {
     const { state, found } = await this.find(
-      (one) => versionsWithId(one, id, resolveAlias(one, qualify(subject))).at(0),
+      (one) =>
+        versionsWithId(one, id, resolveAlias(one, qualify(subject))).find(
+          shownIn(one, subject, shows),
+        ),
       subject,
     );
     return found && foundSchema(state, found);
   }
 
-  async byGuid(guid: string): Promise<FoundSchema | undefined> {
-    const { state, found } = await this.find((one) => one.withGuid(guid).at(0));
+  async byGuid(guid: string, subject = "", shows?: Shows): Promise<FoundSchema | undefined> {
+    const { state, found } = await this.find((one) =>
+      one.withGuid(guid).find(shownIn(one, subject, shows)),
+    );
     return found && foundSchema(state, found);
   }
 
@@ -181,7 +188,7 @@ export class Registry implements SchemaLookup {
     const { world } = this.#parts;
     const deadline = world.monotonic() + registryLimits.requestMsMax;
     const formats = this.formats.until(deadline);
-    return await this.#queue.run(async () => {
+    return await this.#queue.run(change.request?.subject ?? "", async () => {
       while (world.monotonic() < deadline) {
         const outcome = await this.#attempt(change, formats);
         if (outcome !== null) return outcome;
@@ -201,6 +208,7 @@ export class Registry implements SchemaLookup {
     try {
       const { records, answer } = await changes[kind](fold.state, request as never, formats);
       if (records.length === 0) return fold.offset === before.offset ? { answer } : null;
+      if (growing.has(kind)) this.#checkRoom(fold.state, request!.subject);
       if (fold.topicId === null) return await this.#createTopic().then(() => null);
       await this.#checkWriter();
       return (await this.#log.append(before, records)) ? { answer } : null;
@@ -208,6 +216,18 @@ export class Registry implements SchemaLookup {
       if (!(thrown instanceof RegistryError)) throw thrown;
       return fold.offset === before.offset ? { kind: thrown.kind, message: thrown.message } : null;
     }
+  }
+
+  /** The last change that is let in may pass the bound. */
+  #checkRoom(state: RegistryState, subject: string): void {
+    const bytesMax = this.#parts.settings.registryBytesMax;
+    const share = Math.ceil(bytesMax * registryLimits.subjectShareMax);
+    const remedy =
+      "delete schemas permanently, or raise the broker setting schema.registry.max.bytes";
+    if (state.bytes >= bytesMax)
+      fail("not_permitted", `The registry is full at ${bytesMax} bytes: ${remedy}`);
+    if (state.bytesOf(subject) >= share)
+      fail("not_permitted", `Subject ${subject} is full at ${share} bytes: ${remedy}`);
   }
 
   async #createTopic(): Promise<void> {
@@ -237,6 +257,13 @@ function keepMaxIds(state: RegistryState): Decision<null> {
     records: Array.from(state.maxIds, ([context, id]) => maxIdRecord(context, id)),
     answer: null,
   };
+}
+
+/** Who is shown `subject` is shown what it is an alias of: whoever set the alias was asked for that right. */
+function shownIn(state: RegistryState, subject: string, shows: Shows = () => true) {
+  const own = qualify(subject);
+  const target = resolveAlias(state, own);
+  return (one: Version): boolean => shows(one.subject) || (one.subject === target && shows(own));
 }
 
 /** undefined also for a soft-deleted schema whose references were deleted for good. */

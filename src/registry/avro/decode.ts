@@ -46,6 +46,7 @@ class Decoder {
       case "boolean":
         return this.#bytes[this.#skip(1)] === 0 ? "false" : "true";
       case "int":
+        return String(this.#int());
       case "long":
         return String(this.#long());
       case "float":
@@ -108,6 +109,12 @@ class Decoder {
     return JSON.stringify(text);
   }
 
+  #int(): number {
+    const value = Number(this.#long());
+    if (value !== (value | 0)) throw new Mismatch("has an int of more than 32 bits");
+    return value;
+  }
+
   #long(): number | bigint {
     let low = 0;
     for (let weight = 1; weight < 2 ** 49; weight *= 128) {
@@ -119,9 +126,9 @@ class Decoder {
     for (let shift = 49n; shift < 64n; shift += 7n) {
       const byte = this.#bytes[this.#skip(1)];
       all |= BigInt(byte & 127) << shift;
-      if (byte < 128) return (all >> 1n) ^ -(all & 1n);
+      if (byte < 128 && all < 1n << 64n) return (all >> 1n) ^ -(all & 1n);
     }
-    throw new Mismatch("has a number of more than 10 bytes");
+    throw new Mismatch("has a number of more than 64 bits");
   }
 
   #take(count: number): Buffer {
@@ -156,8 +163,10 @@ function binaryText(type: AvroType, bytes: Buffer): string {
 /** 0.1 rather than 0.10000000149011612. */
 function shortest(float: number): number {
   const rounded = [6, 7, 8, 9].map((digits) => Number(float.toPrecision(digits)));
-  return rounded.find((one) => Math.fround(one) === float) ?? float;
+  return rounded.find((one) => Object.is(Math.fround(one), float)) ?? float;
 }
 
-const numberText = (value: number): string =>
-  Number.isFinite(value) ? String(value) : `"${value}"`;
+function numberText(value: number): string {
+  if (Object.is(value, -0)) return "-0";
+  return Number.isFinite(value) ? String(value) : `"${value}"`;
+}

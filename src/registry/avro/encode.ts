@@ -124,7 +124,7 @@ export class AvroEncoder {
   #union(union: AvroUnion, value: unknown, depth: number): void {
     const start = this.#at;
     let furthest: Mismatch | undefined;
-    for (const { branch, wrapper } of readingsOf(union, value)) {
+    for (const { branch, wrapper } of this.#readings(union, value)) {
       try {
         this.#at = start;
         this.#int(union.branches.indexOf(branch));
@@ -140,6 +140,15 @@ export class AvroEncoder {
       }
     }
     throw furthest ?? wrong(union, value);
+  }
+
+  /** A default is of the first branch that fits, as for every other reader of the schema. */
+  #readings(union: AvroUnion, value: unknown): ReturnType<typeof readingsOf> {
+    const readings = readingsOf(union, value);
+    if (!this.#inDefault) return readings;
+    return readings.sort(
+      (a, b) => union.branches.indexOf(a.branch) - union.branches.indexOf(b.branch),
+    );
   }
 
   #binary(type: AvroType, value: unknown): void {
@@ -194,14 +203,16 @@ function readingsOf(
   const plain = union.branches
     .filter((branch) => hasShape(branch, value))
     .map((branch) => ({ branch, wrapper: null }));
-  // A float would round what a later branch keeps.
-  if (plain.length > 1 && plain[0].branch.kind === "float") plain.push(plain.shift()!);
+  if (plain.length > 1) plain.sort((a, b) => lossOf(a.branch) - lossOf(b.branch));
   const names = isJsonObject(value) ? Object.keys(value) : [];
   const branch = names.length === 1 && union.branches.find((one) => nameOf(one) === names[0]);
   if (!branch) return plain;
   const wrapped = { branch, wrapper: names[0] };
   return isWrapped(union, branch) ? [wrapped, ...plain] : [...plain, wrapped];
 }
+
+/** A double would round what a long keeps, and make a number of the string "NaN"; so would a decimal of "1". */
+const lossOf = ({ kind }: AvroType): number => ["fixed", "bytes", "double", "float"].indexOf(kind);
 
 /** Whether the value fits, without a look at its members. */
 function hasShape(type: AvroType, value: unknown): boolean {

@@ -1,0 +1,68 @@
+// The two Workers for records, with time limits that the test ends by hand.
+
+import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import type { SchemaType } from "../../src/registry/format.ts";
+import { codecLimits, RecordCodecs } from "../../src/registry/record-codecs.ts";
+import { systemWorld } from "../../src/world.ts";
+
+setDefaultTimeout(60_000);
+let codecs: RecordCodecs;
+afterEach(() => codecs.close());
+
+/** Returns what resolves, when the next job with that limit begins, to a function that ends its time. */
+function openCodecs(): (ms: number) => Promise<() => void> {
+  const awaited = new Map<number, (expire: () => void) => void>();
+  codecs = new RecordCodecs({
+    ...systemWorld,
+    monotonic: () => 0,
+    setTimer(ms, expire) {
+      awaited.get(ms)?.(expire);
+      return { cancel: () => undefined };
+    },
+  });
+  return (ms) => new Promise((resolve) => void awaited.set(ms, resolve));
+}
+
+const datumOf = (type: SchemaType, text: string, value: string) => ({
+  schema: { id: 1, guid: "g", source: { type, text, references: [] } },
+  bytes: Buffer.from(value),
+});
+const codeOf = (done: Promise<unknown>) =>
+  done.then(
+    () => "done",
+    ({ code }: { code: string }) => code,
+  );
+
+test("while a pattern never ends, other topics are served, and what waits for it is bounded", async () => {
+  const nextJob = openCodecs();
+  const aside: string[] = [];
+  const encode = (topic: string, value: string[]) => {
+    const stepAside = () => (aside.push(topic), codecLimits.slowBytesMax);
+    return codeOf(
+      codecs.encode({ topic, stepAside }, [
+        datumOf("JSON", '{"contains":{"pattern":"^(a+)+$"}}', JSON.stringify(value)),
+      ]),
+    );
+  };
+  const hostile = encode(
+    "a",
+    Array.from({ length: 9_999 }, () => `${"a".repeat(60)}!`),
+  );
+  (await nextJob(codecLimits.fastMsMax))();
+  const expire = await nextJob(codecLimits.slowMsMax);
+  const behind = encode("a", ["a"]);
+  expect(await encode("a", ["a"])).toBe("overloaded");
+  expect(await encode("b", ["a"])).toBe("done");
+  expire();
+  expect([await hostile, await behind]).toEqual(["schema_too_costly", "done"]);
+  expect(aside).toEqual(["a", "a"]);
+});
+
+test("a reader gets past a record that takes too long", async () => {
+  const nextJob = openCodecs();
+  const decoded = codecs.decode({ topic: "a", stepAside: () => 0 }, [
+    datumOf("AVRO", '"int"', "2"),
+  ]);
+  for (const ms of [codecLimits.fastMsMax, codecLimits.slowMsMax]) (await nextJob(ms))();
+  expect(await decoded).toMatchObject([{ message: expect.stringContaining("5000 ms") }]);
+});
