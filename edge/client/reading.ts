@@ -28,8 +28,9 @@ export interface ReadOptions {
   /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
   readonly schema?: boolean | undefined;
   /** What counts as the end of the log. "leader" (default): the leader's word. "local": what the node has. "bounded=5s": that, if
-   *  it is no older, else the leader's word. "linearizable": all that was acknowledged before. */
-  readonly consistency?: "local" | `bounded=${number}s` | "leader" | "linearizable";
+   *  it is no older, else as "linearizable". "linearizable": all that was acknowledged before. */
+  readonly consistency?:
+    "local" | `bounded=${number}${"s" | "m" | "h"}` | "leader" | "linearizable";
   /** 1 to 10,000; default 500. */
   readonly maxRecords?: number;
   /** Default 1 MiB; one record always comes. */

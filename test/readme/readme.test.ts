@@ -106,6 +106,13 @@ test.skipIf(npm === null || curl === null)(
   60_000,
 );
 
+test("the README's three regions are its three nodes, each with --region", () => {
+  const [nodes, regions] = [threeNodes, front.split("## Three regions")[1]].map((section) =>
+    blocks("sh", section)[0].replaceAll(/--region [a-z]+ |\.\/\S+|(?<=:74[89])\d/g, ""),
+  );
+  expect(regions).toBe(nodes);
+});
+
 /** The text with each port in another one's place. */
 function placed(text: string, ports: ReadonlyMap<string, string>): string {
   return [...ports].reduce((words, [one, other]) => words.replaceAll(`:${one}`, `:${other}`), text);

@@ -7,6 +7,7 @@
 
 import { atomicMutants } from "./atomic-mutants.ts";
 import type { FaultKind, Scenario } from "./cluster/scenario.ts";
+import { clientMutants } from "./client-mutants.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
 import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
@@ -438,6 +439,7 @@ export const mutants: readonly Mutant[] = [
   ...drawnMutants,
   ...secondVoterMutants,
   ...testedMutants,
+  ...clientMutants,
   ...readingMutants,
   ...transactionMutants,
   ...atomicMutants,

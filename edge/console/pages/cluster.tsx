@@ -1,6 +1,6 @@
 // The cluster as a map: each node, and every partition as a square on each node that has a replica of it.
 //
-// Filled: it leads there. A frame: a replica that keeps up. Dashed: one that does not.
+// Filled: it leads there. A frame: a replica that keeps up. Dashed: one that does not. Round: a learner.
 
 import { useState } from "preact/hooks";
 import { regionsOf, type RegionView } from "../../client/region-view.ts";
@@ -27,6 +27,8 @@ import { may } from "../session.ts";
 
 /** Partitions on one page of the map. */
 const partitionsMax = 400;
+/** From here on its readers are sent to the leader. */
+const learnerLagMsMax = 5_000;
 
 export function ClusterPage() {
   const path = v1(["cluster", "partitions"], { after: param("after"), limit: partitionsMax });
@@ -119,10 +121,21 @@ const nameOf = ({ topic, partition }: ClusterPartition): string => `${topic}-${p
 const rangeOf = (rows: readonly ClusterPartition[]): string =>
   `${counted(rows.length, "partition")}, from ${nameOf(rows[0])} to ${nameOf(rows.at(-1)!)}.`;
 
-function roleOf({ leader, members }: ClusterPartition, id: number): "leads" | "follows" | "lags" {
+/** Voters, and the learners that its leader tells of. */
+const nodesOf = ({ assigned, members }: ClusterPartition): readonly number[] => [
+  ...new Set([...assigned, ...members.map(({ nodeId }) => nodeId)]),
+];
+
+function roleOf(
+  { leader, members, assigned }: ClusterPartition,
+  id: number,
+): "leads" | "follows" | "reads" | "lags" {
   if (isDown(id)) return "lags";
   if (leader === id) return "leads";
-  return members.some(({ nodeId, inSync }) => nodeId === id && inSync) ? "follows" : "lags";
+  const member = members.find(({ nodeId }) => nodeId === id);
+  if (member?.voter === false && !assigned.includes(id) && member.lagMs < learnerLagMsMax)
+    return "reads";
+  return member?.inSync === true ? "follows" : "lags";
 }
 
 interface NodeCardProps {
@@ -150,7 +163,7 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
       </p>
       <div class="squares" onPointerLeave={() => point(null)}>
         {rows
-          .filter(({ assigned, leader }) => assigned.includes(nodeId) || leader === nodeId)
+          .filter((row) => nodesOf(row).includes(nodeId) || row.leader === nodeId)
           .map((row) => (
             <i
               key={nameOf(row)}
@@ -177,11 +190,11 @@ function Legend({ row }: { readonly row: ClusterPartition | undefined }) {
   if (row === undefined)
     return (
       <p class="legend">
-        A filled square leads, a dashed one is behind. Point at one to find its replicas; click to
-        transfer its leader.
+        A filled square leads, a dashed one is behind, a round one is a learner. Point at one to
+        find its replicas; click to transfer its leader.
       </p>
     );
-  const others = row.assigned
+  const others = nodesOf(row)
     .filter((id) => id !== row.leader)
     .map((id) => `; node ${id} is ${stateOf(row, id)}`);
   return (
@@ -194,6 +207,7 @@ function Legend({ row }: { readonly row: ClusterPartition | undefined }) {
 }
 
 function stateOf(row: ClusterPartition, id: number): string {
+  if (roleOf(row, id) === "reads") return "a learner";
   if (roleOf(row, id) !== "lags") return "in sync";
   const member = row.members.find(({ nodeId }) => nodeId === id);
   return isDown(id)
@@ -212,7 +226,7 @@ export const replicaColumns: readonly Column<ClusterPartition>[] = [
     title: "Replicas",
     class: "spaced wraps",
     cell: (row) =>
-      row.assigned
+      nodesOf(row)
         .toSorted((a, b) => a - b)
         .map((id) =>
           roleOf(row, id) === "lags" ? (
@@ -220,7 +234,10 @@ export const replicaColumns: readonly Column<ClusterPartition>[] = [
               {id} ({stateOf(row, id)})
             </span>
           ) : (
-            <span key={id}>{id}</span>
+            <span key={id}>
+              {id}
+              {roleOf(row, id) === "reads" && " (learner)"}
+            </span>
           ),
         ),
   },

@@ -92,13 +92,25 @@ test("an open transaction is named where it holds up a group and the list", asyn
 });
 
 test("a page in a region that is cut off says so, and leads to the other side", async () => {
-  await using cluster = await startCluster({ regions: ["eu", "us", "ap"], roundTripMs: 20 });
+  await using cluster = await startCluster({
+    nodes: 5,
+    regions: ["eu", "us", "ap", "eu", "eu"],
+    roundTripMs: 20,
+  });
+  const configs = {
+    "placement.readers": "all",
+    "placement.survive": "machine",
+    "placement.leader": "eu",
+  };
+  await ask(cluster, "PUT /v1/topics/prices", { configs });
+  await cluster.send("prices", { value: "1" });
   await cluster.send("orders", { value: "before" });
   cluster.cutOff("ap");
   await using tab = await visit(cluster.node(3), "cluster");
   await tab.sees(".banner", "Region ap is cut off");
   await tab.isAccessible("region-cut-off");
   await tab.click("Open on node 1 (eu)");
-  await tab.sees("tbody", /apunreachable0 of 1.*euup1 of 1.*usup1 of 1\d+ ms/);
+  await tab.sees("tbody", /apunreachable0 of 1.*euup3 of 3.*usup1 of 1\d+ ms/);
+  await tab.sees(".squares .reads", [""]);
   await tab.sees(".banner", []);
 });

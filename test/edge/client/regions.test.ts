@@ -160,7 +160,7 @@ describe("the node that is asked", () => {
     const regions = new Regions();
     const client = await regions.warm();
     regions.faults.set("eu", "slow");
-    expect(await regions.write(client)).toEqual(["eu1"]);
+    expect(await regions.write(client, 3)).toEqual(["eu1", "eu1", "eu1"]);
     await regions.world.run(1_000);
     regions.probes = 0;
     await regions.world.run(60_000);
