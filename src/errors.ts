@@ -107,6 +107,8 @@ export const codes = {
   security_metadata_stale: row(-1, 503, true, "Keys and ACLs may be out of date here"),
   audit_log_unavailable: row(-1, 503, true, "The audit log cannot be written"),
   // Codes that Kafka does not have.
+  topic_is_mirrored: row(44, 409, false, "Another cluster owns the topic"),
+  mirror_source_failed: row(-1, 409, false, "The other cluster does not answer, or refuses"),
   no_committed_offset: row(-1, 409, false, "The group has committed no offset"),
   record_not_found: row(-1, 404, false, "No record at that offset"),
   not_found: row(-1, 404, false, "No such route"),

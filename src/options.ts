@@ -15,6 +15,7 @@ import { userOptions } from "./user-options.ts";
 import { registryOptions } from "./registry-options.ts";
 import { tlsOptions } from "./tls-options.ts";
 import { schemaOptions } from "./schema-options.ts";
+import { mirrorOptions } from "./mirror-options.ts";
 
 export interface Option {
   /** Without the dashes. */
@@ -318,6 +319,7 @@ export const optionTable = {
   ...accessOptions,
   ...tokenOptions,
   ...userOptions,
+  ...mirrorOptions,
   ...schemaOptions,
   ...groupOptions,
   ...consumeOptions,

@@ -14,6 +14,7 @@ import { statsShapes } from "./stats-schemas.ts";
 import { tokenShapes, type TokenBodies } from "./token-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
 import { userShapes, type UserBodies } from "./user-schemas.ts";
+import { mirrorShapes, type MirrorBodies } from "./mirror-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 
@@ -546,6 +547,7 @@ export const shapes = {
   Root: answer({ rivulet: text, console: text, docs: text, openapi: text }),
   Live: answer({ live: { type: "boolean" } }),
   ...userShapes,
+  ...mirrorShapes,
   ...groupShapes,
   ...statsShapes,
   ...placementShapes,
@@ -570,7 +572,8 @@ interface TopicFields {
 }
 
 /** What a body is once its shape was checked. */
-export interface BodyTypes extends AccessBodies, GroupBodies, TokenBodies, UserBodies {
+export interface BodyTypes
+  extends AccessBodies, GroupBodies, MirrorBodies, TokenBodies, UserBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };

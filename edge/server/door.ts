@@ -64,6 +64,7 @@ import { endTurn, openRequest, traceparentOf, type RequestContext } from "./requ
 import { handleThrottled } from "./throttling.ts";
 import { userRoutes } from "./users.ts";
 import { writeRoutes } from "./write.ts";
+import { mirrorRoutes } from "./mirrors.ts";
 
 export interface DoorParts {
   readonly broker: Broker;
@@ -103,6 +104,7 @@ export const routes: readonly Route[] = [
   ...statsRoutes,
   ...userRoutes,
   ...quotaRoutes,
+  ...mirrorRoutes,
   ...issuerRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,

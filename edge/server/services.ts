@@ -18,6 +18,7 @@ import type { LiveStats } from "./live-stats.ts";
 import type { Steps } from "./steps.ts";
 import type { Turns } from "./turns.ts";
 import type { Crowd } from "../../src/sockets/crowd.ts";
+import type { Mirrors } from "../../src/mirror/mirrors.ts";
 
 /** One line for the log of the node; the door formats nothing. */
 export interface DoorLogLine {
@@ -42,6 +43,8 @@ export interface DoorOptions {
   readonly tls?: DoorTls | undefined;
   /** "host:port" of its peer port; left out: it has none. */
   readonly peer?: string | undefined;
+  /** Loaded at the first call. Left out: the door stands without a node. */
+  readonly mirrors?: () => Promise<Mirrors>;
   /** Its port is bound beyond loopback. */
   readonly isExposed?: boolean;
   /** How long an append may take before the answer is request_timed_out, ms. */

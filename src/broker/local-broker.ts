@@ -123,6 +123,11 @@ export class LocalBroker implements Broker {
     return this.#parts.controller;
   }
 
+  /** What a mirror needs beside the verbs. */
+  get forMirrors(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "nodeId"> {
+    return this.#parts;
+  }
+
   /** A peer speaks to a replica that is not open here: it is opened or created, if the metadata names it. */
   wanted(logId: string, incarnation: number): void {
     if (this.#parts.shutdown.isOver) return;

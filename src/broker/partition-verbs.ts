@@ -39,6 +39,7 @@ import {
   yes,
   type Reader,
 } from "./call-fields.ts";
+import type { Seal, SealedEnd } from "../partition/seal.ts";
 
 /** One kind of call. */
 export interface CallShape<Question, Answer> {
@@ -242,6 +243,13 @@ export const verbs = {
     run: (partition, { token, expected, isExpected }) =>
       partition.setFence(token, isExpected ? expected : undefined),
   }),
+  setSeal: row<Seal, SealedEnd>({
+    name: "set-seal",
+    question: shape({ epoch: offset, sealed: flag }),
+    answer: shape({ ok: yes, offset, isFinal: flag }),
+    repeatable: always,
+    run: (partition, seal) => partition.setSeal(seal),
+  }),
   /** What the partition's records mean is decided by a machine: of groups, for one (coordinators.ts). */
   coordinate: row<{ readonly request: object; readonly changesNothing: boolean }, Ok>({
     name: "coordinate",
@@ -290,7 +298,13 @@ export const appendCall: CallShape<AppendQuestion, AppendedBatch> = {
   name: "append",
   question: shape<AppendQuestion>({
     acks: oneOf("all", "all-regions", "leader", "none"),
-    conditions: optional(shape({ expectedOffset: optional(offset), fence: optional(text) })),
+    conditions: optional(
+      shape({
+        expectedOffset: optional(offset),
+        fence: optional(text),
+        copiedIn: optional(offset),
+      }),
+    ),
     idempotency: optional(
       shape({
         principal: text,

@@ -24,6 +24,7 @@ import { verifyProduce, type Verified } from "./transactional-produce.ts";
 import type { TransactionVerbs } from "./transactions.ts";
 import type { Schemas } from "../registry/lookup.ts";
 import { refuseForeign } from "../registry/topic-schemas.ts";
+import { refuseMirrored } from "../cluster/topic-owner.ts";
 
 export type Produced = Appended | (Refusal & { readonly partition: number });
 
@@ -142,6 +143,8 @@ export class Producing {
     const topic = this.#parts.topics.byName(name);
     if (topic === null || (topicId !== undefined && topicId !== topic.state.topicId))
       return answer(unknownTopic(name));
+    const mirrored = refuseMirrored(topic.state, "write to");
+    if (mirrored !== null) return answer(mirrored);
     const log = topic.log(partition);
     if (log === null) return answer(unknownPartition(name, partition));
     if (transaction === undefined && isTransactionData(batch.bytes)) return answer(noTransaction);

@@ -5,7 +5,7 @@
 // checks again, because two wishes may race. Left to others: the state (cluster-state.ts), the replicas (topics.ts).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
-import type { Assignment } from "../cluster/commands.ts";
+import type { Assignment, ByMirror, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { defaultFactorMax, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
@@ -35,6 +35,7 @@ import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Topic, Topics } from "./topics.ts";
+import { isMirroredConfig, refuseMirrored } from "../cluster/topic-owner.ts";
 
 /** How often a write creates its topic while others delete it. */
 const createTriesMax = 5;
@@ -76,6 +77,12 @@ export class TopicAdmin {
     return "ok" in created ? created : this.#parts.topics.describe(created);
   }
 
+  /** For a mirror: the topic is another cluster's from its first moment. */
+  async createCopy(wish: NewTopic, copy: NewCopy): Promise<Topic | Refusal> {
+    const checked = this.#check(wish, copy);
+    return "ok" in checked ? checked : await this.#submitNew(checked, copy);
+  }
+
   async delete(name: string): Promise<Refusal | { readonly ok: true }> {
     const { topics, settings } = this.#parts;
     const topic = topics.byName(name);
@@ -101,6 +108,7 @@ export class TopicAdmin {
   async alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
+    by: ByMirror = {},
   ): Promise<TopicDescription | Refusal> {
     const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
@@ -109,17 +117,28 @@ export class TopicAdmin {
     const { topicId, factor, configs } = topic.state;
     const after = changeConfigs(configs, checked.changes);
     const names = Object.keys(changes).filter((config) => after[config] !== configs[config]);
+    const copied = by.ownerRevision === undefined ? names.find(isMirroredConfig) : undefined;
     const unfit =
+      (copied === undefined ? null : refuseMirrored(topic.state, `set ${copied} of`)) ??
       this.#checkTier(name, after) ??
       rulesRefusal(this.#layout(after), { target: name, factor, names });
     if (unfit !== null) return unfit;
-    return await this.#change(topic, { kind: "alterConfigs", topicId, changes: checked.changes });
+    return await this.#change(topic, {
+      kind: "alterConfigs",
+      topicId,
+      changes: checked.changes,
+      ...by,
+    });
   }
 
   async addPartitions(
     name: string,
     total: number,
-    { validateOnly = false, replicas }: CheckOnly & { readonly replicas?: ReplicaPlaces } = {},
+    {
+      validateOnly = false,
+      replicas,
+      ...by
+    }: CheckOnly & ByMirror & { readonly replicas?: ReplicaPlaces } = {},
   ): Promise<TopicDescription | Refusal> {
     const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
@@ -143,12 +162,13 @@ export class TopicAdmin {
       topicId,
       first,
       assignments,
+      ...by,
     });
     if (!("ok" in changed)) await this.#untilWritable(topic, first);
     if (!("ok" in changed)) return changed;
     // Somebody else's were faster: what is still wanted comes on top of them.
     const isBehind = changed.code === "invalid_partitions" && topic.partitions > first;
-    return isBehind || isMisplaced(changed) ? await this.addPartitions(name, total) : changed;
+    return isBehind || isMisplaced(changed) ? await this.addPartitions(name, total, by) : changed;
   }
 
   /** The value itself when the topic is there. */
@@ -230,9 +250,9 @@ export class TopicAdmin {
     };
   }
 
-  #check(wish: NewTopic): CheckedTopic | Refusal {
+  #check(wish: NewTopic, copy?: NewCopy): CheckedTopic | Refusal {
     const { name, replicas } = wish;
-    const refusal = this.#checkName(name) ?? this.#checkStorage();
+    const refusal = (copy?.replaces ? null : this.#checkName(name)) ?? this.#checkStorage();
     if (refusal !== null) return refusal;
     const { settings } = this.#parts;
     const partitions = replicas?.length ?? asked(wish.partitions) ?? settings.numPartitions;
@@ -255,7 +275,7 @@ export class TopicAdmin {
     );
   }
 
-  async #submitNew(topic: CheckedTopic): Promise<Topic | Refusal> {
+  async #submitNew(topic: CheckedTopic, copy?: NewCopy): Promise<Topic | Refusal> {
     const { world, topics } = this.#parts;
     const { name, configs, factor } = topic;
     const homeless = this.#checkPlaces(topic, topic.partitions);
@@ -270,6 +290,7 @@ export class TopicAdmin {
       assignments,
       configs,
       explicitFactor,
+      ...copy,
     });
     if (!applied.ok) return applied;
     const created = topics.byId(topicId);

@@ -9,6 +9,7 @@ import type { Terminal } from "./terminal.ts";
 import { tokenCommands } from "./token-commands.ts";
 import { userCommands } from "./user-commands.ts";
 import { schemaCommands } from "./schema-commands.ts";
+import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
 export interface Invocation {
@@ -327,6 +328,7 @@ const rows: readonly Command[] = [
   ...accessCommands,
   ...tokenCommands,
   ...userCommands,
+  ...mirrorCommands,
   ...schemaCommands,
   {
     name: "verify",

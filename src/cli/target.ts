@@ -19,5 +19,5 @@ export async function withTarget({ options, origins, terminal }: Invocation): Pr
   const ca = options.ca ?? (holdsFolder(aimed) && existsSync(beside) ? beside : null);
   if (ca === null) return { ...aimed, token };
   const { fetchTrusting } = await import("../tls/trust.ts");
-  return { ...aimed, token, fetch: fetchTrusting(ca) };
+  return { ...aimed, token, ca, fetch: fetchTrusting(ca) };
 }

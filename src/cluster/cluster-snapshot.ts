@@ -59,6 +59,7 @@ interface PackedTopic {
   readonly earlierCounts: readonly number[];
   readonly factor?: number | null;
   readonly moves?: readonly Packed[];
+  readonly owner?: TopicState["owner"] | null;
 }
 interface PackedMove {
   readonly partition: number;
@@ -110,6 +111,7 @@ const columns: {
     earlierCounts: 2,
     factor: 2,
     moves: 2,
+    owner: 2,
   },
   move: { partition: 2, initial: 2, removing: 2, revision: 2, settled: 2, grown: 2, readers: 2 },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
@@ -234,6 +236,7 @@ function unpackNode(packed: Packed): NodeState {
 export function topicRow(topic: TopicState, at = everything): Packed {
   const packed = {
     ...topic,
+    owner: topic.owner ?? null,
     assignments: topic.assignments.map(flatAssignment),
     earlierCounts: topic.earlierCounts.flatMap(({ partitions, until }) => [partitions, until]),
     moves: [...topic.moves].map((move) => moveRow(move, at)),
@@ -254,11 +257,13 @@ function unpackTopic(packed: Packed): TopicState {
     earlierCounts,
     factor = null,
     moves = [],
+    owner,
     ...topic
   } = unpack("topic", packed);
   return {
     ...topic,
     factor,
+    ...(owner && { owner }),
     assignments: assignments.map(assignmentOf),
     earlierCounts: unpackCounts(earlierCounts),
     moves: new Map(moves.map(unpackMove)),

@@ -23,6 +23,7 @@ import { SecurityState, type SecurityData } from "./security-state.ts";
 import { collisionKey } from "./topic-names.ts";
 import { changeConfigs, type ConfigValues } from "./topic-settings.ts";
 import { confirm, reassign, replace, replicasOf, type TopicState } from "./topic-state.ts";
+import { refuseMirrored, refuseRevision } from "./topic-owner.ts";
 
 export type { NodeState } from "./node-registry.ts";
 export type { EarlierCount, Reassignment, TopicState } from "./topic-state.ts";
@@ -60,7 +61,9 @@ export type Change =
   /** Wanted members of the controller's log are others. */
   | { readonly kind: "controllerVoters"; readonly voters: readonly number[] };
 
-export type Applied = { readonly ok: true; readonly change: Change } | Refusal;
+/** `first`: what the command changed before that. */
+export type Applied =
+  { readonly ok: true; readonly change: Change; readonly first?: Change } | Refusal;
 
 const unchanged: Applied = { ok: true, change: { kind: "none" } };
 
@@ -204,6 +207,8 @@ export class ClusterState {
         return nodeChange(this.#nodes.endQuarantine(command));
       case "createTopic":
         return this.#create(command, time);
+      case "setTopicOwner":
+        return this.#setOwner(command);
       case "deleteTopic":
         return this.#delete(command.topicId, time);
       case "forgetTopics":
@@ -308,15 +313,16 @@ export class ClusterState {
   }
 
   #create(command: Command & { kind: "createTopic" }, time: number): Applied {
-    const { name, topicId, assignments } = command;
+    const { name, topicId, assignments, owner } = command;
     // The same command again: its first try was committed, and its sender did not hear of it.
     const known = this.#byId.get(topicId);
     if (known?.name === name) return unchanged;
     // It was, and somebody has deleted the topic since: its replicas are being dropped.
     if (this.#deleted.has(topicId)) return unknownTopic(topicId);
+    const replaced = this.#byId.get(command.replaces ?? "");
     const refusal =
       idTaken(name, known) ??
-      this.nameTaken(name) ??
+      (replaced ? refuseRevision(replaced, owner!.revision - 1) : this.nameTaken(name)) ??
       this.tooManyPartitions(name, assignments.length) ??
       this.#removedFault(name, assignments);
     if (refusal !== null) return refusal;
@@ -330,9 +336,28 @@ export class ClusterState {
       earlierCounts: [],
       factor,
       moves: new Map(),
+      ...(owner && { owner }),
     };
+    const deleted = replaced && this.#delete(replaced.topicId, time);
     this.#insert(topic);
-    return { ok: true, change: { kind: "topicCreated", topic } };
+    return {
+      ok: true,
+      change: { kind: "topicCreated", topic },
+      ...(deleted?.ok && { first: deleted.change }),
+    };
+  }
+
+  #setOwner({ topicId, partitions, owner }: Command & { kind: "setTopicOwner" }): Applied {
+    const before = this.#byId.get(topicId);
+    if (before === undefined) return unknownTopic(topicId);
+    if (before.assignments.length !== partitions)
+      return refuse(
+        "precondition_failed",
+        `Cannot change the owner of ${before.name}: it has grown`,
+      );
+    return (
+      refuseRevision(before, owner.revision - 1) ?? this.#replace(before, { ...before, owner })
+    );
   }
 
   /** A node was removed after the proposer had chosen it. */
@@ -412,6 +437,9 @@ export class ClusterState {
       return refuse("invalid_partitions", detail);
     }
     const refusal =
+      (command.ownerRevision === undefined
+        ? refuseMirrored(before, "add partitions to")
+        : refuseRevision(before, command.ownerRevision)) ??
       this.tooManyPartitions(before.name, command.assignments.length) ??
       this.#removedFault(before.name, command.assignments);
     if (refusal !== null) return refusal;
@@ -453,6 +481,8 @@ export class ClusterState {
   #alterConfigs(command: Command & { kind: "alterConfigs" }): Applied {
     const before = this.#byId.get(command.topicId);
     if (before === undefined) return unknownTopic(command.topicId);
+    const late = command.ownerRevision && refuseRevision(before, command.ownerRevision);
+    if (late) return late;
     const configs = changeConfigs(before.configs, command.changes);
     return this.#replace(before, { ...before, configs });
   }

@@ -16,6 +16,7 @@ import { Fault, refuse, type Refusal } from "../errors.ts";
 import { sinceOf, type Level, type LevelRange, type Levels } from "../levels.ts";
 import { securityTables, type RowChange } from "./security-state.ts";
 import type { ConfigValues } from "./topic-settings.ts";
+import type { TopicOwner } from "./topic-owner.ts";
 
 /** The replicas of one partition, the preferred leader first. */
 export type Assignment = readonly ReplicaIdentity[];
@@ -58,6 +59,18 @@ export interface ReassignedPartition {
   readonly readers?: readonly number[];
 }
 
+/** A topic that a mirror creates. */
+export interface NewCopy {
+  readonly owner: TopicOwner;
+  /** Id of the topic of that name, at the revision before. It is deleted in the same step, so no write can create it between. */
+  readonly replaces?: string;
+}
+
+export interface ByMirror {
+  /** A mirror makes the change, and saw this revision of the topic's owner. */
+  readonly ownerRevision?: number;
+}
+
 export type Command =
   /** First command of a cluster; refused when there is an id. It works in that level from then on; left out: the first.
    *  */
@@ -94,7 +107,7 @@ export type Command =
    *  longer that incarnation. */
   | { readonly kind: "endQuarantine"; readonly nodeId: number; readonly incarnation: number }
   /** The proposer made the topic id and placed the partitions. The same topic id again changes nothing. */
-  | {
+  | ({
       readonly kind: "createTopic";
       readonly name: string;
       readonly topicId: string;
@@ -102,6 +115,13 @@ export type Command =
       readonly configs: ConfigValues;
       /** A person chose the replication factor: it is not raised as nodes join. Left out: false. */
       readonly explicitFactor?: boolean;
+    } & Partial<NewCopy>)
+  /** Refused unless the topic has the revision before, and so many partitions. */
+  | {
+      readonly kind: "setTopicOwner";
+      readonly topicId: string;
+      readonly partitions: number;
+      readonly owner: TopicOwner;
     }
   | { readonly kind: "deleteTopic"; readonly topicId: string }
   /** Every replica of these deleted topics is gone from the disk of the node; without one: from every disk. */
@@ -111,12 +131,12 @@ export type Command =
       readonly nodeId?: number;
     }
   /** Adds the assignments behind the `first` partitions that there are; refused when there are not `first`. */
-  | {
+  | ({
       readonly kind: "addPartitions";
       readonly topicId: string;
       readonly first: number;
       readonly assignments: readonly Assignment[];
-    }
+    } & ByMirror)
   /** Where replicas shall lie from now on; the leaders of the logs approach it. */
   | {
       readonly kind: "assignReplicas";
@@ -142,11 +162,11 @@ export type Command =
       readonly learners: Assignment;
     }
   /** null resets. */
-  | {
+  | ({
       readonly kind: "alterConfigs";
       readonly topicId: string;
       readonly changes: Readonly<Record<string, string | null>>;
-    }
+    } & ByMirror)
   /** The placement configs of topics that do not set them; null resets. */
   | { readonly kind: "alterPlacement"; readonly changes: Readonly<Record<string, string | null>> }
   /** Rows of the security tables: all of them, or none. */
@@ -182,6 +202,7 @@ export const commandRows: {
   replaceControllerReplica: { since: 2, repeatable: true },
   endQuarantine: { since: 2, repeatable: true },
   createTopic: { since: 2, repeatable: true },
+  setTopicOwner: { since: 2, repeatable: false },
   deleteTopic: { since: 2, repeatable: false },
   forgetTopics: { since: 2, repeatable: true },
   addPartitions: { since: 2, repeatable: false },

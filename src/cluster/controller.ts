@@ -530,6 +530,7 @@ export class Controller implements StateMachine {
     this.#appliedSinceSnapshot += 1;
     if (applied.ok && this.#coming === null) {
       if (applied.change.kind === "level") this.#followLevel();
+      if (applied.first) this.#tell(applied.first);
       this.#tell(applied.change);
     }
     if (this.#route !== null) this.#remember(entry.index, applied);

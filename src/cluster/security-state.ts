@@ -16,6 +16,9 @@ export const securityTables = {
   signingKeys: { since: 2, rowsMax: 1_000 },
   revocations: { since: 2, rowsMax: 50_000 },
   providers: { since: 2, rowsMax: 100 },
+  mirrors: { since: 2, rowsMax: 100 },
+  mirrorReports: { since: 2, rowsMax: 100 },
+  mirroredAcls: { since: 2, rowsMax: 50_000 },
 } as const;
 export type TableName = keyof typeof securityTables;
 

@@ -15,6 +15,7 @@ import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { Assignment, Command, ReassignedPartition } from "./commands.ts";
 import type { ConfigValues } from "./topic-settings.ts";
+import type { TopicOwner } from "./topic-owner.ts";
 
 export interface TopicState {
   readonly name: string;
@@ -33,6 +34,8 @@ export interface TopicState {
   readonly factor: number | null;
   /** Partitions whose assignment was ever changed. */
   readonly moves: ReadonlyMap<number, Reassignment>;
+  /** Left out: no other cluster ever owned it. */
+  readonly owner?: TopicOwner;
 }
 
 export interface EarlierCount {

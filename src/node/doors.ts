@@ -14,6 +14,7 @@ import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { silentLog, type Log } from "./logs.ts";
 import type { Parts } from "./node.ts";
+import { LazyMirrors } from "../mirror/lazy-mirrors.ts";
 
 type DoorParts = Parts & { readonly security: Security };
 /** The HTTP door's port and the registry's, which stop together. `registry`: its URL. */
@@ -47,6 +48,12 @@ async function openDoor(
   const advertised = options.peer?.advertiseHttp ?? null;
   const peer = options.peer?.advertisePeer ?? options.peer?.listen;
   const own = [http, peer ?? http].map(({ host }) => host.toLowerCase());
+  const mirrors = new LazyMirrors({
+    world,
+    broker,
+    security,
+    warn: (message, more) => log.write("warn", message, more),
+  });
   const door = createDoor({
     broker,
     slabs,
@@ -56,6 +63,7 @@ async function openDoor(
       corsOrigins,
       isExposed: !http.loopback,
       security,
+      mirrors: () => mirrors.open(),
       tls: told,
       peer: peer && addressText(peer),
       log: log === silentLog ? null : (line) => logAnswer(log, line),
@@ -72,7 +80,12 @@ async function openDoor(
     connectionsMax,
     onKafkaClient,
   });
-  return { door, served };
+  mirrors.start();
+  const stop: Served["stop"] = (how) => {
+    mirrors.close();
+    return served.stop(how);
+  };
+  return { door, served: { ...served, stop } };
 }
 
 /** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */

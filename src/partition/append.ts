@@ -18,6 +18,7 @@ import {
   type TransactionMarker,
   type Verification,
 } from "./transaction-rules.ts";
+import { refuseSealed } from "./seal.ts";
 
 /** all: at commit; leader: when durable at the leader; none: at once; all-regions: as all, and the broker then waits for a
  *  replica in each region (broker/all-regions.ts). */
@@ -29,6 +30,8 @@ export interface Conditions {
   readonly expectedOffset?: number;
   /** Fence token that must be the one set; undefined asks nothing. */
   readonly fence?: string;
+  /** A mirror's batch: the log must be sealed in this owner epoch (seal.ts). */
+  readonly copiedIn?: number;
 }
 
 export interface Idempotency {
@@ -225,6 +228,8 @@ function refuseConditions(
   pending: PendingState,
   { conditions, logEnd }: Candidate,
 ): Decision | null {
+  const refusal = refuseSealed(pending.seal, conditions?.copiedIn);
+  if (refusal !== null) return { kind: "refused", refusal };
   if (conditions === undefined) return null;
   return (
     refuseFence(pending.fence, conditions.fence) ?? refuseOffset(logEnd, conditions.expectedOffset)

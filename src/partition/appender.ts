@@ -43,6 +43,7 @@ import { RefusedBatches } from "./refused-batches.ts";
 import { isInSync } from "./report.ts";
 import { confirmed, stands } from "./standing-refusal.ts";
 import { logStartWith, type ManifestChange } from "./tier-manifest.ts";
+import { otherEpoch, rankOf, type Seal } from "./seal.ts";
 
 /** Proposed in one turn at most, so that one partition's copies do not hold up the others. */
 const turnBytesMax = 2 * limits.entryBytesMax;
@@ -102,7 +103,8 @@ export class Appender {
   submit(request: AppendRequest, answer: (outcome: AppendOutcome) => void): void {
     const header = inspectOne(request.batch.bytes);
     if (!header.ok) return answer(header);
-    const producer = header.producerId >= 0 ? header : null;
+    // The source of a copy has checked its sequence.
+    const producer = header.producerId >= 0 && !isCopy(request) ? header : null;
     const key = this.#keyOf(request);
     const { conditions, verification, marker } = request;
     if (marker !== undefined) return this.#submitMarker(request, header, answer);
@@ -150,6 +152,18 @@ export class Appender {
       return this.#answerStanding(refuse("fence_mismatch", detail, { members }), answer);
     }
     this.#push({ kind: "fence", token, answer });
+  }
+
+  /** As it will be when all that is under way has committed. */
+  get seal(): Seal {
+    return this.#pendingState.seal;
+  }
+
+  /** Answers once it is committed. Refuses precondition_failed behind a later one. */
+  submitSeal(seal: Seal, answer: PendingCommand["answer"]): void {
+    if (rankOf(seal) < rankOf(this.seal)) answer(otherEpoch(this.seal, seal.epoch));
+    else if (rankOf(seal) === rankOf(this.#parts.state.seal)) answer({ ok: true });
+    else this.#push({ kind: "seal", seal, answer });
   }
 
   changeManifest(change: ManifestChange, answer: PendingCommand["answer"]): void {
@@ -435,8 +449,9 @@ export class Appender {
       acks,
       voter: request.asVoter === true ? request.origin : undefined,
       baseOffset: this.#nextOffset,
-      recordCount: header.recordCount,
-      maxTimestamp: header.maxTimestamp,
+      // A copy may have holes, or be one, which must not hold up retention.
+      recordCount: isCopy(request) ? header.lastOffsetDelta + 1 : header.recordCount,
+      maxTimestamp: header.recordCount === 0 ? 0 : header.maxTimestamp,
       logAppendTime: stampTime ? header.maxTimestamp : -1,
       producer: of.producer,
       key: of.key,
@@ -467,6 +482,8 @@ function inspectOne(bytes: Uint8Array): BatchHeader | Refusal {
   const detail = `Cannot append: the batch's length must be ${bytes.length} bytes, got ${header.totalBytes}`;
   return refuse("invalid_record", detail);
 }
+
+const isCopy = ({ conditions }: AppendRequest): boolean => conditions?.copiedIn !== undefined;
 
 function isAppends(items: readonly Pending[]): items is readonly PendingAppend[] {
   return items[0].kind === "append";

@@ -2,7 +2,7 @@
 //
 //   data      [keyHash, bodyHash, delta, recordCount, maxTimestamp, partitionCount] * n, flat; null without keyed appends
 //             with markers: { receipts: the same, serials: [of the transaction that each marker ends] }
-//   command   ["fence", token | null], ["knownCount", count] or ["tier", change]
+//   command   ["fence", token | null], ["knownCount", count], ["seal", epoch, sealed] or ["tier", change]
 //
 // Offsets of receipts are relative to the entry's base offset, so that a meta can be packed before the entry has one.
 // Promise: decode(encode(x)) equals x; a command that this program does not know halts the replica instead of being
@@ -15,10 +15,12 @@ import { Fault } from "../errors.ts";
 import type { LogEntry } from "../journal/journal.ts";
 import { hashBytes, type KeyReceipt } from "./idempotency.ts";
 import { isManifestChange, type ManifestChange } from "./tier-manifest.ts";
+import type { Seal } from "./seal.ts";
 
 const valuesPerReceipt = 6;
 
 export type PartitionCommand =
+  | { readonly kind: "seal"; readonly seal: Seal }
   | { readonly kind: "tier"; readonly change: ManifestChange }
   | { readonly kind: "fence"; readonly token: string | null }
   | { readonly kind: "knownCount"; readonly count: number };
@@ -65,16 +67,19 @@ export function decodeDataMeta(entry: LogEntry): DataMeta {
 }
 
 export function encodeCommand(command: PartitionCommand): Uint8Array {
+  if (command.kind === "seal") return pack([command.kind, command.seal.epoch, command.seal.sealed]);
   if (command.kind === "tier") return pack([command.kind, command.change]);
   return pack([command.kind, command.kind === "fence" ? command.token : command.count]);
 }
 
 export function decodeCommand(entry: LogEntry): PartitionCommand {
   const values: unknown = entry.meta === null ? null : unpack(entry.meta);
-  const [kind, value]: readonly unknown[] = Array.isArray(values) ? values : [];
+  const [kind, value, sealed]: readonly unknown[] = Array.isArray(values) ? values : [];
   if (kind === "fence" && (value === null || typeof value === "string"))
     return { kind, token: value };
   if (kind === "knownCount" && typeof value === "number") return { kind, count: value };
+  if (kind === "seal" && typeof value === "number" && typeof sealed === "boolean")
+    return { kind, seal: { epoch: value, sealed } };
   if (kind === "tier" && isManifestChange(value)) return { kind, change: value };
   throw malformed(entry);
 }

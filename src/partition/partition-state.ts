@@ -20,14 +20,19 @@ import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
+import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
 /** A partition that never saw a transaction is saved as programs without them read it. */
-const snapshotVersions = { plain: 1, withTransactions: 2, tiered: 3 } as const;
+const snapshotVersions = { plain: 1, withTransactions: 2, tiered: 3, sealed: 4 } as const;
 /** Aborted transactions that stay in memory, 24 bytes each in a snapshot; older ones are read from the log. */
 const abortedKept = 10_000;
 
 /** What an object of the manifest takes in a snapshot, about. */
 const tierObjectBytes = 200;
+
+/** `offset`: where the log ended when it was set. */
+type PlacedSeal = Seal & { readonly offset: number };
+const firstSeal: PlacedSeal = { ...neverSealed, offset: 0 };
 
 /** A snapshot's fields; number columns travel as little-endian bytes of their Float64Array. */
 interface PartitionSnapshot {
@@ -41,6 +46,7 @@ interface PartitionSnapshot {
   readonly producers: Uint8Array;
   readonly producerBatches: Uint8Array;
   readonly manifest?: Manifest;
+  readonly seal?: PlacedSeal;
   readonly transactions?: {
     readonly producers: Uint8Array;
     /** Producer id, first offset, marker's offset of each. */
@@ -58,6 +64,11 @@ export class PartitionState {
   #aborted = new AbortedTransactions();
   #appliedEnd = 0;
   #manifest: Manifest | null = null;
+  #seal = firstSeal;
+
+  get seal(): PlacedSeal {
+    return this.#seal;
+  }
 
   /** null: the partition was never tiered. */
   get manifest(): Manifest | null {
@@ -125,6 +136,7 @@ export class PartitionState {
         ...state,
         ...(transactions && { v: snapshotVersions.withTransactions, transactions }),
         ...(this.#manifest && { v: snapshotVersions.tiered, manifest: this.#manifest }),
+        ...(rankOf(this.#seal) > 0 && { v: snapshotVersions.sealed, seal: this.#seal }),
       },
       columns.reduce((sum, { length }) => sum + length, manifestBytes),
     );
@@ -137,11 +149,12 @@ export class PartitionState {
   restore(bytes: Uint8Array): void {
     const state = unpack(bytes) as PartitionSnapshot;
     if (!Object.values<number>(snapshotVersions).includes(state.v)) {
-      const detail = `Cannot restore partition state: version must be 1 to 3, got ${state.v}`;
+      const detail = `Cannot restore partition state: version must be 1 to 4, got ${state.v}`;
       throw new Fault("storage_damaged", detail);
     }
     this.#time = state.time;
     this.#fence = state.fence;
+    this.#seal = state.seal ?? firstSeal;
     this.#manifest = state.manifest ?? null;
     this.#knownCount = state.knownCount ?? 0;
     this.keys.restore({ hashes: state.keyHashes, numbers: numbersOf(state.keyNumbers) });
@@ -191,7 +204,9 @@ export class PartitionState {
     if (command.kind === "fence") this.#fence = command.token;
     else if (command.kind === "tier")
       this.#manifest = changeManifest(this.#manifest, command.change);
-    else this.#knownCount = command.count;
+    else if (command.kind === "knownCount") this.#knownCount = command.count;
+    else if (rankOf(command.seal) > rankOf(this.#seal))
+      this.#seal = { ...command.seal, offset: entry.baseOffset };
   }
 
   #applyData(entry: LogEntry): void {

@@ -36,7 +36,7 @@ import { Appender } from "./appender.ts";
 import { CommittedReader, isLoaded, lastStableOffset } from "./committed-reader.ts";
 import { PartitionState } from "./partition-state.ts";
 import type { LargeBatches } from "./large-batches.ts";
-import { checkSequence, type KnownProducer } from "./producers.ts";
+import { checkSequence, hasOpen, type KnownProducer } from "./producers.ts";
 import {
   nothing,
   Reader,
@@ -58,6 +58,7 @@ import {
   type VerifiedProducer,
 } from "./transaction-rules.ts";
 import { WriteOrigins } from "./write-origins.ts";
+import { otherEpoch, rankOf, type Seal, type SealedEnd } from "./seal.ts";
 
 export interface PartitionOptions {
   readonly host: ReplicaHost;
@@ -270,6 +271,9 @@ export class Partition {
     if (hasEnded(this.#machine.state.producers.get(producerId), serial)) return { ok: true };
     const refusal = refuseMarker(this.#appender.producer(producerId), marker);
     if (refusal !== null) return refusal;
+    // It would take an offset that belongs to the next owner.
+    if (this.#appender.seal.sealed && !hasOpen(this.#appender.producer(producerId)))
+      return { ok: true };
     const batch = this.#slabs.allocate(controlBatchBytes);
     buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.replica.clock()) });
     const request = { batch, acks: "all", isOwn: true, marker } as const;
@@ -386,6 +390,19 @@ export class Partition {
       void this.#whenReady(submit, answer);
     });
     return raised.ok ? this.#appender.countOfKey(asked) : raised;
+  }
+
+  /** In order with appends; committed when it resolves. Refuses precondition_failed behind a later seal. */
+  async setSeal(wanted: Seal): Promise<SealedEnd | Refusal> {
+    const done = await new Promise<Done>((answer) => {
+      void this.#whenReady(() => this.#appender.submitSeal(wanted, answer), answer);
+    });
+    if (!done.ok) return done;
+    const { seal, producers } = this.#machine.state;
+    if (rankOf(seal) !== rankOf(wanted)) return otherEpoch(seal, wanted.epoch);
+    const end = this.replica.highWatermark;
+    const isFinal = producers.firstOpenOffset === undefined && end === this.#logEnd();
+    return { ok: true, offset: seal.sealed ? end : seal.offset, isFinal };
   }
 
   /** Hands the leadership to the voter on that node; settles once it leads. */

@@ -16,6 +16,7 @@ import type { Acks, AppendOutcome } from "./append.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { nextProducerState, type ProducerBatch, type ProducerState } from "./producers.ts";
 import type { TransactionMarker } from "./transaction-rules.ts";
+import type { Seal } from "./seal.ts";
 
 /** The key of a pending append. */
 export interface PendingKey {
@@ -65,6 +66,7 @@ export class PendingState {
   readonly #state: PartitionState;
   /** The newest pending command of each kind. */
   #fence: { readonly token: string | null } | null = null;
+  #seal: { readonly seal: Seal } | null = null;
   #knownCount: { readonly count: number } | null = null;
 
   constructor(state: PartitionState) {
@@ -74,6 +76,10 @@ export class PendingState {
 
   get knownCount(): number {
     return this.#knownCount?.count ?? this.#state.knownCount;
+  }
+
+  get seal(): Seal {
+    return (this.#seal ?? this.#state).seal;
   }
 
   get fence(): string | null {
@@ -89,6 +95,7 @@ export class PendingState {
   }
 
   add(pending: Pending, time: number): void {
+    if (pending.kind === "seal") this.#seal = pending;
     if (pending.kind === "fence") this.#fence = pending;
     if (pending.kind === "knownCount") this.#knownCount = pending;
     if (pending.kind !== "append") return;
@@ -106,6 +113,7 @@ export class PendingState {
 
   /** Committed: the state holds it now. */
   remove(pending: Pending): void {
+    if (pending === this.#seal) this.#seal = null;
     if (pending === this.#fence) this.#fence = null;
     if (pending === this.#knownCount) this.#knownCount = null;
     if (pending.kind !== "append") return;
@@ -132,5 +140,6 @@ export class PendingState {
     this.#producers.clear();
     this.#keys.clear();
     this.#fence = this.#knownCount = null;
+    this.#seal = null;
   }
 }

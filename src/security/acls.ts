@@ -96,12 +96,12 @@ export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
   return patternType === acl.patternType && name === acl.name;
 }
 
-function appliesTo(acl: Acl, name: string): boolean {
+export function appliesTo(acl: Acl, name: string): boolean {
   if (acl.patternType === "prefixed") return name.startsWith(acl.name);
   return acl.name === name || acl.name === "*";
 }
 
 /** The name is last: it alone may hold the separator. */
-function keyOf(acl: Acl): string {
+export function keyOf(acl: Acl): string {
   return [...exactFields.map((field) => acl[field]), acl.patternType, acl.name].join("\n");
 }

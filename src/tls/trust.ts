@@ -12,7 +12,7 @@ import { fingerprintOf } from "./certificate.ts";
 const answerCharsMax = 16_384;
 const silenceMsMax = 10_000;
 
-/** A fetch that trusts only `authority`: a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file. */
+/** A fetch that trusts only `authority`: a PEM text, a PEM file's path, or "sha256:HEX". Throws Fault invalid_config for a bad file. */
 export function fetchTrusting(authority: string): Fetch {
   let trust = authority.startsWith("sha256:") ? null : fetchOptions(readAuthority(authority));
   return async (url, init) => {
@@ -23,6 +23,7 @@ export function fetchTrusting(authority: string): Fetch {
 }
 
 function readAuthority(file: string): string {
+  if (file.startsWith("-----BEGIN")) return file;
   const pem = readPem(file);
   if (firstCertificate(pem) !== null) return pem;
   throw new Fault("invalid_config", `${file} holds no certificate. See: rivulet cluster ca --help`);

@@ -15,6 +15,7 @@ import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import type { RoundTrips } from "../../src/transport/memory-network.ts";
 import { VirtualCluster, VirtualNode, type Process } from "../world/virtual-cluster.ts";
 import { batchOf, valuesIn } from "./batches.ts";
+import type { VirtualWorld } from "../world/virtual-world.ts";
 
 export class BrokerNode extends VirtualNode<LocalBroker> {
   /** Set by who uses the schema registry: a Worker does not run in virtual time. */
@@ -107,7 +108,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
 }
 
 interface BrokerClusterOptions {
-  readonly seed?: number;
+  /** Or the world of another cluster. */
+  readonly seed?: number | VirtualWorld;
   readonly settings?: ConfigValues;
   readonly regions?: readonly string[];
   readonly roundTripMs?: RoundTrips;
@@ -118,7 +120,7 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
   /** Of node 1, 2 and so on, also of those that join later. */
   regions: readonly string[] = [];
 
-  private constructor(seed: number, settings: ConfigValues) {
+  private constructor(seed: number | VirtualWorld, settings: ConfigValues) {
     super(seed, { fileBytesMax: 2_000_000, fileRowsMax: 5_000 });
     this.settings = settings;
   }

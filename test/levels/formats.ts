@@ -65,6 +65,15 @@ const replicas = [
   { nodeId: 2, incarnation: 2 },
 ];
 const [topicId, other] = [id(1), id(2)];
+const owner = {
+  originId: id(4),
+  epoch: 1,
+  other: { clusterId: "d", url: "http://d" },
+  mirror: "m",
+  history: [{ epoch: 1, clusterId: "d", offsets: [5, 0] }],
+  wanted: "switch" as const,
+  revision: 1,
+};
 
 /** In an order in which a cluster takes them. */
 const commands: Samples = {
@@ -78,9 +87,12 @@ const commands: Samples = {
     assignments: [replicas, replicas],
     configs: { "retention.ms": "5" },
     explicitFactor: true,
+    owner,
+    replaces: id(3),
   },
-  addPartitions: { topicId, first: 2, assignments: [replicas] },
-  alterConfigs: { topicId, changes: { "retention.ms": "6" } },
+  setTopicOwner: { topicId, partitions: 2, owner: { ...owner, revision: 2 } },
+  addPartitions: { topicId, first: 2, assignments: [replicas], ownerRevision: 2 },
+  alterConfigs: { topicId, changes: { "retention.ms": "6" }, ownerRevision: 2 },
   assignReplicas: {
     topicId,
     changes: [{ partition: 0, nodes: [2], expected: [1, 2], readers: [] }],

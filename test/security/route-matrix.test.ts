@@ -16,11 +16,13 @@ const decisions: Readonly<Record<string, string>> = {
   public:
     "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
   "describe cluster":
-    "getMetrics getCluster getRecovery getPlacement listSigningKeys getJwks listProviders listApiKeys listAcls listUsers",
+    "getMetrics getCluster getRecovery getPlacement listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
-    addAcls removeAcls setAuthMode createInvitation setUser removeUser alterPlacement`,
+    addAcls removeAcls setAuthMode createInvitation setUser removeUser
+    createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
+  "read topic each": "readForMirror",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
   "read topic": "readRecords readPartitionRecords readBlock tailTopic createTicket",
   "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",

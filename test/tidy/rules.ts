@@ -55,6 +55,17 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/security": ["src/cluster", "src/transactions", "src/transport", "src/bytes", "."],
+  "src/mirror": [
+    "src/broker",
+    "src/security",
+    "src/cluster",
+    "src/partition",
+    "src/registry",
+    "src/transport",
+    "src/tls",
+    "src/records",
+    ".",
+  ],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
   "src/schema": ["src/bytes", "."],
@@ -73,6 +84,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
+    "src/mirror",
     "src/registry",
     "src/security",
     "edge/contract",
@@ -87,6 +99,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/mirror",
     "src/registry",
     "edge/http",
     "src/security",

@@ -169,8 +169,8 @@ export abstract class VirtualCluster<Node extends VirtualNode<unknown>> {
   /** Of every journal that opens from now on. */
   journal: { -readonly [Name in keyof JournalSettings]?: JournalSettings[Name] };
 
-  constructor(seed: number, journal: Partial<JournalSettings>) {
-    this.world = new VirtualWorld(seed);
+  constructor(seed: number | VirtualWorld, journal: Partial<JournalSettings>) {
+    this.world = typeof seed === "number" ? new VirtualWorld(seed) : seed;
     this.network = new MemoryNetwork(this.world, { delay: { minMs: 0.1, maxMs: 2 } });
     this.journal = journal;
   }

@@ -1,0 +1,69 @@
+// JSON shapes of mirrors: rows of components/schemas (schemas.ts).
+
+import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
+
+const text: Schema = { type: "string" };
+const endpoint = request(
+  {
+    urls: { ...listOf(text), description: "1 to 16 of the cluster's nodes: https://host:7480" },
+    token: { ...text, description: "An API key of that cluster; never shown again" },
+    ca: { ...text, description: "The authority to trust: PEM, or sha256:HEX" },
+  },
+  ["urls"],
+);
+const pattern: Schema = { ...text, description: "A regular expression (RE2) for whole names" };
+const acls: Schema = { type: "boolean", description: "ACLs are copied; the default is true" };
+const completeAt: Schema = {
+  type: ["integer", "null"],
+  description: "All that was readable at the source then is here; ms since the Unix epoch",
+};
+const mirror = {
+  name: text,
+  from: listOf(text),
+  clusterId: text,
+  pattern,
+  acls,
+  completeAt,
+  problems: listOf(answer({ topic: { type: ["string", "null"] }, detail: text })),
+};
+
+export const mirrorShapes = {
+  NewMirror: request({ name: text, from: endpoint, pattern, acls }, ["name", "from", "pattern"]),
+  Mirror: answer(mirror),
+  MirrorList: answer({ items: listOf(ref("Mirror")) }),
+  MirrorStatus: answer({
+    ...mirror,
+    topics: listOf(
+      answer({
+        topic: text,
+        state: { ...text, enum: ["mirroring", "switching", "owned", "released"] },
+        ownerEpoch: { type: "integer" },
+        lag: { type: ["integer", "null"], description: "Offsets that the source is ahead" },
+        endOffsets: { ...listOf({ type: "integer" }), type: ["array", "null"] },
+      }),
+    ),
+  }),
+  MirrorSwitch: request({ back: endpoint }, ["back"]),
+  MirrorPromotion: request({ back: endpoint, acceptLoss: { type: "boolean" } }, [
+    "back",
+    "acceptLoss",
+  ]),
+  MirrorTakeover: answer({ topics: listOf(text), completeAt }),
+} as const satisfies Record<string, Schema>;
+
+export interface EndpointBody {
+  readonly urls: readonly string[];
+  readonly token?: string;
+  readonly ca?: string;
+}
+
+export interface MirrorBodies {
+  readonly NewMirror: {
+    readonly name: string;
+    readonly from: EndpointBody;
+    readonly pattern: string;
+    readonly acls?: boolean;
+  };
+  readonly MirrorSwitch: { readonly back: EndpointBody };
+  readonly MirrorPromotion: { readonly back: EndpointBody; readonly acceptLoss: boolean };
+}

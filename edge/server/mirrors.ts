@@ -1,0 +1,190 @@
+// /v1/mirrors: this cluster's mirrors of others. /v1/mirroring: what the mirrors of others ask of this one.
+
+import { Fault, refuse } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import type { RouteName } from "../../src/mirror/protocol.ts";
+import type { EndpointBody } from "../contract/mirror-schemas.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import { endTurn } from "./request-context.ts";
+import { respond } from "./response-headers.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+const ofCluster = { resource: "cluster", query: {}, headers: {} } as const;
+const messagePack = "application/vnd.msgpack";
+const betweenClusters = {
+  ...ofCluster,
+  method: "POST",
+  bodies: { [messagePack]: null },
+  answers: { 200: { description: "The answer", shape: null, mediaType: messagePack } },
+} as const;
+
+export const mirrorRoutes: readonly Route[] = [
+  route({
+    ...ofCluster,
+    id: "listMirrors",
+    method: "GET",
+    path: "/v1/mirrors",
+    summary: "The mirrors that copy topics into this cluster",
+    action: "describe",
+    answers: { 200: { description: "All, by name", shape: "MirrorList" } },
+    async handle(call) {
+      const items = (await call.services.options.mirrors?.())?.list() ?? [];
+      return call.json(200, {
+        items: items.map((one) => ({ ...one, problems: shown(call, one.problems) })),
+      });
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "createMirror",
+    method: "POST",
+    path: "/v1/mirrors",
+    summary: "Copy topics of another cluster from now on, with their offsets",
+    action: "alter",
+    auditsItself: true,
+    bodies: { "application/json": "NewMirror" },
+    answers: { 201: { description: "The source has answered", shape: "Mirror" } },
+    async handle(call) {
+      const body = await call.jsonBody("NewMirror");
+      if (!body.ok) return call.refuse(body);
+      const { name, from, pattern: topics, acls = true } = body.value;
+      const made = await (
+        await mirrorsOf(call)
+      ).create({ name, from: endpointOf(from), topics, acls });
+      call.services.security.audit.changed(call.caller, "mirror.create", {
+        name,
+        from: from.urls,
+        topics,
+      });
+      return call.json(201, made);
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "describeMirror",
+    method: "GET",
+    path: "/v1/mirrors/{name}",
+    summary: "A mirror's topics, their owner and their lag",
+    action: "describe",
+    answers: { 200: { description: "As both clusters tell now", shape: "MirrorStatus" } },
+    async handle(call) {
+      const { topics, problems, ...status } = await (await mirrorsOf(call)).status(call.name);
+      return call.json(200, {
+        ...status,
+        problems: shown(call, problems),
+        topics: shown(call, topics),
+      });
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "deleteMirror",
+    method: "DELETE",
+    path: "/v1/mirrors/{name}",
+    summary: "Stop copying; the topics stay, and keep their owner",
+    action: "alter",
+    answers: { 204: { description: "Deleted", shape: null } },
+    async handle(call) {
+      await (await mirrorsOf(call)).delete(call.name);
+      return respond(call.context, { status: 204, type: null }, null);
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "switchMirror",
+    method: "POST",
+    path: "/v1/mirrors/{name}/switch",
+    summary: "Take the topics over without loss; the source mirrors them from `back`",
+    action: "alter",
+    bodies: { "application/json": "MirrorSwitch" },
+    answers: {
+      202: { description: "Begun: the status tells when each is owned", shape: "MirrorTakeover" },
+    },
+    async handle(call) {
+      const body = await call.jsonBody("MirrorSwitch");
+      if (!body.ok) return call.refuse(body);
+      const mirrors = await mirrorsOf(call);
+      return call.json(202, await mirrors.switchOver(call.name, endpointOf(body.value.back)));
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "promoteMirror",
+    method: "POST",
+    path: "/v1/mirrors/{name}/promote",
+    summary: "Take the topics over from a dead source, without what was not copied",
+    action: "alter",
+    bodies: { "application/json": "MirrorPromotion" },
+    answers: { 200: { description: "They are owned here", shape: "MirrorTakeover" } },
+    async handle(call) {
+      const body = await call.jsonBody("MirrorPromotion");
+      if (!body.ok) return call.refuse(body);
+      if (!body.value.acceptLoss)
+        return call.refuse(refuse("invalid_request", "Cannot promote: acceptLoss must be true"));
+      const mirrors = await mirrorsOf(call);
+      return call.json(200, await mirrors.promote(call.name, endpointOf(body.value.back)));
+    },
+  }),
+  route({
+    ...betweenClusters,
+    id: "readForMirror",
+    path: "/v1/mirroring/reads",
+    summary: "Between clusters: topics, records, offsets and ACLs for a mirror",
+    action: "read",
+    resource: "topic",
+    of: "each",
+    handle: (call) => answerMirror(call, "reads"),
+  }),
+  route({
+    ...betweenClusters,
+    id: "changeForMirror",
+    path: "/v1/mirroring/changes",
+    summary: "Between clusters: give topics up to a mirror, and mirror them from there",
+    action: "alter",
+    auditsItself: true,
+    handle: (call) => answerMirror(call, "changes"),
+  }),
+];
+
+async function answerMirror(call: RouteContext, name: RouteName): Promise<HttpAnswer> {
+  const { caller, context } = call;
+  if (call.mediaType !== messagePack)
+    return call.refuse(refuse("unsupported_media_type", `The body must be ${messagePack}`));
+  const body = await call.body();
+  if (!(body instanceof Uint8Array)) return call.refuse(body);
+  if (body.length > limits.adminBodyBytesMax)
+    return call.refuse(
+      refuse("body_too_large", `A body of this route may have ${limits.adminBodyBytesMax} bytes`),
+    );
+  endTurn(context);
+  context.request.body?.keep(body.length);
+  const mirrors = await mirrorsOf(call);
+  const lapsed = call.lapsed();
+  if (lapsed !== null) return call.refuse(lapsed);
+  const answer = await mirrors.answer(name, body, { caller, signal: context.request.signal });
+  call.charge("consumer_byte_rate", answer.length);
+  const ended = call.lapsed();
+  return ended === null
+    ? respond(context, { status: 200, type: messagePack }, answer)
+    : call.refuse(ended);
+}
+
+function mirrorsOf({ services: { options } }: Pick<RouteContext, "services">) {
+  if (options.mirrors === undefined)
+    throw new Fault("not_found", "A door without a node has no mirrors");
+  return options.mirrors();
+}
+
+const endpointOf = ({ urls, token, ca }: EndpointBody) => ({
+  urls,
+  token: token ?? null,
+  ca: ca ?? null,
+});
+
+function shown<T extends { readonly topic: string | null }>(
+  { shows }: Pick<RouteContext, "shows">,
+  rows: readonly T[],
+): T[] {
+  return rows.filter(({ topic }) => topic === null || shows(topic));
+}

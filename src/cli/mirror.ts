@@ -1,0 +1,182 @@
+// rivulet mirror: create, list, status, switch, promote, delete.
+
+import { readFileSync } from "node:fs";
+import { Client, segment, urlsOf } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { plural, tableLines } from "./format.ts";
+
+interface Mirror {
+  readonly name: string;
+  readonly from: readonly string[];
+  readonly pattern: string;
+  readonly completeAt: number | null;
+  readonly problems: readonly { readonly topic: string | null; readonly detail: string }[];
+}
+
+interface Status extends Mirror {
+  readonly topics: readonly {
+    topic: string;
+    state: string;
+    ownerEpoch: number;
+    lag: number | null;
+  }[];
+}
+
+type Takeover = Pick<Mirror, "completeAt"> & { readonly topics: readonly string[] };
+
+const lookMs = 200;
+/** Five minutes at least. */
+const looksMax = 1_500;
+
+export async function createMirror(call: Invocation): Promise<number> {
+  const {
+    options,
+    positionals: [name],
+  } = call;
+  const { mirrorFrom: url, mirrorTopics: pattern, fromTokenFile: tokenFile, fromCa: ca } = options;
+  if (url === null || pattern === null)
+    throw new WrongUsage("--from URL and --topics REGEX are needed");
+  const body = { name, from: endpointOf({ url, tokenFile, ca }), pattern, acls: !options.skipAcls };
+  const { json } = await new Client(options).ask("/v1/mirrors", { method: "POST", body });
+  return await tell(
+    call,
+    json,
+    `Mirroring ${pattern} from ${url}. See: rivulet mirror status ${name}`,
+  );
+}
+
+export async function listMirrors({ options, terminal }: Invocation): Promise<number> {
+  const { items } = (await new Client(options).ask("/v1/mirrors")).json as { items: Mirror[] };
+  if (items.length === 0 && !options.json)
+    terminal.say("There are no mirrors. See: rivulet mirror create --help");
+  for (const one of items) {
+    const cells = [one.name, one.from.join(), one.pattern, plural(one.problems.length, "problem")];
+    await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
+  }
+  return 0;
+}
+
+export async function showMirror(call: Invocation): Promise<number> {
+  const status = await statusOf(call);
+  const rows = status.topics.map(({ topic, state, ownerEpoch, lag }) => [
+    topic,
+    state,
+    `${ownerEpoch}`,
+    `${lag ?? "-"}`,
+  ]);
+  const lines = [
+    `${status.name}: ${status.pattern} from ${status.from.join(", ")}`,
+    ...(rows.length > 0
+      ? tableLines([["TOPIC", "STATE", "OWNER EPOCH", "LAG"], ...rows])
+      : ["No topic yet: it must match, and the mirror's key must be allowed to read it."]),
+    ...(status.topics.some(({ state }) => state !== "owned") ? [completeText(status)] : []),
+    ...problemLines(status),
+  ];
+  await call.terminal.out(`${call.options.json ? JSON.stringify(status) : lines.join("\n")}\n`);
+  return status.problems.length === 0 ? 0 : 1;
+}
+
+export async function switchMirror(call: Invocation): Promise<number> {
+  const { topics } = await takeOver(call, "switch");
+  const said = new Set<string>();
+  for (let looks = 0; looks < looksMax; looks += 1) {
+    const status = await statusOf(call);
+    const asked = status.topics.filter(({ topic }) => topics.includes(topic));
+    if (asked.length < topics.length) break;
+    const left = asked.filter(({ state }) => state !== "owned");
+    const slow =
+      looks * lookMs < 5_000 ? [] : ["Waiting for the last records, or for open transactions."];
+    for (const line of [...problemLines(status), ...slow]) {
+      if (!said.has(line)) call.terminal.say(line);
+      said.add(line);
+    }
+    if (left.length === 0)
+      return await tell(
+        call,
+        status,
+        `Took over ${plural(topics.length, "topic")}. ${status.from[0]} mirrors this cluster now.`,
+      );
+    await call.terminal.pause(lookMs);
+  }
+  throw new Failure(
+    `The switch has begun, and was not seen to end. See: rivulet mirror status ${call.positionals[0]}`,
+  );
+}
+
+export async function promoteMirror(call: Invocation): Promise<number> {
+  if (!call.options.acceptLoss)
+    throw new Failure(
+      `${completeText(await statusOf(call))}\nTo go on without the rest, add --accept-loss. If the source runs, rivulet mirror switch loses nothing.`,
+    );
+  const taken = await takeOver(call, "promote");
+  return await tell(
+    call,
+    taken,
+    `Took over ${plural(taken.topics.length, "topic")}. ${completeText(taken)}`,
+  );
+}
+
+export async function deleteMirror(call: Invocation): Promise<number> {
+  const [name] = call.positionals;
+  await new Client(call.options).ask(pathOf(call), { method: "DELETE" });
+  return await tell(
+    call,
+    { name },
+    `Deleted the mirror ${name}. Its topics stay, and keep their owner.`,
+  );
+}
+
+async function takeOver(call: Invocation, how: "switch" | "promote"): Promise<Takeover> {
+  const { url, ca, backUrl, backCa, backTokenFile: tokenFile } = call.options;
+  const back = endpointOf({ url: backUrl ?? url, tokenFile, ca: backCa ?? ca });
+  const body = { back, ...(how === "promote" && { acceptLoss: true }) };
+  return (await new Client(call.options).ask(`${pathOf(call)}/${how}`, { method: "POST", body }))
+    .json as Takeover;
+}
+
+function endpointOf({
+  url,
+  tokenFile,
+  ca,
+}: {
+  url: string;
+  tokenFile: string | null;
+  ca: string | null;
+}) {
+  return {
+    urls: urlsOf(url),
+    ...(tokenFile !== null && { token: read(tokenFile, "token") }),
+    ...(ca !== null && { ca: ca.startsWith("sha256:") ? ca : read(ca, "authority") }),
+  };
+}
+
+function read(file: string, what: "token" | "authority"): string {
+  try {
+    return readFileSync(file, "utf8").trim();
+  } catch (thrown) {
+    // Without its name, which may be a key that was given in its place.
+    throw new Failure(`Cannot read the file of the ${what}: ${reasonOf(thrown).split(",")[0]}`);
+  }
+}
+
+async function tell({ options, terminal }: Invocation, json: unknown, words: string): Promise<0> {
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else terminal.say(words);
+  return 0;
+}
+
+const pathOf = ({ positionals }: Invocation): string => `/v1/mirrors/${segment(positionals[0])}`;
+
+const statusOf = async (call: Invocation) =>
+  (await new Client(call.options).ask(pathOf(call))).json as Status;
+
+const problemLines = ({ problems }: Mirror): string[] =>
+  problems.map(
+    ({ topic, detail }) => `Problem${topic === null ? "" : ` with ${topic}`}: ${detail}`,
+  );
+
+const completeText = ({ completeAt }: Pick<Mirror, "completeAt">): string =>
+  completeAt === null
+    ? "The mirror is not known to have caught up."
+    : `Everything up to ${new Date(completeAt).toISOString()} is here, and maybe more.`;

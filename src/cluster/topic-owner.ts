@@ -1,0 +1,52 @@
+// Which cluster owns a topic that several hold. A topic without this record is this cluster's own, in epoch 0.
+//
+// Left to others: every change of it (src/mirror), the exact offset at which writes end (partition/seal.ts).
+
+import { refuse, type Refusal } from "../errors.ts";
+import type { TopicState } from "./topic-state.ts";
+
+/** A cluster became the owner. */
+export interface Takeover {
+  readonly epoch: number;
+  readonly clusterId: string;
+  /** Where its own records begin, by partition; left out: 0. */
+  readonly offsets: readonly number[];
+}
+
+export interface TopicOwner {
+  /** The topic's id where it was created: the same in all its copies. */
+  readonly originId: string;
+  /** Rises with each change of owner. */
+  readonly epoch: number;
+  /** null: this cluster. */
+  readonly other: { readonly clusterId: string; readonly url: string } | null;
+  /** Name of the mirror that looks after it here; "": none ever will. */
+  readonly mirror: string;
+  /** Whose records the logs here hold, the newest last. It ends below `epoch` until they were compared with the new owner's. */
+  readonly history: readonly Takeover[];
+  /** This cluster is to take it over. */
+  readonly wanted: "switch" | "promote" | null;
+  /** Counts the changes of this record, from 1. */
+  readonly revision: number;
+}
+
+export const isMirrored = ({ owner }: TopicState): boolean => (owner?.other ?? null) !== null;
+
+/** topic_is_mirrored, or null where this cluster owns it. `action`: "write to". */
+export function refuseMirrored({ name, owner }: TopicState, action: string): Refusal | null {
+  if (!owner?.other) return null;
+  const { url } = owner.other;
+  const detail = `Cannot ${action} ${name}: it is a mirror here, and ${url} owns it`;
+  return refuse("topic_is_mirrored", detail, { members: { owner: url, ownerEpoch: owner.epoch } });
+}
+
+/** The others speak of one cluster's machines and buckets. */
+export function isMirroredConfig(name: string): boolean {
+  return !/^(placement\.(?!only)|remote\.|local\.|min\.insync\.)|\.throttled\./.test(name);
+}
+
+/** Why a mirror's command that was made for that revision comes too late; null: it does not. */
+export function refuseRevision({ name, owner }: TopicState, revision: number): Refusal | null {
+  if ((owner?.revision ?? 0) === revision) return null;
+  return refuse("precondition_failed", `Cannot change ${name}: its owner changed meanwhile`);
+}

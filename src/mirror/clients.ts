@@ -1,0 +1,154 @@
+// What clients need to go on at the target: their committed offsets and their ACLs.
+//
+// Promise: an offset never passes the copy's end, never moves back, and is not touched while its group has members here. An
+// ACL arrives for one mirrored topic or one of their groups by name, whatever prefix it had; only those that arrived are removed.
+
+import type { RowChange } from "../cluster/security-state.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import { Fault } from "../errors.ts";
+import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
+import { theNode } from "../security/principals.ts";
+import type { Answer } from "./protocol.ts";
+import { changeRows, mapBounded, must, type MirrorParts } from "./site.ts";
+import { mirroredAclTable, type Mirror } from "./tables.ts";
+
+type Group = Answer<"clients">["groups"][number];
+/** By name: mirrored topics, with where their copies end. */
+export type Copies = ReadonlyMap<
+  string,
+  { readonly topic: TopicState; readonly ends: readonly number[] }
+>;
+
+const anywhere = { where: "anywhere" } as const;
+const aclsPerCommand = 100;
+
+export async function committedOf(
+  { broker }: MirrorParts,
+  groupId: string,
+): Promise<Group["offsets"]> {
+  const request = {
+    kind: "fetchOffsets",
+    groupId,
+    memberId: null,
+    memberEpoch: -1,
+    topics: null,
+  } as const;
+  const { topics } = must(await broker.groups.ask<"fetchOffsets">(request, anywhere));
+  return topics.flatMap(({ topic, partitions }) =>
+    partitions
+      .filter(({ offset }) => offset >= 0)
+      .map(({ partition, offset, metadata }) => ({ topic, partition, offset, metadata })),
+  );
+}
+
+export async function copyClients(
+  parts: MirrorParts & { readonly mirror: Mirror },
+  copies: Copies,
+  told: Answer<"clients">,
+): Promise<void> {
+  const groups = told.groups.filter(({ offsets }) =>
+    offsets.some(({ topic }) => copies.has(topic)),
+  );
+  if (parts.mirror.acls && told.acls !== null)
+    await copyAcls(parts, told.acls, {
+      topic: new Set(copies.keys()),
+      group: new Set(groups.map(({ groupId }) => groupId)),
+    });
+  await mapBounded(groups, (group) => copyOffsets(parts, copies, group));
+}
+
+async function copyOffsets(
+  parts: MirrorParts,
+  copies: Copies,
+  { groupId, offsets }: Group,
+): Promise<void> {
+  const own = new Map(
+    (await committedOf(parts, groupId)).map((one) => [`${one.topic}/${one.partition}`, one.offset]),
+  );
+  const moved = offsets
+    .map((one) => ({
+      ...one,
+      offset: Math.min(one.offset, copies.get(one.topic)?.ends[one.partition] ?? -1),
+    }))
+    .filter(({ topic, partition, offset }) => offset > (own.get(`${topic}/${partition}`) ?? -1));
+  if (moved.length === 0) return;
+  const topics = [...Map.groupBy(moved, ({ topic }) => topic)].map(([topic, some]) => ({
+    topic,
+    topicId: copies.get(topic)!.topic.topicId,
+    // The source's leader epochs mean nothing here.
+    partitions: some.map(({ partition, offset, metadata }) => ({
+      partition,
+      offset,
+      metadata,
+      leaderEpoch: -1,
+    })),
+  }));
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  const done = await parts.broker.groups.ask<"commitOffsets">(
+    { kind: "commitOffsets", groupId, topics, ...nobody },
+    anywhere,
+  );
+  if (!done.ok && done.code === "unknown_member_id") return;
+  for (const { code } of must(done).topics.flatMap(({ partitions }) => partitions))
+    if (code !== null)
+      throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${code}`);
+}
+
+type Names = Partial<Record<Acl["resourceType"], ReadonlySet<string>>>;
+
+async function copyAcls(
+  parts: MirrorParts & { readonly mirror: Mirror },
+  theirs: readonly Acl[],
+  names: Names,
+): Promise<void> {
+  const {
+    security,
+    mirror: { name: mirror },
+  } = parts;
+  const copied = [...security.rows(mirroredAclTable)].filter(([, row]) => row.mirror === mirror);
+  // A group whose offsets are gone at the source must still lose its rights here.
+  const group = new Set(names.group);
+  for (const [, { acl }] of copied) if (acl.resourceType === "group") group.add(acl.name);
+  const scope: Names = { ...names, group };
+  const [wanted, held] = [
+    narrowed(theirs, scope),
+    narrowed(security.rows(aclTable).values(), scope),
+  ];
+  const added = [...wanted]
+    .filter(([key]) => !held.has(key))
+    .map(([key, acl]) => ({ key, acl, adds: true }));
+  const removed = copied
+    .filter(([key, { acl }]) => !wanted.has(key) && scope[acl.resourceType]?.has(acl.name))
+    .map(([key, { acl }]) => ({ key, acl, adds: false }));
+  // What takes rights away goes first.
+  const grants = ({ acl, adds }: (typeof added)[number]) =>
+    Number(adds === (acl.permission === "allow"));
+  const changes = [...added, ...removed].sort((a, b) => grants(a) - grants(b));
+  while (changes.length > 0) {
+    const some = changes.splice(0, aclsPerCommand);
+    const rows = some.flatMap(({ key, acl, adds }): RowChange[] =>
+      adds
+        ? [aclTable.put(key, acl), mirroredAclTable.put(key, { mirror, acl })]
+        : [aclTable.remove(key), mirroredAclTable.remove(key)],
+    );
+    await changeRows(parts, rows);
+    for (const { acl, adds } of some)
+      security.audit.changed(theNode, adds ? "acl.add" : "acl.remove", { ...acl, mirror });
+  }
+}
+
+/** By key: one literal ACL for each of the names that one of `acls` applies to. */
+function narrowed(acls: Iterable<Acl>, names: Names): Map<string, Acl> {
+  const found = new Map<string, Acl>();
+  for (const acl of acls) {
+    const known = names[acl.resourceType];
+    const isExact = acl.patternType === "literal" && acl.name !== "*";
+    for (const name of isExact ? [acl.name] : (known ?? [])) {
+      // A group may be called "*", which in an ACL means all.
+      if (name === "*" || !known?.has(name) || !appliesTo(acl, name)) continue;
+      const literal: Acl = { ...acl, patternType: "literal", name };
+      if (aclFault(literal) === null) found.set(keyOf(literal), literal);
+    }
+  }
+  return found;
+}

@@ -1,0 +1,167 @@
+// How a topic changes its owner. Each step is one committed entry, and whoever finds it done does the next.
+//
+//   target                                           source (epoch e)
+//   record: wanted = switch       -- release -->     record: the target owns it in e + 1
+//                                 <-- ends E --      every log sealed; open transactions end
+//   copies up to E, then offsets and ACLs
+//   every log opened in e + 1
+//   record: mine in e + 1 from E  <-- describe --    follow(): its logs end at E, so it mirrors from there
+//
+// A promotion begins at "opened", and the source is released when it is back. If its logs are longer than the new owner's
+// were, what they have more goes to a topic of its own, and the topic is copied anew.
+//
+// Promise: without a promotion no two clusters take writes at once. Any number of nodes may do these steps at the same time:
+// records change by their revision, and seals never go back.
+
+import type { TopicOwner } from "../cluster/topic-owner.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import { Fault } from "../errors.ts";
+import { commonEnd, withTakeover } from "./history.ts";
+import { appendPage, readPages } from "./pages.ts";
+import type { SourceTopic } from "./protocol.ts";
+import type { Remote } from "./remote.ts";
+import {
+  changeOwner,
+  clusterIdOf,
+  logOf,
+  must,
+  ownerOf,
+  setSeals,
+  type MirrorParts,
+} from "./site.ts";
+import type { Mirror } from "./tables.ts";
+
+/** One mirror at one node. */
+export interface Link extends MirrorParts {
+  readonly mirror: Mirror;
+  readonly remote: Remote;
+}
+
+/** The source gives the topic up for that epoch. Where its logs end; null: not known yet. */
+export async function askRelease(
+  link: Link,
+  { name, owner }: TopicState,
+  epoch: number,
+): Promise<readonly number[] | null> {
+  const clusterId = clusterIdOf(link);
+  const to = { clusterId, url: link.mirror.back?.urls[0] ?? `cluster ${clusterId}` };
+  const question = { topic: name, originId: owner!.originId, epoch, to, mirror: link.mirror.name };
+  return (await link.remote.ask("release", question)).ends;
+}
+
+export async function takeOver(parts: MirrorParts, topic: TopicState): Promise<void> {
+  const epoch = topic.owner!.epoch + 1;
+  const offsets = (await setSeals(parts, topic, { epoch, sealed: false }))!;
+  const history = withTakeover(topic.owner!.history, {
+    epoch,
+    clusterId: clusterIdOf(parts),
+    offsets,
+  });
+  await changeOwner(parts, topic, { epoch, other: null, history, wanted: null });
+}
+
+/** The record of a copy that follows the source. */
+function followerOf({ mirror }: Link, { originId, history, other }: SourceTopic): TopicOwner {
+  const { epoch, clusterId } = history.at(-1)!;
+  const url = other?.clusterId === clusterId ? other.url : mirror.from.urls[0];
+  return {
+    originId,
+    epoch,
+    other: { clusterId, url },
+    mirror: mirror.name,
+    history,
+    wanted: null,
+    revision: 1,
+  };
+}
+
+export async function createCopy(
+  link: Link,
+  source: SourceTopic,
+  replaced?: TopicState,
+): Promise<void> {
+  const { name, partitions } = source;
+  const configs = { ...replaced?.configs, ...Object.fromEntries(source.configs) };
+  const owner = { ...followerOf(link, source), revision: (replaced?.owner?.revision ?? 0) + 1 };
+  const wish = { name, partitions, configs, replicationFactor: replaced?.factor ?? undefined };
+  must(
+    await link.broker.forMirrors.admin.createCopy(wish, {
+      owner,
+      ...(replaced && { replaces: replaced.topicId }),
+    }),
+  );
+}
+
+/** The source knows a takeover that the logs here were not compared with. */
+export async function follow(link: Link, known: TopicState, source: SourceTopic): Promise<void> {
+  const { epoch, other, mirror, history } = followerOf(link, source);
+  const topic =
+    ownerOf(link, known).epoch === epoch
+      ? known
+      : await changeOwner(link, known, { epoch, other, mirror, wanted: null });
+  const ends = await setSeals(link, topic, { epoch, sealed: true });
+  if (ends === null) return;
+  const tails = ends.map((end, partition) => ({
+    from: commonEnd([topic.owner!.history, history], partition),
+    end,
+  }));
+  const hasDiverged = tails.some(({ from, end }) => from < end);
+  if (hasDiverged) await keepTails(link, topic, tails);
+  if (hasDiverged || ends.length > source.partitions) await createCopy(link, source, topic);
+  else await changeOwner(link, topic, { other, history });
+}
+
+/** Copies them, at their offsets, into NAME.diverged-EPOCH, which nobody writes, mirrors or expires. */
+async function keepTails(
+  link: Link,
+  topic: TopicState,
+  tails: readonly { from: number; end: number }[],
+): Promise<void> {
+  const kept = await tailTopic(link, topic);
+  const ends = await setSeals(link, kept, { epoch: 0, sealed: true });
+  if (ends === null) throw new Fault("precondition_failed", `${kept.name} is being written`);
+  for (const [partition, { from, end }] of tails.entries())
+    for (let offset = ends[partition]; Math.max(offset, from) < end;) {
+      const position = { topic: topic.name, partition, offset: Math.max(offset, from) };
+      const [page] = await readPages(link, [position], { maxWaitMs: 0 });
+      // Read by name: another node may have finished all this meanwhile.
+      logOf(link, topic, partition);
+      if (page.nextOffset <= offset)
+        throw new Fault(
+          "precondition_failed",
+          `Cannot keep the tail of ${topic.name}: ${page.problem}`,
+        );
+      const logStartOffset = Math.max(from, page.logStartOffset);
+      await appendPage(
+        link,
+        { log: logOf(link, kept, partition), epoch: 0, offset },
+        { ...page, logStartOffset },
+      );
+      offset = page.nextOffset;
+    }
+  link.warn("Records that the new owner lacks were set aside", {
+    topic: topic.name,
+    keptIn: kept.name,
+  });
+}
+
+async function tailTopic({ broker }: Link, topic: TopicState): Promise<TopicState> {
+  const name = `${topic.name.slice(0, 230)}.diverged-${topic.owner!.epoch}`;
+  const originId = `tail of ${topic.topicId}`;
+  const there = broker.controller.state.topic(name);
+  if (there?.owner?.originId === originId) return there;
+  const only = topic.configs["placement.only"];
+  const configs = {
+    "cleanup.policy": "delete",
+    "retention.ms": "-1",
+    "retention.bytes": "-1",
+    ...(only && { "placement.only": only }),
+  };
+  const owner = { ...topic.owner!, originId, mirror: "", history: [], wanted: null, revision: 1 };
+  return must(
+    await broker.forMirrors.admin.createCopy(
+      { name, partitions: topic.assignments.length, configs },
+      { owner },
+    ),
+  ).state;
+}

@@ -1,0 +1,143 @@
+// Records on their way from one log to another, at the same offsets.
+//
+//   source   | 0-4 | 5-6 committed | 7 aborted | 8 marker | (9-11 compacted) | 12 |
+//   target   | 0-4 | 5-6           | one empty batch for 7-11                | 12 |
+//
+// Transactions end at the source: a copy never has one open, which nobody could end after the source's death. Promise: a
+// batch is appended at its own offset or not at all, however many copy at once.
+
+import type { FetchPosition, FetchedPartition, FetchRequest } from "../broker/broker.ts";
+import type { PartitionLog } from "../broker/partition-log.ts";
+import { verbs } from "../broker/partition-verbs.ts";
+import { Fault } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { AbortedTransactions, isTransactionData } from "../partition/aborted-transactions.ts";
+import type { AppendOutcome } from "../partition/append.ts";
+import { writeEmptyBatch } from "../records/batch-builder.ts";
+import {
+  baseOffsetAt,
+  batchHeaderBytes,
+  checkBatch,
+  clearProducer,
+  nextOffsetAt,
+  recordCountAt,
+  stampBatch,
+} from "../records/batch-layout.ts";
+import { isControlAt } from "../records/control-batch.ts";
+import type { Page } from "./protocol.ts";
+import { must, type MirrorParts } from "./site.ts";
+
+const readBytesMax = 4 * limits.entryBytesMax;
+/** A batch counts its offsets in 31 bits. */
+const holeMax = 2 ** 31 - 1;
+const holeBatchesMax = 10_000;
+
+export const noPage = (problem: string): Page => ({
+  problem,
+  batches: [],
+  nextOffset: 0,
+  logStartOffset: 0,
+});
+
+/** One page a position, up to the last stable offset, owned by the caller. A position below the log start reads from there. */
+export async function readPages(
+  parts: MirrorParts,
+  wanted: readonly Omit<FetchPosition, "maxBytes">[],
+  wait: Pick<FetchRequest, "maxWaitMs" | "signal">,
+): Promise<Page[]> {
+  const positions = wanted.map(({ topic, partition, offset }) => ({
+    topic,
+    partition,
+    offset,
+    maxBytes: readBytesMax,
+  }));
+  const read = must(
+    await parts.broker.records.fetch({ positions, maxBytes: readBytesMax, minBytes: 1, ...wait }),
+  );
+  const pages = read.partitions.map((one, at) =>
+    one.ok ? pageOf(one, wanted[at].offset) : noPage(one.detail),
+  );
+  read.release();
+  const starts = read.partitions.map((one) =>
+    one.ok ? 0 : Number(one.members?.logStartOffset ?? 0),
+  );
+  if (wanted.every(({ offset }, at) => offset >= starts[at])) return pages;
+  const raised = wanted.map((one, at) => ({ ...one, offset: Math.max(one.offset, starts[at]) }));
+  return await readPages(parts, raised, { maxWaitMs: 0 });
+}
+
+function pageOf(read: FetchedPartition, offset: number): Page {
+  const aborted = new AbortedTransactions(read.aborted);
+  const batches = read.batches
+    .filter((batch) => recordCountAt(batch, 0) > 0 && !isControlAt(batch, 0))
+    .filter((batch) => aborted.of(batch) === null)
+    .map((batch) => new Uint8Array(batch));
+  for (const batch of batches) if (isTransactionData(batch)) clearProducer(batch, 0);
+  const last = read.batches.at(-1);
+  // A log start may lie within a batch, and a copy must never end there.
+  const reached = offset === read.highWatermark ? offset : 0;
+  const nextOffset = last === undefined ? reached : nextOffsetAt(last, 0);
+  return { problem: null, batches, nextOffset, logStartOffset: read.logStartOffset };
+}
+
+export interface CopyTarget {
+  readonly log: PartitionLog;
+  /** In which it is sealed. */
+  readonly epoch: number;
+  /** Where it ends. */
+  readonly offset: number;
+}
+
+/** Committed when it resolves. After a fault a prefix may be. */
+export async function appendPage(
+  { broker }: MirrorParts,
+  { log, epoch, offset }: CopyTarget,
+  page: Page,
+): Promise<void> {
+  const appends = [...withHoles(page, offset)].map(async (bytes) => {
+    const batch = broker.forMirrors.slabs.allocate(bytes.length);
+    batch.bytes.set(bytes);
+    const conditions = { expectedOffset: baseOffsetAt(bytes, 0), copiedIn: epoch };
+    const outcome = await new Promise<AppendOutcome>((answer) =>
+      log.append({ batch, acks: "all", timeoutMs: 10_000, conditions }, answer),
+    );
+    batch.release();
+    return outcome;
+  });
+  (await Promise.all(appends)).forEach(must);
+  if (offset === 0 && appends.length > 0 && page.logStartOffset > 0)
+    must(await log.atLeader(verbs.deleteRecords, { before: page.logStartOffset }));
+}
+
+function* withHoles({ batches, nextOffset }: Page, offset: number): Generator<Uint8Array> {
+  if (nextOffset - offset > holeMax * holeBatchesMax) throw invalidAt(nextOffset);
+  let end = offset;
+  for (const batch of batches) {
+    const { baseOffset, totalBytes, transactional, control } = must(checkBatch(batch));
+    if (
+      totalBytes !== batch.length ||
+      transactional ||
+      control ||
+      nextOffsetAt(batch, 0) > nextOffset
+    )
+      throw invalidAt(baseOffset);
+    // It came before from a replica that had compacted its last records away.
+    if (baseOffset < end) continue;
+    yield* hole({ from: end, end: baseOffset });
+    yield batch;
+    end = nextOffsetAt(batch, 0);
+  }
+  yield* hole({ from: end, end: nextOffset });
+}
+
+function* hole({ from, end }: { from: number; end: number }): Generator<Uint8Array> {
+  for (let baseOffset = from; baseOffset < end; baseOffset += holeMax) {
+    const bytes = new Uint8Array(batchHeaderBytes);
+    writeEmptyBatch(bytes, Math.min(holeMax, end - baseOffset));
+    stampBatch(bytes, 0, { baseOffset, leaderEpoch: -1 });
+    yield bytes;
+  }
+}
+
+const invalidAt = (offset: number): Fault =>
+  new Fault("invalid_record", `Cannot copy what the source sent for offset ${offset}`);

@@ -1,0 +1,130 @@
+// What a mirror asks its source, in MessagePack: { version, clusterId, verb, question }. Every verb may be repeated.
+//
+// Promise: both sides read the other's words field by field. Left to others: answering (source.ts), asking (remote.ts).
+
+import { actions } from "../authorize.ts";
+import {
+  flag,
+  list,
+  nullable,
+  offset,
+  oneOf,
+  pair,
+  shape,
+  text,
+  unreadable,
+  upTo,
+  type Reader,
+} from "../broker/call-fields.ts";
+import type { Acl } from "../security/acls.ts";
+import type { Endpoint, NewMirror } from "./tables.ts";
+
+export const protocolVersion = 1;
+/** Of one question, which then stays below 1 MiB. */
+export const positionsMax = 1_000;
+export const pollMs = 1_000;
+
+const count: Reader<number> = (value, name) => Math.max(0, offset(value, name));
+const short: Reader<string> = (value, name) => text(value, name).slice(0, 512);
+const bytes: Reader<Uint8Array> = (value, name) => {
+  if (value instanceof Uint8Array) return value;
+  throw unreadable(`${name} must be bytes`);
+};
+
+const cluster = shape({ clusterId: short, url: short });
+const sourceTopic = shape({
+  name: text,
+  originId: short,
+  partitions: count,
+  /** Those that differ from Kafka's defaults. */
+  configs: list(pair(text, text)),
+  /** null: the source owns it. */
+  other: nullable(cluster),
+  history: list(shape({ epoch: count, clusterId: short, offsets: list(count, 10_000) }), 8),
+  ends: nullable(list(count)),
+});
+const position = shape({
+  topic: text,
+  partition: count,
+  offset: count,
+  originId: text,
+  /** Both of the last takeover in the asker's history. */
+  epoch: count,
+  clusterId: text,
+  /** Labels of the nodes that will hold the records. */
+  regions: list(nullable(text)),
+});
+const page = shape({
+  /** Why there is nothing; null: all is well. */
+  problem: nullable(short),
+  /** Committed records alone. */
+  batches: list(bytes),
+  /** No other record lies below it. */
+  nextOffset: count,
+  logStartOffset: count,
+});
+const acl = shape<Acl>({
+  principal: text,
+  host: text,
+  operation: oneOf("all", ...actions),
+  permission: oneOf("allow", "deny"),
+  resourceType: oneOf("topic", "group"),
+  patternType: oneOf("literal", "prefixed"),
+  name: text,
+});
+const endpoint = shape<Endpoint>({ urls: list(text), token: nullable(text), ca: nullable(text) });
+const committed = shape({ topic: text, partition: count, offset: count, metadata: text });
+
+/** `route`: "changes" needs alter on the cluster; "reads" shows what the caller may see. */
+export const exchanges = {
+  describe: {
+    route: "reads",
+    question: shape({ topics: text }),
+    answer: shape({ clusterId: short, topics: list(sourceTopic) }),
+  },
+  fetch: {
+    route: "reads",
+    question: shape({ positions: list(position, positionsMax), waitMs: upTo(pollMs) }),
+    answer: shape({ pages: list(page) }),
+  },
+  /** Committed offsets in the topics, and ACLs (null: the caller may not see them). */
+  clients: {
+    route: "reads",
+    question: shape({ topics: text }),
+    answer: shape({
+      groups: list(shape({ groupId: text, offsets: list(committed) })),
+      acls: nullable(list(acl)),
+    }),
+  },
+  /** Makes the mirror of the other direction, unless it is there and works. */
+  link: {
+    route: "changes",
+    question: shape({
+      clusterId: text,
+      mirror: shape<NewMirror>({ name: text, from: endpoint, topics: text, acls: flag }),
+    }),
+    answer: shape<object>({}),
+  },
+  /** Gives up a topic. `ends`: null until its open transactions have ended. */
+  release: {
+    route: "changes",
+    question: shape({ topic: text, originId: text, epoch: count, to: cluster, mirror: short }),
+    answer: shape({ ends: nullable(list(count)) }),
+  },
+} as const;
+
+export type Verb = keyof typeof exchanges;
+export type RouteName = (typeof exchanges)[Verb]["route"];
+export type Question<V extends Verb> = ReturnType<(typeof exchanges)[V]["question"]>;
+export type Answer<V extends Verb> = ReturnType<(typeof exchanges)[V]["answer"]>;
+export type SourceTopic = ReturnType<typeof sourceTopic>;
+export type Position = ReturnType<typeof position>;
+export type Page = ReturnType<typeof page>;
+
+export const envelope = shape({
+  version: count,
+  /** Which cluster is meant; null: whichever answers. */
+  clusterId: nullable(text),
+  verb: oneOf(...(Object.keys(exchanges) as Verb[])),
+  question: (value: unknown) => value,
+});

@@ -1,0 +1,116 @@
+// Copies the records of the partitions that this node leads: one long poll for all of them, then their appends.
+//
+// Promise: it remembers nothing that matters; the log's end is its position. Left to others: everything about topics
+// (supervisor.ts).
+
+import { verbs } from "../broker/partition-verbs.ts";
+import { isMirrored } from "../cluster/topic-owner.ts";
+import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
+import { refusalOf } from "../errors.ts";
+import { isCompared } from "./history.ts";
+import type { Link } from "./ownership.ts";
+import { appendPage, type CopyTarget } from "./pages.ts";
+import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
+import { logOf, must, topicsOf } from "./site.ts";
+
+type Pull = CopyTarget & { readonly position: Position };
+
+const idleMs = 250;
+const warnEveryMs = 60_000;
+
+export class Puller {
+  readonly #link: Link;
+  /** Logs that sit out: they have failed just now, or hold an election. */
+  readonly #resting = new Set<string>();
+  #rounds = 0;
+  #quietUntil = -Infinity;
+
+  constructor(link: Link) {
+    this.#link = link;
+  }
+
+  /** Resolves to the pause before the next one, ms. */
+  async round(): Promise<number> {
+    const link = this.#link;
+    const led = topicsOf(link, link.mirror.name)
+      .filter((topic) => isMirrored(topic) && isCompared(topic.owner!))
+      .flatMap((topic) =>
+        topic.assignments.flatMap((_, partition) => this.#pullOf(topic, partition) ?? []),
+      );
+    if (led.length === 0) return idleMs;
+    // The first position may fill the answer, so each is first in turn.
+    led.push(...led.splice(0, this.#rounds++ % led.length));
+    const waitMs = pollMs / Math.ceil(led.length / positionsMax);
+    while (led.length > 0) {
+      const pulls = led.splice(0, positionsMax);
+      const { pages } = await link.remote.ask("fetch", {
+        positions: pulls.map(({ position }) => position),
+        waitMs,
+      });
+      await Promise.all(
+        pulls.map((pull, at) =>
+          this.#append(pull, pages[at]).catch((thrown) =>
+            this.#rest(pull, refusalOf(thrown).detail),
+          ),
+        ),
+      );
+    }
+    return 0;
+  }
+
+  #pullOf(topic: TopicState, partition: number): Pull | null {
+    const { forMirrors, controller } = this.#link.broker;
+    const replicas = replicasOf(topic, partition);
+    if (!replicas.some(({ nodeId }) => nodeId === forMirrors.nodeId)) return null;
+    const log = logOf(this.#link, topic, partition);
+    if (this.#resting.has(log.logId)) return null;
+    if (!log.isLedHere) {
+      if (log.finder.now() !== null) return null;
+      // Nobody leads a log before it is used.
+      this.#resting.add(log.logId);
+      void log.admits("here")!.finally(() => this.#resting.delete(log.logId));
+      return null;
+    }
+    const { originId, history } = topic.owner!;
+    const { epoch, clusterId } = history.at(-1)!;
+    const offset = log.bounds().logEndOffset;
+    const regions = replicas.map(
+      ({ nodeId }) => controller.state.nodes.get(nodeId)?.region ?? null,
+    );
+    return {
+      log,
+      epoch,
+      offset,
+      position: { topic: topic.name, partition, offset, originId, epoch, clusterId, regions },
+    };
+  }
+
+  async #append(pull: Pull, page: Page): Promise<void> {
+    const {
+      log,
+      epoch,
+      offset,
+      position: { topic, partition },
+    } = pull;
+    if (page.problem !== null) return this.#rest(pull, page.problem);
+    if (page.nextOffset <= offset) return;
+    must(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
+    await appendPage(this.#link, pull, page);
+    if (offset > 0 && page.logStartOffset > offset)
+      this.#link.warn("The source deleted records before they were mirrored", {
+        topic,
+        partition,
+        from: offset,
+        end: page.logStartOffset,
+      });
+  }
+
+  #rest({ log: { logId }, position: { topic, partition } }: Pull, detail: string): void {
+    const { world, warn } = this.#link;
+    this.#resting.add(logId);
+    world.setTimer(pollMs, () => this.#resting.delete(logId));
+    if (world.monotonic() < this.#quietUntil) return;
+    this.#quietUntil = world.monotonic() + warnEveryMs;
+    warn("Cannot mirror a partition now", { topic, partition, detail });
+  }
+}

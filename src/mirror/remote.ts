@@ -1,0 +1,151 @@
+// The other cluster: questions to one of its nodes, and to the next when that fails.
+//
+// Promise: every answer is bounded in time and size; the token goes to the given URLs alone, and into no message.
+
+import { Buffer } from "node:buffer";
+import { pack } from "msgpackr/pack";
+import { Fault } from "../errors.ts";
+import { fetchTrusting } from "../tls/trust.ts";
+import { unpackFromPeer } from "../transport/message-pack.ts";
+import {
+  exchanges,
+  protocolVersion,
+  type Answer,
+  type Question,
+  type RouteName,
+  type Verb,
+} from "./protocol.ts";
+import type { MirrorParts } from "./site.ts";
+import type { Endpoint } from "./tables.ts";
+
+/** Rejects with a Fault where a node has refused, and with anything else where none has answered. */
+type Send = (
+  to: { url: string; route: RouteName; signal: AbortSignal },
+  body: Uint8Array,
+) => Promise<Uint8Array>;
+export type Connect = (endpoint: Endpoint) => Send;
+
+const answerMsMax = 30_000;
+const answerBytesMax = 64 * 2 ** 20;
+
+export class Remote {
+  readonly #parts: MirrorParts;
+  readonly #from: Endpoint;
+  readonly #clusterId: string | null;
+  readonly #send: Send;
+  readonly #stopped: AbortSignal;
+  #current = 0;
+
+  constructor(
+    parts: MirrorParts,
+    { from, clusterId }: { from: Endpoint; clusterId: string | null },
+    stopped: AbortSignal,
+  ) {
+    this.#parts = parts;
+    this.#from = from;
+    this.#clusterId = clusterId;
+    this.#send = (parts.connect ?? overHttp)(from);
+    this.#stopped = stopped;
+  }
+
+  /** Throws Fault mirror_source_failed. `timeoutMs` holds for each URL. */
+  async ask<V extends Verb>(
+    verb: V,
+    question: Question<V>,
+    timeoutMs = answerMsMax,
+  ): Promise<Answer<V>> {
+    const { urls, token } = this.#from;
+    const { route, answer } = exchanges[verb];
+    const body = pack({ version: protocolVersion, clusterId: this.#clusterId, verb, question });
+    const first = this.#current;
+    let why = "";
+    for (let tries = 0; tries < urls.length; tries += 1) {
+      this.#current = (first + tries) % urls.length;
+      const url = urls[this.#current];
+      try {
+        const read = unpackFromPeer(
+          await this.#within(timeoutMs, (signal) => this.#send({ url, route, signal }, body)),
+        );
+        return answer(read.ok ? read.value : null, verb) as Answer<V>;
+      } catch (thrown) {
+        const [message] = (thrown as Error).message.split(". For more information");
+        // A refusal says more than the silence of another node.
+        if (thrown instanceof Fault) why = `${url}: ${message}`;
+        else why ||= `No answer from ${url} (${message})`;
+      }
+    }
+    this.#current = first;
+    throw new Fault(
+      "mirror_source_failed",
+      (token ? why.replaceAll(token, "...") : why).slice(0, 600),
+    );
+  }
+
+  async #within<T>(ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#stopped.throwIfAborted();
+    const own = new AbortController();
+    const abort = (): void => own.abort(new Error("it is silent"));
+    const timer = this.#parts.world.setTimer(ms, abort);
+    this.#stopped.addEventListener("abort", abort);
+    try {
+      return await work(own.signal);
+    } finally {
+      timer.cancel();
+      this.#stopped.removeEventListener("abort", abort);
+    }
+  }
+}
+
+/** Throws invalid_request, without repeating what may be a secret. */
+export function checkEndpoint({ urls, token, ca }: Endpoint): void {
+  if (urls.length === 0 || urls.length > 16 || !urls.every(isOrigin))
+    throw invalid("1 to 16 URLs like https://host:7480 are wanted, without user or path");
+  if (token !== null && !/^[!-~]{1,4096}$/.test(token))
+    throw invalid("a token is one word of at most 4,096 characters");
+  if (token !== null && !urls.every(isPrivate))
+    throw invalid("a token leaves this machine by https only");
+  if (ca !== null && (ca.length > 16_384 || !/^(sha256:|-----BEGIN CERTIFICATE-----)/.test(ca)))
+    throw invalid("its authority must be sha256:HEX, or at most 16 KB of PEM");
+}
+
+const invalid = (what: string) =>
+  new Fault("invalid_request", `Cannot reach the other cluster: ${what}`);
+const isOrigin = (url: string) => /^https?:\/\/[^/\\@?#\s]{1,255}$/.test(url) && URL.canParse(url);
+const isPrivate = (url: string) =>
+  /^https:|^http:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?$/.test(url);
+
+const overHttp: Connect = ({ token, ca }) => {
+  let request: ReturnType<typeof fetchTrusting> | undefined;
+  const headers = {
+    "content-type": "application/vnd.msgpack",
+    ...(token !== null && { authorization: `Bearer ${token}` }),
+  };
+  return async ({ url, route, signal }, bytes) => {
+    request ??= ca === null ? fetch : fetchTrusting(ca);
+    const body = new Uint8Array(bytes);
+    const response = await request(`${url}/v1/mirroring/${route}`, {
+      method: "POST",
+      headers,
+      body,
+      signal,
+      redirect: "error",
+    });
+    const answer = await readBounded(response);
+    if (response.ok) return answer;
+    const isProblem = response.headers.get("content-type")?.includes("problem+json") === true;
+    if (!isProblem) throw new Error(`status ${response.status}; is a Rivulet node there?`);
+    const { detail, code } = JSON.parse(answer.toString()) as Record<string, string>;
+    throw new Fault("mirror_source_failed", `${detail} (${code})`);
+  };
+};
+
+async function readBounded({ body }: Response): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of body ?? []) {
+    length += chunk.length;
+    if (length > answerBytesMax) throw new Error("its answer is too long");
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}

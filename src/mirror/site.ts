@@ -1,0 +1,117 @@
+// This cluster as mirrors use it. A refusal ends a mirror's step, which is tried again as a whole, so here they are thrown.
+
+import type { LocalBroker } from "../broker/local-broker.ts";
+import type { PartitionLog } from "../broker/partition-log.ts";
+import { verbs } from "../broker/partition-verbs.ts";
+import { unknownTopic } from "../broker/unknown-names.ts";
+import type { RowChange } from "../cluster/security-state.ts";
+import type { TopicOwner } from "../cluster/topic-owner.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import { Fault, type Refusal } from "../errors.ts";
+import type { Seal } from "../partition/seal.ts";
+import type { Security } from "../security/security.ts";
+import type { World } from "../world.ts";
+import type { Connect } from "./remote.ts";
+
+export interface MirrorParts {
+  readonly world: World;
+  readonly broker: LocalBroker;
+  readonly security: Security;
+  readonly warn: (message: string, more: Readonly<Record<string, unknown>>) => void;
+  /** Left out: by HTTP. */
+  readonly connect?: Connect;
+}
+
+/** Throws a refusal as a Fault. */
+export function must<T extends object>(outcome: T): Exclude<T, Refusal> {
+  if (!("ok" in outcome) || outcome.ok !== false) return outcome as Exclude<T, Refusal>;
+  const { code, detail, sideEffects } = outcome as unknown as Refusal;
+  throw new Fault(code, detail, { sideEffects });
+}
+
+const atOnce = 32;
+
+/** In order, a few at a time. */
+export async function mapBounded<T, R>(
+  items: readonly T[],
+  work: (item: T) => Promise<R>,
+): Promise<R[]> {
+  const done: R[] = [];
+  for (let at = 0; at < items.length; at += atOnce)
+    done.push(...(await Promise.all(items.slice(at, at + atOnce).map(work))));
+  return done;
+}
+
+export const clusterIdOf = ({ broker }: MirrorParts): string => broker.controller.state.clusterId!;
+
+export function ownerOf(parts: MirrorParts, { owner, topicId }: TopicState): TopicOwner {
+  if (owner !== undefined) return owner;
+  const history = [{ epoch: 0, clusterId: clusterIdOf(parts), offsets: [] }];
+  return {
+    originId: topicId,
+    epoch: 0,
+    other: null,
+    mirror: "",
+    history,
+    wanted: null,
+    revision: 0,
+  };
+}
+
+/** Those that the mirror looks after, whoever owns them. */
+export function topicsOf({ broker }: MirrorParts, mirror: string): TopicState[] {
+  const { state } = broker.controller;
+  return state.names
+    .map((name) => state.topic(name)!)
+    .filter(({ owner }) => owner?.mirror === mirror);
+}
+
+/** The topic after the change. Throws precondition_failed if its owner or its partitions are no longer those of `topic`. */
+export async function changeOwner(
+  parts: MirrorParts,
+  topic: TopicState,
+  change: Partial<TopicOwner>,
+): Promise<TopicState> {
+  const before = ownerOf(parts, topic);
+  const owner = { ...before, ...change, revision: before.revision + 1 };
+  const {
+    topicId,
+    assignments: { length: partitions },
+  } = topic;
+  must(await parts.broker.controller.submit({ kind: "setTopicOwner", topicId, partitions, owner }));
+  return { ...topic, owner };
+}
+
+/** Not by Security.change(): a certificate is longer than its rows may be. */
+export async function changeRows(
+  { broker }: MirrorParts,
+  changes: readonly RowChange[],
+): Promise<void> {
+  must(await broker.controller.submit({ kind: "changeSecurity", changes }));
+}
+
+export function logOf({ broker }: MirrorParts, topic: TopicState, partition: number): PartitionLog {
+  return must(
+    broker.forMirrors.topics.byId(topic.topicId)?.log(partition) ?? unknownTopic(topic.name),
+  );
+}
+
+/** Sets it in every partition. Their offsets (partition/seal.ts); null while a sealed one may still grow. */
+export async function setSeals(
+  parts: MirrorParts,
+  topic: TopicState,
+  seal: Seal,
+): Promise<number[] | null> {
+  const ends = await mapBounded([...topic.assignments.keys()], async (partition) =>
+    must(await logOf(parts, topic, partition).atLeader(verbs.setSeal, seal)),
+  );
+  return seal.sealed && ends.some(({ isFinal }) => !isFinal)
+    ? null
+    : ends.map(({ offset }) => offset);
+}
+
+/** Last stable offsets by partition; null: a leader does not tell. */
+export async function endsOf({ broker }: MirrorParts, name: string): Promise<number[] | null> {
+  const bounds = await broker.records.currentBounds(name);
+  return "ok" in bounds ? null : bounds.map(({ lastStableOffset }) => lastStableOffset);
+}

@@ -1,0 +1,162 @@
+// The source's side: what any of its nodes answers to a mirror (protocol.ts).
+//
+// Promise: a caller gets only topics that it may read, only records of the history that it names, and none for a region
+// outside placement.only. A source keeps nothing about its mirrors until one takes a topic over.
+
+import { theCluster, type Caller } from "../authorize.ts";
+import { allows, rulesOf } from "../cluster/placement-rules.ts";
+import { isInternalTopic } from "../cluster/topic-names.ts";
+import { isMirroredConfig } from "../cluster/topic-owner.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import { Fault } from "../errors.ts";
+import { compilePattern } from "../name-pattern.ts";
+import { schemasTopic } from "../registry/topic.ts";
+import { aclTable } from "../security/acls.ts";
+import { committedOf } from "./clients.ts";
+import { isSameTakeover } from "./history.ts";
+import { noPage, readPages } from "./pages.ts";
+import type { Answer, Position, Question } from "./protocol.ts";
+import {
+  changeOwner,
+  clusterIdOf,
+  endsOf,
+  mapBounded,
+  must,
+  ownerOf,
+  setSeals,
+  type MirrorParts,
+} from "./site.ts";
+import { mirrorTable } from "./tables.ts";
+
+export interface Asked extends MirrorParts {
+  readonly caller: Caller;
+  readonly signal?: AbortSignal;
+}
+
+/** Which names a mirror's pattern takes. Throws invalid_regular_expression. */
+export function matcherOf(topics: string): (name: string) => boolean {
+  const pattern = compilePattern(topics, 1_000);
+  if (typeof pattern === "string")
+    throw new Fault(
+      "invalid_regular_expression",
+      `Cannot use the pattern of topics, a regular expression like orders.*: ${pattern}`,
+    );
+  return (name) => isMirrorable(name) && pattern.matches(name);
+}
+
+const isMirrorable = (name: string): boolean => !isInternalTopic(name) && name !== schemasTopic;
+
+export async function describe(
+  asked: Asked,
+  question: Question<"describe">,
+): Promise<Answer<"describe">> {
+  const { broker } = asked;
+  must(await broker.cluster.catchUp());
+  const topics = await mapBounded(matching(asked, question.topics), async (topic) => {
+    const { name, assignments } = topic;
+    const { originId, other, history } = ownerOf(asked, topic);
+    const configs = broker.forMirrors.topics
+      .describeConfigs(topic.configs)
+      .filter((config) => config.source !== "default" && isMirroredConfig(config.name))
+      .map((config) => [config.name, config.value] as const);
+    return {
+      name,
+      originId,
+      partitions: assignments.length,
+      configs,
+      other,
+      history,
+      ends: await endsOf(asked, name),
+    };
+  });
+  return { clusterId: clusterIdOf(asked), topics };
+}
+
+function matching({ broker, security, caller }: Asked, topics: string): TopicState[] {
+  const { state } = broker.controller;
+  return state.names
+    .filter((name) => security.allows(caller, "read", { type: "topic", name }))
+    .filter(matcherOf(topics))
+    .map((name) => state.topic(name)!)
+    .filter(({ owner }) => owner?.history.length !== 0);
+}
+
+export async function fetchPages(
+  asked: Asked,
+  { positions, waitMs }: Question<"fetch">,
+): Promise<Answer<"fetch">> {
+  const before = positions.map((position) => problemOf(asked, position));
+  const allowed = positions.filter((_, at) => before[at] === null);
+  const read =
+    allowed.length === 0
+      ? []
+      : await readPages(asked, allowed, { maxWaitMs: waitMs, signal: asked.signal });
+  const pages = positions.map((position, at) => {
+    if (before[at] !== null) return noPage(before[at]);
+    const [page, problem] = [read.shift()!, problemOf(asked, position)];
+    return problem === null ? page : noPage(problem);
+  });
+  return { pages };
+}
+
+function problemOf(asked: Asked, position: Position): string | null {
+  const { broker, security, caller } = asked;
+  const { topic: name, regions } = position;
+  if (!isMirrorable(name) || !security.authorize(caller, "read", { type: "topic", name }))
+    return `${caller.principal} may not read it`;
+  const { state } = broker.controller;
+  const topic = state.topic(name);
+  const owner = topic && ownerOf(asked, topic);
+  if (owner?.originId !== position.originId) return "The source has deleted it";
+  const last = owner.history.at(-1);
+  if (last === undefined || !isSameTakeover(last, position)) return "Its owner has changed";
+  const rules = rulesOf(state, topic!.configs);
+  return regions.every((label) => allows(rules, label))
+    ? null
+    : `Its placement.only is ${rules.only!.join()}`;
+}
+
+export async function clients(
+  asked: Asked,
+  question: Question<"clients">,
+): Promise<Answer<"clients">> {
+  const { broker, security, caller } = asked;
+  const names = new Set(matching(asked, question.topics).map(({ name }) => name));
+  const listed = must(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>
+    security.allows(caller, "describe", { type: "group", name: groupId }),
+  );
+  const groups = await mapBounded(listed, async ({ groupId }) => ({
+    groupId,
+    offsets: (await committedOf(asked, groupId)).filter(({ topic }) => names.has(topic)),
+  }));
+  const acls = [...security.rows(aclTable).values()].filter(
+    ({ resourceType }) => resourceType === "topic" || resourceType === "group",
+  );
+  return {
+    groups: groups.filter(({ offsets }) => offsets.length > 0),
+    acls: security.allows(caller, "describe", theCluster) ? acls : null,
+  };
+}
+
+/** First the topic's record, so that only one cluster can get the epoch; then the seals, which say where writes ended. */
+export async function release(
+  asked: Asked,
+  question: Question<"release">,
+): Promise<Answer<"release">> {
+  const { broker, security, caller } = asked;
+  const { topic: name, originId, epoch, to, mirror } = question;
+  const refused = (why: string) =>
+    new Fault("precondition_failed", `Cannot give up ${name}: ${why}`);
+  must(await broker.cluster.catchUp());
+  const topic = isMirrorable(name) ? broker.controller.state.topic(name) : null;
+  if (topic === null || ownerOf(asked, topic).originId !== originId)
+    throw refused("it was deleted");
+  const owner = ownerOf(asked, topic);
+  if (owner.other === null && owner.epoch < epoch) {
+    const url = security.rows(mirrorTable).get(mirror)?.from.urls[0] ?? to.url;
+    await changeOwner(asked, topic, { epoch, other: { ...to, url }, mirror });
+    security.audit.changed(caller, "mirror.release", { topic: name, epoch, to });
+  } else if (owner.epoch !== epoch || owner.other?.clusterId !== to.clusterId)
+    throw refused(`${owner.other?.url ?? "the source"} owns it in epoch ${owner.epoch}`);
+  return { ends: await setSeals(asked, topic, { epoch, sealed: true }) };
+}

@@ -1,0 +1,33 @@
+// A mirror as people see it. No credential is part of it.
+
+import { isMirrored } from "../cluster/topic-owner.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import { isCompared, lagOf } from "./history.ts";
+import type { SourceTopic } from "./protocol.ts";
+import { endsOf, mapBounded, topicsOf, type MirrorParts } from "./site.ts";
+import { reportTable, type Mirror } from "./tables.ts";
+
+export function summaryOf(
+  { security }: MirrorParts,
+  { name, from, clusterId, topics, acls }: Mirror,
+) {
+  const { completeAt = null, problems = [] } = security.rows(reportTable).get(name) ?? {};
+  return { name, from: from.urls, clusterId, pattern: topics, acls, completeAt, problems };
+}
+
+/** `told`: by the source just now. A lag is null where a side does not tell, or the topic is owned here. */
+export function topicStatuses(parts: MirrorParts, mirror: string, told: readonly SourceTopic[]) {
+  const sources = new Map(told.map((source) => [source.originId, source]));
+  return mapBounded(topicsOf(parts, mirror), async (topic) => {
+    const { originId, epoch, other } = topic.owner!;
+    const [own, ends] = [await endsOf(parts, topic.name), sources.get(originId)?.ends];
+    const lag = own && ends && other && isCompared(topic.owner!) ? lagOf(own, { ends }) : null;
+    return { topic: topic.name, state: stateOf(topic), ownerEpoch: epoch, lag, endOffsets: own };
+  });
+}
+
+function stateOf(topic: TopicState): "owned" | "switching" | "mirroring" | "released" {
+  if (!isMirrored(topic)) return "owned";
+  if (topic.owner!.wanted !== null) return "switching";
+  return isCompared(topic.owner!) ? "mirroring" : "released";
+}

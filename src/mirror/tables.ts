@@ -1,0 +1,48 @@
+// What a cluster remembers of its mirrors. The rows lie among the security tables because they hold credentials.
+
+import { table } from "../cluster/security-state.ts";
+import type { Acl } from "../security/acls.ts";
+
+/** How another cluster is reached. */
+export interface Endpoint {
+  /** Origins of its HTTP doors, at least one. */
+  readonly urls: readonly string[];
+  /** Never shown or logged. */
+  readonly token: string | null;
+  /** The authority to trust, as PEM or "sha256:HEX"; null: the system's. */
+  readonly ca: string | null;
+}
+
+export interface NewMirror {
+  readonly name: string;
+  readonly from: Endpoint;
+  /** RE2, for whole names. */
+  readonly topics: string;
+  readonly acls: boolean;
+}
+
+export interface Mirror extends NewMirror {
+  /** Of the source: another cluster at its address is not read. */
+  readonly clusterId: string;
+  /** How the source can reach this cluster, until it was told. */
+  readonly back: Endpoint | null;
+}
+
+export interface Problem {
+  /** null: of the whole mirror. */
+  readonly topic: string | null;
+  readonly detail: string;
+}
+
+export interface Report {
+  /** All that was readable at the source then is here; ms since the epoch, null: that was never so. */
+  readonly completeAt: number | null;
+  readonly problems: readonly Problem[];
+}
+
+export const mirrorTable = table<Mirror>("mirrors");
+export const reportTable = table<Report>("mirrorReports");
+/** Under the ACL's own key: those that a mirror added, and may remove. */
+export const mirroredAclTable = table<{ readonly mirror: string; readonly acl: Acl }>(
+  "mirroredAcls",
+);

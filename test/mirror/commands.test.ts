@@ -1,0 +1,111 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pack, unpack } from "msgpackr";
+import { runLine } from "../cli/memory-terminal.ts";
+import { startSecureNode, type SecureNode } from "../security/secure-node.ts";
+
+const scratch = mkdtempSync(join(tmpdir(), "rivulet-mirror-"));
+afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+
+let printed = "";
+
+async function run(node: SecureNode, line: string, input = ""): Promise<string> {
+  const { out, err } = await runLine(line, {
+    input,
+    onPause: () => Bun.sleep(50),
+    env: { RIVULET_URL: node.url, RIVULET_TOKEN: node.admin },
+  });
+  printed += out + err;
+  return out + err;
+}
+
+async function until(node: SecureNode, line: string, wanted: RegExp): Promise<void> {
+  while (!wanted.test(await run(node, line))) await Bun.sleep(50);
+}
+
+async function mirrorKey(node: SecureNode) {
+  const [key, file] = [await node.keyOf("mirror"), join(scratch, `${node.node.port}`)];
+  await node.allow("mirror", "read", "topic", "orders");
+  writeFileSync(file, key);
+  return { key, file };
+}
+
+test("a topic is mirrored, switched and promoted back, and no key is shown", async () => {
+  await using a = await startSecureNode();
+  await using b = await startSecureNode();
+  const [ofA, ofB] = [await mirrorKey(a), await mirrorKey(b)];
+  for (const topic of ["orders", "orders.secret"]) await run(a, `produce ${topic}`, "one\n");
+  const create = "mirror create dr --topics orders.* --from";
+  expect(await run(b, `${create} ${a.url}`)).toContain("authentication_failed");
+  expect(await run(b, `${create} http://far:1 --from-token-file ${ofA.file}`)).toContain(
+    "https only",
+  );
+  expect(await run(b, `${create} ${b.url} --from-token-file ${ofB.file}`)).toContain(
+    "is this cluster",
+  );
+  expect(await run(b, `${create} ${a.url} --from-token-file ${ofA.file}`)).toContain("Mirroring");
+  await until(b, "mirror status dr", /orders +mirroring +0 +0/);
+  expect(await run(b, "topics list")).not.toContain("secret");
+  const refused = await b.send(b.admin, "POST /v1/topics/orders/records", {
+    records: [{ value: "x" }],
+  });
+  expect(await refused.json()).toMatchObject({
+    status: 409,
+    code: "topic_is_mirrored",
+    owner: a.url,
+  });
+
+  expect(await run(b, "mirror switch dr")).toContain("cluster_authorization_failed");
+  await a.allow("mirror", "alter", "cluster");
+  expect(await run(b, "mirror switch dr")).toContain("--back-token-file");
+  expect(await run(b, `mirror switch dr --back-token-file ${ofB.file}`)).toContain(
+    "Took over 1 topic",
+  );
+  await run(b, "produce orders", "two\n");
+  await until(a, "consume orders --until-end", /one[^]*two/);
+  for (const node of [a, b])
+    for (const line of [
+      "mirror list --json",
+      "mirror status dr --json",
+      "consume __audit_log --until-end",
+    ])
+      await run(node, line);
+
+  await b.stop();
+  expect(await run(a, "mirror promote dr")).toContain("add --accept-loss");
+  expect(await run(a, "mirror promote dr --accept-loss")).toContain("Took over 1 topic");
+  expect(await run(a, "mirror delete dr")).toContain("Deleted");
+  for (const { key } of [ofA, ofB]) expect(printed).not.toContain(key.slice(-20));
+}, 60_000);
+
+test("a reader can neither take a topic nor fetch another", async () => {
+  await using node = await startSecureNode();
+  const { key } = await mirrorKey(node);
+  await run(node, "produce secret", "one\n");
+  const ask = (verb: string, question: object) =>
+    fetch(`${node.url}/v1/mirroring/reads`, {
+      method: "POST",
+      headers: { authorization: `Bearer ${key}`, "content-type": "application/vnd.msgpack" },
+      body: new Uint8Array(pack({ version: 1, verb, question })),
+    });
+  const { broker } = node.node;
+  const topic = { topic: "secret", originId: broker.topics.named("secret")!.topicId };
+  expect(
+    (await ask("release", { ...topic, epoch: 1, to: { clusterId: "x", url: "x" }, mirror: "m" }))
+      .status,
+  ).toBe(400);
+  const position = {
+    ...topic,
+    partition: 0,
+    offset: 0,
+    epoch: 0,
+    clusterId: broker.status().clusterId,
+    regions: [],
+  };
+  const read = await ask("fetch", { positions: [position], waitMs: 0 });
+  expect(unpack(await read.bytes())).toMatchObject({
+    pages: [{ problem: "User:mirror may not read it", batches: [] }],
+  });
+}, 30_000);

@@ -1,0 +1,281 @@
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { committedOf } from "../../src/mirror/clients.ts";
+import { appendPage } from "../../src/mirror/pages.ts";
+import { changeOwner, logOf, must, setSeals } from "../../src/mirror/site.ts";
+import { PartitionState } from "../../src/partition/partition-state.ts";
+import { encodeCommand } from "../../src/partition/entry-meta.ts";
+import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
+import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { produce } from "../broker/requests.ts";
+import { aclOf } from "../security/secure-node.ts";
+import { simulate } from "./simulation.ts";
+import { beginTransaction, keyedBatch, Sites, type Site } from "./sites.ts";
+
+setDefaultTimeout(120_000);
+
+async function twoSites(configs = {}) {
+  const sites = new Sites();
+  const { world } = sites;
+  const [a, b] = [await sites.add("a", 1, ["eu"]), await sites.add("b", 1, ["us"])];
+  must(await world.until(a.broker.topics.create({ name: "t", partitions: 2, configs })));
+  return { sites, world, a, b };
+}
+
+async function mirrored() {
+  const all = await twoSites();
+  await write(all.a, "a", "b");
+  await all.b.mirror(all.a);
+  await all.world.run(3_000);
+  return all;
+}
+
+async function write({ cluster, broker }: Site, ...values: string[]) {
+  const [outcome] = await cluster.until(broker.records.produce(produce("t", keyedBatch(values))));
+  return outcome.ok ? outcome.baseOffset : outcome.code;
+}
+
+const partsOf = ({ cluster: { world }, broker, security }: Site) => ({
+  world,
+  broker,
+  security,
+  warn: () => undefined,
+});
+const stateOf = ({ broker }: Site) => broker.controller.state.topic("t")!;
+const committed = async (site: Site) =>
+  (await site.cluster.until(committedOf(partsOf(site), "g")))[0]?.offset;
+
+async function commit(site: Site, offset: number): Promise<void> {
+  const topics = [
+    {
+      topic: "t",
+      topicId: stateOf(site).topicId,
+      partitions: [{ partition: 0, offset, leaderEpoch: 9, metadata: "" }],
+    },
+  ];
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  must(
+    await site.cluster.until(
+      site.broker.groups.ask<"commitOffsets">(
+        { kind: "commitOffsets", groupId: "g", topics, ...nobody },
+        { where: "anywhere" },
+      ),
+    ),
+  );
+}
+
+test("a copy begins at the log start, leaves aborted records out and ends before open ones", async () => {
+  const { world, a, b } = await twoSites();
+  await write(a, "a");
+  await write(a, "b", "c");
+  await world.until(a.broker.records.deleteRecords("t", 0, 2));
+  await world.until((await world.until(beginTransaction(a.broker, "no"))).end("abort"));
+  await world.run(100);
+  const open = await world.until(beginTransaction(a.broker, "yes"));
+  await b.mirror(a);
+  await world.run(2_000);
+  expect(await b.read()).toEqual(["2 c"]);
+  await world.until(open.end("commit"));
+  await world.run(1_000);
+  expect(await b.read()).toEqual(["2 c", "5 yes"]);
+});
+
+test("the holes of compaction are copied, and the copy is compacted in turn", async () => {
+  const { world, a, b } = await twoSites({
+    "cleanup.policy": "compact",
+    "max.compaction.lag.ms": "1000",
+  });
+  for (const values of [["a1"], ["b1", "a2", "c1", "a3"], ["a4"], ["a5"]])
+    await write(a, ...values);
+  await world.run(60_000);
+  await b.mirror(a);
+  await world.run(2_000);
+  expect(await b.read()).toEqual(["1 b1", "3 c1", "6 a5"]);
+  await write(a, "b2");
+  await world.run(60_000);
+  expect(await b.read()).toEqual(["3 c1", "6 a5", "7 b2"]);
+});
+
+test("configs and partitions follow the owner, deletions do not", async () => {
+  const { world, a, b } = await mirrored();
+  for (const site of [b, a]) {
+    const outcomes = [
+      await world.until(site.broker.topics.addPartitions("t", 3)),
+      await world.until(site.broker.topics.alterConfigs("t", { "retention.ms": "-1" })),
+    ];
+    for (const one of outcomes)
+      expect(one).toMatchObject(site === a ? { name: "t" } : { code: "topic_is_mirrored" });
+  }
+  await world.run(3_000);
+  expect(b.broker.topics.named("t")).toMatchObject({ partitions: 3, retentionMs: null });
+  await world.until(a.broker.topics.delete("t"));
+  await world.until(a.broker.topics.create({ name: "t" }));
+  for (const value of "xyz") await write(a, value);
+  await world.run(3_000);
+  expect(await b.read()).toEqual(["0 a", "1 b"]);
+  expect(b.mirrors.list()[0].problems[0].detail).toContain("Another topic of that name");
+});
+
+test("placement.only keeps records from a target outside it", async () => {
+  const { world, a, b } = await mirrored();
+  const configs = { "placement.only": "eu" };
+  must(await world.until(a.broker.topics.alterConfigs("t", configs)));
+  must(await world.until(a.broker.topics.create({ name: "t2", configs })));
+  await write(a, "c");
+  await world.run(3_000);
+  expect(await b.read()).toEqual(["0 a", "1 b"]);
+  expect(b.broker.topics.named("t2")).toBeNull();
+  expect(b.mirrors.list()[0].problems.map(({ topic }) => topic)).toEqual(["t", "t2"]);
+});
+
+test("offsets are held back to the copy's end, and ACLs to its names", async () => {
+  const { world, a, b } = await mirrored();
+  const acls = [
+    aclOf("x", "read", "topic", "*"),
+    aclOf("x", "read", "group", "g*"),
+    aclOf("x", "alter", "cluster"),
+  ];
+  await world.until(addAcls(a.security, theNode, acls));
+  await world.until(addAcls(b.security, theNode, [aclOf("y", "read", "topic", "t")]));
+  await commit(a, 7);
+  await world.run(7_000);
+  expect(await committed(b)).toBe(2);
+  expect(findAcls(b.security, { principal: "User:x" }).map(aclText)).toEqual([
+    "allow User:x read group literal g from *",
+    "allow User:x read topic literal t from *",
+  ]);
+  await world.until(removeAcls(a.security, theNode, acls));
+  await commit(a, 1);
+  await world.run(7_000);
+  expect(await committed(b)).toBe(2);
+  expect(findAcls(b.security, {})).toMatchObject([{ principal: "User:y" }]);
+});
+
+test("a switch waits for an open transaction, and a third cluster follows through it", async () => {
+  const { sites, world, a, b } = await mirrored();
+  const c = await sites.add("c");
+  await c.mirror(a);
+  const open = await world.until(beginTransaction(a.broker, "late", 1));
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(2_500);
+  expect(
+    await world.until(setSeals(partsOf(a), stateOf(a), { epoch: 1, sealed: true })),
+  ).toBeNull();
+  expect([await write(a, "x"), await write(b, "x")]).toEqual([
+    "topic_is_mirrored",
+    "topic_is_mirrored",
+  ]);
+  await commit(a, 1);
+  await world.until(open.end("commit"));
+  await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  expect([await write(b, "c"), await committed(b)]).toEqual([2, 1]);
+  await world.run(6_000);
+  for (const site of [a, b, c])
+    expect([await site.read(), await site.read(1)]).toEqual([["0 a", "1 b", "2 c"], ["0 late"]]);
+});
+
+test("a target that is behind catches up first, also when both clusters lose power", async () => {
+  const { sites, world, a, b } = await mirrored();
+  sites.lostVerb = "fetch";
+  await world.run(2_000);
+  await write(a, "c");
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(4_000);
+  for (const site of [a, b]) {
+    site.kill(site.cluster.node(1));
+    await world.until(site.start(site.cluster.node(1)));
+    expect(await write(site, "x")).toBe("topic_is_mirrored");
+  }
+  sites.lostVerb = "";
+  await world.run(5_000);
+  expect(await write(b, "d")).toBe(3);
+});
+
+test("the source takes writes until a switch has little left to copy", async () => {
+  const { sites, world, a, b } = await mirrored();
+  sites.lostVerb = "fetch";
+  await world.run(2_000);
+  await write(a, ...Array.from({ length: 2_000 }, () => "x"));
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(4_000);
+  expect(await write(a, "y")).toBe(2_002);
+  sites.lostVerb = "";
+  await world.run(5_000);
+  expect(await write(b, "z")).toBe(2_003);
+});
+
+test("a cluster keeps its own topic whatever its source claims", async () => {
+  const { sites, world, a, b } = await mirrored();
+  sites.lostVerb = "release";
+  await a.mirror(b);
+  await world.until(b.mirrors.promote("m", b.endpoint));
+  await world.run(5_000);
+  expect(await write(a, "c")).toBe(2);
+  expect(b.mirrors.list()[0].problems).toMatchObject([{ topic: "t" }]);
+});
+
+test("after a promotion the old owner returns as a mirror, and keeps its tail", async () => {
+  const { world, a, b } = await mirrored();
+  a.isCutOff = true;
+  const cutAt = world.now();
+  await write(a, "lost", "too");
+  await commit(a, 4);
+  await world.run(3_000);
+  const { completeAt } = await world.until(b.mirrors.promote("m", b.endpoint));
+  expect(completeAt).toBeWithin(cutAt - 2_000, cutAt);
+  expect(await write(b, "c")).toBe(2);
+  await commit(b, 3);
+  a.isCutOff = false;
+  await world.run(12_000);
+  expect(await write(a, "x")).toBe("topic_is_mirrored");
+  expect(await a.read()).toEqual(["0 a", "1 b", "2 c"]);
+  expect(await a.read(0, "t.diverged-1")).toEqual(["2 lost", "3 too"]);
+  expect(await committed(a)).toBe(3);
+});
+
+test("a deleted mirror's topics go on under a new one, or are promoted", async () => {
+  const { world, a, b } = await mirrored();
+  await world.until(b.mirrors.delete("m"));
+  await write(a, "c");
+  await b.mirror(a, "n");
+  await world.run(3_000);
+  await world.until(b.mirrors.delete("n"));
+  await world.until(b.mirrors.promote("n", b.endpoint));
+  expect(await write(b, "d")).toBe(3);
+});
+
+test("a node that has slept through a switch changes nothing", async () => {
+  const { world, a, b } = await mirrored();
+  const [parts, old] = [partsOf(b), stateOf(b)];
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(5_000);
+  const page = { problem: null, batches: [], nextOffset: 5, logStartOffset: 0 };
+  const late = [
+    changeOwner(parts, old, {}),
+    setSeals(parts, old, { epoch: 0, sealed: true }),
+    appendPage(parts, { log: logOf(parts, old, 0), epoch: 0, offset: 2 }, page),
+    logOf(partsOf(a), stateOf(a), 0)
+      .here!.append({ batch: keyedBatch(["x"]), acks: "all" })
+      .then(must),
+  ];
+  for (const { status } of await world.until(Promise.allSettled(late)))
+    expect(status).toBe("rejected");
+});
+
+test("a seal outlives a snapshot", () => {
+  const [state, restored] = [new PartitionState(), new PartitionState()];
+  const meta = encodeCommand({ kind: "seal", seal: { epoch: 3, sealed: true } });
+  state.apply({
+    kind: entryKinds.command,
+    meta,
+    time: 1,
+    baseOffset: 7,
+    offsetCount: 0,
+  } as LogEntry);
+  restored.restore(state.snapshot());
+  expect(restored.seal).toEqual({ epoch: 3, sealed: true, offset: 7 });
+});
+
+test("two clusters under faults", async () => {
+  expect((await simulate(1, 100)).acknowledged).toBeGreaterThan(0);
+});

@@ -1,0 +1,38 @@
+// Plants one fault at a time, which the named test of mirror.test.ts must find: bun test/mirror/mutants.ts
+
+import { join } from "node:path";
+
+const mutants: readonly (readonly [test: string, file: string, find: string, replace: string])[] = [
+  ["log start", "mirror/pages", "aborted.of(batch) === null", "true"],
+  ["holes", "partition/appender", "header.lastOffsetDelta + 1", "header.recordCount || 1"],
+  ["placement", "mirror/source", "allows(rules, label)", "true"],
+  ["deletions", "mirror/source", "owner?.originId !== position.originId", "!owner"],
+  ["held back", "mirror/clients", "Math.min(one.offset", "Math.max(one.offset"],
+  ["switch waits", "partition/partition", "producers.firstOpenOffset === undefined", "true"],
+  ["switch waits", "partition/partition", "this.#appender.seal.sealed &&", "false &&"],
+  ["is behind", "mirror/supervisor", "lagOf(ends, { ends: final }) === 0", "true"],
+  ["promotion", "mirror/ownership", "from < end", "false"],
+  ["slept", "partition/seal", "seal.sealed ? ownedElsewhere : null", "null"],
+  ["slept", "partition/seal", "seal.sealed && seal.epoch === copiedIn", "true"],
+  ["slept", "cluster/topic-owner", "(owner?.revision ?? 0) === revision", "true"],
+  [
+    "under faults",
+    "mirror/source",
+    "{ epoch, other: { ...to, url }, mirror }",
+    "{ epoch, mirror }",
+  ],
+];
+
+for (const [test, file, find, replace] of mutants) {
+  const preload = join(import.meta.dir, "../levels/edited-source.ts");
+  const victim = join(import.meta.dir, "mirror.test.ts");
+  const { stderr } = Bun.spawnSync(
+    [process.execPath, "test", "--preload", preload, victim, "-t", test],
+    {
+      env: { ...process.env, EDIT: JSON.stringify({ file: `src/${file}.ts`, find, replace }) },
+    },
+  );
+  const isFound = stderr.includes("(fail)");
+  console.log(isFound ? "found   " : "SURVIVED", file, find);
+  if (!isFound) process.exitCode = 1;
+}
