@@ -80,7 +80,9 @@ test("a reader holds up no writer, and is replaced when it is damaged", async ()
 test("when the home region is lost for good, the reader's copy goes on", async () => {
   const { cluster, us, topic, copied } = await twoRegions("all");
   await copied(2);
-  for (const nodeId of [1, 2, 3]) cluster.node(nodeId).crash();
+  await cluster.world.run(1_000);
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(us.start(), 60_000);
   await cluster.eventually("no leader", () => !us.broker.controller.reachesLeader);
   expect(await cluster.until(cluster.read(4, "t", { consistency: "local" }))).toEqual(["a", "b"]);
   must(await cluster.until(us.broker.cluster.recover(us.broker.controller.state.clusterId!)));

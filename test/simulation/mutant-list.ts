@@ -17,6 +17,7 @@ import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { readingMutants } from "./reading-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
+import { placementMutants } from "./placement-mutants.ts";
 import { tierMutants } from "./tier-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
 
@@ -434,6 +435,7 @@ export const mutants: readonly Mutant[] = [
   ...hostMutants,
   ...journalMutants,
   ...tierMutants,
+  ...placementMutants,
   ...nodeMutants,
   ...compactionMutants,
   ...drawnMutants,

@@ -12,6 +12,7 @@ import { Clients } from "./clients.ts";
 import { Ledger } from "./ledger.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
 import { burnRegion, cutRegion } from "./regions.ts";
+import { changeRules } from "./rules.ts";
 import { Site } from "./site.ts";
 
 const episodesPerSeed = 4;
@@ -19,7 +20,13 @@ const nodesMax = { plain: 5, regions: 7 };
 
 const anywhere = { kill, partition, join, remove, restore, loseDisk, loseMajority };
 const episodes = { ...anywhere, cutRegion, burnRegion };
-export type Episode = keyof typeof episodes;
+/** Drawn only by name. */
+const named = {
+  changeRules: (scene: Scene, random: Stream) =>
+    changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
+};
+const all = { ...episodes, ...named };
+export type Episode = keyof typeof all;
 const destructive: readonly Episode[] = ["restore", "restore", "loseDisk", "loseMajority"];
 const mix = [...(Object.keys(anywhere) as Episode[]), ...destructive];
 const regionalMix = [...(Object.keys(episodes) as Episode[]), "cutRegion", "burnRegion"] as const;
@@ -59,7 +66,7 @@ export function simulateController(options: ControllerOptions) {
       work(scene, random);
       site.trace(`EPISODE ${name}`);
       scene.clients.pauseMs = 200;
-      episodes[name](scene, random);
+      all[name](scene, random);
       heal(scene, { mayRecover: destructive.includes(name) || name === "burnRegion" });
     }
   } finally {

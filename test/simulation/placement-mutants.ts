@@ -1,0 +1,48 @@
+// Mutants of placement (mutant-list.ts says what a mutant is).
+
+import type { Mutant } from "./mutant-list.ts";
+
+export const placementMutants: readonly Mutant[] = [
+  {
+    id: "placement: two replicas share a machine",
+    file: "src/cluster/layout.ts",
+    find: "machineOf(node) !== machineOf(next)",
+    replace: "node !== next",
+    test: "test/cluster/layout.test.ts",
+  },
+  {
+    id: "placement: only binds nothing",
+    file: "src/cluster/placement-rules.ts",
+    find: "only === null ||",
+    replace: "true ||",
+    test: "test/cluster/placement-storm.test.ts",
+  },
+  {
+    id: "placement: a region may have most voters",
+    file: "src/cluster/layout.ts",
+    find: "Math.max(1, minority)",
+    replace: "9",
+    test: "test/cluster/placement-storm.test.ts",
+  },
+  {
+    id: "placement: a reader is taken for gone",
+    file: "src/cluster/initial-members.ts",
+    find: "!includes(replicasOf(topic, partition), replica)",
+    replace: "!includes(topic.assignments[partition], replica)",
+    test: "test/broker/placement.test.ts",
+  },
+  {
+    id: "placement: a partition moves to silent voters",
+    file: "src/cluster/placement.ts",
+    find: "hasMajority(idsOf(chosen), this.#silent)",
+    replace: "true",
+    test: "test/cluster/layout.test.ts",
+  },
+  {
+    id: "placement: a lost voter of the controller cannot leave",
+    file: "src/cluster/voters.ts",
+    find: " && layout.among(current).length === current.length",
+    replace: "",
+    test: "test/broker/placement.test.ts",
+  },
+];
