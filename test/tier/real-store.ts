@@ -54,7 +54,9 @@ async function metric(name: string): Promise<number> {
   );
 }
 
-const keys = async () => (await store.list("", null, AbortSignal.timeout(30_000))).keys.length;
+/** Or why not: moto fails a listing while a key is being deleted. */
+const keys = () =>
+  store.list("", null, AbortSignal.timeout(30_000)).then((page) => page.keys.length, String);
 
 async function writeTransactions(): Promise<void> {
   const producer = kafka.producer({
