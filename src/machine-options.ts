@@ -1,4 +1,4 @@
-// Options that say where a node stands: rows of the table in options.ts.
+// Options that say where a node stands, and what lies on it: rows of the table in options.ts.
 
 import type { Option } from "./options.ts";
 
@@ -28,5 +28,47 @@ export const machineOptions = {
     max: 64,
     unit: "N",
     why: "Run so many nodes, one a core, as one machine: in DIR/1 to DIR/N, with ports counted up from those given",
+  },
+  replaceNode: {
+    flag: "replace",
+    env: "RIVULET_REPLACE",
+    kind: "integer",
+    default: null,
+    min: 1,
+    max: Number.MAX_SAFE_INTEGER,
+    unit: "NODE",
+    why: "With --join and an empty folder: become this member, whose machine is lost for good",
+  },
+  file: {
+    flag: "file",
+    env: null,
+    kind: "text",
+    default: null,
+    unit: "PATH",
+    why: "Read a folder or a .log file in a node's set-aside/ instead of the cluster",
+  },
+  forRestart: {
+    flag: "for-restart",
+    env: null,
+    kind: "flag",
+    default: false,
+    unit: "",
+    why: "Give away the leaderships only",
+  },
+  pause: {
+    flag: "pause",
+    env: null,
+    kind: "flag",
+    default: false,
+    unit: "",
+    why: "Move nothing for the balance until --resume",
+  },
+  resume: {
+    flag: "resume",
+    env: null,
+    kind: "flag",
+    default: false,
+    unit: "",
+    why: "End a --pause",
   },
 } as const satisfies Record<string, Option>;

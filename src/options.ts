@@ -419,7 +419,7 @@ export const optionTable = {
     kind: "flag",
     default: false,
     unit: "",
-    why: "Print the order in which to restart the nodes",
+    why: "Print the steps, and change nothing",
   },
   finish: {
     flag: "finish",
@@ -526,6 +526,7 @@ export type OptionName = keyof typeof optionTable;
 export const peerOptionNames = [
   "peer",
   "join",
+  "replaceNode",
   "advertiseHttp",
   "advertisePeer",
   "region",

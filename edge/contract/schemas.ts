@@ -9,6 +9,11 @@ import { accessShapes, type AccessBodies } from "./access-schemas.ts";
 import { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 import { groupShapes, type GroupBodies } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
+import {
+  maintenanceFields,
+  maintenanceShapes,
+  type MaintenanceBodies,
+} from "./maintenance-schemas.ts";
 import { placementShapes } from "./placement-schemas.ts";
 import { statsShapes } from "./stats-schemas.ts";
 import { tokenShapes, type TokenBodies } from "./token-schemas.ts";
@@ -254,6 +259,7 @@ const clusterNode = answer({
   replicas: { ...count, description: "Partitions of which it is to have a replica" },
   leads: { ...count, description: "Partitions that it leads, as far as is known" },
   tripMs: { type: ["number", "null"], description: "Round trip from the node that was asked" },
+  ...maintenanceFields,
   clockAheadMs: {
     type: ["integer", "null"],
     description: "Its clock against the nodes' median; beyond a minute nothing expires by it",
@@ -501,15 +507,6 @@ export const shapes = {
     additionalProperties: false,
   },
   LeadershipTransferred: answer({ leader: nodeIdSchema }),
-  NodeRemoved: answer({
-    nodeId: nodeIdSchema,
-    state: {
-      type: "string",
-      enum: ["draining", "removed"],
-      description:
-        "draining: its replicas are being moved; it is removed when nothing is left on it",
-    },
-  }),
   Recovery: answer({
     clusterId: text,
     nodes: { ...listOf(nodeIdSchema), description: "Nodes that are left" },
@@ -550,6 +547,7 @@ export const shapes = {
   ...mirrorShapes,
   ...groupShapes,
   ...statsShapes,
+  ...maintenanceShapes,
   ...placementShapes,
   ...accessShapes,
   ...tokenShapes,
@@ -573,7 +571,7 @@ interface TopicFields {
 
 /** What a body is once its shape was checked. */
 export interface BodyTypes
-  extends AccessBodies, GroupBodies, MirrorBodies, TokenBodies, UserBodies {
+  extends AccessBodies, GroupBodies, MaintenanceBodies, MirrorBodies, TokenBodies, UserBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };

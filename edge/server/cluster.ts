@@ -9,6 +9,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { placementRoutes } from "./cluster-placement.ts";
+import { maintenanceRoutes } from "./maintenance.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { listFields } from "./topics.ts";
@@ -158,6 +159,7 @@ export const clusterRoutes: readonly Route[] = [
     },
   }),
   ...placementRoutes,
+  ...maintenanceRoutes,
 ];
 
 /** Rivulet-Consistency: local: as the node knows it by itself, at once, whoever is down. */

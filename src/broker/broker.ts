@@ -8,6 +8,8 @@ import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
 import type { PlacementVerbs } from "./cluster-placement.ts";
+import type { MaintenanceVerbs } from "./maintenance.ts";
+import type { NodeState } from "../cluster/node-registry.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
 import type { RecoveryPlan } from "../cluster/recovery.ts";
 import type { Refusal } from "../errors.ts";
@@ -271,7 +273,7 @@ export interface PartitionLeadership {
 }
 
 /** A member node as the answering node sees it. */
-export interface ClusterNode {
+export interface ClusterNode extends Pick<NodeState, "maintenance" | "absent"> {
   readonly nodeId: number;
   readonly version: string;
   /** What its program can do. */
@@ -516,7 +518,7 @@ export interface RecordVerbs {
 }
 
 /** The verbs about nodes and who leads what. */
-export interface ClusterVerbs extends PlacementVerbs {
+export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   /** This node has a region, and some node has another one. */
   spansRegions(): boolean;
   /** By node id, as this node sees them: nobody is asked. */

@@ -234,9 +234,21 @@ export class ClusterView {
 function shownOf(
   node: NodeState,
 ): Omit<ClusterNode, "state" | "replicas" | "leads" | "tripMs" | "clockAheadMs"> {
-  const { nodeId, version, levels, http, peer, region, kafka, registeredAt } = node;
+  const { nodeId, version, levels, http, peer, region, kafka, registeredAt, maintenance, absent } =
+    node;
   const address = peer === null ? null : addressText(peer);
-  return { nodeId, version, levels, http, peer: address, region, kafka, registeredAt };
+  return {
+    nodeId,
+    version,
+    levels,
+    http,
+    peer: address,
+    region,
+    kafka,
+    registeredAt,
+    maintenance,
+    absent,
+  };
 }
 
 /** `topics` are in order of name. */

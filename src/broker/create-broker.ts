@@ -13,7 +13,7 @@
 // Partitions open on first use, so that a start costs the same with one of them and with thousands.
 
 import { placeOf } from "../cluster/initial-members.ts";
-import { parseBrokerSettings, type BrokerSettings } from "../cluster/broker-settings.ts";
+import { settingsOrFault, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
 import { Controller, type BeforeCut, type ControllerAccess } from "../cluster/controller.ts";
@@ -32,6 +32,7 @@ import {
   type StartingNode,
   type FolderCheck,
 } from "../cluster/older-metadata.ts";
+import { Rebalancer } from "../cluster/rebalancer.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
 import { Reconciler } from "../cluster/reconciler.ts";
@@ -298,6 +299,7 @@ async function build(needs: BuildNeeds): Promise<{
     openFormats: options.openFormats,
     ...membersOf(needs, reachable),
     rebalancers: [
+      services.rebalancer,
       ...moversOf(needs, services.reads),
       watchCoordinators(markers, listen),
       ...(tier ? [tier] : []),
@@ -363,6 +365,7 @@ function servicesOf(
   return {
     room,
     reads,
+    rebalancer: new Rebalancer({ ...needs, calls, nodeId: options.nodeId }),
     large,
     admin,
     transactions,
@@ -387,6 +390,7 @@ function moversOf(needs: BuildNeeds, reads: ReadSurvey) {
     world,
     controller,
     reads,
+    absentMs: needs.settings.absentMs,
     tripMs: (from, to) => host.tripBetween(from, to),
   });
   return [rise, reads, quarantine, planner, new Reconciler(reconciled), new WriterFollowing(needs)];
@@ -405,12 +409,6 @@ function openReadModel(
 ): ReadModel | null {
   if (path === undefined) return null;
   return new ReadModel({ world, path, state: () => controller.state });
-}
-
-function settingsOrFault(given: ConfigValues): BrokerSettings {
-  const parsed = parseBrokerSettings(given);
-  if (!parsed.ok) throw new Fault(parsed.code, parsed.detail);
-  return parsed.settings;
 }
 
 /** A crash between a deletion's commit and the drop of its replicas leaves them behind: named by the controller, and

@@ -9,6 +9,7 @@ import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { controllerLogId, type Controller } from "../cluster/controller.ts";
 import type { MemberService } from "../cluster/member-service.ts";
+import type { Rebalancer } from "../cluster/rebalancer.ts";
 import type { JoinAnswer, JoinRequest } from "../cluster/membership.ts";
 import type { Recovery } from "../cluster/recovery.ts";
 import type { ReadModel } from "../cluster/read-model.ts";
@@ -67,6 +68,7 @@ export interface BrokerParts extends Pick<RegistryParts, "calls" | "openFormats"
   readonly cluster: ClusterView;
   readonly stats: Stats;
   readonly members: MemberService;
+  readonly rebalancer: Rebalancer;
   /** null: this node is alone. */
   readonly recovery: Recovery | null;
   /** What brings about what the cluster's metadata wants, and the end of transactions. */

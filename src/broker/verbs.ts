@@ -7,6 +7,7 @@ import { changeLevel } from "../cluster/level-rise.ts";
 import { refuse } from "../errors.ts";
 import type { ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
 import { placementVerbs } from "./cluster-placement.ts";
+import { maintenanceVerbs } from "./maintenance.ts";
 import { stopping } from "./shutdown.ts";
 import { Reassignments } from "./reassignments.ts";
 import { replicaCounts } from "./replica-counts.ts";
@@ -72,6 +73,7 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
   return {
     spansRegions: () => parts.logs.regions.map.areSeveral,
     ...placementVerbs(controller),
+    ...maintenanceVerbs(parts),
     nodes: () => cluster.nodes(),
     reaches: (nodeId) => cluster.reaches(nodeId),
     leaderOf: (topic, partition) => cluster.leaderOf(topic, partition),

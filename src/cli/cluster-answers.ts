@@ -14,6 +14,8 @@ export interface NodeRow {
   readonly region: string | null;
   readonly replicas: number;
   readonly leads: number;
+  readonly maintenance?: string;
+  readonly absent?: boolean;
   readonly tripMs?: number | null;
   readonly clockAheadMs?: number | null;
 }
@@ -130,7 +132,10 @@ export class ClusterClient {
 }
 
 /** "orders-0" */
-export function partitionName({ topic, partition }: PartitionRow): string {
+export function partitionName({
+  topic,
+  partition,
+}: Pick<PartitionRow, "topic" | "partition">): string {
   return `${topic}-${partition}`;
 }
 

@@ -55,7 +55,7 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
   else if (plan.controller === null) terminal.say("These partitions go on with their best copies.");
   else
     terminal.say(
-      "The cluster goes on. Nodes that come back join anew and keep what they had in set-aside/;\n" +
+      "The cluster goes on. Nodes that come back join anew and keep what they had in set-aside/ (rivulet consume --file);\n" +
         "add others: rivulet cluster add; give up those that are gone: rivulet cluster remove NODE",
     );
   if (plan.controller !== null && options.url.startsWith("https:"))

@@ -42,6 +42,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     ...regionLines(cluster),
     ...nodeTable(nodes),
     ...nodes.flatMap(clockText),
+    ...nodes.flatMap(maintenanceText),
     "",
     ...levelLines(cluster),
     `controller  ${groupText(controller)}`,
@@ -95,6 +96,19 @@ function nodeTable(nodes: readonly NodeRow[]): readonly string[] {
     ...[http, peer, version, region].map((cell) => cell ?? "-"),
   ]);
   return tableLines([head, ...rows]);
+}
+
+function maintenanceText({
+  nodeId,
+  maintenance = "none",
+  absent = false,
+}: NodeRow): readonly string[] {
+  const how = maintenance === "restart" ? "drained for a restart" : "drained";
+  if (maintenance !== "none")
+    return [`Node ${nodeId} is ${how}, until: rivulet cluster undrain ${nodeId}`];
+  return absent
+    ? [`Node ${nodeId} has been silent for long: other machines take its replicas where they can`]
+    : [];
 }
 
 /** Nothing for a clock that is right, or of which nothing is known. */

@@ -8,6 +8,7 @@ import { tlsOptionNames } from "../tls-options.ts";
 import type { Terminal } from "./terminal.ts";
 import { tokenCommands } from "./token-commands.ts";
 import { userCommands } from "./user-commands.ts";
+import { maintenanceCommands } from "./maintenance-commands.ts";
 import { schemaCommands } from "./schema-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
@@ -256,6 +257,7 @@ const rows: readonly Command[] = [
       "last",
       "max",
       "untilEnd",
+      "file",
       "where",
       "uncommitted",
       "decode",
@@ -468,6 +470,7 @@ const rows: readonly Command[] = [
     ],
     load: async () => (await import("./cluster-placement.ts")).clusterPlacement,
   },
+  ...maintenanceCommands,
   {
     name: "cluster transfer",
     positionals: ["NODE"],

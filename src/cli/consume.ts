@@ -32,6 +32,7 @@ const pageRecords = 1_000;
 const pageBytes = 4 * 1024 * 1024;
 
 export async function consume(call: Invocation): Promise<number> {
+  if (call.options.file !== null) return await printSetAside(call, call.options.file);
   const urls = urlsOf(call.options.url);
   const base = urls.join(", ");
   const leaving = new AbortController();
@@ -143,6 +144,30 @@ class Printer {
     if (bytes.length > 0) this.#writing = this.#writing.then(() => terminal.out(shown));
     return this.#writing;
   }
+}
+
+async function printSetAside(call: Invocation, path: string): Promise<number> {
+  const { group, last, where, partition, from } = call.options;
+  if (group !== null || last !== null || where !== null || from === "latest" || decodes(call))
+    throw new Failure(
+      "--group, --last, --from latest, --where and --decode need a node: they do not go with --file",
+    );
+  const start = positionOf(from ?? "earliest") as { offset?: number; timestamp?: string };
+  const since = start.timestamp === undefined ? -Infinity : Date.parse(start.timestamp);
+  const { setAsideRecords } = await import("../node/set-aside-records.ts");
+  // The last flush() rejects for a write that has failed.
+  const printer = new Printer(call, () => undefined);
+  for await (const record of setAsideRecords(path, {
+    topic: call.positionals[0],
+    partition,
+    offset: start.offset ?? 0,
+    since,
+  })) {
+    await printer.print(record);
+    if (printer.done) break;
+  }
+  await printer.flush();
+  return 0;
 }
 
 async function readToEnd(client: Client, call: Invocation, printer: Printer): Promise<void> {

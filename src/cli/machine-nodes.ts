@@ -116,6 +116,10 @@ export class MachineNodes {
 
   #checkFolder(): void {
     const { data, nodes } = this.#options;
+    if (this.#options.replaceNode !== null)
+      throw new WrongUsage(
+        "--replace names one node. With --nodes, join as a new machine, then remove the lost nodes: rivulet cluster remove",
+      );
     if (existsSync(identityFile(data)))
       throw new WrongUsage(
         `${data} holds a single node. For --nodes, move all that is in it to ${this.folder(1)}`,

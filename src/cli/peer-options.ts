@@ -37,6 +37,14 @@ export function peerOptions(call: Invocation, { isSecure, auth }: Protection): P
       "--peer needs a port of its own, not 0: the other nodes remember it over restarts",
     );
   if (options.durability === "os") throw forgetful();
+  if (
+    options.replaceNode !== null &&
+    options.join.length === 0 &&
+    secretOption(call, "invite") === null
+  )
+    throw new WrongUsage(
+      "--replace needs --join URL, or an invitation of the cluster that has lost the member",
+    );
   const secret = secretOf(call);
   const hasTls = hasTlsFiles(options) || isSecure;
   if (secret === null && !hasTls) {
@@ -46,6 +54,7 @@ export function peerOptions(call: Invocation, { isSecure, auth }: Protection): P
   return {
     listen: peer,
     join: options.join,
+    ...(options.replaceNode === null ? {} : { replaces: options.replaceNode }),
     advertisePeer: advertisedPeer(peer, options),
     advertiseHttp: options.advertiseHttp,
     region: labelOf(call),

@@ -4,7 +4,7 @@
 // synonym (log.retention.hours for retention.ms, ...) becomes that config's default. Pure.
 // Left to others: where settings come from (flags, environment, a test), what they do (broker/).
 
-import { refuse, type Refusal } from "../errors.ts";
+import { Fault, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { numberOf, parseValue, type ParsedValue, type ValueRule } from "./config-values.ts";
 import { nearestName } from "./nearest-name.ts";
@@ -24,6 +24,27 @@ export const brokerSettings: readonly BrokerSetting[] = [
     type: "boolean",
     default: "true",
     why: "A write to an unknown topic creates it",
+  },
+  {
+    name: "cluster.move.bytes.per.second",
+    type: "long",
+    default: "50000000",
+    min: 1_000_000,
+    why: "How fast a node sends history to new replicas, all together; half of it while its flushes are slow",
+  },
+  {
+    name: "cluster.node.absent.ms",
+    type: "long",
+    default: "900000",
+    min: 10_000,
+    why: "The replicas of a node that is silent for so long are made anew on other machines",
+  },
+  {
+    name: "cluster.region.absent.ms",
+    type: "long",
+    default: "21600000",
+    min: 10_000,
+    why: "The same where its whole region is silent: links heal, and a copy of everything costs more",
   },
   {
     name: "connections.max.reauth.ms",
@@ -231,6 +252,8 @@ export interface BrokerSettings {
   readonly cleanerBackoffMs: number;
   readonly cleanerKeyBytesMax: number;
   readonly replicaLagMsMax: number;
+  readonly absentMs: { readonly node: number; readonly region: number };
+  readonly moveBytesPerSecond: number;
   readonly secondVoter: boolean;
   readonly registryBytesMax: number;
   /** Of a Kafka client's login; Infinity: no bound. */
@@ -274,6 +297,13 @@ export function parseBrokerSettings(
   return { ok: true, settings: typed(values) };
 }
 
+/** parseBrokerSettings(), which throws its refusal. */
+export function settingsOrFault(given: ConfigValues = {}): BrokerSettings {
+  const parsed = parseBrokerSettings(given);
+  if (!parsed.ok) throw new Fault(parsed.code, parsed.detail);
+  return parsed.settings;
+}
+
 function parseSetting(name: string, text: string): ParsedValue {
   const own = ownByName.get(name);
   if (own !== undefined) return parseValue(text, own);
@@ -306,6 +336,11 @@ function typed(values: ConfigValues): BrokerSettings {
     retentionCheckMs: numberOf(value("log.retention.check.interval.ms")),
     tierIntervalMs: numberOf(value("remote.log.manager.task.interval.ms")),
     replicaLagMsMax: numberOf(value("replica.lag.time.max.ms")),
+    absentMs: {
+      node: numberOf(value("cluster.node.absent.ms")),
+      region: numberOf(value("cluster.region.absent.ms")),
+    },
+    moveBytesPerSecond: numberOf(value("cluster.move.bytes.per.second")),
     secondVoter: value("replica.second.voter.enable") === "true",
     registryBytesMax: numberOf(value("schema.registry.max.bytes")),
     sessionMsMax: numberOf(value("connections.max.reauth.ms")) || Infinity,

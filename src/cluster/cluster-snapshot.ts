@@ -1,7 +1,8 @@
 // The controller's state as bytes.
 //
 //   msgpackr [level, clusterId, nodes, topics, deleted, nextProducerId, rest, security]
-//   rest     [controllerVoters, nextNodeId, nextIncarnation, version, held, placementDefaults]   version: who can do the level at all
+//   rest     [controllerVoters, nextNodeId, nextIncarnation, version, held, placementDefaults, rebalancePaused]
+//            version: who can do the level at all
 //
 // Nodes, topics, deleted topics and moves are rows of the columns below; assignments are flat, as in commands.ts.
 //
@@ -48,6 +49,8 @@ interface PackedNode {
   readonly keySince?: number;
   readonly machine?: string | null;
   readonly kernel?: string | null;
+  readonly maintenance?: NodeState["maintenance"];
+  readonly absent?: boolean;
 }
 interface PackedTopic {
   readonly name: string;
@@ -101,6 +104,8 @@ const columns: {
     keySince: 2,
     machine: 2,
     kernel: 2,
+    maintenance: 2,
+    absent: 2,
   },
   topic: {
     name: 2,
@@ -125,6 +130,7 @@ type PackedRest = readonly [
   version?: string,
   held?: boolean,
   placementDefaults?: PackedTopic["configs"],
+  rebalancePaused?: boolean,
 ];
 type PackedState = readonly [
   level: number,
@@ -156,6 +162,7 @@ export function encodeState(state: ClusterState, program: Program = thisProgram)
       level.version,
       level.held,
       state.placementDefaults,
+      state.rebalancePaused,
     ],
     security,
   ];
@@ -170,8 +177,15 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
   const fault = misfit(program.levels, level);
   if (fault !== null) throw new Fault("unsupported_version", `Cannot follow the cluster: ${fault}`);
   const [, clusterId, nodes, topics, deleted, nextProducerId, rest, security = noSecurity] = packed;
-  const [controllerVoters, nextNodeId, nextIncarnation, , held = false, placementDefaults = {}] =
-    rest;
+  const [
+    controllerVoters,
+    nextNodeId,
+    nextIncarnation,
+    ,
+    held = false,
+    placementDefaults = {},
+    rebalancePaused = false,
+  ] = rest;
   return ClusterState.of({
     clusterId,
     nodes: { nodes: nodes.map(unpackNode), controllerVoters, nextNodeId },
@@ -181,6 +195,7 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
     nextIncarnation,
     level: { ...level, held },
     placementDefaults,
+    rebalancePaused,
     security,
   });
 }
@@ -226,10 +241,24 @@ function unpackNode(packed: Packed): NodeState {
     keySince = 0,
     machine = null,
     kernel = null,
+    maintenance = "none",
+    absent = false,
     ...node
   } = unpack("node", packed);
   const peer = host === null ? null : { host, port };
-  return { ...node, peer, levels, kafka, quarantined, key, keySince, machine, kernel };
+  return {
+    ...node,
+    peer,
+    levels,
+    kafka,
+    quarantined,
+    key,
+    keySince,
+    machine,
+    kernel,
+    maintenance,
+    absent,
+  };
 }
 
 /** One topic as a snapshot holds it; left out: with all that is known. */

@@ -78,6 +78,7 @@ export interface ClusterData {
   readonly level: CommittedLevel;
   readonly security: SecurityData;
   readonly placementDefaults: ConfigValues;
+  readonly rebalancePaused: boolean;
 }
 
 export class ClusterState {
@@ -104,6 +105,7 @@ export class ClusterState {
   #loads = new Map<number, NodeLoad>();
   #security = new SecurityState();
   #placementDefaults: ConfigValues = {};
+  #rebalancePaused = false;
 
   get clusterId(): string | null {
     return this.#clusterId;
@@ -118,6 +120,9 @@ export class ClusterState {
   /** The placement configs of topics that do not set them; replaced, never changed. */
   get placementDefaults(): ConfigValues {
     return this.#placementDefaults;
+  }
+  get rebalancePaused(): boolean {
+    return this.#rebalancePaused;
   }
   get partitions(): number {
     return this.#partitions;
@@ -197,6 +202,11 @@ export class ClusterState {
         return this.#join(command, time);
       case "drainNode":
         return nodeChange(this.#nodes.drain(command.nodeId));
+      case "markNode":
+        return nodeChange(this.#nodes.mark(command));
+      case "pauseRebalance":
+        this.#rebalancePaused = command.paused;
+        return unchanged;
       case "removeNode":
         return this.#remove(command.nodeId, time);
       case "setControllerVoters":
@@ -247,6 +257,7 @@ export class ClusterState {
       level: this.#level,
       security: this.#security.data(),
       placementDefaults: this.#placementDefaults,
+      rebalancePaused: this.#rebalancePaused,
     };
   }
 
@@ -262,6 +273,7 @@ export class ClusterState {
     state.#level = data.level;
     state.#security = new SecurityState(data.security);
     state.#placementDefaults = data.placementDefaults;
+    state.#rebalancePaused = data.rebalancePaused;
     return state;
   }
 

@@ -71,6 +71,9 @@ export interface ByMirror {
   readonly ownerRevision?: number;
 }
 
+/** What an operator keeps off a member. restart: leaderships. drain: replicas too. */
+export type Maintenance = "none" | "restart" | "drain";
+
 export type Command =
   /** First command of a cluster; refused when there is an id. It works in that level from then on; left out: the first.
    *  */
@@ -86,6 +89,15 @@ export type Command =
   | ({ readonly kind: "joinNode"; readonly requestId: string } & NodeInfo)
   /** Everything leaves the node; removeNode follows when nothing is left on it. */
   | { readonly kind: "drainNode"; readonly nodeId: number }
+  /** Sets those fields of a member's row that are given. */
+  | {
+      readonly kind: "markNode";
+      readonly nodeId: number;
+      readonly maintenance?: Maintenance;
+      readonly absent?: boolean;
+    }
+  /** While it is paused nothing moves for the balance alone. */
+  | { readonly kind: "pauseRebalance"; readonly paused: boolean }
   /** The node is no member any more; its id is never used again. */
   | { readonly kind: "removeNode"; readonly nodeId: number }
   /** Wanted voters of the controller's log, node ids: 1, 3 or 5. The other members are its learners. */
@@ -197,6 +209,8 @@ export const commandRows: {
   registerNode: { since: 2, repeatable: true },
   joinNode: { since: 2, repeatable: true },
   drainNode: { since: 2, repeatable: true },
+  markNode: { since: 2, repeatable: true },
+  pauseRebalance: { since: 2, repeatable: true },
   removeNode: { since: 2, repeatable: true },
   setControllerVoters: { since: 2, repeatable: false },
   replaceControllerReplica: { since: 2, repeatable: true },

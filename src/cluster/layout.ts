@@ -8,6 +8,7 @@
 // there are, so what it chose once it chooses again. Left to others: load and silence (placement.ts, voters.ts).
 
 import type { ClusterState, NodeState } from "./cluster-state.ts";
+import { isEvacuated } from "./node-registry.ts";
 import { allows, rulesOf, type PlacementRules } from "./placement-rules.ts";
 import { machineOf, regionOf } from "./regions.ts";
 import type { ConfigValues } from "./topic-settings.ts";
@@ -94,6 +95,7 @@ export class Layout {
         const stays = current.includes(node.nodeId);
         return [
           Number(avoid?.has(node.nodeId) === true),
+          Number(isEvacuated(node)),
           rankIn(unserved, node.region),
           stays && minority === 0 ? 0 : this.#misfit(node, chosen, minority),
           Number(!stays),
@@ -122,6 +124,9 @@ export class Layout {
     const right = this.choose({ size: nodes.length, current: nodeIds, among: this.nodes });
     const missing = right.find((node) => !nodes.includes(node));
     if (missing === undefined) return null;
+    const evacuated = nodes.find((node) => isEvacuated(node) && !right.includes(node));
+    if (evacuated !== undefined)
+      return `node ${evacuated.nodeId} is ${evacuated.absent ? "absent" : "drained"}`;
     const region = regionOf(missing.region)!;
     if (leader.includes(region) && countIn(nodes, region) === 0)
       return `placement.leader wants a voter in ${region}`;

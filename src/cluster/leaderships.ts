@@ -1,14 +1,17 @@
 // Gives leaderships to the replicas that shall have them: the first one of each assignment.
 //
 // Promise: gently, and without flapping: only after steadyMs in which this node led and the other one was up and caught
-// up without a break; one hand-over at a time, at most perTick a tick; after a refusal that log rests. Left to others:
-// which replica is the first (placement.ts).
+// up without a break; one hand-over at a time, at most perTick a tick; after a refusal that log rests. A node in
+// maintenance gets none, and gives all of its own away without these waits. Left to others: which replica is the first (placement.ts).
 
-import type { Replica, ReplicaHost } from "../consensus/replica.ts";
+import type { MemberProgress, Replica, ReplicaHost } from "../consensus/replica.ts";
 import type { World } from "../world.ts";
 import { placeOf, type LogPlace } from "./initial-members.ts";
+import type { ClusterState } from "./cluster-state.ts";
 import type { Controller } from "./controller.ts";
+import { least } from "./layout.ts";
 import { isCaughtUp, progressOf } from "./reconfiguration-step.ts";
+import { distance } from "./regions.ts";
 import { includes } from "./topic-state.ts";
 
 const steadyMs = 10_000;
@@ -38,6 +41,19 @@ export async function preferLeader(
   await controller.submit({ kind: "assignReplicas", topicId: place.topicId, changes });
 }
 
+/** The other voters of a log that is led here which are heard and not in maintenance. */
+export function deputiesOf(replica: Replica, state: ClusterState): readonly MemberProgress[] {
+  return replica
+    .progress()
+    .filter(
+      ({ voter, active, identity: { nodeId } }) =>
+        voter && active && nodeId !== replica.identity.nodeId && !isInMaintenance(state, nodeId),
+    );
+}
+
+const isInMaintenance = ({ nodes }: ClusterState, nodeId: number): boolean =>
+  (nodes.get(nodeId)?.maintenance ?? "none") !== "none";
+
 interface Steady {
   readonly term: number;
   /** Since when the other replica could have led, monotonic ms. */
@@ -62,6 +78,10 @@ export class Leaderships {
 
   /** Cost: a few look-ups a log that is led here. */
   tick(): void {
+    if (this.#isInMaintenance) {
+      if (!this.#moving) void this.#giveAllAway();
+      return;
+    }
     const now = this.#parts.world.monotonic();
     const steady = new Map<string, Steady>();
     const due: (readonly [Replica, number])[] = [];
@@ -76,6 +96,30 @@ export class Leaderships {
     }
     this.#steady = steady;
     if (due.length > 0 && !this.#moving) void this.#move(due);
+  }
+
+  get #isInMaintenance(): boolean {
+    return isInMaintenance(this.#parts.controller.state, this.#parts.nodeId);
+  }
+
+  /** Within the region where it can, and to each node in turn. Assignments stay, so the leaderships come back afterwards. */
+  async #giveAllAway(): Promise<void> {
+    const { controller, host, nodeId } = this.#parts;
+    const labelOf = (id: number) => controller.state.nodes.get(id)?.region ?? null;
+    const given = new Map<number, number>();
+    this.#moving = true;
+    for (const replica of Array.from(host.led())) {
+      if (this.#closed || !this.#isInMaintenance) break;
+      const able = deputiesOf(replica, controller.state).filter((one) => isCaughtUp(one));
+      if (able.length === 0) continue;
+      const to = least(
+        able.map(({ identity }) => identity.nodeId),
+        (id) => [distance(labelOf(nodeId), labelOf(id)), given.get(id) ?? 0],
+      );
+      given.set(to, (given.get(to) ?? 0) + 1);
+      if ((await replica.transferLeadership(to)).ok) this.moved += 1;
+    }
+    this.#moving = false;
   }
 
   async #move(due: readonly (readonly [Replica, number])[]): Promise<void> {
@@ -101,6 +145,7 @@ export class Leaderships {
     const topic = place === null ? null : controller.state.topicById(place.topicId);
     const first = topic?.assignments[place?.partition ?? 0]?.[0];
     if (first === undefined || first.nodeId === nodeId || !replica.ready) return null;
+    if (isInMaintenance(controller.state, first.nodeId)) return null;
     const { members } = replica;
     if (members.joint || !includes(members.voters, first)) return null;
     return isCaughtUp(progressOf(replica.progress(), first)) ? first.nodeId : null;

@@ -19,6 +19,7 @@ import type { Controller } from "./controller.ts";
 import type { JoinAnswer, JoinRequest, Removing } from "./membership.ts";
 import { registrationOf } from "./node-registry.ts";
 import { soleHoldings } from "./placement.ts";
+import { regionOf } from "./regions.ts";
 import { replicasOf } from "./topic-state.ts";
 import type { Journal } from "../journal/journal.ts";
 import { cutDamagedMetadata } from "./damaged-metadata.ts";
@@ -51,12 +52,19 @@ export class MemberService {
   /** Makes the asking node a member. Never rejects. */
   async join(request: JoinRequest): Promise<JoinAnswer> {
     const { controller } = this.#parts;
-    const { clusterId, renews = null, holds = false, recovery = 0, ...told } = request;
-    const fault = this.#joinFault(clusterId, recovery);
+    const {
+      clusterId,
+      renews = null,
+      replaces = null,
+      holds = false,
+      recovery = 0,
+      ...told
+    } = request;
+    const fault = this.#joinFault(clusterId, recovery) ?? this.#replaceFault(request);
     if (fault !== null) return fault;
     const cut = await cutDamagedMetadata(controller, this.#parts.journal);
     if (!cut.ok) return cut;
-    const former = this.#former(request, renews);
+    const former = this.#former(request, renews ?? replaces);
     if (former !== null) return await this.#renew(former, { ...told, holds });
     const applied = await controller.submit({ ...told, kind: "joinNode" });
     if (!applied.ok) return applied;
@@ -72,16 +80,14 @@ export class MemberService {
     const { state } = this.#parts.controller;
     if (renews !== null) return state.nodes.get(renews) ?? null;
     if (state.nodeOfRequest(requestId) !== null) return null;
-    const isThere = (node: NodeState): boolean =>
-      node.peer?.host === peer.host && node.peer.port === peer.port;
-    return [...state.nodes.values()].find(isThere) ?? null;
+    return [...state.nodes.values()].find((node) => isAt(node, peer)) ?? null;
   }
 
   /** The controller's replica comes last: a node whose metadata names that one knows of all others too, and makes none
    *  anew that has voted before. */
   async #renew(
     { nodeId, controllerIncarnation }: NodeState,
-    { holds, key = null }: Pick<JoinRequest, "holds" | "key">,
+    { holds, ...told }: Pick<JoinRequest, "holds" | "key" | "peer">,
   ): Promise<JoinAnswer> {
     const { controller, reachable } = this.#parts;
     const what = `Cannot take node ${nodeId} in anew`;
@@ -96,7 +102,7 @@ export class MemberService {
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
     const commands = [
-      ...newKey(controller.state, nodeId, key),
+      ...newMachine(controller.state, nodeId, told),
       ...replacements(controller.state, nodeId),
     ];
     for (let at = 0; at < commands.length; at += replacedAtOnce) {
@@ -166,6 +172,29 @@ export class MemberService {
     return refuse("policy_violation", detail, { members: { nodeId: mute.nodeId } });
   }
 
+  /** Final, so that the node does not ask on until it finds a member that happens not to hear the other. */
+  #replaceFault({
+    replaces: nodeId = null,
+    renews = null,
+    region = null,
+  }: JoinRequest): Refusal | null {
+    if (nodeId === null || renews !== null) return null;
+    const refusal = (why: string) =>
+      refuse("policy_violation", `Cannot replace node ${nodeId}: ${why}`, {
+        members: { nodeId, final: true },
+      });
+    const node = this.#parts.controller.state.nodes.get(nodeId);
+    if (node === undefined)
+      return refusal("it is no member. Without --replace this one joins as a new node");
+    if (this.#parts.reachable(nodeId)) return refusal("it is running");
+    if (node.region !== null && regionOf(node.region) !== regionOf(region))
+      return refusal(`its replicas belong in --region ${node.region}`);
+    const sole = this.#soleNames(nodeId);
+    return sole === null
+      ? null
+      : refusal(`nobody else has ${sole}. Start it again, or delete those topics first`);
+  }
+
   #soleHolder(nodeId: number): Refusal | null {
     const named = this.#soleNames(nodeId);
     if (named === null) return null;
@@ -200,12 +229,19 @@ export class MemberService {
   }
 }
 
-/** A new disk has a new key. None when the member has that key already. */
-function newKey(state: ClusterState, nodeId: number, key: string | null): readonly Command[] {
+/** A new disk has a new key, and perhaps a new address. None when the member has both already. */
+function newMachine(
+  state: ClusterState,
+  nodeId: number,
+  { key = null, peer }: Pick<JoinRequest, "key" | "peer">,
+): readonly Command[] {
   const node = state.nodes.get(nodeId);
-  if (node === undefined || key === null || key === node.key) return [];
-  return [registrationOf({ ...node, key })];
+  if (node === undefined || ((key ?? node.key) === node.key && isAt(node, peer))) return [];
+  return [registrationOf({ ...node, key, peer })];
 }
+
+export const isAt = (node: NodeState, { host, port }: JoinRequest["peer"]): boolean =>
+  node.peer?.host === host && node.peer.port === port;
 
 /** One for each replica of a partition that the node is to have. */
 export function replacements(

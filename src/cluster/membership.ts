@@ -5,7 +5,7 @@
 
 import type { Refusal } from "../errors.ts";
 import type { Peer } from "../transport/transport.ts";
-import type { NodeInfo, PeerAddress } from "./commands.ts";
+import type { Maintenance, NodeInfo, PeerAddress } from "./commands.ts";
 
 export interface JoinRequest extends NodeInfo {
   /** Chosen once by the joining node and kept in its data folder, 8 to 255 characters: a retry gets the same node id.
@@ -16,6 +16,8 @@ export interface JoinRequest extends NodeInfo {
   readonly clusterId: string | null;
   /** Node id of a member that has lost what it held, and comes back as itself with new replicas. */
   readonly renews?: number | null;
+  /** Node id of a silent member whose place it takes, at whatever address. */
+  readonly replaces?: number | null;
   /** Its data folder holds a journal still, though one that cannot be used: others must have all of it. */
   readonly holds?: boolean;
   /** The least recovery number of the cluster that it means: a node that was left behind must not ask its like. */
@@ -41,4 +43,16 @@ export interface Removing {
   readonly ok: true;
   /** draining: its replicas are being moved; it is removed when nothing is left on it. */
   readonly state: "draining" | "removed";
+}
+
+/** How far a member is out of service. */
+export interface MaintenanceStatus {
+  readonly nodeId: number;
+  readonly mode: Maintenance;
+  /** Leaderships and replicas that are still to leave it. */
+  readonly pending: number;
+  /** On it, with those that are leaving. */
+  readonly replicas: number;
+  /** Partitions, and the controller as one more, that have no majority of reachable voters without it. */
+  readonly neededBy: number;
 }

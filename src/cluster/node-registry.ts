@@ -11,7 +11,7 @@ import { nodeIdMax, type ReplicaIdentity } from "../consensus/identity.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { firstRange, type LevelRange } from "../levels.ts";
 import { limits } from "../limits.ts";
-import type { Command, NodeInfo, PeerAddress } from "./commands.ts";
+import type { Command, Maintenance, NodeInfo, PeerAddress } from "./commands.ts";
 
 export interface NodeState {
   readonly nodeId: number;
@@ -45,6 +45,9 @@ export interface NodeState {
   readonly requestId: string | null;
   /** It is being emptied: nothing new is placed on it, and it will be removed. */
   readonly draining: boolean;
+  readonly maintenance: Maintenance;
+  /** It has been silent for so long that its replicas are made anew elsewhere (absences.ts). */
+  readonly absent: boolean;
   /** Entry time of its removal, ms; null: it is a member. */
   readonly removedAt: number | null;
 }
@@ -97,6 +100,8 @@ export class NodeRegistry {
       quarantined: before?.quarantined ?? false,
       requestId: before?.requestId ?? null,
       draining: before?.draining ?? false,
+      maintenance: before?.maintenance ?? "none",
+      absent: before?.absent ?? false,
     };
     const node = { ...told(command), nodeId, registeredAt: time, removedAt: null, ...kept };
     return this.#put(node, before);
@@ -121,6 +126,8 @@ export class NodeRegistry {
         quarantined: false,
         requestId,
         draining: false,
+        maintenance: "none",
+        absent: false,
         removedAt: null,
       },
       null,
@@ -134,6 +141,13 @@ export class NodeRegistry {
     if (before.draining) return nothing;
     if (this.#staying(nodeId) === 0) return lastNode(nodeId);
     return this.#put({ ...before, draining: true }, before);
+  }
+
+  mark(command: Command & { kind: "markNode" }): NodeOutcome {
+    const before = this.#members.get(command.nodeId);
+    if (before === undefined) return unknownNode(command.nodeId, "change");
+    const { maintenance = before.maintenance, absent = before.absent } = command;
+    return this.#put({ ...before, maintenance, absent }, before);
   }
 
   remove(nodeId: number, time: number): NodeOutcome {
@@ -244,6 +258,10 @@ export class NodeRegistry {
   }
 }
 
+/** It stays a member, and keeps only the replicas that no other machine can take. */
+export const isEvacuated = ({ maintenance, absent }: NodeState): boolean =>
+  absent || maintenance === "drain";
+
 /** Equal as sets, given without doubles. */
 export function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
   return a.length === b.length && a.every((n) => b.includes(n));
@@ -325,7 +343,7 @@ function removedNode(nodeId: number, action: string): Refusal {
   return refuse("policy_violation", detail, { members: { nodeId, removed: true } });
 }
 
-function unknownNode(nodeId: number, action: string): Refusal {
+export function unknownNode(nodeId: number, action: string): Refusal {
   const detail = `Cannot ${action} node ${nodeId}: it is no member of the cluster`;
   return refuse("invalid_request", detail, { members: { nodeId } });
 }

@@ -5,6 +5,7 @@
 //   nodes that others know         while its own metadata does not name them: it may be behind, and then the leader may be
 //                                  a node that joined meanwhile, to which nobody here could answer
 //   keys that others know          if they are newer: the leader may have got a new disk meanwhile
+//   addresses that were hinted     for a member that is not reached, and then for as long as it is reached there
 //
 // Promise: told at once and after each change; who does not reach the controller's leader asks one of those that it
 // reaches for theirs, again and again, until it does; bounded. Left to others: the connections (transport), whether a
@@ -16,6 +17,7 @@ import { withNewerKey } from "../transport/member-keys.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { Timer, World } from "../world.ts";
 import type { Change, ClusterState } from "./cluster-state.ts";
+import type { PeerAddress } from "./commands.ts";
 import { addressOf, peersOf } from "./member-service.ts";
 import type { NodeState } from "./node-registry.ts";
 
@@ -24,6 +26,8 @@ const lingerMs = 5_000;
 const verb = "cluster-peers";
 /** How often a node that reaches no leader asks another one. */
 const askMs = 1_000;
+/** A hinted address at which the member is not reached for so long is forgotten. */
+const hintMs = 10_000;
 
 export interface PeerListParts {
   readonly world: World;
@@ -51,6 +55,8 @@ export class PeerList {
   >();
   /** Nodes that others told of. */
   readonly #told = new Map<number, Peer>();
+  /** By node id; until: monotonic ms. */
+  readonly #hints = new Map<number, { readonly address: PeerAddress; until: number }>();
   #asked = 0;
   #timer: Timer | null = null;
   #closed = false;
@@ -58,12 +64,26 @@ export class PeerList {
   constructor(parts: PeerListParts) {
     this.#parts = parts;
     for (const peer of parts.known) this.#told.set(peer.nodeId, peer);
-    parts.calls.serve(verb, () => Promise.resolve({ head: { peers: this.#peers() } }));
+    parts.calls.serve(verb, () => Promise.resolve({ head: { peers: this.peers } }));
     parts.onChange((change) => {
       if (change.kind === "nodeChanged") this.#changed(change.node, change.before);
     });
     this.#tell();
     this.#askWhenLost();
+  }
+
+  /** These members may be at these addresses. Nothing else is believed, least of all a key. */
+  hint(peers: readonly Peer[]): void {
+    const { world, connected, nodeId: own } = this.#parts;
+    const [known, reached] = [this.peers, [own, ...connected()]];
+    for (const { nodeId, host, port } of peers) {
+      const isNews = known.some(
+        (one) => one.nodeId === nodeId && (one.host !== host || one.port !== port),
+      );
+      if (isNews && !reached.includes(nodeId) && port >= 1 && port <= 65_535)
+        this.#hints.set(nodeId, { address: { host, port }, until: world.monotonic() + hintMs });
+    }
+    this.#tell();
   }
 
   close(): void {
@@ -85,22 +105,43 @@ export class PeerList {
   }
 
   #tell(): void {
-    if (!this.#closed) this.#parts.set(this.#peers());
+    if (!this.#closed) this.#parts.set(this.peers);
   }
 
-  #peers(): readonly Peer[] {
+  get peers(): readonly Peer[] {
     const state = this.#parts.state();
     for (const nodeId of this.#told.keys())
       if (state.removedNodes.has(nodeId)) this.#told.delete(nodeId);
     const members = peersOf(state).map((peer) => withNewerKey(peer, this.#told.get(peer.nodeId)));
     const others = [...this.#told.values()].filter(({ nodeId }) => !state.nodes.has(nodeId));
     const lingering = [...this.#lingering.values()].flatMap(({ peers }) => peers);
-    return [...members, ...lingering, ...others];
+    return [...members, ...lingering, ...others].map((peer) => ({
+      ...peer,
+      ...this.#hints.get(peer.nodeId)?.address,
+    }));
+  }
+
+  get reachesAll(): boolean {
+    const reached = [this.#parts.nodeId, ...this.#parts.connected()];
+    return this.peers.every(({ nodeId }) => reached.includes(nodeId));
+  }
+
+  #expireHints(): void {
+    const { world, connected, state, leaderKnown } = this.#parts;
+    for (const [nodeId, hint] of this.#hints) {
+      if (connected().includes(nodeId)) hint.until = world.monotonic() + hintMs;
+      const { host, port } = state().nodes.get(nodeId)?.peer ?? {};
+      const isWritten = leaderKnown() && host === hint.address.host && port === hint.address.port;
+      if (!isWritten && world.monotonic() < hint.until) continue;
+      this.#hints.delete(nodeId);
+      this.#tell();
+    }
   }
 
   #askWhenLost(): void {
     const { world, leaderKnown } = this.#parts;
     if (this.#closed) return;
+    this.#expireHints();
     if (!leaderKnown()) void this.#ask();
     this.#timer = world.setTimer(askMs, () => this.#askWhenLost());
   }
@@ -130,11 +171,16 @@ export class PeerList {
 export async function askForPeers(calls: Calls, to: number): Promise<readonly Peer[]> {
   try {
     const { head } = await calls.call({ to, verb, head: null, timeoutMs: askMs });
-    const { peers } = (head ?? {}) as { readonly peers?: unknown };
-    return Array.isArray(peers) ? peers.slice(0, limits.nodesMax).filter(isPeer) : [];
+    return peersIn(head);
   } catch {
     return [];
   }
+}
+
+/** Of another node's answer; none where it is something else. */
+export function peersIn(answer: unknown): readonly Peer[] {
+  const { peers } = (answer ?? {}) as { readonly peers?: unknown };
+  return Array.isArray(peers) ? peers.slice(0, limits.nodesMax).filter(isPeer) : [];
 }
 
 function isPeer(value: unknown): value is Peer {

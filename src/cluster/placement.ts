@@ -20,7 +20,7 @@ import {
   least,
   machinesIn,
 } from "./layout.ts";
-import { sameNumbers } from "./node-registry.ts";
+import { isEvacuated, sameNumbers } from "./node-registry.ts";
 import { rulesOf } from "./placement-rules.ts";
 import type { ReadDemand } from "./read-demand.ts";
 import { machineOf, regionOf } from "./regions.ts";
@@ -232,8 +232,11 @@ class Plan {
     // The silent node that could take the place will be up soon, or down for good.
     if (size === 0 || (loses && size < Math.min(wanted, machinesIn(without(this.#down)))))
       return null;
+    const isAnyLost = staying.some((node) => isEvacuated(node) && this.#silent.has(node.nodeId));
+    // Without a majority the move could not end, and the metadata would no longer say where the records are.
+    if (isAnyLost && !loses && !hasMajority(voters, this.#silent)) return staying;
     // Regions alone are no reason to turn a move around.
-    if (!settled && !loses && size === voters.length) return staying;
+    if (!settled && !loses && !isAnyLost && size === voters.length) return staying;
     const chosen = layout.choose({
       size,
       current: voters,
@@ -259,6 +262,7 @@ class Plan {
     const taken = [...voters];
     for (const region of placed.readIn) {
       const able = layout.nodes
+        .filter((node) => !isEvacuated(node))
         .filter(
           (node) =>
             regionOf(node.region) === region && !taken.map(machineOf).includes(machineOf(node)),

@@ -10,6 +10,8 @@
 // (reconciler.ts).
 
 import type { Timer, World } from "../world.ts";
+import { Absences } from "./absences.ts";
+import type { BrokerSettings } from "./broker-settings.ts";
 import type { Change, ClusterState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
@@ -27,7 +29,8 @@ const tickMs = 5_000;
 /** How often it is looked whether a node has come up or fallen silent. */
 const lookMs = 250;
 
-export interface PlannerParts extends Pick<PlacementView, "tripMs"> {
+export interface PlannerParts
+  extends Pick<PlacementView, "tripMs">, Pick<BrokerSettings, "absentMs"> {
   readonly world: World;
   readonly controller: Controller;
   readonly reads?: Pick<ReadSurvey, "demand">;
@@ -37,6 +40,7 @@ export class Planner {
   readonly #parts: PlannerParts;
   /** Since when a node has been silent, monotonic ms; only where this node leads. */
   readonly #silentSince = new Map<number, number>();
+  readonly #absences: Absences;
   readonly #copies: CopiesUnderWay;
   readonly #ends: (() => void)[] = [];
   #tick: Timer | null = null;
@@ -47,6 +51,7 @@ export class Planner {
 
   constructor(parts: PlannerParts) {
     this.#parts = parts;
+    this.#absences = new Absences(parts.absentMs);
     this.#copies = new CopiesUnderWay(parts.world);
     const { controller } = parts;
     this.#ends.push(
@@ -99,10 +104,12 @@ export class Planner {
   }
 
   #next(): Command | null {
-    const { controller, tripMs, reads } = this.#parts;
+    const { world, controller, tripMs, reads } = this.#parts;
     const { state } = controller;
     const leader = controller.replica.identity.nodeId;
     const silent = new Set(this.#silentSince.keys());
+    const verdict = this.#absences.observe([...state.nodes.values()], silent, world.monotonic());
+    if (verdict !== null) return verdict;
     const down = this.#down();
     const voters = votersPlan(state, { down, silent, leader });
     if (voters !== null)
@@ -139,6 +146,7 @@ export class Planner {
     this.#watch = world.setTimer(lookMs, () => this.#look());
     if (!controller.leads) {
       this.#silentSince.clear();
+      this.#absences.clear();
       return;
     }
     const known = [...this.#silentSince.keys()];

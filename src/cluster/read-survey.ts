@@ -6,6 +6,7 @@
 import type { Calls } from "../transport/calls.ts";
 import type { Timer, World } from "../world.ts";
 import type { Controller } from "./controller.ts";
+import { JsonCall } from "./json-call.ts";
 import { ReadDemand, type RegionReads } from "./read-demand.ts";
 import { regionOf } from "./regions.ts";
 
@@ -26,11 +27,12 @@ export class ReadSurvey {
   readonly #parts: ReadSurveyParts;
   /** By region and log id; no regions until this node is first asked. */
   #counts = new Map<string, Map<string, RegionReads>>();
+  readonly #call: JsonCall<readonly RegionReads[]>;
   #timer: Timer;
 
   constructor(parts: ReadSurveyParts) {
     this.#parts = parts;
-    parts.calls.serve(verb, () => Promise.resolve({ head: null, body: [encode(this.#take())] }));
+    this.#call = new JsonCall({ ...parts, verb, timeoutMs: askMs }, () => this.#take());
     this.#timer = parts.world.setTimer(surveyMs, () => void this.#survey());
   }
 
@@ -57,20 +59,10 @@ export class ReadSurvey {
     if (!controller.leads) this.demand = new ReadDemand();
     if (!controller.leads || this.#regions().size < 2) return;
     const answers = await Promise.all(
-      [...controller.state.nodes.keys()].map((to) => this.#ask(to)),
+      [...controller.state.nodes.keys()].map((to) => this.#call.ask(to)),
     );
-    this.demand.record(answers.flat());
-  }
-
-  /** A node that does not answer has served nobody. */
-  async #ask(to: number): Promise<readonly RegionReads[]> {
-    if (to === this.#parts.nodeId) return this.#take();
-    try {
-      const { body } = await this.#parts.calls.call({ to, verb, head: null, timeoutMs: askMs });
-      return JSON.parse(new TextDecoder().decode(body)) as readonly RegionReads[];
-    } catch {
-      return [];
-    }
+    // A node that does not answer has served nobody.
+    this.demand.record(answers.flatMap((reads) => reads ?? []));
   }
 
   #take(): readonly RegionReads[] {
@@ -84,6 +76,3 @@ export class ReadSurvey {
     return new Set(nodes.flatMap(({ region }) => regionOf(region) ?? []));
   }
 }
-
-const encode = (reads: readonly RegionReads[]): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify(reads));

@@ -13,6 +13,7 @@ import type { Journal, ReadResult } from "../journal/journal.ts";
 import { inPlaceOfLost } from "../journal/lost-entries.ts";
 import { logIndex, type LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
+import type { CopyThrottle } from "./copy-throttle.ts";
 import { nodeOf } from "./identity.ts";
 
 /** Disk reads for followers at a time: a few overlap reading with sending, more would only take memory. */
@@ -44,6 +45,11 @@ export class CatchUp {
   /** Toward each node: bytes in the lane, and a page for each read. */
   readonly #bytes = new Map<number, number>();
   #waiting: Waiting[] = [];
+  readonly throttle: CopyThrottle | undefined;
+
+  constructor(throttle?: CopyThrottle) {
+    this.throttle = throttle;
+  }
 
   get waiting(): number {
     return this.#waiting.length;
@@ -109,16 +115,26 @@ export class CatchUpReads {
   readonly #isSoleVoter: () => boolean;
   /** By follower. */
   readonly #fetched = new Map<number, Fetched>();
+  readonly #isThrottled: (to: number) => boolean;
+  /** By throttled follower. Its history ends where the log did at its first page. What is written later goes at full speed, or a
+   *  partition that is written faster than the limit could never be moved. */
+  readonly #histories = new Map<number, { readonly lastIndex: number; nextAt: number }>();
   #ended = false;
 
   constructor(
-    of: { readonly catchUp: CatchUp; readonly journal: Journal; readonly world: World },
+    of: {
+      readonly catchUp: CatchUp;
+      readonly journal: Journal;
+      readonly world: World;
+      readonly isThrottled?: (to: number) => boolean;
+    },
     onFetched: (to: number) => void,
     isSoleVoter: () => boolean,
   ) {
     this.#catchUp = of.catchUp;
     this.#journal = of.journal;
     this.#world = of.world;
+    this.#isThrottled = of.isThrottled ?? (() => false);
     this.#onFetched = onFetched;
     this.#isSoleVoter = isSoleVoter;
   }
@@ -128,10 +144,16 @@ export class CatchUpReads {
     const fetched = this.#fetched.get(wanted.to);
     if (fetched !== undefined) {
       this.#fetched.delete(wanted.to);
-      if (fetched.lo === wanted.lo && this.#isCurrent(fetched.page, wanted)) return fetched.page;
+      if (fetched.lo === wanted.lo && this.#isCurrent(fetched.page, wanted)) {
+        this.#charge(wanted, fetched.page);
+        return fetched.page;
+      }
       fetched.page.release();
     }
-    this.#catchUp.run(nodeOf(wanted.to), () => this.#fetch(wanted));
+    const run = (): void => this.#catchUp.run(nodeOf(wanted.to), () => this.#fetch(wanted));
+    const waitMs = (this.#histories.get(wanted.to)?.nextAt ?? -Infinity) - this.#world.monotonic();
+    if (waitMs > 0) this.#world.setTimer(waitMs, run);
+    else run();
     return "unavailable";
   }
 
@@ -146,6 +168,20 @@ export class CatchUpReads {
     this.#ended = true;
     for (const { page } of this.#fetched.values()) page.release();
     this.#fetched.clear();
+  }
+
+  #charge({ replica, to, lo }: EntriesWanted, { entries }: ReadResult): void {
+    const { throttle } = this.#catchUp;
+    if (throttle === undefined || !this.#isThrottled(to)) return;
+    const history = this.#histories.get(to) ?? {
+      lastIndex: this.#journal.state(replica).lastIndex,
+      nextAt: -Infinity,
+    };
+    this.#histories.set(to, history);
+    if (lo <= history.lastIndex)
+      history.nextAt = throttle.charge(
+        entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0),
+      );
   }
 
   /** The log may have been cut and written anew since the read began, by another leader whom this one has followed

@@ -20,6 +20,7 @@ import type { LocalReplicaId } from "../quantities.ts";
 import { nextTurn, type World } from "../world.ts";
 import { AppendQuota } from "./append-quota.ts";
 import { CatchUp } from "./catch-up.ts";
+import { CopyThrottle, type CopyRate } from "./copy-throttle.ts";
 import { timeoutMs } from "./liveness/round-trips.ts";
 import { adoptedReplica, createSuccessor, newestReplicas } from "./successor-replica.ts";
 import { HostedReplica } from "./hosted-replica.ts";
@@ -72,7 +73,7 @@ const nothingCounted: ReplicaCounters = {
   snapshotsInstalled: 0,
 };
 
-export interface HostOptions {
+export interface HostOptions extends CopyRate {
   readonly world: World;
   readonly journal: Journal;
   /** This node, > 0. */
@@ -148,7 +149,7 @@ export class Host implements ReplicaHost {
     this.levels = levels;
     this.#journal = journal;
     this.#incarnation = options.incarnation ?? 1;
-    const catchUp = new CatchUp();
+    const catchUp = new CatchUp(new CopyThrottle(options));
     const times = [...journal.replicas()].map(({ lastTime }) => lastTime);
     const newest = transport === undefined ? 0 : times.reduce((a, b) => Math.max(a, b), 0);
     const clock = new AgreedClock({ world, newest, onFault: options.onClock ?? (() => undefined) });

@@ -25,7 +25,7 @@ import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quan
 import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
-import { replicaOf } from "./identity.ts";
+import { controllerLogId, replicaOf } from "./identity.ts";
 import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
@@ -228,7 +228,7 @@ export class RaftDriver {
       hardState: { ...journal.state(number).hardState, commit: commitIndex },
       confState: configurations.state,
       reads: new CatchUpReads(
-        context,
+        { ...context, isThrottled: (to) => this.#isThrottled(to) },
         (to) => this.inTurn((node) => node.entriesFetched(to)),
         () => log.isSoleVoter,
       ),
@@ -364,12 +364,19 @@ export class RaftDriver {
     if (!sent && type === "MsgApp") this.reportUnreachable(to);
   }
 
+  /** A voter that is behind may be needed for the next commit; a new node does nothing until it has the metadata. */
+  #isThrottled(to: number): boolean {
+    const { logId, log } = this.#parts;
+    return logId !== controllerLogId && log.configurations.state.learners.includes(to);
+  }
+
   #sendState(message: Message<Payload>): void {
     const { context, number, logId, log } = this.#parts;
     this.sendings ??= new StateSendings({
       context,
       replica: number,
       isSoleVoter: () => log.isSoleVoter,
+      isThrottled: (to) => this.#isThrottled(to),
       logId,
       onEnd: (to, outcome) => this.inTurn((node) => node.reportSnapshot(to, outcome)),
     });

@@ -10,7 +10,7 @@
 // or cannot be reached. Left to others: the frozen state (snapshot-source.ts), the other end (state-store.ts).
 
 import type { Message, Snapshot } from "../../raft/types.ts";
-import type { Timer } from "../world.ts";
+import { sleep, type Timer } from "../world.ts";
 import { encodeSnapshotData, type SnapshotFacts } from "./partition-snapshot.ts";
 import type { Payload } from "./payload.ts";
 import type { ReplicaContext } from "./replica-context.ts";
@@ -63,6 +63,7 @@ export interface StateSendingsParts {
   readonly replica: LocalReplicaId;
   /** Nobody else has what is lost here. */
   readonly isSoleVoter: () => boolean;
+  readonly isThrottled: (to: number) => boolean;
   readonly onEnd: (to: number, outcome: "finished" | "failed") => void;
 }
 
@@ -144,13 +145,23 @@ export class StateSendings {
         const blocks = await copy.read(pages.index, { lost: isSoleVoter() ? "skip" : "fail" });
         if (isOver() || blocks.length === 0) return this.#end(sending, "failed");
         pages.index = blocks.at(-1)!.lastIndex + 1;
-        this.#sendPage(sending, ++pages.sent, encodeBlocks(logId, blocks));
+        const page = encodeBlocks(logId, blocks);
+        const waitMs = this.#charge(message.to, page.length);
+        this.#sendPage(sending, ++pages.sent, page);
+        if (waitMs > 0) await sleep(context.world, waitMs);
       }
       pages.isReading = false;
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
       this.#end(sending, "failed");
     }
+  }
+
+  /** How long the next page waits, ms: never so long that the copy counts as broken off. */
+  #charge(to: number, bytes: number): number {
+    const { catchUp, world } = this.#parts.context;
+    if (!this.#parts.isThrottled(to) || catchUp.throttle === undefined) return 0;
+    return Math.min(catchUp.throttle.charge(bytes) - world.monotonic(), silenceMsMax / 2);
   }
 
   #sendPage(sending: Sending, number: number, bytes: Uint8Array): void {

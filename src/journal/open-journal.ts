@@ -357,6 +357,7 @@ class OpenJournal implements Journal {
     const { flushes, rows, bytes, rolls, failedFlushes } = this.#writer.counters;
     return {
       flushes,
+      flush_ms: this.#writer.counters.flushMs,
       rows_written: rows,
       bytes_written: bytes,
       rolls,

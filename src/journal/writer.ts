@@ -81,7 +81,7 @@ export class Writer {
   #onNote: (() => void) | null = null;
   #waitsForRoom = true;
   #closed = false;
-  readonly counters = { flushes: 0, rows: 0, bytes: 0, rolls: 0, failedFlushes: 0 };
+  readonly counters = { flushes: 0, flushMs: 0, rows: 0, bytes: 0, rolls: 0, failedFlushes: 0 };
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
@@ -296,6 +296,7 @@ export class Writer {
 
   #count({ rows, notes }: Flush, grownBytes: number): void {
     this.counters.flushes++;
+    this.counters.flushMs += this.oldestFlushMs;
     this.counters.rows += rows.length;
     this.counters.bytes += grownBytes;
     if (rows.length === notes.length) return;

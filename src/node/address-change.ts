@@ -10,6 +10,7 @@
 
 import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
+import { isAt } from "../cluster/member-service.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
@@ -24,6 +25,10 @@ export interface AddressChange {
     readonly clusterId: string;
     readonly peer: PeerAddress;
   };
+  /** It wants to hear where the others are, and nothing written down (peer-search.ts). */
+  readonly searches?: boolean;
+  /** Of the controller's replica with which its folder joined. */
+  readonly incarnation?: number;
 }
 
 /** Between two questions, ms: the first leaves time to an ordinary start. */
@@ -70,7 +75,10 @@ export function isAddressChange(request: unknown): request is AddressChange {
 }
 
 /** Why the news is not for this cluster; null: it is. */
-export function addressChangeFault({ moved }: AddressChange, state: ClusterState): Refusal | null {
+export function addressChangeFault(
+  { moved, incarnation = Infinity }: AddressChange,
+  state: ClusterState,
+): Refusal | null {
   const { nodeId, clusterId } = moved;
   const what = `Cannot take the news of node ${nodeId}`;
   if (clusterId !== state.clusterId)
@@ -79,6 +87,14 @@ export function addressChangeFault({ moved }: AddressChange, state: ClusterState
     const members = { nodeId, removed: true };
     return refuse("policy_violation", `${what}: it was removed from the cluster`, { members });
   }
-  if (state.nodes.has(nodeId)) return null;
-  return refuse("policy_violation", `${what}: it is no member of the cluster`);
+  const row = state.nodes.get(nodeId);
+  if (row === undefined)
+    return refuse("policy_violation", `${what}: it is no member of the cluster`);
+  // Else it would take the name back whenever its successor restarts, without knowing what that has acknowledged.
+  const isReplaced =
+    incarnation < row.controllerIncarnation &&
+    row.key !== null &&
+    moved.key !== row.key &&
+    !isAt(row, moved.peer);
+  return isReplaced ? refuse("policy_violation", `${what}: another machine has replaced it`) : null;
 }

@@ -89,6 +89,7 @@ export async function askMembers(
         const answer = (await ask(place)) as JoinAnswer;
         if (answer.ok) return answer;
         faults.push(new Fault(answer.code, answer.detail, { members: answer.members ?? {} }));
+        if (answer.members?.["final"] === true) break;
       } catch (fault) {
         if (!(fault instanceof Fault)) throw fault;
         faults.push(fault);
@@ -126,8 +127,17 @@ function gaveUp(fault: Fault): Fault {
   return new Fault(fault.code, detail, { cause: fault, members: fault.members });
 }
 
-async function askForPeers(joining: Joining, url: string): Promise<readonly PeerPlace[]> {
-  const { status, nodes } = await askForCluster(joining, url);
+/** The peer port that the node at this URL has now, whatever its metadata says; none without an answer. Never rejects. */
+export function peerPortAt(joining: Joining, url: string): Promise<readonly PeerPlace[]> {
+  return askForPeers(joining, url, "/v1/cluster/join").catch(() => []);
+}
+
+async function askForPeers(
+  joining: Joining,
+  url: string,
+  path?: string,
+): Promise<readonly PeerPlace[]> {
+  const { status, nodes } = await askForCluster(joining, url, path);
   if (!Array.isArray(nodes)) {
     // A node that is starting or stopping says so with a code that passes.
     const code = status === 503 ? "node_unreachable" : "invalid_config";
@@ -146,6 +156,7 @@ async function askForPeers(joining: Joining, url: string): Promise<readonly Peer
 async function askForCluster(
   { world, fetch }: Joining,
   url: string,
+  path = "/v1/cluster",
 ): Promise<{ readonly status: number; readonly clusterId?: unknown; readonly nodes?: unknown }> {
   const controller = new AbortController();
   const timer = world.setTimer(askMsMax, () => controller.abort());
@@ -153,7 +164,7 @@ async function askForCluster(
   const headers = { accept: "application/json", "rivulet-consistency": "local" };
   try {
     const node = connect(url, fetch === undefined ? {} : { fetch });
-    let response = await node.fetch("/v1/cluster", { headers, signal });
+    let response = await node.fetch(path, { headers, signal });
     // A node that wants credentials tells a stranger only its own peer port.
     if (response.status === 401 || response.status === 403)
       response = await node.fetch("/v1/cluster/join", { headers, signal });

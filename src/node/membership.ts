@@ -16,7 +16,8 @@
 // With durability "os" only who is alone and never was a member: after a power cut a voter would have forgotten what it
 // acknowledged, and the others would count on it.
 //
-// A new folder at the address of a member that is silent is that member: its disk was replaced.
+// A new folder at the address of a member that is silent is that member: its disk was replaced. With --replace it is
+// that member at any address.
 //
 // Promise: an identity is on the disk before anybody is told of it; a node that was refused leaves none behind; nothing
 // is set aside before the others have agreed.
@@ -88,6 +89,11 @@ export async function placesToJoin(
   const joining = { world, log, urls: peer.join, fetch: peer.fetch };
   const { identity, peers } = peek(storage);
   const isSettled = identity !== null && isMember(identity) && !isFounder(identity);
+  if (isSettled && (peer.replaces ?? identity.nodeId) !== identity.nodeId)
+    throw new Fault(
+      "invalid_config",
+      `Cannot replace node ${peer.replaces}: this folder is node ${identity.nodeId}. Start with an empty one`,
+    );
   if (isSettled && lost === null) {
     await checkJoin(joining, identity, peers.length);
     return null;
@@ -217,6 +223,7 @@ function requestOf(
     kernel: peer.kernel ?? null,
     clusterId: identity === null || isFounder(identity) ? null : identity.clusterId,
     renews: lost === null ? null : (identity?.nodeId ?? null),
+    replaces: peer.replaces ?? null,
     // What a node left behind holds beyond the others is gone for the cluster: it is set aside, and asked for by
     // nobody.
     holds: behind === undefined && dir !== null && hasJournal(dir),

@@ -29,6 +29,7 @@ import type { BrokerOptions, PeerAccess } from "../broker/create-broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
+import { settingsOrFault } from "../cluster/broker-settings.ts";
 import { registrationOf } from "../cluster/node-registry.ts";
 import type { JoinRequest } from "../cluster/membership.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
@@ -353,6 +354,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const { options, opened, slabs, levels, world, log, membership, order } = parts;
   const { identity } = membership;
   const { store, dir } = opened;
+  const { moveBytesPerSecond } = settingsOrFault(options.settings);
   // Before the journal: certificates that cannot be used end the start here.
   const peers = network === null ? null : await openPeers(parts, network);
   const { openJournal } = await import("../journal/open-journal.ts");
@@ -385,6 +387,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
     nodeId: identity.nodeId,
     levels,
     slabs,
+    moveBytesPerSecond,
     onClock: (fault) => tellClock(fault, log),
     ...ways,
     ...keep,

@@ -32,6 +32,7 @@ import {
   type AddressChange,
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
+import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
 import { readRefusal, writeRefusal } from "./refused-folder.ts";
 
@@ -143,7 +144,7 @@ export class PeerSide {
     this.#identity = identity;
     this.#world = world;
     this.#network = network;
-    this.#news = news;
+    this.#news = { ...news, incarnation: identity.controllerIncarnation };
     this.#key = key;
     this.#tls = tls;
     this.#log = log;
@@ -354,6 +355,15 @@ export class PeerSide {
       set,
     });
     void this.#announce(this.#first, () => owner.leaderKnown());
+    void searchPeers({
+      world,
+      network: this.#network,
+      news: this.#news,
+      key: this.#key,
+      list: this.#peers,
+      isLost: () => !owner.leaderKnown(),
+      isClosed: () => this.#closed || this.#removed,
+    });
   }
 
   /** What the host is made with beside its own. */
@@ -460,7 +470,21 @@ export class PeerSide {
     const owner = this.#owner;
     if (owner === null) return starting;
     if (!isAddressChange(request)) return await owner.join(request);
-    return addressChangeFault(request, owner.state()) ?? (await this.#move(request, isKnown));
+    const fault = addressChangeFault(request, owner.state());
+    return (
+      fault ??
+      (request.searches === true ? this.#meet(request) : await this.#move(request, isKnown))
+    );
+  }
+
+  #meet(other: AddressChange): { readonly peers: readonly Peer[] } {
+    const [its, own] = [other, this.#news].map(({ moved: { nodeId, peer } }) => ({
+      ...peer,
+      nodeId,
+    }));
+    const [list, connected] = [this.#peers!, this.#connected()];
+    list.hint([its]);
+    return { peers: [own, ...list.peers.filter(({ nodeId }) => connected.includes(nodeId))] };
   }
 
   /** A new key that the metadata refuses must not stay good here, where nobody would see it. */

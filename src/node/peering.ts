@@ -20,6 +20,8 @@ export interface PeerOptions {
   readonly listen: Address;
   /** URLs of members, asked in turn; empty: this node forms a cluster, or is a member already. */
   readonly join: readonly string[];
+  /** Node id of the member whose place an empty folder takes. */
+  readonly replaces?: number;
   /** Where the other nodes reach this one; null: where the peer port is bound. */
   readonly advertisePeer: { readonly host: string; readonly port: number } | null;
   /** Where clients reach its HTTP door; null: derived (advertisedHttp()). */
@@ -45,6 +47,8 @@ export interface PeerNetwork {
   transport(self: PeerSelf): Transport;
   /** Asks the node at that place to be let in; resolves to what its onJoin answered. Throws Fault. */
   join(place: PeerPlace, request: unknown, key: NodeKey | null): Promise<unknown>;
+  /** Peer ports to which --join leads now; some may be nobody's. Never rejects. */
+  discover?(): Promise<readonly PeerPlace[]>;
   /** Members that look for a node at its address call within this time, ms; left out: at once. */
   readonly callMsMax?: number;
 }
@@ -75,7 +79,7 @@ export interface PeerSelf {
 /** Nodes in processes of their own. Throws Fault invalid_config for a peer port that must not be opened so, or
  *  certificates that are none: before anybody is asked anything. */
 export async function processNetwork(
-  { listen, secret, tls, invitation }: PeerOptions,
+  { listen, secret, tls, invitation, join: urls, fetch, advertisePeer }: PeerOptions,
   { world, log }: { readonly world: World; readonly log: Log },
 ): Promise<PeerNetwork> {
   const [{ createHttp2Transport }, { askToJoin }, { peerBindRefusal }] = await Promise.all([
@@ -97,6 +101,10 @@ export async function processNetwork(
         ...self,
         invitations: invitations && { ...invitations, check },
       }),
+    discover: async () =>
+      await (
+        await import("./discovery.ts")
+      ).discover({ world, log, urls, fetch }, advertisePeer?.port ?? port),
     // They try again each 2 s at the latest (defaultPace), and connect.
     callMsMax: 2_500,
     join: (address, request, key) =>

@@ -252,3 +252,19 @@ test("amounts are told in units of people", () => {
     "2 h 5 min",
   ]);
 });
+
+test("cluster drain, undrain and rebalance at a node that is alone", async () => {
+  await using broker = await startBroker();
+  const run = (line: string) => runLine(`cluster ${line} --url ${broker.url}`);
+  expect(await run("drain 1")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("no majority without node 1"),
+  });
+  expect((await run("status")).out).toContain("Node 1 is drained");
+  expect((await run("undrain 1")).code).toBe(0);
+  expect((await run("status")).out).not.toContain("drained");
+  expect((await run("drain 2")).err).toContain("no member");
+  expect((await run("drain eu")).err).toContain('the region "eu"');
+  expect((await run("rebalance --pause")).out).toContain("Paused");
+  expect((await run("rebalance --resume --plan")).out).toEndWith("No move is planned.\n");
+});

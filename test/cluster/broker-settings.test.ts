@@ -18,6 +18,8 @@ test("the defaults are Kafka's", () => {
     sessionMsMax: Infinity,
     secondVoter: false,
     registryBytesMax: 268_435_456,
+    absentMs: { node: 15 * 60_000, region: 6 * 3_600_000 },
+    moveBytesPerSecond: 50_000_000,
     replicaLagMsMax: 30_000,
     tierIntervalMs: 30_000,
     retentionCheckMs: 300_000,

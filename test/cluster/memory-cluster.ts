@@ -11,6 +11,7 @@ import { MemberService, peersOf } from "../../src/cluster/member-service.ts";
 import type { JoinAnswer } from "../../src/cluster/membership.ts";
 import { place } from "../../src/cluster/placement.ts";
 import { PeerList } from "../../src/cluster/peer-list.ts";
+import { settingsOrFault } from "../../src/cluster/broker-settings.ts";
 import { Planner } from "../../src/cluster/planner.ts";
 import { Reconciler, type OwnedLogs } from "../../src/cluster/reconciler.ts";
 import { Levels, thisProgram, type Program } from "../../src/levels.ts";
@@ -127,7 +128,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       for (const logId of this.logIds())
         if (logId.startsWith(`${change.topic.topicId}/`)) void this.remove(logId);
     });
-    const planner = new Planner({ world, controller });
+    const planner = new Planner({ ...settingsOrFault(), world, controller });
     const damaged = [...journal.replicas()]
       .filter((replica) => replica.damage.length > 0)
       .map(({ logId }) => logId);

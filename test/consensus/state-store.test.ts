@@ -196,6 +196,7 @@ test("a follower that falls silent, or has lost what it had, is given up and tol
     logId: "g",
     replica: localReplicaId(1),
     isSoleVoter: () => false,
+    isThrottled: () => false,
     onEnd: (to, outcome) => void ended.push(`${to} ${outcome}`),
   });
   const begin = (): void => {

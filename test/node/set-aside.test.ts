@@ -3,7 +3,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { setFormerAside } from "../../src/node/former-data.ts";
+import { startNode, type RunningNode } from "../../src/node/node.ts";
 import { setAsideIn } from "../../src/node/set-aside.ts";
+import { batchOf } from "../broker/batches.ts";
+import { runLine } from "../cli/memory-terminal.ts";
 
 test("records that this node alone has are kept as Kafka's files, one a page, named by their first offset", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
@@ -21,3 +25,30 @@ test("records that this node alone has are kept as Kafka's files, one a page, na
     rmSync(dir, { recursive: true });
   }
 });
+
+test("consume --file prints a journal and a file that were set aside, and opens no node's own folder", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-aside-"));
+  try {
+    const http = { host: "127.0.0.1", port: 0, loopback: true };
+    const node = (await startNode({ storage: { dir }, http, version: "0.1.0" })) as RunningNode;
+    for (const body of ["a", "b", "c"])
+      await fetch(`${node.url}/v1/topics/t/records`, {
+        method: "POST",
+        headers: { "content-type": "text/plain" },
+        body,
+      });
+    // The names are in the read model, for which nobody waits.
+    const { topicId } = node.broker.topics.named("t")!;
+    await node.stop({ graceMs: 0 });
+    const consume = (rest: string) => runLine(`consume ${topicId} --file ${rest}`);
+    expect((await consume(dir)).err).toContain("must be DIR/set-aside/TIME");
+    expect((await consume(`${setFormerAside(dir, 0)} --from 1`)).out).toBe("b\nc\n");
+    const folder = await setAsideIn(dir)({ logId: `${topicId}/3`, offset: 0 }, [
+      batchOf("d").bytes,
+    ]);
+    const { out } = await consume(`${join(folder, readdirSync(folder)[0])} --json`);
+    expect(JSON.parse(out)).toMatchObject({ partition: 3, value: "d" });
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+}, 60_000);

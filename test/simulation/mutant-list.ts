@@ -18,6 +18,7 @@ import { readingMutants } from "./reading-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { placementMutants } from "./placement-mutants.ts";
+import { upkeepMutants } from "./upkeep-mutants.ts";
 import { tierMutants } from "./tier-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
 
@@ -436,6 +437,7 @@ export const mutants: readonly Mutant[] = [
   ...journalMutants,
   ...tierMutants,
   ...placementMutants,
+  ...upkeepMutants,
   ...nodeMutants,
   ...compactionMutants,
   ...drawnMutants,

@@ -100,6 +100,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
     "src/mirror",
+    "src/records",
     "src/registry",
     "edge/http",
     "src/security",

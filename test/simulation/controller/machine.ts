@@ -28,8 +28,13 @@ export interface FolderCopy {
 }
 
 export class Machine {
+  /** Its first address, and its name in traces. */
   readonly port: number;
   readonly region: string | null;
+  /** From its next start on. */
+  address: number;
+  /** --replace */
+  replaces: number | undefined;
   /** Null while it is down or starting. */
   broker: LocalBroker | null = null;
   /** Why it has stopped by itself. */
@@ -49,6 +54,7 @@ export class Machine {
   constructor(site: Site, port: number) {
     this.port = port;
     this.region = site.hasRegions ? regionOfNode(port) : null;
+    this.address = port;
     this.#site = site;
     this.#dir = join(site.dir, String(port));
     this.#random = new Stream(site.seed, `machine ${port}`);
@@ -119,7 +125,7 @@ export class Machine {
     const others = this.#site.machines.filter((other) => other !== this);
     writePeers(
       this.#dir,
-      others.map(({ nodeId, port }) => ({ nodeId, host: "memory", port })),
+      others.map(({ nodeId, address: port }) => ({ nodeId, host: "memory", port })),
     );
   }
 
@@ -156,7 +162,7 @@ export class Machine {
 
   #options(world: ProcessWorld): NodeOptions {
     const { network } = this.#site;
-    const { port, region } = this;
+    const { address: port, region, replaces } = this;
     const current = () => this.#currentStore();
     const memory = {
       get disk() {
@@ -171,7 +177,7 @@ export class Machine {
       version: "0.1.0",
       storage: { dir: this.#dir, journal: memory },
       http: { host: "memory", port, loopback: true },
-      peer: { ...new MemoryMeeting(network).place(port), region },
+      peer: { ...new MemoryMeeting(network).place(port), region, replaces },
       network: network.forProcess(port, world, region),
       serve: () => Promise.resolve({ url: "", port, stop: () => Promise.resolve() }),
       log: {

@@ -1,21 +1,25 @@
 // The network in memory, with the handshake of the real one: nodes of different clusters, or of different recoveries of one,
-// do not connect, and neither does a node that was removed.
+// do not connect, and neither does a node that was removed, or that is called at an address where it is no longer.
 
 import { Fault } from "../../../src/errors.ts";
 import type { PeerNetwork, PeerSelf } from "../../../src/node/peering.ts";
 import { MemoryNetwork } from "../../../src/transport/memory-network.ts";
+import type { Peer } from "../../../src/transport/transport.ts";
 import type { ProcessWorld } from "../../world/virtual-time.ts";
 
 interface Listener {
   readonly self: PeerSelf;
   readonly world: ProcessWorld;
   readonly port: number;
+  peers: readonly Peer[];
 }
 
 const proven = { key: null, unproven: null };
 const joinMsMax = 15_000;
 
 export class Network extends MemoryNetwork {
+  /** The addresses to which --join leads. */
+  published: readonly number[] = [];
   /** By node id. */
   readonly #listeners = new Map<number, Listener>();
 
@@ -24,10 +28,16 @@ export class Network extends MemoryNetwork {
     return {
       callMsMax: region === null ? 500 : 2_500,
       transport: (self) => {
-        this.#listeners.set(self.identity.nodeId, { self, world, port });
+        if (!world.alive) throw new Fault("shutting_down", "The process was killed");
+        const listener: Listener = { self, world, port, peers: [] };
+        this.#listeners.set(self.identity.nodeId, listener);
         this.locate(self.identity.nodeId, region);
-        return this.transport(self.identity.nodeId);
+        const transport = this.transport(self.identity.nodeId);
+        const setPeers = transport.setPeers.bind(transport);
+        transport.setPeers = (peers) => setPeers((listener.peers = peers));
+        return transport;
       },
+      discover: () => Promise.resolve(this.published.map((one) => ({ host: "memory", port: one }))),
       join: (place, request) => this.#join(world, place.port, request),
     };
   }
@@ -37,7 +47,9 @@ export class Network extends MemoryNetwork {
     // A start that was killed at once still gets as far as its transport.
     if (![from, to].every((nodeId) => this.#listeners.get(nodeId)!.world.alive)) return false;
     const { clusterId } = this.#listeners.get(from)!.self.identity;
-    const { self, world } = this.#listeners.get(to)!;
+    const { self, world, port } = this.#listeners.get(to)!;
+    if (this.#listeners.get(from)!.peers.some((peer) => peer.nodeId === to && peer.port !== port))
+      return false;
     if (clusterId === self.identity.clusterId) return self.admit(from) === null;
     world.act(() => self.onStranger(from, clusterId, proven));
     return false;

@@ -10,6 +10,7 @@ import { Violation } from "../cluster/violation.ts";
 import { roundTripsOf } from "../distances.ts";
 import { Clients } from "./clients.ts";
 import { Ledger } from "./ledger.ts";
+import { impatience, upkeep } from "./upkeep.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
 import { burnRegion, cutRegion } from "./regions.ts";
 import { changeRules } from "./rules.ts";
@@ -22,6 +23,7 @@ const anywhere = { kill, partition, join, remove, restore, loseDisk, loseMajorit
 const episodes = { ...anywhere, cutRegion, burnRegion };
 /** Drawn only by name. */
 const named = {
+  ...upkeep,
   changeRules: (scene: Scene, random: Stream) =>
     changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
 };
@@ -33,7 +35,7 @@ const regionalMix = [...(Object.keys(episodes) as Episode[]), "cutRegion", "burn
 
 export interface ControllerOptions {
   readonly seed: number;
-  /** Drawn from; left out: all. */
+  /** Drawn from; left out: all but the named ones. */
   readonly episodes?: readonly Episode[] | undefined;
   /** Three to seven nodes in three regions; under odd seeds an asking node is the second voter. */
   readonly regions?: boolean;
@@ -47,9 +49,12 @@ export function simulateController(options: ControllerOptions) {
   if (regions) {
     site.hasRegions = true;
     site.network.roundTripMs = roundTripsOf(seed);
-    const settings = { "replica.second.voter.enable": String(seed % 2 === 1) };
-    site.configure = (node) => ({ ...node, settings });
   }
+  const settings = {
+    "replica.second.voter.enable": String(regions && seed % 2 === 1),
+    ...(drawn.includes("absence") ? impatience : {}),
+  };
+  site.configure = (node) => ({ ...node, settings });
   const ledger = new Ledger(site);
   const scene = { site, ledger, clients: new Clients(site, ledger) };
   const random = new Stream(seed, "episodes");

@@ -1,0 +1,83 @@
+// Taking a node out of service and back; the moves that even out the nodes.
+
+import type { MaintenanceStatus } from "../../src/cluster/membership.ts";
+import type { RebalancePlan } from "../../src/cluster/rebalancer.ts";
+import type { Refusal } from "../../src/errors.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+const shared = { resource: "cluster", query: {}, headers: {} } as const;
+const ofNode = {
+  ...shared,
+  path: "/v1/cluster/nodes/{node}/maintenance",
+  answers: { 200: { description: "How far it is", shape: "Maintenance" } },
+} as const;
+const ofBalance = {
+  ...shared,
+  path: "/v1/cluster/rebalance",
+  answers: { 200: { description: "By fresh reports of the nodes", shape: "Rebalance" } },
+} as const;
+
+export const maintenanceRoutes: readonly Route[] = [
+  route({
+    ...ofNode,
+    id: "getMaintenance",
+    method: "GET",
+    summary: "What is still to leave a node, and what would stop with it",
+    action: "describe",
+    handle: async (call) => answer(call, await call.services.broker.cluster.maintenance(call.node)),
+  }),
+  route({
+    ...ofNode,
+    id: "setMaintenance",
+    method: "PUT",
+    summary: "Drain a node of its leaderships or of everything, or put it back into service",
+    action: "alter",
+    bodies: { "application/json": "SetMaintenance" },
+    async handle(call) {
+      const body = await call.jsonBody("SetMaintenance");
+      return answer(
+        call,
+        body.ok
+          ? await call.services.broker.cluster.setMaintenance(call.node, body.value.mode)
+          : body,
+      );
+    },
+  }),
+  route({
+    ...ofBalance,
+    id: "getRebalance",
+    method: "GET",
+    summary: "The nodes' disks and load, and the moves that would even them out",
+    action: "describe",
+    handle: async (call) => answer(call, await call.services.broker.cluster.rebalancePlan()),
+  }),
+  route({
+    ...ofBalance,
+    id: "alterRebalance",
+    method: "PATCH",
+    summary: "Pause or resume the moves that even out disks and load",
+    action: "alter",
+    bodies: { "application/json": "AlterRebalance" },
+    async handle(call) {
+      const body = await call.jsonBody("AlterRebalance");
+      return answer(
+        call,
+        body.ok ? await call.services.broker.cluster.alterRebalance(body.value) : body,
+      );
+    },
+  }),
+];
+
+function answer(
+  call: Pick<RouteContext, "json" | "refuse" | "shows">,
+  told: MaintenanceStatus | RebalancePlan | Refusal,
+) {
+  if ("ok" in told) return call.refuse(told);
+  return call.json(
+    200,
+    "moves" in told
+      ? { ...told, moves: told.moves.filter(({ topic }) => call.shows(topic)) }
+      : told,
+  );
+}

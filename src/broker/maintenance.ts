@@ -1,0 +1,95 @@
+// An operator's verbs for taking a node out of service and back, and for the balance.
+//
+// Left to others: handing over (cluster/leaderships.ts), moving replicas (cluster/planner.ts, cluster/rebalancer.ts).
+
+import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { Maintenance } from "../cluster/commands.ts";
+import { hasMajority, idsOf } from "../cluster/layout.ts";
+import type { MaintenanceStatus } from "../cluster/membership.ts";
+import { unknownNode } from "../cluster/node-registry.ts";
+import { reassignments } from "../cluster/placement.ts";
+import type { RebalancePlan } from "../cluster/rebalancer.ts";
+import { readersOf } from "../cluster/topic-state.ts";
+import type { Refusal } from "../errors.ts";
+import type { BrokerParts } from "./local-broker.ts";
+
+export interface MaintenanceVerbs {
+  /** Refuses invalid_request for a node that is no member. Cost: the partitions, and a call to that node. */
+  maintenance(nodeId: number): Promise<MaintenanceStatus | Refusal>;
+  /** Answers once the mode is committed. It lasts over restarts. */
+  setMaintenance(nodeId: number, mode: Maintenance): Promise<MaintenanceStatus | Refusal>;
+  /** Cost: a call to every node. */
+  rebalancePlan(): Promise<RebalancePlan | Refusal>;
+  /** Moves that have begun go on. */
+  alterRebalance(wanted: { readonly paused: boolean }): Promise<RebalancePlan | Refusal>;
+}
+
+export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
+  const { controller, rebalancer } = parts;
+  return {
+    maintenance: (nodeId) => statusOf(parts, nodeId),
+    async setMaintenance(nodeId, maintenance) {
+      const outcome = await controller.submit({ kind: "markNode", nodeId, maintenance });
+      return outcome.ok ? await statusOf(parts, nodeId) : outcome;
+    },
+    rebalancePlan: () => rebalancer.plan(),
+    async alterRebalance({ paused }) {
+      const outcome = await controller.submit({ kind: "pauseRebalance", paused });
+      return outcome.ok ? await rebalancer.plan() : outcome;
+    },
+  };
+}
+
+async function statusOf(
+  { controller, cluster, rebalancer, sessions }: BrokerParts,
+  nodeId: number,
+): Promise<MaintenanceStatus | Refusal> {
+  // A node that is cut off would find nothing that can move, and call the drain finished.
+  const caught = await sessions.catchUp();
+  if (!caught.ok) return caught;
+  // One that is heard and does not answer may lead anything.
+  const leads = cluster.reaches(nodeId)
+    ? ((await rebalancer.reports.of(nodeId))?.transferable ?? 1)
+    : 0;
+  const { state } = controller;
+  const mode = state.nodes.get(nodeId)?.maintenance;
+  if (mode === undefined) return unknownNode(nodeId, "describe");
+  const silent = new Set([...state.nodes.keys()].filter((id) => !cluster.reaches(id)));
+  const without = new Set([...silent, ...state.removedNodes.keys(), nodeId]);
+  const held = [...holdingsOf(state, nodeId, silent)];
+  const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
+  const groups = [
+    [idsOf(controller.replica.members.voters)],
+    ...held.map(({ quorums }) => quorums),
+  ];
+  const needsIt = (voters: readonly number[]) =>
+    voters.includes(nodeId) && !hasMajority(voters, without);
+  return {
+    nodeId,
+    mode,
+    pending: mode === "none" ? 0 : leads + leaving,
+    replicas: held.length,
+    neededBy: groups.filter((quorums) => quorums.some(needsIt)).length,
+  };
+}
+
+/** The node's replicas. quorums: the wanted voters, and those with the ones that may vote still. */
+function* holdingsOf(state: ClusterState, nodeId: number, silent: ReadonlySet<number>) {
+  const planned = new Set(
+    reassignments(state, Infinity, { silent }).flatMap(({ topicId, changes }) =>
+      changes.map(({ partition }) => `${topicId}/${partition}`),
+    ),
+  );
+  for (const name of state.names) {
+    const topic = state.topic(name)!;
+    for (const [partition, assignment] of topic.assignments.entries()) {
+      const { settled = true, removing = [] } = topic.moves.get(partition) ?? {};
+      const voting = idsOf([...assignment, ...removing]);
+      if (![...voting, ...idsOf(readersOf(topic, partition))].includes(nodeId)) continue;
+      yield {
+        quorums: [idsOf(assignment), voting],
+        isMoving: !settled || planned.has(`${topic.topicId}/${partition}`),
+      };
+    }
+  }
+}

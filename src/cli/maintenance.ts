@@ -1,0 +1,133 @@
+// rivulet cluster drain, undrain and rebalance.
+
+import type { MaintenanceStatus } from "../cluster/membership.ts";
+import type { Maintenance } from "../cluster/commands.ts";
+import type { RebalancePlan } from "../cluster/rebalancer.ts";
+import { regionOf } from "../cluster/regions.ts";
+import { Client } from "./client.ts";
+import { nodeIdOf, partitionName, type ClusterAnswer } from "./cluster-answers.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, WrongUsage } from "./failure.ts";
+import { byteText, tableLines, timeText } from "./format.ts";
+
+const lookMs = 1_000;
+const triesMax = 5;
+
+export async function clusterDrain(call: Invocation): Promise<number> {
+  const { options, positionals, terminal } = call;
+  const [name] = positionals;
+  const nodeIds = await nodesNamed(new Client(options), name);
+  let nodes = await askNodes(call, nodeIds, options.forRestart ? "restart" : "drain");
+  for (let told = 0; pendingOf(nodes) > 0; nodes = await askNodes(call, nodeIds)) {
+    if (pendingOf(nodes) !== told)
+      terminal.say(`Leaderships and replicas to move: ${pendingOf(nodes)} ...`);
+    told = pendingOf(nodes);
+    await terminal.pause(lookMs);
+  }
+  const faults = nodes.flatMap(faultsOf);
+  if (options.json) await terminal.out(`${JSON.stringify({ nodes })}\n`);
+  else
+    terminal.say(
+      `${faults.join("\n") || `Drained node ${nodeIds.join(", ")}.`}\nThe way back: rivulet cluster undrain ${name}`,
+    );
+  return faults.length === 0 ? 0 : 1;
+}
+
+export async function clusterUndrain(call: Invocation): Promise<number> {
+  const { options, positionals, terminal } = call;
+  const [name] = positionals;
+  const nodes = await askNodes(call, await nodesNamed(new Client(options), name), "none");
+  if (options.json) await terminal.out(`${JSON.stringify({ nodes })}\n`);
+  else for (const { nodeId } of nodes) terminal.say(`Node ${nodeId} is in service`);
+  return 0;
+}
+
+export async function clusterRebalance({ options, terminal }: Invocation): Promise<number> {
+  const { pause, resume } = options;
+  if (pause && resume) throw new WrongUsage("Either --pause or --resume");
+  const { json } = await new Client(options).ask(
+    "/v1/cluster/rebalance",
+    pause || resume ? { method: "PATCH", body: { paused: pause } } : {},
+  );
+  const plan = json as RebalancePlan;
+  const lines = [
+    ...nodeLines(plan),
+    "",
+    ...(options.plan ? plan.moves.map(moveLine) : []),
+    ...summaryLines(plan),
+  ];
+  await terminal.out(`${options.json ? JSON.stringify(plan) : lines.join("\n")}\n`);
+  return 0;
+}
+
+async function nodesNamed(client: Client, name: string): Promise<readonly number[]> {
+  if (/^\d+$/.test(name)) return [nodeIdOf(name)];
+  const { nodes } = (await client.ask("/v1/cluster")).json as ClusterAnswer;
+  const named = nodes.filter(({ region }) => region === name || regionOf(region) === name);
+  if (named.length === 0)
+    throw new Failure(`No node has the id or the region "${name}": see rivulet cluster status`);
+  return named.map(({ nodeId }) => nodeId);
+}
+
+/** Sets the mode, if one is given. A drain hands the controller over too, so a refusal that passes is no end. */
+function askNodes(
+  { options, terminal }: Invocation,
+  nodeIds: readonly number[],
+  mode?: Maintenance,
+): Promise<readonly MaintenanceStatus[]> {
+  const client = new Client(options);
+  const request = mode === undefined ? {} : { method: "PUT" as const, body: { mode } };
+  const ask = async (nodeId: number): Promise<MaintenanceStatus> => {
+    for (let tries = 1; ; tries += 1) {
+      const accept = tries < triesMax ? [503, 504] : [];
+      const { status, json } = await client.ask(`/v1/cluster/nodes/${nodeId}/maintenance`, {
+        ...request,
+        accept,
+      });
+      if (status === 200) return json as MaintenanceStatus;
+      await terminal.pause(lookMs);
+    }
+  };
+  return Promise.all(nodeIds.map(ask));
+}
+
+const pendingOf = (nodes: readonly MaintenanceStatus[]): number =>
+  nodes.reduce((sum, { pending }) => sum + pending, 0);
+
+function faultsOf({ nodeId, mode, replicas, neededBy }: MaintenanceStatus): readonly string[] {
+  if (mode === "none") return [`Node ${nodeId} was put back into service meanwhile.`];
+  return [
+    ...(mode === "drain" && replicas > 0
+      ? [`Replicas that stay on node ${nodeId} until another machine can take them: ${replicas}.`]
+      : []),
+    ...(neededBy > 0
+      ? [
+          `Partitions, the metadata included, that have no majority without node ${nodeId}: ${neededBy}.`,
+        ]
+      : []),
+  ];
+}
+
+function nodeLines({ nodes }: RebalancePlan): readonly string[] {
+  const rows = nodes.map(({ nodeId, bytes, capacityBytes, load }) => [
+    String(nodeId),
+    byteText(bytes),
+    `${Math.round((100 * bytes) / capacityBytes)}%`,
+    `${byteText(load)}/s`,
+  ]);
+  return tableLines([["node", "holds", "disk", "load"], ...rows]);
+}
+
+function moveLine(move: RebalancePlan["moves"][number]): string {
+  return `${partitionName(move)}: ${move.kind} from node ${move.from} to ${move.to}, ${byteText(move.bytes)}`;
+}
+
+function summaryLines({ paused, moving, moves, bytes, seconds }: RebalancePlan): readonly string[] {
+  return [
+    moves.length === 0
+      ? "No move is planned."
+      : `Moves planned: ${moves.length}, with ${byteText(bytes)} to copy in ${timeText(1_000 * seconds)} or more.`,
+    ...(moving > 0 ? [`Partitions that are moving now: ${moving}.`] : []),
+    ...(paused ? ["Paused: rivulet cluster rebalance --resume"] : []),
+  ];
+}

@@ -1,0 +1,136 @@
+// Carries out the moves that even out load and disks (balance.ts), at the controller's leader.
+//
+// Promise: nothing begins while it is paused or any replica is on its way, so repairs (planner.ts) come first; an imbalance
+// must last; a partition that was moved rests. The rests are in memory: another leader begins without them.
+
+import { refuse, type Refusal } from "../errors.ts";
+import type { Timer } from "../world.ts";
+import { balancePlan, votersAfter, type BalanceMove } from "./balance.ts";
+import type { BrokerSettings } from "./broker-settings.ts";
+import { placeOf } from "./initial-members.ts";
+import { JsonCall } from "./json-call.ts";
+import { LoadReports, type LoadReport, type LoadReportsParts } from "./load-reports.ts";
+
+const surveyMs = 10_000;
+
+/** surveys: so many in a row must find such moves. For leaders that outlasts a burst, and the hand-overs of the last round. */
+const paces = {
+  leader: { surveys: 6, atOnce: 20, perNode: 20, restMs: 30 * 60_000 },
+  replica: { surveys: 2, atOnce: 10, perNode: 2, restMs: 6 * 3_600_000 },
+} as const;
+
+export interface RebalancePlan {
+  readonly paused: boolean;
+  /** Partitions whose replicas are on their way now, for whatever reason. */
+  readonly moving: number;
+  /** Those that have answered. */
+  readonly nodes: readonly Pick<LoadReport, "nodeId" | "bytes" | "capacityBytes" | "load">[];
+  readonly moves: readonly Omit<BalanceMove, "logId" | "voters">[];
+  /** To be copied. */
+  readonly bytes: number;
+  /** That the node which sends the most needs at cluster.move.bytes.per.second. */
+  readonly seconds: number;
+}
+
+export interface RebalancerParts extends LoadReportsParts {
+  readonly settings: Pick<BrokerSettings, "moveBytesPerSecond">;
+}
+
+export class Rebalancer {
+  readonly reports: LoadReports;
+  readonly #parts: RebalancerParts;
+  readonly #planCall: JsonCall<RebalancePlan>;
+  /** By log id: until when, monotonic ms. */
+  readonly #resting = new Map<string, number>();
+  readonly #streaks = { leader: 0, replica: 0 };
+  #timer: Timer;
+
+  constructor(parts: RebalancerParts) {
+    this.#parts = parts;
+    this.reports = new LoadReports(parts);
+    this.#planCall = new JsonCall({ ...parts, verb: "rebalance-plan", timeoutMs: 8_000 }, () =>
+      this.#describe(),
+    );
+    this.#timer = parts.world.setTimer(surveyMs, () => void this.#survey());
+  }
+
+  /** What the controller's leader would do by fresh reports. Changes nothing. */
+  async plan(): Promise<RebalancePlan | Refusal> {
+    const plan = await this.#planCall.ask(this.#parts.controller.leaderId);
+    return (
+      plan ??
+      refuse("not_leader_or_follower", "Cannot plan: the controller's leader does not answer")
+    );
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+
+  async #survey(): Promise<void> {
+    const { world, controller } = this.#parts;
+    this.#timer = world.setTimer(surveyMs, () => void this.#survey());
+    const reports =
+      controller.leads && controller.state.nodes.size > 1 ? await this.reports.all() : [];
+    const { rebalancePaused, unsettled } = controller.state;
+    const plan =
+      rebalancePaused || unsettled > 0 || !controller.leads ? [] : this.#movesBy(reports);
+    const due = (["leader", "replica"] as const).flatMap((kind) => {
+      const moves = plan.filter((move) => move.kind === kind);
+      this.#streaks[kind] =
+        moves.length === 0 ? 0 : (this.#streaks[kind] + 1) % paces[kind].surveys;
+      return this.#streaks[kind] === 0 ? firstRound(moves, paces[kind]) : [];
+    });
+    await Promise.all(due.map((move) => this.#begin(move)));
+  }
+
+  #movesBy(reports: readonly LoadReport[]): readonly BalanceMove[] {
+    const { world, controller } = this.#parts;
+    for (const [logId, until] of this.#resting)
+      if (until <= world.monotonic()) this.#resting.delete(logId);
+    return balancePlan(controller.state, reports, this.#resting.keys());
+  }
+
+  async #begin(move: BalanceMove): Promise<void> {
+    const { world, controller } = this.#parts;
+    const { topicId, partition } = placeOf(move.logId)!;
+    const changes = [{ partition, nodes: votersAfter(move), expected: move.voters }];
+    const outcome = await controller.submit({ kind: "assignReplicas", topicId, changes });
+    if (outcome.ok) this.#resting.set(move.logId, world.monotonic() + paces[move.kind].restMs);
+  }
+
+  async #describe(): Promise<RebalancePlan> {
+    const { controller, settings } = this.#parts;
+    const reports = await this.reports.all();
+    const moves = this.#movesBy(reports);
+    const bySender = [...Map.groupBy(moves, ({ voters }) => voters[0]).values()].map(bytesOf);
+    return {
+      paused: controller.state.rebalancePaused,
+      moving: controller.state.unsettled,
+      nodes: reports.map(({ nodeId, bytes, capacityBytes, load }) => ({
+        nodeId,
+        bytes,
+        capacityBytes,
+        load,
+      })),
+      moves: moves.map(({ logId: _logId, voters: _voters, ...shown }) => shown),
+      bytes: bytesOf(moves),
+      seconds: Math.ceil(Math.max(0, ...bySender) / settings.moveBytesPerSecond),
+    };
+  }
+}
+
+function firstRound(
+  moves: readonly BalanceMove[],
+  { atOnce, perNode }: Record<"atOnce" | "perNode", number>,
+): readonly BalanceMove[] {
+  const round: BalanceMove[] = [];
+  const hasRoom = (nodeId: number): boolean =>
+    round.filter(({ from, to }) => from === nodeId || to === nodeId).length < perNode;
+  for (const move of moves)
+    if (round.length < atOnce && hasRoom(move.from) && hasRoom(move.to)) round.push(move);
+  return round;
+}
+
+const bytesOf = (moves: readonly BalanceMove[]): number =>
+  moves.reduce((sum, { bytes }) => sum + bytes, 0);

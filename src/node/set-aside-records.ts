@@ -1,0 +1,121 @@
+// The records that a cluster went on without, for `rivulet consume --file`.
+//
+//   set-aside/<time>/                              all that a node had before it began anew (node/former-data.ts)
+//   set-aside/<topic id>-<partition>/<offset>.log  the end of one log (node/set-aside.ts)
+//
+// Every stored record is shown: nothing here says for certain which were acknowledged, or whose transaction committed.
+
+import { existsSync, readFileSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
+import type { RecordJson } from "../../edge/client/read-record.ts";
+import { recordText } from "../../edge/server/record-text.ts";
+import { createSlabPool } from "../bytes/slab-pool.ts";
+import { placeOf } from "../cluster/initial-members.ts";
+import { Fault } from "../errors.ts";
+import type { Journal, ReplicaState } from "../journal/journal.ts";
+import { openJournal } from "../journal/open-journal.ts";
+import { closeStore } from "../journal/store.ts";
+import { limits } from "../limits.ts";
+import { hasJournal } from "./former-data.ts";
+import { openStorage } from "./storage.ts";
+import { topicNames } from "./topic-names.ts";
+import { logIndex } from "../quantities.ts";
+import { eachBatch } from "../records/batch-layout.ts";
+import { openInspected } from "../records/record-iterator.ts";
+import { systemWorld as world } from "../world.ts";
+
+const pageBytes = 1024 * 1024;
+
+export interface Wanted {
+  /** Its name or its id. A .log file has one topic, which is not checked. */
+  readonly topic: string;
+  /** null: all. */
+  readonly partition: number | null;
+  /** The least offset, and the least timestamp (ms). */
+  readonly offset: number;
+  readonly since: number;
+}
+
+/** Partition after partition. Throws Fault: invalid_request, and where what is stored is damaged. */
+export async function* setAsideRecords(given: string, wanted: Wanted): AsyncGenerator<RecordJson> {
+  const path = resolve(given);
+  if (path.endsWith(".log") && existsSync(path)) {
+    const partition = Number(/-(\d+)$/.exec(dirname(path))?.[1] ?? 0);
+    if ((wanted.partition ?? partition) === partition)
+      yield* recordsIn(readFileSync(path), partition, wanted);
+    return;
+  }
+  // Opening a journal writes a frame, which must not happen to a member behind its peers' backs.
+  if (basename(dirname(path)) !== "set-aside" || !hasJournal(path))
+    throw new Fault(
+      "invalid_request",
+      `--file must be DIR/set-aside/TIME, or a .log file under set-aside, got ${given}`,
+    );
+  const slabs = createSlabPool();
+  const opened = await openStorage({ dir: path }, slabs, world);
+  if ("heldBy" in opened) throw new Fault("invalid_request", `Another process is reading ${given}`);
+  let journal: Journal | null = null;
+  try {
+    journal = await openJournal({ world, store: opened.store, slabs });
+    for (const log of logsOf(journal, topicNames(path), wanted))
+      yield* recordsOf(journal, log, wanted);
+  } finally {
+    await (journal?.close() ?? closeStore(opened.store));
+    opened.lock?.release();
+  }
+}
+
+function logsOf(
+  journal: Journal,
+  names: ReadonlyMap<string, string>,
+  wanted: Wanted,
+): readonly ReplicaState[] {
+  const held = [...journal.replicas()].flatMap((log) => {
+    const place = placeOf(log.logId);
+    return place === null ? [] : { ...place, log, name: names.get(place.topicId) ?? place.topicId };
+  });
+  const own = held.filter(({ name, topicId }) => [name, topicId].includes(wanted.topic));
+  if (own.length === 0)
+    throw new Fault(
+      "invalid_request",
+      `Nothing of ${wanted.topic} is there. Its topics: ${[...new Set(held.map(({ name }) => name))].join(", ")}`,
+    );
+  return own
+    .filter(({ partition }) => (wanted.partition ?? partition) === partition)
+    .sort((a, b) => a.partition - b.partition)
+    .map(({ log }) => log);
+}
+
+async function* recordsOf(
+  journal: Journal,
+  { replica, logId, logStart, lastIndex }: ReplicaState,
+  wanted: Wanted,
+) {
+  const { partition } = placeOf(logId)!;
+  const bounds = { endIndex: logIndex(lastIndex + 1), maxBytes: pageBytes, dataOnly: false };
+  for (let index = logStart.index; index <= lastIndex;) {
+    const page = await journal.read({ replica, from: { index }, ...bounds });
+    try {
+      for (const { batch } of page.entries)
+        if (batch !== null) yield* recordsIn(batch.bytes, partition, wanted);
+      index = logIndex((page.entries.at(-1)?.index ?? lastIndex) + 1);
+    } finally {
+      page.release();
+    }
+  }
+}
+
+function* recordsIn(
+  batches: Uint8Array,
+  partition: number,
+  { topic, offset, since }: Wanted,
+): Generator<RecordJson> {
+  const options = { decodedBytesMax: limits.decodedBytesMax, fromOffset: offset };
+  for (const header of eachBatch(batches)) {
+    const cursor = header.ok ? openInspected(batches, header, options) : header;
+    if (!cursor.ok) throw new Fault(cursor.code, cursor.detail);
+    while (!cursor.batch.control && cursor.next())
+      if (cursor.timestamp >= since)
+        yield JSON.parse(recordText(cursor, { topic, partition }, "auto")) as RecordJson;
+  }
+}

@@ -1,0 +1,144 @@
+// A cluster's upkeep with whole nodes in virtual time; controller/upkeep.ts says how to run seeds of it.
+
+import { expect, spyOn, test } from "bun:test";
+
+import { idsOf } from "../../src/cluster/layout.ts";
+import { LoadReports } from "../../src/cluster/load-reports.ts";
+import { batchOf } from "../broker/batches.ts";
+import { Stream } from "../world/random.ts";
+import { Clients } from "./controller/clients.ts";
+import { Ledger } from "./controller/ledger.ts";
+import { heal } from "./controller/operator.ts";
+import { Site } from "./controller/site.ts";
+import { demand, impatience, upkeep } from "./controller/upkeep.ts";
+
+/** So many nodes, and a topic "t" with a record in each partition. */
+function formed(site: Site, nodes: number, replicas: number[][]) {
+  const ledger = new Ledger(site);
+  const scene = { site, ledger, clients: new Clients(site, ledger) };
+  const settings = { ...impatience, "cluster.move.bytes.per.second": "1000000" };
+  site.configure = (node) => ({ ...node, settings });
+  while (site.machines.length < nodes) {
+    const machine = site.add();
+    demand(site, "it joins", () => machine.broker !== null);
+  }
+  site.run(1_500);
+  const [{ cluster, topics, records, controller }] = site.brokers;
+  site.await(topics.create({ name: "t", replicas }));
+  const check = () => heal(scene, { mayRecover: false });
+  check();
+  const write = (partition: number, bytes: number) => {
+    const appends = [
+      { topic: "t", partition, batch: batchOf(String(site.time.now).padEnd(bytes)) },
+    ];
+    site.await(records.produce({ acks: "all", timeoutMs: 4_000, trusted: false, appends }));
+  };
+  const voters = () => controller.state.topic("t")!.assignments.map((one) => idsOf(one).join(""));
+  return { scene, cluster, controller, check, write, voters };
+}
+
+test.each(["drain", "absence", "replace", "renumber"] as const)(
+  "%s, with faults inside",
+  (name) => {
+    using site = new Site(1);
+    const { scene, check } = formed(site, name === "absence" || name === "drain" ? 4 : 3, [
+      [1, 2, 3],
+      [3, 2, 1],
+    ]);
+    upkeep[name](scene, new Stream(1, name));
+    check();
+  },
+  120_000,
+);
+
+test("a node that is drained for a restart leads nothing until it is back in service", () => {
+  using site = new Site(1);
+  const { cluster, controller } = formed(site, 3, [[1, 2, 3]]);
+  expect(site.await(cluster.setMaintenance(1, "restart"))).toMatchObject({ pending: 2 });
+  site.run(6_000);
+  expect(site.await(cluster.maintenance(1))).toMatchObject({
+    pending: 0,
+    replicas: 1,
+    neededBy: 0,
+  });
+  expect(site.waitFor(() => controller.leads || cluster.leaderIdOf("t", 0) === 1, 17_000)).toBe(
+    false,
+  );
+  site.await(cluster.setMaintenance(1, "none"));
+  demand(site, "it leads again", () => cluster.leaderIdOf("t", 0) === 1);
+  site.machines[2].kill();
+  site.run(2_000);
+  expect(site.await(cluster.maintenance(1))).toMatchObject({ neededBy: 2 });
+}, 60_000);
+
+test("--replace is refused for a stranger, a node that runs, and one that alone has a partition", () => {
+  using site = new Site(1);
+  formed(site, 3, [[3]]);
+  site.machines[2].kill();
+  site.run(2_000);
+  for (const [replaces, why] of [
+    [9, "no member"],
+    [2, "it is running"],
+    [3, "nobody else has t-0"],
+  ] as const) {
+    site.configure = (node) => ({ ...node, peer: { ...node.peer!, replaces } });
+    const machine = site.add();
+    site.run(500);
+    expect(machine.failure?.message).toContain(why);
+  }
+}, 60_000);
+
+test("a busy node gives a leadership away, once the load has lasted", () => {
+  using site = new Site(1);
+  const { write, voters } = formed(site, 2, [
+    [1, 2],
+    [1, 2],
+  ]);
+  const all = spyOn(LoadReports.prototype, "all").mockImplementation(async function (
+    this: LoadReports,
+  ) {
+    // As if a thousand times as much were written.
+    return (await Promise.all([this.of(1), this.of(2)])).map((one) => ({
+      ...one!,
+      load: one!.load * 1e3,
+      busiest: one!.busiest.map(([logId, load]) => [logId, load * 1e3] as const),
+    }));
+  });
+  const seen = Array.from({ length: 18 }, () => {
+    for (const partition of [0, 1]) write(partition, 1_000);
+    site.run(5_000);
+    return voters().sort().join();
+  });
+  all.mockRestore();
+  expect([seen[10], seen[17]]).toEqual(["12,12", "12,21"]);
+}, 60_000);
+
+test("a full disk gives a replica away, unless that is paused, at the rate that is set", () => {
+  using site = new Site(1);
+  const { cluster, controller, write, voters, check } = formed(site, 2, [[2], [2]]);
+  site.await(cluster.alterRebalance({ paused: true }));
+  using _ = spyOn(LoadReports.prototype, "all").mockImplementation(async function (
+    this: LoadReports,
+  ) {
+    return (await Promise.all([this.of(1), this.of(2)])).map((one) => ({
+      ...one!,
+      capacityBytes: 2e7,
+    }));
+  });
+  for (let n = 0; n < 12; n += 1) write(n % 2, 900_000);
+  // What is still in memory is not throttled.
+  site.machines[1].kill();
+  site.machines[1].start();
+  site.run(31_000);
+  expect(site.await(site.brokers[1].cluster.rebalancePlan())).toMatchObject({
+    moves: [{ kind: "replica", from: 2, to: 1 }],
+    seconds: 6,
+  });
+  site.await(cluster.alterRebalance({ paused: false }));
+  demand(site, "it begins", () => voters().includes("1"));
+  const began = site.time.now;
+  demand(site, "it ends", () => controller.state.unsettled === 0);
+  expect(site.time.now - began).toBeWithin(3_500, 8_000);
+  check();
+  expect(site.await(cluster.rebalancePlan())).toMatchObject({ moves: [] });
+}, 60_000);
