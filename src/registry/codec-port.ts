@@ -1,6 +1,6 @@
 // One Worker with codecs (codec-worker.ts), and the schemas that it has.
 //
-// Promise: a job that takes too long ends the Worker and fails alone. The Worker comes with the first job and ends when it
+// Promise: a job that takes too much time or memory ends the Worker and fails alone. The Worker comes with the first job and ends when it
 // has rested. Left to others: that there is one job at a time (record-codecs.ts).
 
 import { isDeepStrictEqual } from "node:util";
@@ -8,6 +8,7 @@ import { Fault } from "../errors.ts";
 import { WorkerPort } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 import type { CodecSetup, CodecVerbs, Job } from "./codec-worker.ts";
+import { watchJob } from "./job-watch.ts";
 import type { FoundSchema } from "./lookup.ts";
 
 const restMs = 60_000;
@@ -59,7 +60,7 @@ export class CodecPort {
       if (this.#sent.length === 0) await worker.call("ready");
       const job = this.#jobOf(data);
       progress[0] = 0;
-      limit = this.#world.setTimer(jobMsMax, () => this.#endWorker());
+      limit = watchJob(this.#world, { msMax: jobMsMax }, () => this.#endWorker());
       return await ask(worker, job);
     } catch (thrown) {
       if (this.#isClosed) throw stopping();

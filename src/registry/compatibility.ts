@@ -46,6 +46,7 @@ export async function incompatibilities(
 }
 
 const reasonsMax = 100;
+const reasonCharsMax = 4_000;
 
 async function compare(
   { state, formats }: Means,
@@ -71,8 +72,11 @@ async function compare(
 }
 
 function messageOf({ errorType, description, additionalInfo }: Incompatibility): string {
-  const more = additionalInfo === undefined ? "" : `, additionalInfo:'${additionalInfo}'`;
-  return `{errorType:'${errorType}', description:'${description}'${more}}`;
+  const more =
+    additionalInfo === undefined
+      ? ""
+      : `, additionalInfo:'${additionalInfo.slice(0, reasonCharsMax)}'`;
+  return `{errorType:'${errorType}', description:'${description.slice(0, reasonCharsMax)}'${more}}`;
 }
 
 async function reservedConflicts(

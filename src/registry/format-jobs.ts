@@ -8,6 +8,7 @@ import { WorkerPort } from "../journal/worker-port.ts";
 import type { Timer, World } from "../world.ts";
 import { fail } from "./errors.ts";
 import type { FormatVerbs } from "./format-verbs.ts";
+import { jobMibMax, watchJob } from "./job-watch.ts";
 import { registryLimits } from "./limits.ts";
 import { FairQueue } from "./fair-queue.ts";
 
@@ -51,17 +52,21 @@ export class FormatJobs {
     const { jobMsMax } = registryLimits;
     this.#timer?.cancel();
     const port = await this.#ready();
-    this.#endIn(jobMsMax);
+    this.#timer = watchJob(this.#world, { msMax: jobMsMax }, () => port.terminate());
     try {
       return await job(port);
     } catch (thrown) {
       this.#checkOpen();
       if (port.dead)
-        fail("invalid_schema", `Invalid schema: working on it takes more than ${jobMsMax} ms`);
+        fail(
+          "invalid_schema",
+          `Invalid schema: working on it takes more than ${jobMsMax} ms or ${jobMibMax} MiB`,
+        );
       if (thrown instanceof Fault) fail("invalid_schema", `Invalid schema: ${thrown.message}`);
       throw thrown;
     } finally {
-      this.#endIn(idleMs);
+      this.#timer.cancel();
+      this.#timer = this.#world.setTimer(idleMs, () => port.terminate());
     }
   }
 
@@ -72,11 +77,6 @@ export class FormatJobs {
     // The time that a Worker takes to load must not count against a schema.
     await port.call("fieldNames", { type: "AVRO", text: '"null"', references: [] });
     return port;
-  }
-
-  #endIn(ms: number): void {
-    this.#timer?.cancel();
-    this.#timer = this.#world.setTimer(ms, () => this.#port?.terminate());
   }
 
   #checkOpen(): void {

@@ -10,6 +10,7 @@ import type { Timer, World } from "../world.ts";
 import { CodecPort, type Ask, type Datum, type Overdue } from "./codec-port.ts";
 import type { Decoded, Misfit } from "./codec-worker.ts";
 import { FairQueue } from "./fair-queue.ts";
+import { jobMibMax } from "./job-watch.ts";
 
 export const codecLimits = {
   /** Of a job. It is meant to take 20 ms, but cannot end within a value. */
@@ -30,7 +31,7 @@ export interface Asker {
 
 const askEncode = ((worker, job) => worker.call("encode", job)) satisfies Ask<unknown>;
 const askDecode = ((worker, job) => worker.call("decode", job)) satisfies Ask<unknown>;
-const tooCostly = `takes its schema more than ${codecLimits.slowMsMax} ms`;
+const tooCostly = `takes its schema more than ${codecLimits.slowMsMax} ms or ${jobMibMax} MiB`;
 
 /** Both verbs answer for the first of the data, at least one. They reject with the Faults overloaded and shutting_down. */
 export class RecordCodecs {

@@ -13,7 +13,7 @@ import {
   readRuleSet,
   withoutRules,
 } from "./data-contract.ts";
-import { fail } from "./errors.ts";
+import { fail, RegistryError } from "./errors.ts";
 import { int32, objectOf, sortedSet } from "./json-fields.ts";
 import { registryLimits } from "./limits.ts";
 import { schemaRecord, tombstoneOf, type Decision, type RegistryRecord } from "./records.ts";
@@ -50,7 +50,7 @@ export async function register(
   checkRuleSet(submission.ruleSet);
   const live = state.live(subject);
   const whole = withText(submission, live.at(-1));
-  const content = await canonicalOf(means, whole, "existing");
+  const { content, fault } = await examined(means, whole);
   const candidates = (version < 0 ? live.slice(-1) : live).filter(
     (one) => (id < 0 || one.id === id) && (version <= 0 || one.version === version),
   );
@@ -59,7 +59,7 @@ export async function register(
   checkMode(state, subject, id);
   if (id >= 0) return addition(state, imported(state, content, { id, version }));
   // Only now: what another registry once accepted is still recognized above.
-  await canonicalOf(means, whole, "new");
+  if (fault !== null) throw fault;
   const { records, answer } = addition(state, await evolved(means, content, version));
   return { records, answer: { ...answer, warning: await warningOf(means, content) } };
 }
@@ -112,6 +112,16 @@ function withText(submission: Submission, latest: Version | undefined): Submissi
   if (latest === undefined || (submission.schema ?? "").trim() !== "") return submission;
   const { schema, schemaType, references } = latest;
   return { ...submission, schema, schemaType, references };
+}
+
+/** `fault`: why it may not become a new version. Cost: one job unless there is one. */
+async function examined(means: Means, submission: Submission) {
+  try {
+    return { content: await canonicalOf(means, submission, "new"), fault: null };
+  } catch (fault) {
+    if (!(fault instanceof RegistryError)) throw fault;
+    return { content: await canonicalOf(means, submission, "existing"), fault };
+  }
 }
 
 function checkMode(state: RegistryState, subject: string, id: number): void {

@@ -74,7 +74,7 @@ const scripts: Readonly<Record<string, readonly Line[]>> = {
   "bad input gets Confluent's codes": [
     [toA, "{", 400],
     [toA, { schema: "[".repeat(100_000) }, 42201],
-    [toA, { schema: recordOf("x".repeat(1_000_000)) }, 42209],
+    [toA, { schema: JSON.stringify({ type: "int", note: "x".repeat(1_000_000) }) }, 42209],
     ["POST /subjects/%00/versions", x, 42208],
     ["GET /subjects/%ff/versions", null, 400],
     ["GET /subjects/a/versions/2147483648", null, 42202],

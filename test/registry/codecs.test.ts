@@ -106,6 +106,27 @@ describe("Avro", () => {
   test("random schemas and values are as at avsc", () =>
     expect(besideAvsc(150).faults).toEqual([]));
 
+  test.each([
+    ["date", "1969-12-31", "-1"],
+    ["date", "1970-01-03T00:00:00.000Z", "2"],
+    ["date", "1970-01-02T23:00:00.000Z", null],
+    ["date", "2026-02-30", null],
+    ["timestamp-millis", "1970-01-01T01:00:01.5+01:00", "1500"],
+    ["timestamp-millis", "1970-01-01T00:00:00", null],
+    ["timestamp-micros", "1969-12-31T23:59:59.999999Z", "-1"],
+    ["timestamp-nanos", "2001-09-09T01:46:40.000000001Z", "1000000000000000001"],
+    ["timestamp-nanos", "9999-01-01", null],
+  ])("%s takes %s as %s", (logicalType, text, number) => {
+    const own = avro(["null", { type: logicalType === "date" ? "int" : "long", logicalType }]);
+    const back = () => own.decode(own.encode(`"${text}"`));
+    if (number === null) expect(back).toThrow("a text like");
+    else expect(back()).toBe(number);
+  });
+
+  test("a long namespace is refused before it is repeated in each name", () => {
+    expect(() => avro({ ...events[0], namespace: "a".repeat(1_024) })).toThrow("1024 characters");
+  });
+
   test("2^62 nulls in ten bytes are refused", () => {
     expect(() =>
       avro({ type: "array", items: "null" }).decode(Uint8Array.fromHex("feffffffffffffff7f00")),
@@ -153,3 +174,14 @@ test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"]
     expect(() => codec.encode('["ab"]')).toThrow("must match pattern");
   },
 );
+
+test("a small JSON Schema cannot make gigabytes of errors or of code", () => {
+  const encodeBy = (schema: object) => () =>
+    jsonCodec({ type: "JSON", text: JSON.stringify(schema), references: [] }).encode("{}");
+  const doubling = Array.from({ length: 19 }, (_, i) => ({
+    anyOf: [0, 1].map(() => ({ $ref: `#/allOf/${i + 1}` })),
+  }));
+  expect(encodeBy({ allOf: [...doubling, { type: "null" }] })).toThrow("too many branches");
+  const allOf = Array.from({ length: 100 }, () => ({ type: "null" }));
+  expect(encodeBy({ properties: { ["a".repeat(200_000)]: { allOf } } })).toThrow("too long");
+});

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { FairQueue } from "../../src/registry/fair-queue.ts";
 import { FormatJobs } from "../../src/registry/format-jobs.ts";
+import { watchJob } from "../../src/registry/job-watch.ts";
 import { registryLimits } from "../../src/registry/limits.ts";
 import { systemWorld, type World } from "../../src/world.ts";
 import { recordOf } from "./client.ts";
@@ -25,6 +26,19 @@ test("a job whose time is over fails alone, and the next one gets a new Worker",
     { reason: { code: "request_timed_out" } },
     { value: ["x"] },
   ]);
+}, 60_000);
+
+test("a job is ended when the process has grown too much since it began", async () => {
+  const mib = [5_000, 5_300, 5_400, 5_500];
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const watch = watchJob(
+    systemWorld,
+    { msMax: 50_000, bytesUsed: () => mib.shift()! * 1_048_576 },
+    resolve,
+  );
+  await promise;
+  watch.cancel();
+  expect(mib).toEqual([5_500]);
 }, 60_000);
 
 test("who fills its share of the queue keeps another waiting for one job", async () => {

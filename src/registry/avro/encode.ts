@@ -9,6 +9,7 @@ import { Buffer } from "node:buffer";
 import { unreachable } from "../../assert.ts";
 import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
 import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
+import { timeOf, timeUnitOf } from "./dates.ts";
 import {
   decimalOf,
   isWrapped,
@@ -50,7 +51,6 @@ export class AvroEncoder {
         this.#reserve(1);
         return void (this.#bytes[this.#at++] = value ? 1 : 0);
       case "int":
-        return this.#int(numberOf(value));
       case "long":
         return this.#long(type, value);
       case "float":
@@ -67,9 +67,9 @@ export class AvroEncoder {
       case "enum":
         return this.#int(type.symbols.indexOf(value as string));
       case "array":
-        return this.#block(type.items, [...(value as unknown[]).entries()], depth);
+        return this.#block(type.items, value as unknown[], depth);
       case "map":
-        return this.#block(type.values, Object.entries(value as object), depth);
+        return this.#block(type.values, value as object, depth);
       case "record":
         return this.#record(type, value as Record<string, unknown>, depth);
       case "union":
@@ -78,12 +78,15 @@ export class AvroEncoder {
   }
 
   /** The items of an array or a map. */
-  #block(type: AvroType, entries: readonly [string | number, unknown][], depth: number): void {
-    if (entries.length > 0) this.#int(entries.length);
-    for (const [step, item] of entries) {
+  #block(type: AvroType, items: object, depth: number): void {
+    const names = Array.isArray(items) ? null : Object.keys(items);
+    const { length } = names ?? (items as unknown[]);
+    if (length > 0) this.#int(length);
+    for (let i = 0; i < length; i++) {
+      const step = names === null ? i : names[i];
       try {
         if (typeof step === "string") this.#string(step);
-        this.#write(type, item, depth + 1);
+        this.#write(type, (items as Record<string, unknown>)[step], depth + 1);
       } catch (thrown) {
         throw within(step, thrown);
       }
@@ -122,6 +125,13 @@ export class AvroEncoder {
 
   /** The first reading that fits. If none does, the one that came furthest says why. */
   #union(union: AvroUnion, value: unknown, depth: number): void {
+    // The usual union: an optional value that is no object has one reading.
+    if (union.branches.length === 2 && union.branches[0].kind === "null" && !isJsonObject(value)) {
+      const index = value === null ? 0 : 1;
+      if (!hasShape(union.branches[index], value)) throw wrong(union, value);
+      this.#int(index);
+      return this.#write(union.branches[index], value, depth);
+    }
     const start = this.#at;
     let furthest: Mismatch | undefined;
     for (const { branch, wrapper } of this.#readings(union, value)) {
@@ -161,11 +171,27 @@ export class AvroEncoder {
   }
 
   #string(text: string): void {
+    if (text.length < 64 && this.#ascii(text)) return;
     if (!text.isWellFormed()) throw new Mismatch("is not well-formed Unicode");
     const length = Buffer.byteLength(text);
     this.#int(length);
     this.#reserve(length);
     this.#at += this.#bytes.write(text, this.#at);
+  }
+
+  /** Saves three native calls. The length must fit one byte. False: it is not ASCII, and nothing was written. */
+  #ascii(text: string): boolean {
+    this.#reserve(1 + text.length);
+    const bytes = this.#bytes;
+    let at = this.#at;
+    bytes[at++] = 2 * text.length;
+    for (let i = 0; i < text.length; i++) {
+      const unit = text.charCodeAt(i);
+      if (unit > 127) return false;
+      bytes[at++] = unit;
+    }
+    this.#at = at;
+    return true;
   }
 
   /** Zigzag, then seven bits a byte. Exact below 2^52. */
@@ -178,7 +204,7 @@ export class AvroEncoder {
 
   #long(type: AvroType, value: unknown): void {
     if (typeof value === "number" && Math.abs(value) < 2 ** 52) return this.#int(value);
-    const long = scaled(digitsOf(value)!, 0);
+    const long = timeOf(type, value) ?? scaled(digitsOf(value)!, 0);
     if (long === null || BigInt.asIntN(64, long) !== long) throw wrong(type, value);
     this.#reserve(10);
     let rest = (long << 1n) ^ (long >> 63n);
@@ -212,7 +238,8 @@ function readingsOf(
 }
 
 /** A double would round what a long keeps, and make a number of the string "NaN"; so would a decimal of "1". */
-const lossOf = ({ kind }: AvroType): number => ["fixed", "bytes", "double", "float"].indexOf(kind);
+const lossOf = ({ kind }: AvroType): number =>
+  ["int", "long", "fixed", "bytes", "double", "float"].indexOf(kind);
 
 /** Whether the value fits, without a look at its members. */
 function hasShape(type: AvroType, value: unknown): boolean {
@@ -223,9 +250,11 @@ function hasShape(type: AvroType, value: unknown): boolean {
     case "string":
       return typeof value === type.kind;
     case "int":
-      return isNumber(value) && numberOf(value) === (numberOf(value) | 0);
+      return isNumber(value)
+        ? numberOf(value) === (numberOf(value) | 0)
+        : timeOf(type, value) !== null;
     case "long":
-      return isNumber(value) && Number.isInteger(numberOf(value));
+      return isNumber(value) ? Number.isInteger(numberOf(value)) : timeOf(type, value) !== null;
     case "float":
       return isNumber(value) ? Number.isFinite(Math.fround(numberOf(value))) : notFinite.has(value);
     case "double":
@@ -288,6 +317,8 @@ const wrong = (type: AvroType, value: unknown): Mismatch =>
 function wanted(type: AvroType): string {
   const decimal = decimalOf(type);
   if (decimal !== null) return `decimal(${decimal.precision},${decimal.scale})`;
+  if (timeUnitOf(type) !== undefined)
+    return `${type.kind} or a text like "2026-01-31${type.kind === "int" ? "" : "T12:00:00.000Z"}"`;
   if (type.kind === "union") return type.branches.map(wanted).join(" or ");
   if (type.kind === "enum") return `one of ${type.symbols.join(", ")}`;
   if (type.kind === "fixed") return `a string of ${type.size} characters up to U+00FF`;

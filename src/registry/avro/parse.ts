@@ -15,6 +15,8 @@ import {
 } from "./schema.ts";
 
 const depthMax = 200;
+/** A namespace is repeated in each name within it, and a field's name in each reason. */
+const nameCharsMax = 1_024;
 const ofTypes = [
   "type",
   "name",
@@ -182,11 +184,18 @@ function define(type: NamedType, { named, own }: Scope): NamedType {
 }
 
 function fullName(name: string, namespace: string): string {
-  return name.includes(".") || namespace === "" ? name.replace(/^\./, "") : `${namespace}.${name}`;
+  return short(
+    name.includes(".") || namespace === "" ? name.replace(/^\./, "") : `${namespace}.${name}`,
+  );
+}
+
+function short(name: string): string {
+  if (name.length <= nameCharsMax) return name;
+  return fail(`A name may have ${nameCharsMax} characters with its namespace, got ${shown(name)}`);
 }
 
 function validName(name: string): string {
-  if (/^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return name;
+  if (/^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return short(name);
   return fail(
     `A name must be letters, digits and _, and not begin with a digit, got ${shown(name)}`,
   );

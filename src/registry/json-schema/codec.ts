@@ -10,6 +10,10 @@ import { Mismatch, parseValue, pointerTo, type Codec } from "../codec.ts";
 import { isJsonObject } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
 
+/** Both bound memory. job-watch.ts is late on Deno, whose Workers run on for seconds after they were ended. */
+const errorsMax = 100_000;
+const pathCharsMax = 16_000_000;
+
 const options: Options = {
   strict: false,
   validateSchema: false,
@@ -19,7 +23,7 @@ const options: Options = {
   ownProperties: true,
   // Else 19.99 is no multiple of 0.01.
   multipleOfPrecision: 6,
-  code: { regExp: Object.assign(regExpOf, { code: "RegExp" }) },
+  code: { regExp: Object.assign(regExpOf, { code: "RegExp" }), process: withErrorsBounded },
 };
 
 export function jsonCodec(source: SchemaSource): Codec {
@@ -59,7 +63,25 @@ function compile({ text, references }: SchemaSource): ValidateFunction {
 /** With $async ajv would answer by a promise, which is always true. */
 function schemaOf(text: string): Record<string, unknown> {
   const json: unknown = JSON.parse(text);
+  if (pathChars(json, 0) > pathCharsMax) throw new Error("the paths in the schema are too long");
   return isJsonObject(json) ? { ...json, $async: false } : { allOf: [json] };
+}
+
+/** ajv's code holds the whole path of each keyword. */
+function pathChars(json: unknown, own: number): number {
+  if (typeof json !== "object" || json === null) return own;
+  return Object.entries(json).reduce(
+    (sum, [name, one]) => sum + pathChars(one, own + name.length),
+    own,
+  );
+}
+
+/** ajv keeps the errors of every branch that it has tried, which can double at each $ref. It has no option against that. */
+function withErrorsBounded(code: string): string {
+  return code.replaceAll(
+    "errors = vErrors.length;",
+    `$&if (errors > ${errorsMax}) throw new Error('too many branches fail');`,
+  );
 }
 
 /** Patterns that were written for Java escape more characters than the flag u allows. */

@@ -1,6 +1,7 @@
 // The TypeScript types of an Avro schema, for the JSON of ../avro/encode.ts and ../avro/decode.ts.
 
 import { unreachable } from "../../assert.ts";
+import { timeUnitOf } from "../avro/dates.ts";
 import {
   decimalOf,
   isWrapped,
@@ -24,7 +25,9 @@ function typeOf(type: AvroType, use: Use, module: Module): string {
       return type.kind;
     case "int":
     case "long":
-      return "number";
+      return use === "write" && timeUnitOf(type) !== undefined
+        ? "number | string | globalThis.Date"
+        : "number";
     case "float":
     case "double":
       return module.float();
