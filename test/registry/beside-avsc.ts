@@ -12,6 +12,16 @@ import { nameOf, type AvroType } from "../../src/registry/avro/schema.ts";
 import { Mismatch, type Codec } from "../../src/registry/codec.ts";
 import { randomAvro } from "./random-avro.ts";
 
+/** avsc's own refuses what is beyond 2^53. This one rounds, as JSON.parse does. */
+const long = avsc.types.LongType["__with"]({
+  fromBuffer: (bytes: Buffer) => Number(bytes.readBigInt64LE()),
+  toBuffer: (value: number) => Buffer.from(BigInt64Array.of(BigInt(value)).buffer),
+  fromJSON: Number,
+  toJSON: Number,
+  isValid: Number.isInteger,
+  compare: (a: number, b: number) => Math.sign(a - b),
+});
+
 export function besideAvsc(schemas: number) {
   const faults: string[] = [];
   let values = 0;
@@ -37,7 +47,11 @@ export function besideAvsc(schemas: number) {
 function pairOf(text: string, seed: number) {
   const source = { type: "AVRO", text, references: [] } as const;
   const { root } = parseAvro(source);
-  const theirs = avsc.Type.forSchema(JSON.parse(text) as avsc.Schema, { wrapUnions: true });
+  const theirs = avsc.Type.forSchema(JSON.parse(text) as avsc.Schema, {
+    wrapUnions: true,
+    registry: { long },
+    typeHook: (schema) => ((schema as { type?: unknown }).type === "long" ? long : undefined),
+  });
   return {
     root,
     theirs,
@@ -57,9 +71,7 @@ function compare(
   assertShows(json, plain(root, theirs.fromBuffer(Buffer.from(ours.encode(json)))));
   bytes[draw % bytes.length] = draw >> 16;
   const damaged = decodeOrRefuse(ours, bytes);
-  // avsc rounds or refuses longs beyond 2^52.
-  if (damaged !== null && !/(?<![\d.])\d{16}/.test(damaged))
-    assertShows(damaged, plain(root, theirs.fromBuffer(bytes)));
+  if (damaged !== null) assertShows(damaged, plain(root, theirs.fromBuffer(bytes)));
 }
 
 function decodeOrRefuse(codec: Codec, bytes: Uint8Array): string | null {

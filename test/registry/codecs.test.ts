@@ -175,9 +175,10 @@ test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"]
   },
 );
 
+const encodeBy = (schema: object) => () =>
+  jsonCodec({ type: "JSON", text: JSON.stringify(schema), references: [] }).encode("{}");
+
 test("a small JSON Schema cannot make gigabytes of errors or of code", () => {
-  const encodeBy = (schema: object) => () =>
-    jsonCodec({ type: "JSON", text: JSON.stringify(schema), references: [] }).encode("{}");
   const doubling = Array.from({ length: 19 }, (_, i) => ({
     anyOf: [0, 1].map(() => ({ $ref: `#/allOf/${i + 1}` })),
   }));
