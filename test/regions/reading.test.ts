@@ -62,7 +62,8 @@ describe.each([
       cluster.broker(2).cluster.followerState("t", 0),
     ]).toEqual([[1, 2, 3], "serving"]);
     cluster.node(2).diskMs.append = 60_000;
-    await write(5);
+    // More than one page.
+    await write(5, { value: "x".repeat(45_000) });
     await world.run(6_000);
     expect([
       cluster.broker(1).cluster.freshReplicas("t", 0),

@@ -15,12 +15,14 @@ export const readingMutants: readonly Mutant[] = [
   {
     ...marks,
     id: "at home: a leader without a majority gives marks",
+    test: "test/regions/marks.test.ts",
     find: "if (steady.includes(nodeId)) ",
     replace: "",
   },
   {
     ...marks,
     id: "at home: a mark is dated by its arrival",
+    test: "test/regions/marks.test.ts",
     find: "leader.markedAt = leader.askedAt",
     replace: "leader.markedAt = this.#parts.world.monotonic()",
   },
