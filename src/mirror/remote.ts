@@ -70,7 +70,8 @@ export class Remote {
       } catch (thrown) {
         const [message] = (thrown as Error).message.split(". For more information");
         // A refusal says more than the silence of another node.
-        if (thrown instanceof Fault) why = `${url}: ${message}`;
+        if (thrown instanceof Fault && thrown.code === "node_unreachable") why ||= message;
+        else if (thrown instanceof Fault) why = `${url}: ${message}`;
         else why ||= `No answer from ${url} (${message})`;
       }
     }

@@ -10,7 +10,6 @@ import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault } from "../errors.ts";
 import { compilePattern } from "../name-pattern.ts";
-import { schemasTopic } from "../registry/topic.ts";
 import { aclTable } from "../security/acls.ts";
 import { committedOf } from "./clients.ts";
 import { isSameTakeover } from "./history.ts";
@@ -44,7 +43,7 @@ export function matcherOf(topics: string): (name: string) => boolean {
   return (name) => isMirrorable(name) && pattern.matches(name);
 }
 
-const isMirrorable = (name: string): boolean => !isInternalTopic(name) && name !== schemasTopic;
+const isMirrorable = (name: string): boolean => !isInternalTopic(name);
 
 export async function describe(
   asked: Asked,

@@ -25,6 +25,11 @@ async function until(node: SecureNode, line: string, wanted: RegExp): Promise<vo
   while (!wanted.test(await run(node, line))) await Bun.sleep(50);
 }
 
+async function register(node: SecureNode, type: string): Promise<unknown> {
+  const line = `POST /compat/registry/subjects/${type}/versions`;
+  return await (await node.send(null, line, { schema: JSON.stringify(type) })).json();
+}
+
 async function mirrorKey(node: SecureNode) {
   const [key, file] = [await node.keyOf("mirror"), join(scratch, `${node.node.port}`)];
   await node.allow("mirror", "read", "topic", "orders");
@@ -78,6 +83,19 @@ test("a topic is mirrored, switched and promoted back, and no key is shown", asy
   expect(await run(a, "mirror promote dr --accept-loss")).toContain("Took over 1 topic");
   expect(await run(a, "mirror delete dr")).toContain("Deleted");
   for (const { key } of [ofA, ofB]) expect(printed).not.toContain(key.slice(-20));
+}, 60_000);
+
+test("schemas keep their ids, and only the owner of _schemas registers", async () => {
+  await using a = await startSecureNode({ auth: { mode: "off" } });
+  await using b = await startSecureNode({ auth: { mode: "off" } });
+  expect(await register(a, "int")).toMatchObject({ id: 1 });
+  await run(b, `mirror create dr --topics _schemas --from ${a.url}`);
+  await until(b, "mirror status dr", /_schemas +mirroring +0 +0/);
+  expect(await register(b, "int")).toMatchObject({ id: 1 });
+  expect(JSON.stringify(await register(b, "long"))).toContain("it is a mirror here");
+  await run(b, "mirror switch dr");
+  expect(await register(b, "long")).toMatchObject({ id: 2 });
+  expect(JSON.stringify(await register(a, "float"))).toContain("it is a mirror here");
 }, 60_000);
 
 test("a reader can neither take a topic nor fetch another", async () => {

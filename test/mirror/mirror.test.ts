@@ -96,6 +96,24 @@ test("the holes of compaction are copied, and the copy is compacted in turn", as
   expect(await b.read()).toEqual(["3 c1", "6 a5", "7 b2"]);
 });
 
+test("a copy crosses a hole of more than 31 bits, and retention passes it", async () => {
+  const { sites, world, b } = await mirrored();
+  await world.until(b.mirrors.delete("m"));
+  const page = { problem: null, batches: [], nextOffset: 2 ** 33, logStartOffset: 0 };
+  const log = logOf(partsOf(b), stateOf(b), 0);
+  await world.until(appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page));
+  await world.until(b.mirrors.promote("m", b.endpoint));
+  await write(b, "c");
+  const c = await sites.add("c", 3);
+  await c.mirror(b);
+  await world.run(4_000);
+  expect(await c.read()).toEqual(["0 a", "1 b", `${2 ** 33} c`]);
+  await world.until(b.broker.topics.alterConfigs("t", { "retention.ms": "1000" }));
+  await world.run(2_000);
+  for (const { broker } of c.cluster.nodes) await world.until(broker.runRetention());
+  expect(await c.read()).toEqual([]);
+});
+
 test("configs and partitions follow the owner, deletions do not", async () => {
   const { world, a, b } = await mirrored();
   for (const site of [b, a]) {

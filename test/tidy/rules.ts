@@ -60,7 +60,6 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/security",
     "src/cluster",
     "src/partition",
-    "src/registry",
     "src/transport",
     "src/tls",
     "src/records",
