@@ -27,7 +27,8 @@ test.each(["remember its disk", "were restarted"])(
     await cluster.until(node.start());
     for (const value of ["b", "c"]) {
       must(await cluster.until(cluster.append(1, "t", [value])));
-      await cluster.world.run(1_000);
+      // A replica opens up to a second after its node, and peers hear of its disk a heartbeat later.
+      await cluster.world.run(2_000);
       const used = Math.max(...incarnations(node));
       node.crash();
       if (value === "c" && peers === "were restarted") {
