@@ -164,11 +164,16 @@ export class TierRounds {
     if (keep !== null) await tiering.evict(keep);
   }
 
-  /** This node's metadata may be from before tiering was turned on. */
+  /** This node's metadata may be from before tiering was turned on, and after a recovery so may everybody's. */
   async #clear(topic: Topic, { manifest }: Partition, tiering: PartitionTiering): Promise<void> {
     if (tieredEnd(manifest) === null) return;
     const caughtUp = await this.#parts.sessions.catchUp();
-    if (caughtUp.ok && !isTiered(topic.settings)) await tiering.clear();
+    if (!caughtUp.ok || isTiered(topic.settings)) return;
+    if (topic.settings.tier.mode === "deleted") return await tiering.clear();
+    throw new Fault(
+      "invalid_config",
+      `${topic.name} has tiered records: set remote.storage.enable=true to keep them, or remote.log.delete.on.disable=true`,
+    );
   }
 
   /** Those whose buckets may hold the topic, the best first: this node's own, then the one for all. Throws where none may. */

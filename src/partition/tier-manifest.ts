@@ -31,11 +31,24 @@ export interface Manifest {
   /** Records before it are deleted, also where an object still has them. */
   readonly startOffset: number;
   readonly objects: readonly TierObject[];
+  /** The last upload that each writer has begun, oldest first. A log that was put back to an older state lacks the later ones. */
+  readonly uploads: readonly Upload[];
 }
 
+/** Part of an object's name. */
+export interface Upload {
+  /** Random; one leader in one term. */
+  readonly writer: string;
+  /** Counts that writer's uploads. */
+  readonly serial: number;
+}
+
+/** What older ones leave behind goes when the log start passes it. */
+const writersKept = 1_000;
+
 export type ManifestChange =
-  /** Committed before the first upload, so that a deletion during that upload is recorded. */
-  | { readonly kind: "open"; readonly offset: number }
+  /** Committed before each upload, so that its object is known as this log's, and a deletion during the first is recorded. */
+  | { readonly kind: "open"; readonly offset: number; readonly upload: Upload }
   | { readonly kind: "add"; readonly object: TierObject }
   /** The same records in another bucket. */
   | { readonly kind: "move"; readonly object: TierObject }
@@ -63,8 +76,7 @@ export const isManifestChange = (value: unknown): value is ManifestChange =>
 
 /** Null is a partition that was never tiered. A change that others have overtaken does nothing. Cost: O(objects). */
 export function changeManifest(before: Manifest | null, change: ManifestChange): Manifest | null {
-  if (change.kind === "open")
-    return before ?? { originOffset: change.offset, startOffset: change.offset, objects: [] };
+  if (change.kind === "open") return opened(before, change.offset, change.upload);
   if (before === null) return null;
   switch (change.kind) {
     case "add":
@@ -99,6 +111,12 @@ export const tieredEnd = (manifest: Manifest | null): number | null =>
 export function logStartWith(manifest: Manifest | null, localStart: number): number {
   if (manifest === null || manifest.objects.length === 0) return localStart;
   return Math.min(manifest.startOffset, localStart);
+}
+
+function opened(before: Manifest | null, offset: number, upload: Upload): Manifest {
+  const others = before?.uploads.filter(({ writer }) => writer !== upload.writer) ?? [];
+  const uploads = [...others, upload].slice(-writersKept);
+  return { originOffset: offset, startOffset: offset, objects: [], ...before, uploads };
 }
 
 function added(manifest: Manifest, object: TierObject): Manifest {

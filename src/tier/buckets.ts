@@ -7,7 +7,7 @@ import { crc32c } from "../bytes/crc32c.ts";
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
-import { encodeIndex, newObjectName, parseKey } from "./object-format.ts";
+import { decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.ts";
 import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
 import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
 
@@ -45,7 +45,7 @@ export class Buckets {
   ): Promise<TierObject> {
     const index = encodeIndex(blocks);
     const object = {
-      name: newObjectName(at, this.#parts.world),
+      name: objectName(at),
       region: at.region,
       firstOffset: at.firstOffset,
       nextOffset: blocks.at(-1)!.nextOffset,
@@ -73,6 +73,11 @@ export class Buckets {
 
   block(logId: string, object: TierObject, block: IndexedBlock): Promise<Uint8Array> {
     return this.#read(object, `${this.#prefixOf(logId)}${object.name}.log`, block);
+  }
+
+  /** Rejects unless both of its keys can still be read. Cost: the index and the last block. */
+  async verify(logId: string, object: TierObject): Promise<void> {
+    await this.block(logId, object, decodeIndex(await this.index(logId, object)).at(-1)!);
   }
 
   /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others. */

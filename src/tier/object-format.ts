@@ -1,6 +1,6 @@
 // A tiered run of batches as a bucket holds it.
 //
-//   <cluster id>/<topic id>/<partition>/<first offset>.<term>-<random>.log     Kafka's batches, back to back: its tools read it
+//   <cluster id>/<topic id>/<partition>/<first offset>.<term>-<upload>.log     Kafka's batches, back to back: its tools read it
 //                                                                     .index   JSON: the blocks of the .log, about 1 MiB each
 //
 // Promise: no name is used twice, so a request that arrives late can harm no other object. Left to others: which objects
@@ -9,7 +9,7 @@
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
-import type { World } from "../world.ts";
+import type { Upload } from "../partition/tier-manifest.ts";
 
 /** What one ranged GET brings: whole batches. */
 export interface IndexedBlock {
@@ -51,19 +51,19 @@ export const encodeIndex = (blocks: readonly IndexedBlock[]): Uint8Array =>
 export const decodeIndex = (bytes: Uint8Array): readonly IndexedBlock[] =>
   (JSON.parse(new TextDecoder().decode(bytes)) as Pick<ObjectContent, "blocks">).blocks;
 
-export interface ObjectOrigin {
+export interface ObjectOrigin extends Upload {
   readonly firstOffset: number;
   /** Of the leader that wrote it. */
   readonly term: number;
 }
 
-export function newObjectName({ firstOffset, term }: ObjectOrigin, world: World): string {
-  const random = Buffer.from(world.randomBytes(8)).toString("hex");
-  return `${String(firstOffset).padStart(20, "0")}.${term}-${random}`;
-}
+export const objectName = ({ firstOffset, term, writer, serial }: ObjectOrigin): string =>
+  `${String(firstOffset).padStart(20, "0")}.${term}-${writer}-${serial}`;
 
 /** Null: the key is not one of ours. */
 export function parseKey(key: string): (ObjectOrigin & { readonly name: string }) | null {
-  const found = /\/((\d{20})\.(\d+)-[\da-f]{16})\.(?:log|index)$/.exec(key);
-  return found && { name: found[1], firstOffset: Number(found[2]), term: Number(found[3]) };
+  const found = /\/((\d{20})\.(\d+)-([\da-f]{16})-(\d+))\.(?:log|index)$/.exec(key);
+  if (found === null) return null;
+  const [, name, first, term, writer, serial] = found;
+  return { name, firstOffset: Number(first), term: Number(term), writer, serial: Number(serial) };
 }

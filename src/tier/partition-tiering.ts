@@ -1,11 +1,13 @@
 // What the leader of one partition does for its tier, within one term.
 //
-//   upload, read back --> commit "add" --> move the local start        the disk lets go of what a committed manifest names
-//   commit "trim", "move" or "clear"   --> sweep                       the bucket lets go of what it does not name
+//   commit "open" --> upload, read back --> commit "add" --> move the local start    the disk lets go of what a committed manifest names
+//   commit "trim", "move" or "clear" --> sweep                                       the bucket lets go of what it does not name
 //
 // Promise: a crash or a new leader between any two steps leaves at most an object that nobody names, which a later sweep
 // deletes. Only a leader of the term in an object's name can commit it, and its steps run one at a time: so what a sweep finds
-// unnamed, of this term or an earlier one, will never be named. Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
+// unnamed, of this term or an earlier one, will never be named. An upload that this log never began is left until the log start
+// passes it: it is from a state that was lost, and may be the last copy of its records.
+// Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
 import { Fault, type Refusal } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -15,7 +17,7 @@ import { nextOffsetAt } from "../records/batch-layout.ts";
 import type { World } from "../world.ts";
 import type { Buckets } from "./buckets.ts";
 import { tieredEnd, type ManifestChange, type TierObject } from "../partition/tier-manifest.ts";
-import { contentOf, decodeIndex, type ObjectContent } from "./object-format.ts";
+import { contentOf, decodeIndex, type ObjectOrigin } from "./object-format.ts";
 
 /** Without a reason of its own a sweep looks so often for uploads that arrived after they were given up. */
 const sweepMs = 6 * 3_600_000;
@@ -32,6 +34,8 @@ export class PartitionTiering {
   readonly #parts: TieringParts;
   readonly #partition: Partition;
   readonly #term: number;
+  readonly #writer: string;
+  #serial = 0;
   /** Objects that were named at the last sweep, and uploads begun since: where fewer are named now, something is dead. */
   #objectsWritten = 0;
   #sweptAt = -Infinity;
@@ -41,6 +45,7 @@ export class PartitionTiering {
     this.#parts = parts;
     this.#partition = partition;
     this.#term = partition.replica.role.term;
+    this.#writer = Buffer.from(parts.world.randomBytes(8)).toString("hex");
   }
 
   get logId(): string {
@@ -68,7 +73,7 @@ export class PartitionTiering {
 
   /** Uploads one object, if `waiting` does not cover all that the tier lacks. Returns whether it was full, so that more may wait. */
   async upload(region: string, waiting: Keep): Promise<boolean> {
-    const { journal, world } = this.#parts;
+    const { journal, world, buckets } = this.#parts;
     const { replica } = this.#partition;
     const due = await journal.retentionPoint(
       replica.number,
@@ -76,12 +81,16 @@ export class PartitionTiering {
       logIndex(replica.commitIndex + 1),
     );
     if (due === null || due.offset <= this.#nextOffset) return false;
-    if (this.#partition.manifest === null)
-      await this.#commit({ kind: "open", offset: this.#nextOffset });
+    if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
+    const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
     const pages = await this.#readLocal(firstOffset);
     if (pages.length === 0) return false;
-    const object = await this.#write({ region, firstOffset }, contentOf(pages, world.now()));
+    const object = await buckets.upload(
+      this.logId,
+      { ...upload, region, firstOffset },
+      contentOf(pages, world.now()),
+    );
     await this.#commit({ kind: "add", object });
     return object.bytes >= this.#parts.objectBytes;
   }
@@ -96,7 +105,8 @@ export class PartitionTiering {
     const log = new Uint8Array(misplaced.bytes);
     for (const block of blocks)
       log.set(await buckets.block(logId, misplaced, block), block.position);
-    const object = await this.#write({ ...misplaced, region: allowed[0] }, { log, blocks });
+    const at = { ...misplaced, ...(await this.#beginUpload()), region: allowed[0] };
+    const object = await buckets.upload(logId, at, { log, blocks });
     await this.#commit({ kind: "move", object });
     return true;
   }
@@ -114,7 +124,7 @@ export class PartitionTiering {
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
     for (const object of this.#objects)
       if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)
-        await buckets.index(logId, object);
+        await buckets.verify(logId, object);
     this.#checkTerm();
     succeed(await replica.advanceLogStart(start));
   }
@@ -132,11 +142,14 @@ export class PartitionTiering {
     const isDue = world.monotonic() - this.#sweptAt >= sweepMs;
     if (manifest === null || (!isDue && manifest.objects.length === this.#objectsWritten)) return;
     const named = new Set(manifest.objects.map(({ name }) => name));
-    await buckets.sweep(
-      logId,
-      ({ name, term, firstOffset }) =>
-        !named.has(name) && term <= this.#term && firstOffset >= manifest.originOffset,
-    );
+    const begun = new Map(manifest.uploads.map(({ writer, serial }) => [writer, serial]));
+    const start = manifest.objects.at(0)?.firstOffset ?? manifest.startOffset;
+    await buckets.sweep(logId, ({ name, term, firstOffset, writer, serial }) => {
+      if (named.has(name)) return false;
+      if (term > this.#term) return false;
+      const isExpired = firstOffset >= manifest.originOffset && firstOffset < start;
+      return isExpired || serial <= (begun.get(writer) ?? 0);
+    });
     this.#objectsWritten = named.size;
     this.#sweptAt = world.monotonic();
   }
@@ -170,12 +183,11 @@ export class PartitionTiering {
     return pages;
   }
 
-  #write(
-    at: Pick<TierObject, "region" | "firstOffset">,
-    content: ObjectContent,
-  ): Promise<TierObject> {
+  async #beginUpload(): Promise<Omit<ObjectOrigin, "firstOffset">> {
+    const upload = { writer: this.#writer, serial: (this.#serial += 1) };
+    await this.#commit({ kind: "open", offset: this.#nextOffset, upload });
     this.#objectsWritten += 1;
-    return this.#parts.buckets.upload(this.#partition.logId, { ...at, term: this.#term }, content);
+    return { ...upload, term: this.#term };
   }
 
   async #commit(change: ManifestChange): Promise<void> {

@@ -36,7 +36,14 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: a sweep takes later terms",
     file: "src/tier/partition-tiering.ts",
-    find: "term <= this.#term",
+    find: "if (term > this.#term) return false;",
+    replace: "if (term > this.#term) return true;",
+    test,
+  },
+  {
+    id: "tier: a sweep takes uploads that its log never began",
+    file: "src/tier/partition-tiering.ts",
+    find: "serial <= (begun.get(writer) ?? 0)",
     replace: "true",
     test,
   },
@@ -50,7 +57,7 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: the disk is freed for a vanished object",
     file: "src/tier/partition-tiering.ts",
-    find: "await buckets.index(logId, object);",
+    find: "await buckets.verify(logId, object);",
     replace: ";",
     test,
   },

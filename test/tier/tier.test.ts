@@ -78,11 +78,11 @@ test("a store that lies is not believed", () => {
   site.readAll();
 });
 
-test("records stay on the disk if their object has vanished", () => {
+test.each([".log", ".index"])("records stay on the disk if their %s has vanished", (suffix) => {
   using site = new TieredSite(1, 1, { "local.retention.bytes": "-2" });
   site.fill(30);
   site.until("all is uploaded", () => site.offset("latestTiered") === 59);
-  site.eu.objects.clear();
+  for (const key of site.eu.objects.keys()) if (key.endsWith(suffix)) site.eu.objects.delete(key);
   site.alter({ "local.retention.bytes": "0" });
   site.run(2_000);
   site.readAll();
@@ -231,6 +231,37 @@ test("an upload is not committed in a later term, for another leader may have sw
   index.release();
   site.run(1_000);
   site.readAll();
+});
+
+test("an older copy of the folder leaves alone what was tiered since", () => {
+  using site = evicted();
+  const [machine] = site.machines;
+  const backUp = () => {
+    machine.backUp();
+    return machine.copies.at(-1)!;
+  };
+  const older = backUp();
+  site.fill(10);
+  site.untilEvicted();
+  const newer = backUp();
+  for (const copy of [older, newer]) {
+    machine.kill();
+    machine.replaceFolder(copy);
+    site.restartAll();
+    site.run(2_000);
+  }
+  site.readAll();
+});
+
+test("metadata that has lost remote.storage.enable deletes nothing", () => {
+  using site = evicted();
+  const { controller } = site.broker;
+  const { topicId } = controller.state.topic("t")!;
+  const changes = { "remote.storage.enable": null };
+  site.await(controller.submit({ kind: "alterConfigs", topicId, changes }));
+  site.run(2_000);
+  site.readAll();
+  expect(site.faults[0]).toContain("remote.log.delete.on.disable");
 });
 
 test("a seed keeps every promise", () => {
