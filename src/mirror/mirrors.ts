@@ -29,7 +29,15 @@ import {
   topicsOf,
   type MirrorParts,
 } from "./site.ts";
-import { clients, describe, fetchPages, matcherOf, release, type Asked } from "./source.ts";
+import {
+  clients,
+  compare,
+  describe,
+  fetchPages,
+  matcherOf,
+  release,
+  type Asked,
+} from "./source.ts";
 import { summaryOf, topicStatuses } from "./status.ts";
 import { Supervisor } from "./supervisor.ts";
 import { mirrorTable, reportTable, type Endpoint, type Mirror, type NewMirror } from "./tables.ts";
@@ -151,6 +159,7 @@ export class Mirrors {
     const handlers: { [V in Verb]: (asked: Asked, question: Question<V>) => Promise<Answer<V>> } = {
       describe,
       fetch: fetchPages,
+      compare,
       clients,
       release,
       link: (asked, wish) => this.#link(asked, wish),

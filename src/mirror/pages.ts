@@ -116,6 +116,7 @@ function* withHoles({ batches, nextOffset }: Page, offset: number): Generator<Ui
     const { baseOffset, totalBytes, transactional, control } = must(checkBatch(batch));
     if (
       totalBytes !== batch.length ||
+      totalBytes > limits.requestBodyBytesMax ||
       transactional ||
       control ||
       nextOffsetAt(batch, 0) > nextOffset

@@ -7,6 +7,7 @@ import {
   flag,
   list,
   nullable,
+  number,
   offset,
   oneOf,
   pair,
@@ -43,6 +44,8 @@ const sourceTopic = shape({
   history: list(shape({ epoch: count, clusterId: short, offsets: list(count, 10_000) }), 8),
   ends: nullable(list(count)),
 });
+/** One of the last records of a copy (divergence.ts). */
+const sample = nullable(shape({ offset: count, timestamp: number }));
 const position = shape({
   topic: text,
   partition: count,
@@ -53,6 +56,7 @@ const position = shape({
   clusterId: text,
   /** Labels of the nodes that will hold the records. */
   regions: list(nullable(text)),
+  sample,
 });
 const page = shape({
   /** Why there is nothing; null: all is well. */
@@ -86,6 +90,12 @@ export const exchanges = {
     route: "reads",
     question: shape({ positions: list(position, positionsMax), waitMs: upTo(pollMs) }),
     answer: shape({ pages: list(page) }),
+  },
+  /** `samples`: by partition. */
+  compare: {
+    route: "reads",
+    question: shape({ topic: text, samples: list(sample, 10_000) }),
+    answer: shape({ differs: flag }),
   },
   /** Committed offsets in the topics, and ACLs (null: the caller may not see them). */
   clients: {

@@ -7,13 +7,14 @@ import { verbs } from "../broker/partition-verbs.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import { refusalOf } from "../errors.ts";
+import { sampleBefore, type Sample } from "./divergence.ts";
 import { isCompared } from "./history.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
-import { logOf, must, topicsOf } from "./site.ts";
+import { logOf, mapBounded, must, topicsOf } from "./site.ts";
 
-type Pull = CopyTarget & { readonly position: Position };
+type Pull = CopyTarget & { readonly position: Omit<Position, "sample"> };
 
 const idleMs = 250;
 const warnEveryMs = 60_000;
@@ -22,6 +23,8 @@ export class Puller {
   readonly #link: Link;
   /** Logs that sit out: they have failed just now, or hold an election. */
   readonly #resting = new Set<string>();
+  /** With the end for which each was taken: an idle log is not read again. */
+  readonly #samples = new WeakMap<Pull["log"], { end: number; sample: Sample | null }>();
   #rounds = 0;
   #quietUntil = -Infinity;
 
@@ -44,7 +47,7 @@ export class Puller {
     while (led.length > 0) {
       const pulls = led.splice(0, positionsMax);
       const { pages } = await link.remote.ask("fetch", {
-        positions: pulls.map(({ position }) => position),
+        positions: await mapBounded(pulls, (pull) => this.#withSample(pull)),
         waitMs,
       });
       await Promise.all(
@@ -83,6 +86,15 @@ export class Puller {
       offset,
       position: { topic: topic.name, partition, offset, originId, epoch, clusterId, regions },
     };
+  }
+
+  /** Without one where the log cannot be read just now: a tier that is down must not stop the copying. */
+  async #withSample({ log, offset: end, position }: Pull): Promise<Position> {
+    const known = this.#samples.get(log);
+    if (known?.end === end) return { ...position, sample: known.sample };
+    const sample = await sampleBefore(this.#link, position, end).catch(() => null);
+    this.#samples.set(log, { end, sample });
+    return { ...position, sample };
   }
 
   async #append(pull: Pull, page: Page): Promise<void> {

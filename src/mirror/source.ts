@@ -8,13 +8,14 @@ import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault } from "../errors.ts";
+import { Fault, refusalOf } from "../errors.ts";
 import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
 import { committedOf } from "./clients.ts";
+import { differs, sourceHasLost } from "./divergence.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
-import type { Answer, Position, Question } from "./protocol.ts";
+import type { Answer, Page, Position, Question } from "./protocol.ts";
 import {
   changeOwner,
   clusterIdOf,
@@ -95,14 +96,40 @@ export async function fetchPages(
     const [page, problem] = [read.shift()!, problemOf(asked, position)];
     return problem === null ? page : noPage(problem);
   });
-  return { pages };
+  return {
+    pages: await mapBounded([...pages.keys()], (at) => ifSameLog(asked, positions[at], pages[at])),
+  };
 }
 
+/** The page, unless it would continue a copy of other records. */
+async function ifSameLog(asked: Asked, position: Position, page: Page): Promise<Page> {
+  if (page.nextOffset <= position.offset) return page;
+  try {
+    return (await differs(asked, position, position.sample)) ? noPage(sourceHasLost) : page;
+  } catch (thrown) {
+    return noPage(refusalOf(thrown).detail);
+  }
+}
+
+export async function compare(
+  asked: Asked,
+  { topic, samples }: Question<"compare">,
+): Promise<Answer<"compare">> {
+  if (!mayRead(asked, topic))
+    throw new Fault("topic_authorization_failed", `${asked.caller.principal} may not read it`);
+  const found = await mapBounded([...samples.entries()], ([partition, sample]) =>
+    differs(asked, { topic, partition }, sample),
+  );
+  return { differs: found.includes(true) };
+}
+
+const mayRead = ({ security, caller }: Asked, name: string): boolean =>
+  isMirrorable(name) && security.authorize(caller, "read", { type: "topic", name });
+
 function problemOf(asked: Asked, position: Position): string | null {
-  const { broker, security, caller } = asked;
+  const { broker, caller } = asked;
   const { topic: name, regions } = position;
-  if (!isMirrorable(name) || !security.authorize(caller, "read", { type: "topic", name }))
-    return `${caller.principal} may not read it`;
+  if (!mayRead(asked, name)) return `${caller.principal} may not read it`;
   const { state } = broker.controller;
   const topic = state.topic(name);
   const owner = topic && ownerOf(asked, topic);

@@ -8,6 +8,7 @@ import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf } from "../errors.ts";
 import { copyClients } from "./clients.ts";
+import { sampleBefore, sourceHasLost } from "./divergence.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
 import { askRelease, createCopy, follow, takeOver, type Link } from "./ownership.ts";
 import type { SourceTopic } from "./protocol.ts";
@@ -32,6 +33,7 @@ const problemsMax = 20;
 interface Copy {
   readonly topic: TopicState;
   readonly ends: readonly number[];
+  readonly sourceEnds: SourceTopic["ends"];
   readonly isReleased: boolean;
 }
 
@@ -130,6 +132,11 @@ export class Supervisor {
       return owner.other === null ? undefined : await this.#keepUp(topic, source);
     if (last.epoch === owner.history.at(-1)!.epoch)
       throw conflict(`Two clusters were promoted in epoch ${last.epoch}. Delete the topic in one`);
+    // Only a release, which needs alter on this cluster, ends the writes here.
+    if (owner.other === null)
+      throw conflict(
+        "Both clusters take writes: the source was promoted, and has not reached this one",
+      );
     await follow(link, topic, source);
   }
 
@@ -150,24 +157,27 @@ export class Supervisor {
       must(await admin.alterConfigs(name, changes, { ownerRevision }));
     if (source.partitions > assignments.length)
       return void must(await admin.addPartitions(name, source.partitions, { ownerRevision }));
-    const before = this.#copies.get(name);
-    if (
-      before?.topic.topicId === topic.topicId &&
-      source.ends !== null &&
-      lagOf(source.ends, before) > 0
-    )
-      this.#problems.push({
-        topic: name,
-        detail: "The source has lost records that are here. Promote, or delete the topic here",
-      });
+    const known = this.#copies.get(name);
+    const before = known?.topic.topicId === topic.topicId ? known : undefined;
     const ends = await endsOf(link, name);
     if (ends === null) throw conflict("A partition has no leader here");
-    const isDue = wanted === "switch" && (source.other !== null || isNear(source, ends, before));
+    const isReady = wanted === "switch" && before !== undefined && isNear(source, ends, before);
+    const isSuspect = (isReady && source.other === null) || isStalled(ends, before);
+    const hasLost = isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
+    if (hasLost) this.#problems.push({ topic: name, detail: sourceHasLost });
+    const isDue = !hasLost && (isReady || (wanted === "switch" && source.other !== null));
     const final = isDue ? await askRelease(link, topic, epoch + 1) : null;
     // Configs and partitions are final only in a description that was made behind the release.
     const isReleased =
       final !== null && source.other !== null && lagOf(ends, { ends: final }) === 0;
-    return { topic, ends, isReleased };
+    return { topic, ends, sourceEnds: source.ends, isReleased };
+  }
+
+  async #differs(topic: string, ends: readonly number[]): Promise<boolean> {
+    const samples = await mapBounded([...ends.entries()], ([partition, end]) =>
+      sampleBefore(this.#link, { topic, partition }, end),
+    );
+    return (await this.#link.remote.ask("compare", { topic, samples })).differs;
   }
 
   #noteProgress(
@@ -215,6 +225,13 @@ export class Supervisor {
     );
   }
 }
+
+const isShorter = ({ ends }: SourceTopic, before?: Copy): boolean =>
+  ends !== null && before !== undefined && lagOf(ends, before) > 0;
+
+/** A partition got nothing for a round, though the source had more before it. */
+const isStalled = (ends: readonly number[], before?: Copy): boolean =>
+  ends.some((end, at) => end === before?.ends[at] && end < (before.sourceEnds?.[at] ?? 0));
 
 /** Writers wait while the rest is copied, so it must be small, or take some seconds at the pace of the last round. */
 function isNear({ ends: theirs }: SourceTopic, ends: readonly number[], before?: Copy): boolean {

@@ -1,12 +1,15 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { committedOf } from "../../src/mirror/clients.ts";
+import { limits } from "../../src/limits.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
 import { changeOwner, logOf, must, setSeals } from "../../src/mirror/site.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
+import { stampBatch } from "../../src/records/batch-layout.ts";
 import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { batchOf } from "../broker/batches.ts";
 import { produce } from "../broker/requests.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { simulate } from "./simulation.ts";
@@ -230,6 +233,51 @@ test("a cluster keeps its own topic whatever its source claims", async () => {
   await world.run(5_000);
   expect(await write(a, "c")).toBe(2);
   expect(b.mirrors.list()[0].problems).toMatchObject([{ topic: "t" }]);
+});
+
+test("a topic that was taken over is not given back on the source's word", async () => {
+  const { sites, world, a, b } = await mirrored();
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(5_000);
+  sites.lostVerb = "release";
+  await world.until(a.mirrors.promote("m", a.endpoint));
+  await world.run(5_000);
+  expect(await write(b, "c")).toBe(2);
+  sites.lostVerb = "";
+  await world.run(5_000);
+  expect(await b.read(0, "t.diverged-2")).toEqual(["2 c"]);
+});
+
+test.each([0, 1, 3])(
+  "a source that has lost a record and taken %d others is neither followed nor stopped",
+  async (count) => {
+    const { world, a, b } = await mirrored();
+    a.isCutOff = true;
+    await world.run(2_000);
+    const { bytes } = batchOf({ value: "lost", timestamp: 1_700_000_000_001 });
+    stampBatch(bytes, 0, { baseOffset: 2, leaderEpoch: 1 });
+    const page = { problem: null, batches: [bytes], nextOffset: 3, logStartOffset: 0 };
+    const log = logOf(partsOf(b), stateOf(b), 0);
+    await world.until(appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page));
+    for (let i = 0; i < count; i++) await write(a, "other");
+    a.isCutOff = false;
+    await world.run(4_000);
+    expect(await b.read()).toEqual(["0 a", "1 b", "2 lost"]);
+    await world.until(b.mirrors.switchOver("m", b.endpoint));
+    await world.run(4_000);
+    expect(await write(a, "x")).toBe(2 + count);
+    expect(b.mirrors.list()[0].problems[0].detail).toContain("The source has lost records");
+  },
+);
+
+test("a source's batch is no larger than a client's", async () => {
+  const { world, b } = await mirrored();
+  const { bytes } = keyedBatch(["x".repeat(limits.requestBodyBytesMax)]);
+  stampBatch(bytes, 0, { baseOffset: 2, leaderEpoch: 1 });
+  const page = { problem: null, batches: [bytes], nextOffset: 3, logStartOffset: 0 };
+  const log = logOf(partsOf(b), stateOf(b), 0);
+  const appended = appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page);
+  expect(await world.until(appended.catch(String))).toContain("Cannot copy");
 });
 
 test("after a promotion the old owner returns as a mirror, and keeps its tail", async () => {

@@ -11,6 +11,8 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["switch waits", "partition/partition", "producers.firstOpenOffset === undefined", "true"],
   ["switch waits", "partition/partition", "this.#appender.seal.sealed &&", "false &&"],
   ["is behind", "mirror/supervisor", "lagOf(ends, { ends: final }) === 0", "true"],
+  ["has lost", "mirror/divergence", "timestamp !== sample.timestamp", "false"],
+  ["has lost", "mirror/supervisor", "!hasLost &&", ""],
   ["promotion", "mirror/ownership", "from < end", "false"],
   ["slept", "partition/seal", "seal.sealed ? ownedElsewhere : null", "null"],
   ["slept", "partition/seal", "seal.sealed && seal.epoch === copiedIn", "true"],

@@ -1,0 +1,56 @@
+// Whether a source still has the records that its copy has. After a recovery or a restore it may have others at those offsets.
+//
+// Promise: no false alarm. The timestamp of one of the copy's last records is compared, which compaction does not change. Where
+// the source has no record at that offset, nothing is known. Left to others: changes of owner (history.ts).
+
+import { must, type MirrorParts } from "./site.ts";
+
+export interface Sample {
+  readonly offset: number;
+  readonly timestamp: number;
+}
+
+interface Place {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export const sourceHasLost =
+  "The source has lost records that are here. Promote, or delete the topic here";
+
+/** A copy may end in holes. */
+const stepsBack = [1, 2, 16, 1_024];
+
+/** A record shortly before `end`; null: there is none. Throws refusals. */
+export async function sampleBefore(
+  parts: MirrorParts,
+  place: Place,
+  end: number,
+): Promise<Sample | null> {
+  for (const step of end === 0 ? [] : stepsBack) {
+    const found = await recordFrom(parts, place, Math.max(0, end - step));
+    if (found.offset >= 0) return found;
+  }
+  return null;
+}
+
+/** Another record lies at its offset here. Throws refusals. */
+export async function differs(
+  parts: MirrorParts,
+  place: Place,
+  sample: Sample | null,
+): Promise<boolean> {
+  if (sample === null) return false;
+  const { offset, timestamp } = await recordFrom(parts, place, sample.offset);
+  return offset === sample.offset && timestamp !== sample.timestamp;
+}
+
+async function recordFrom(
+  { broker }: MirrorParts,
+  { topic, partition }: Place,
+  from: number,
+): Promise<Sample> {
+  const [found] = await broker.records.listOffsets([{ topic, partition, at: { offset: from } }]);
+  const { offset, timestamp } = must(found);
+  return { offset, timestamp };
+}
