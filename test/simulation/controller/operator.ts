@@ -42,6 +42,8 @@ export function heal(scene: Scene, { mayRecover }: { readonly mayRecover: boolea
       return;
     }
     site.trace(trouble);
+    // region_cut_off comes at once: all rounds would pass before the first heartbeat has crossed the healed link.
+    if (site.hasRegions) site.run(1_000);
     if (mayRecover) recover(scene);
   }
   throw new Violation("liveness", trouble ?? "");
