@@ -11,7 +11,7 @@ import { openReport, quantile, type BenchRow } from "./report.ts";
 const report = openReport("move");
 const megabytes = report.smoke ? 2 : Number(report.flag("mb") ?? 500);
 const rate = report.flag("rate") ?? "50000000";
-const calmMs = report.smoke ? 100 : 10_000;
+const calmMs = Math.min(10_000, 10 * megabytes);
 
 await using cluster = new ClusterProcesses();
 while (cluster.members.length < 3)
