@@ -22,7 +22,7 @@ import { AppendQuota } from "./append-quota.ts";
 import { CatchUp } from "./catch-up.ts";
 import { CopyThrottle, type CopyRate } from "./copy-throttle.ts";
 import { timeoutMs } from "./liveness/round-trips.ts";
-import { adoptedReplica, createSuccessor, newestReplicas } from "./successor-replica.ts";
+import { createSuccessor, newestReplicas } from "./successor-replica.ts";
 import { HostedReplica } from "./hosted-replica.ts";
 import { DamageReports, type KeepBatches } from "./damage-reports.ts";
 import { asksForVote, PendingVoteRequests } from "./pending-vote-requests.ts";
@@ -198,9 +198,8 @@ export class Host implements ReplicaHost {
 
   async open(logId: string, machine: StateMachine): Promise<Replica> {
     this.#assertOpen();
-    const number = this.#numbers.get(logId) ?? adoptedReplica(this.#journal, logId);
+    const number = this.#numbers.get(logId);
     assert(number !== undefined, () => `Log ${logId} is not in the journal`);
-    this.#numbers.set(logId, number);
     assert(!this.#replicas.has(number), () => `Log ${logId} is open already`);
     const state = this.#journal.state(number);
     const commit = committedIn(state);

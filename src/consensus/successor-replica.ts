@@ -26,7 +26,3 @@ export function newestReplicas(journal: Journal): readonly ReplicaState[] {
     return newest;
   });
 }
-
-/** Of a log that came into the journal past the host (partition/adoption.ts). Cost: O(replicas). */
-export const adoptedReplica = (journal: Journal, logId: string): LocalReplicaId | undefined =>
-  [...journal.replicas()].findLast((one) => one.logId === logId)?.replica;

@@ -7,7 +7,6 @@ import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
-import type { Adoption, Batches } from "./adoption.ts";
 import type { PartitionBounds } from "./append.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { createPartition, openPartition, type Keep, type Partition } from "./partition.ts";
@@ -58,16 +57,6 @@ export class Partitions {
     this.#numbers.set(logId, partition.number);
     this.#open.set(logId, partition);
     return partition;
-  }
-
-  /** In place of open(), for a log that is made of another's batches; nobody opens it meanwhile. Rejects as adoptPartition(). */
-  async adopt(adoption: Adoption, batches: Batches): Promise<Partition> {
-    const { adoptPartition } = await import("./adoption.ts");
-    this.#numbers.set(
-      adoption.logId,
-      await adoptPartition(this.#options.journal, adoption, batches),
-    );
-    return await this.open(adoption.logId);
   }
 
   /** The partition if it is open. */

@@ -111,7 +111,7 @@ export class ScriptedPartition {
   }
 }
 
-export class ScriptedPartitions implements Omit<Partitions, "adopt"> {
+export class ScriptedPartitions implements Pick<Partitions, keyof Partitions> {
   readonly tier = { read: null };
   readonly logs = new Map<string, ScriptedPartition>();
   readonly removed: string[] = [];
