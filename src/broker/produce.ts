@@ -179,7 +179,8 @@ export class Producing {
       : this.#forCrossing(checked, append);
   }
 
-  /** Compressed once for all links, disks and readers, unless compression.type decides. */
+  /** Compressed once for all links, disks and readers, unless compression.type decides. With gzip, because nobody chose a
+   *  codec and it is the only one that every Kafka client reads without a plug-in. */
   #forCrossing(
     batch: Slice | Refusal,
     { topic: name, partition }: PartitionAppend,
@@ -190,7 +191,7 @@ export class Producing {
     if (!regions.isSpread(topic.logId(partition)) || !isPlain(batch.bytes)) return batch;
     const smaller = (made: Slice | Refusal): Slice =>
       "ok" in made || made.bytes.length > crossing.shareMax * batch.bytes.length ? batch : made;
-    const made = large.recode(batch, "zstd");
+    const made = large.recode(batch, "gzip");
     return made instanceof Promise ? made.then(smaller) : smaller(made);
   }
 
