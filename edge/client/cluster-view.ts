@@ -9,6 +9,8 @@ export interface ClusterView {
     readonly version: string;
     /** "up": the node that answered hears it. */
     readonly state: "up" | "down";
+    /** Set by `rivulet cluster drain`; "restart": only its leaderships move. */
+    readonly maintenance: "none" | "restart" | "drain";
     readonly http: string | null;
     readonly kafka: string | null;
     readonly region: string | null;

@@ -6,7 +6,7 @@ import { idsOf, Layout } from "../cluster/layout.ts";
 import {
   isPlacementConfig,
   rulesRefusal,
-  sharedKernels,
+  labelWarnings,
   topicFault,
   type ClusterPlacement,
 } from "../cluster/placement-faults.ts";
@@ -71,6 +71,6 @@ function describe(state: ClusterState, shows: (topic: string) => boolean): Clust
       nodes: idsOf(nodes),
     })),
     faults: faults.slice(0, faultsMax),
-    warnings: sharedKernels(state.nodes.values()),
+    warnings: labelWarnings(state),
   };
 }

@@ -14,6 +14,7 @@ export async function clusterInvite({ options, terminal }: Invocation): Promise<
   if (options.json) return 0;
   terminal.say("Keep this line secret: for an hour, whoever has it can join. On the new node:");
   terminal.say(`  RIVULET_INVITE='THE LINE' ${nextNodeCommand(invitation)}`);
+  terminal.say("Add --region and --tier if the other nodes have them.");
   return 0;
 }
 

@@ -1,5 +1,6 @@
 // rivulet cluster: what the cluster looks like, and what an operator may ask of it.
 
+import { missingRegions } from "../cluster/regions.ts";
 import { regionsOf } from "../../edge/client/region-view.ts";
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
@@ -43,6 +44,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     ...nodeTable(nodes),
     ...nodes.flatMap(clockText),
     ...nodes.flatMap(maintenanceText),
+    ...missingRegions(nodes),
     "",
     ...levelLines(cluster),
     `controller  ${groupText(controller)}`,
@@ -160,12 +162,14 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
       "With --secure a node joins by invitation: rivulet cluster invite\n" +
         `Otherwise start it with the --auth, TLS and secret options of the others, and --join ${options.url}`,
     );
-  const command = startCommand(nodes, options.url);
+  const region = nodes.find((node) => node.nodeId === nodeId)?.region ?? null;
+  const command = startCommand(nodes, options.url) + (region === null ? "" : ` --region ${region}`);
   if (options.json) await terminal.out(`${JSON.stringify({ command })}\n`);
   else {
     terminal.say("Start the new node with this, on its machine; it joins by itself:");
     await terminal.out(`${command}\n`);
-    terminal.say("Give it the --cluster-secret-file or the --peer-tls-* files of the others.");
+    if (region !== null) terminal.say(`Change --region unless it stands beside node ${nodeId}.`);
+    terminal.say("Give it the --cluster-secret-file, --peer-tls-* and --tier that the others have.");
   }
   return 0;
 }

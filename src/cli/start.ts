@@ -5,7 +5,7 @@ import process from "node:process";
 import { join, resolve } from "node:path";
 import { assert } from "../assert.ts";
 import { parseAddress, type Address } from "../address.ts";
-import { sharedKernels } from "../cluster/placement-faults.ts";
+import { labelWarnings } from "../cluster/placement-faults.ts";
 import { identityFile } from "../node/data-folder.ts";
 import { createLog, type Log } from "../node/logs.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
@@ -84,7 +84,7 @@ async function runOnce(
   const { url, startMs } = node;
   const readyMs = Math.round(startMs);
   log.write("info", "Ready", { url, data: resolve(options.data), readyMs, pid: process.pid });
-  for (const warning of sharedKernels(node.broker.controller.state.nodes.values()))
+  for (const warning of labelWarnings(node.broker.controller.state))
     log.write("warn", warning);
   const end = await Promise.race([wish, node.ended]);
   const why = "next" in end ? end.why.message : end.why;

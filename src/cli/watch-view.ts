@@ -97,8 +97,8 @@ function consumerLines({ consumers }: WatchModel): readonly string[] {
   return [...tableLines([["consumer group", "state", "members", "lag"], ...rows]), ""];
 }
 
-function stateText({ state, since }: WatchedNode, at: number): string {
-  if (state === "up") return "up";
+function stateText({ state, since, row }: WatchedNode, at: number): string {
+  if (state === "up") return (row.maintenance ?? "none") === "none" ? "up" : "up, drained";
   const words = state === "down" ? "DOWN" : "no answer here";
   return `${words} for ${timeText(at - since)}`;
 }

@@ -4,7 +4,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { defaultFactorMax, idsOf, Layout } from "./layout.ts";
 import { allows } from "./placement-rules.ts";
-import { machineOf } from "./regions.ts";
+import { machineOf, missingRegions } from "./regions.ts";
 import type { ConfigValues } from "./topic-settings.ts";
 
 /** What an operator is shown. */
@@ -97,8 +97,14 @@ export function topicFault(
   return rulesFault(layout, topic.factor);
 }
 
+/** What is wrong with the nodes' --region and --machine, a sentence each. */
+export function labelWarnings(state: ClusterState): readonly string[] {
+  const nodes = [...state.nodes.values()];
+  return [...missingRegions(nodes), ...sharedKernels(nodes)];
+}
+
 /** One sentence for each kernel that runs nodes which count as different machines. */
-export function sharedKernels(nodes: Iterable<NodeState>): readonly string[] {
+function sharedKernels(nodes: Iterable<NodeState>): readonly string[] {
   return [...Map.groupBy(nodes, ({ kernel }) => kernel)]
     .filter(([kernel, some]) => kernel !== null && new Set(some.map(machineOf)).size > 1)
     .map(

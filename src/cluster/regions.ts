@@ -43,3 +43,16 @@ export function machineOf(node: {
 }): string {
   return node.machine ?? `node ${node.nodeId}`;
 }
+
+/** A sentence for each node whose missing label keeps placement from using the regions of the others (layout.ts). */
+export function missingRegions(
+  nodes: readonly { readonly nodeId: number; readonly region: string | null }[],
+): readonly string[] {
+  if (new Set(nodes.flatMap(({ region }) => regionOf(region) ?? [])).size < 2) return [];
+  return nodes
+    .filter(({ region }) => region === null)
+    .map(
+      ({ nodeId }) =>
+        `Node ${nodeId} has no region, so new topics may not survive the loss of one: start it again with --region`,
+    );
+}

@@ -118,6 +118,15 @@ describe("cluster add", () => {
     expect(code).toBe(0);
   });
 
+  test("names a region, and the status warns of a node that came without one", async () => {
+    const nodes = [node(1, { region: "eu/a" }), node(2, { region: "us" }), node(3)];
+    const { url } = openDoor({ nodes });
+    expect((await runLine(`cluster add --url ${url}`)).out).toEndWith(" --region eu/a\n");
+    expect((await runLine(`cluster status --url ${url}`)).out).toContain("Node 3 has no region");
+    nodes[1] = node(2, { region: "eu/b" });
+    expect((await runLine(`cluster status --url ${url}`)).out).not.toContain("no region");
+  });
+
   test("leaves places for a node on another machine", async () => {
     const nodes = [node(1, { http: "http://n1.example:7480", peer: "n1.example:7490" })];
     const { url } = openDoor({ nodes });

@@ -361,3 +361,11 @@ describe("regions", () => {
         await Bun.sleep(100);
   }, 30_000);
 });
+
+test("the table tells why a drained node leads nothing", () => {
+  const cluster = new MadeUp();
+  cluster.pass(200);
+  const node = cluster.model.nodes.get(2)!;
+  node.row = { ...node.row, maintenance: "restart" };
+  expect(cluster.screen().match(/^\d +up, drained/gm)).toEqual(["2     up, drained"]);
+});

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import type { ClusterState } from "../../src/cluster/cluster-state.ts";
 import { CopiesUnderWay, copiesPerNodeMax } from "../../src/cluster/copies-under-way.ts";
 import { idsOf, Layout } from "../../src/cluster/layout.ts";
-import { rulesFault, sharedKernels, topicFault } from "../../src/cluster/placement-faults.ts";
+import { rulesFault, labelWarnings, topicFault } from "../../src/cluster/placement-faults.ts";
 import { place, reassignments } from "../../src/cluster/placement.ts";
 import { ReadDemand } from "../../src/cluster/read-demand.ts";
 import { votersPlan } from "../../src/cluster/voters.ts";
@@ -101,9 +101,9 @@ test("nodes that turn out to be one machine are warned of, then kept apart", () 
       do_(state, { kind: "registerNode", nodeId, version: "1", kernel: "k", machine });
   };
   tell(null);
-  expect(sharedKernels(state.nodes.values()).join()).toStartWith("Nodes 1, 2 run on one host");
+  expect(labelWarnings(state).join()).toStartWith("Nodes 1, 2 run on one host");
   tell("m");
-  expect(sharedKernels(state.nodes.values())).toEqual([]);
+  expect(labelWarnings(state)).toEqual([]);
   expect(reassignments(state, 9)[0].changes[0].nodes).toContainAllValues([1, 3, 4]);
 });
 

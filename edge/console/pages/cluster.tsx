@@ -160,6 +160,7 @@ function NodeCard({ node, rows, pointed, point }: NodeCardProps) {
       </h2>
       <p>
         leads <b>{exact(leads)}</b> of {exact(replicas)}
+        {node.maintenance !== "none" && <span class="late">, drained</span>}
       </p>
       <div class="squares" onPointerLeave={() => point(null)}>
         {rows
