@@ -169,7 +169,9 @@ export async function clusterAdd({ options, terminal }: Invocation): Promise<num
     terminal.say("Start the new node with this, on its machine; it joins by itself:");
     await terminal.out(`${command}\n`);
     if (region !== null) terminal.say(`Change --region unless it stands beside node ${nodeId}.`);
-    terminal.say("Give it the --cluster-secret-file, --peer-tls-* and --tier that the others have.");
+    terminal.say(
+      "Give it the --cluster-secret-file, --peer-tls-* and --tier that the others have.",
+    );
   }
   return 0;
 }

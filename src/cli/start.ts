@@ -84,8 +84,7 @@ async function runOnce(
   const { url, startMs } = node;
   const readyMs = Math.round(startMs);
   log.write("info", "Ready", { url, data: resolve(options.data), readyMs, pid: process.pid });
-  for (const warning of labelWarnings(node.broker.controller.state))
-    log.write("warn", warning);
+  for (const warning of labelWarnings(node.broker.controller.state)) log.write("warn", warning);
   const end = await Promise.race([wish, node.ended]);
   const why = "next" in end ? end.why.message : end.why;
   await stop(node, { why, log, graceMs: options.stopTimeoutMs });
