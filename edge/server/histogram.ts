@@ -37,6 +37,7 @@ export const histogramRoute: Route = route({
   path: "/v1/topics/{topic}/histogram",
   summary: "How many records were written when, by their timestamps",
   action: "describe",
+  readsOffsets: true,
   resource: "topic",
   query: histogramFields,
   headers: {},

@@ -72,6 +72,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   readonly quota?: RateName | "exempt";
   /** Under --cors-origin '*' any page may call it without a credential, for a topic that User:ANONYMOUS may read. */
   readonly anyOrigin?: true;
+  /** It describes, but heeds Rivulet-Consistency as a read does. */
+  readonly readsOffsets?: true;
   /** It has no twin under /v1/topic-ids. */
   readonly byNameOnly?: true;
   readonly optionalBody?: true;

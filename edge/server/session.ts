@@ -9,7 +9,6 @@
 // RouteContext.setSessionHeader().
 
 import { refuse, type Refusal } from "../../src/errors.ts";
-import { limits } from "../../src/limits.ts";
 import { headerNames } from "../contract/names.ts";
 import { mergeSessions, parseSession, sessionSchema, type Session } from "../contract/session.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
@@ -60,7 +59,7 @@ export async function openRouteBehind(
   for (const session of sessions)
     if (session.topicId === topicId) call.session = mergeSessions(call.session, session);
   const ageMs = wantsAge(call)
-    ? await services.broker.records.ageMs(call.topic, partitionsOf(call))
+    ? (await services.broker.records.age(call.topic, partitionsOf(call))).ms
     : null;
   // Not "leader": one that was deposed during a long pause would answer with less than the bound promises.
   if (ageMs !== null && call.ageMsMax !== undefined)
@@ -79,22 +78,20 @@ export async function followingConsistency(
   const isLocal = consistency === "local";
   if (!isLocal && (consistency !== undefined || !broker.cluster.spansRegions())) return consistency;
   const ages = await Promise.all(
-    read.map(({ topic, partitions }) => broker.records.ageMs(topic, partitions)),
+    read.map(({ topic, partitions }) => broker.records.age(topic, partitions)),
   );
-  const ageMs = Math.max(0, ...ages);
-  const isOld =
-    ageMsMax === undefined
-      ? ageMs > limits.followerAgeMsMax && broker.status().ready
-      : ageMs > ageMsMax;
-  if (isOld && !isLocal) return undefined;
+  const ageMs = Math.max(0, ...ages.map(({ ms }) => ms));
+  const isOld = ageMsMax === undefined ? ages.some(({ lags }) => lags) : ageMs > ageMsMax;
+  if (isOld && !isLocal) return ageMsMax === undefined ? undefined : "linearizable";
   setAgeHeader(context, ageMs);
   return "local";
 }
 
+/** An age opens the logs and wakes their leaders, which a look at a topic or its configs must not. */
 function wantsAge({ route, topic, consistency, ageMsMax }: RouteContext): boolean {
-  return (
-    (consistency === "local" || ageMsMax !== undefined) && topic !== "" && route.method === "GET"
-  );
+  if (consistency !== "local" && ageMsMax === undefined) return false;
+  const readsLogs = route.action === "read" || route.readsOffsets === true;
+  return readsLogs && topic !== "" && route.method === "GET";
 }
 
 /** Topics, partitions and configs, not records. */

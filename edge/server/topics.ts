@@ -207,6 +207,7 @@ export const topicRoutes: readonly Route[] = [
     summary: "Each partition's offset at a time, the start or the end",
     action: "describe",
     resource: "topic",
+    readsOffsets: true,
     query: offsetsFields,
     headers: {},
     answers: { 200: { description: "One an partition", shape: "OffsetList" } },

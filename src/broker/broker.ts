@@ -228,6 +228,13 @@ export interface FetchResponse {
   release(): void;
 }
 
+export interface ReplicaAge {
+  /** It has what was acknowledged so long ago; Infinity: not known. */
+  readonly ms: number;
+  /** Its readers are better served by the leader, which can be asked. */
+  readonly lags: boolean;
+}
+
 export type OffsetSpec =
   "earliest" | "latest" | "earliestLocal" | "latestTiered" | "earliestUntiered" | SoughtRecord;
 
@@ -475,8 +482,8 @@ export interface RecordVerbs {
     seen: readonly SeenOffset[],
     asked: ReadConsistency | undefined,
   ): ReadConsistency | undefined | Refusal | Promise<ReadConsistency | undefined | Refusal>;
-  /** A local read of the partitions (none named: all) has what was acknowledged so many ms ago; Infinity: not known. */
-  ageMs(topic: string, partitions: readonly number[]): Promise<number>;
+  /** Of the oldest replica that a local read of the partitions (none named: all) uses. */
+  age(topic: string, partitions: readonly number[]): Promise<ReplicaAge>;
   /** Log start, high watermark and log end of the partitions, in order of partition (none named: of every one; those
    *  that are not there are left out); no wait. Of a partition that another node leads: what this node knows, which may
    *  lag behind. Cost: one object for each of them. */

@@ -26,6 +26,7 @@ import type {
 import { membersOf } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
+import { lags } from "./regions/regions.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
 import { reportsAwake, type Topic, type Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
@@ -89,9 +90,7 @@ export class ClusterView {
     if (!log?.here || log.isLedHere) return null;
     const ageMs = logs.regions.marks.ageMs([log.here.replica]);
     // Without a first mark, the leader's word counts, who has sent the reader here.
-    return ageMs > limits.followerAgeMsMax && ageMs < Infinity && log.cutOff === null
-      ? "lagging"
-      : "serving";
+    return ageMs < Infinity && lags([log], ageMs) ? "lagging" : "serving";
   }
 
   async status(of: ClusterQuery = {}): Promise<ClusterStatus | Refusal> {

@@ -16,7 +16,7 @@ import { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import { readEnd } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
-import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
+import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import { plainBatch } from "../records/plain-batch.ts";
 import type { ReadSurvey } from "../cluster/read-survey.ts";
@@ -24,7 +24,7 @@ import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { outOfRange, type PartitionLog } from "./partition-log.ts";
-import type { Regions } from "./regions/regions.ts";
+import { lags, type Regions } from "./regions/regions.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
 import type { WaitRoom } from "./wait-room.ts";
@@ -189,26 +189,28 @@ class PendingFetch {
     const home = this.#positions.filter(({ log }) => log?.isAtHome === true);
     const away = this.#positions.filter(({ log }) => log?.isAtHome === false);
     if (away.length > 1) await Promise.all(away.map((position) => position.skipIfAtEnd()));
-    for (const position of home) position.consistency = "local";
-    const { history } = this.#request;
-    const compacted = home.flatMap((one) => (one.compacted ? [one.log!] : []));
-    if (
-      history !== undefined &&
-      (compacted.length === 0 || (await regions.ageMs(compacted)) <= limits.followerAgeMsMax)
-    ) {
-      await this.fill();
-      const offsets = home.reduce((sum, position) => sum + position.offsetsRead, 0);
-      if (
-        this.bytes > 0 &&
-        this.enough &&
-        (offsets > history.records || home.some(({ hasMore }) => hasMore))
-      ) {
-        this.#historyAgeMs = await regions.ageMs(home.map(({ log }) => log!));
-        return;
-      }
-    }
+    for (const position of home) position.homeEndMin = -1;
+    this.#historyAgeMs = await this.#fillWithHistory(home, regions);
+    if (this.#historyAgeMs !== undefined) return;
     await Promise.all(home.map((position) => position.confirm(regions)));
     await this.fill();
+  }
+
+  /** The replicas' age, ms, if they alone can answer; undefined: the leaders must be asked. */
+  async #fillWithHistory(home: readonly Position[], regions: Regions): Promise<number | undefined> {
+    const { history, consistency } = this.#request;
+    if (history === undefined) return undefined;
+    const compacted = home.flatMap((one) => (one.compacted ? [one.log!] : []));
+    if (compacted.length > 0 && (await regions.ageMs(compacted)) > limits.followerAgeMsMax)
+      return undefined;
+    await this.fill();
+    if (this.bytes === 0 || !this.enough) return undefined;
+    const records = home.reduce((sum, position) => sum + position.recordsMin, 0);
+    if (records <= history.records && !home.some(({ hasMore }) => hasMore)) return undefined;
+    const logs = home.map(({ log }) => log!);
+    const ageMs = await regions.ageMs(logs);
+    // A replica that is stuck would show deleted records for ever.
+    return consistency === "linearizable" && lags(logs, ageMs) ? undefined : ageMs;
   }
 
   onWake(wake: () => void, cleanup: (stop: () => void) => void): void {
@@ -250,7 +252,8 @@ class Position {
   asked = false;
   /** There is more to read, but no batch of it fits any more. */
   full = false;
-  consistency: FetchRequest["consistency"];
+  /** The replica of this region is read while it reaches this offset; null: never, unless the request says so. */
+  homeEndMin: number | null = null;
   readonly #asked: FetchPosition;
   readonly #request: FetchRequest;
   #next: number;
@@ -263,12 +266,17 @@ class Position {
     this.#asked = asked;
     this.#request = request;
     this.#next = asked.offset;
-    this.consistency = request.consistency;
     this.room = asked.maxBytes;
     this.compacted = topic?.view.compacted === true;
     this.log = topic?.log(asked.partition) ?? null;
     if (topic === null) this.refusal = unknownTopic(asked.topic);
     else if (this.log === null) this.refusal = unknownPartition(asked.topic, asked.partition);
+  }
+
+  /** Asked anew for each read: meanwhile an empty replica may have come here, or the neighbour may be another one. */
+  get consistency(): FetchRequest["consistency"] {
+    const { homeEndMin, log } = this;
+    return homeEndMin !== null && log!.has(homeEndMin) ? "local" : this.#request.consistency;
   }
 
   /** Offsets read so far. */
@@ -285,8 +293,13 @@ class Position {
     return readEnd(bounds, isolation) > this.#next || bounds.logStartOffset > this.#next;
   }
 
-  get offsetsRead(): number {
-    return this.#next - this.#asked.offset;
+  /** A reader finds at least so many in what was read. Markers, aborted records and holes have offsets too. */
+  get recordsMin(): number {
+    const read = { batches: this.#batches, aborted: this.#reads.at(-1)?.aborted };
+    return visibleBatches(read).reduce((sum, batch) => {
+      const skipped = Math.max(0, this.#asked.offset - baseOffsetAt(batch, 0));
+      return sum + Math.max(0, recordCountAt(batch, 0) - skipped);
+    }, 0);
   }
 
   get hasMore(): boolean {
@@ -301,8 +314,10 @@ class Position {
     const bounds = await log.currentBounds(consistency);
     if ("ok" in bounds) this.refusal ??= bounds;
     else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
-    else if (!(await log.reaches(bounds.highWatermark, regions.commitWaitMs(log))))
-      this.consistency = consistency;
+    else {
+      const isReached = await log.reaches(bounds.highWatermark, regions.commitWaitMs(log));
+      this.homeEndMin = isReached ? bounds.highWatermark : null;
+    }
   }
 
   /** Positions are read one after another, and each read in another region is a trip. */

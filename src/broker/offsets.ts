@@ -9,12 +9,14 @@ import type {
   OffsetsQuery,
   PartitionBounds,
   ReadConsistency,
+  ReplicaAge,
   WantedOffset,
   Where,
 } from "./broker.ts";
 import { readEnd, type PartitionBounds as LogBounds } from "../partition/append.ts";
 import type { KnownProducer } from "../partition/producers.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
+import { lags } from "./regions/regions.ts";
 import { verbs } from "./partition-verbs.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { Topic, Topics } from "./topics.ts";
@@ -68,10 +70,11 @@ export class Offsets {
     return wanted.map((one) => boundsOf(one, told.get(topic.logId(one))!.bounds));
   }
 
-  ageMs(name: string, partitions: readonly number[]): Promise<number> {
+  async age(name: string, partitions: readonly number[]): Promise<ReplicaAge> {
     const topic = this.#topics.byName(name);
-    const logs = topic && wantedOf(topic, partitions).flatMap((one) => topic.log(one) ?? []);
-    return this.#logs.regions.ageMs(logs ?? []);
+    const logs = topic ? wantedOf(topic, partitions).flatMap((one) => topic.log(one) ?? []) : [];
+    const ms = await this.#logs.regions.ageMs(logs);
+    return { ms, lags: lags(logs, ms) };
   }
 
   async producers(

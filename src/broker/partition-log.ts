@@ -416,7 +416,10 @@ export class PartitionLog {
 
   async #refuseBeyond({ offset }: LogFetch): Promise<Refusal | null> {
     if (offset <= (this.#leaderBounds?.logEndOffset ?? -1)) return null;
-    const bounds = await this.#askBounds(lookMs);
+    let bounds = await this.#askBounds(lookMs);
+    // A refusal resets a group's position, so the word of a leader that may be deposed is not enough.
+    if (!("ok" in bounds) && offset > bounds.logEndOffset)
+      bounds = await this.#askBounds(lookMs, "linearizable");
     // A leader that cannot be asked cannot say that the offset is wrong.
     return "ok" in bounds || offset <= bounds.logEndOffset ? null : outOfRange(offset, bounds);
   }

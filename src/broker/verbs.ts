@@ -52,7 +52,7 @@ export function recordVerbs(parts: BrokerParts): RecordVerbs {
     listOffsets: (wanted, options) => offsets.list(wanted, options),
     reach: (topic, seen, asked) =>
       shutdown.isOver ? stopping() : sessions.reach(topic, seen, asked),
-    ageMs: (topic, partitions) => offsets.ageMs(topic, partitions),
+    age: (topic, partitions) => offsets.age(topic, partitions),
     bounds: (topic, partitions) => offsets.bounds(topic, partitions),
     currentBounds: (topic, partitions, consistency) =>
       offsets.currentBounds(topic, partitions, consistency),

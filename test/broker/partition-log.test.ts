@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { Assignments } from "../../src/broker/assignments.ts";
 import { Shutdown } from "../../src/broker/shutdown.ts";
-import { PartitionLog } from "../../src/broker/partition-log.ts";
+import { PartitionLog, type LogParts } from "../../src/broker/partition-log.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
+import { Neighbour } from "../../src/broker/regions/neighbour.ts";
 import { PeerCalls } from "../../src/broker/peer-calls.ts";
 import { ClusterState } from "../../src/cluster/cluster-state.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -18,6 +20,9 @@ const bounds = {
   leaderEpoch: 1,
 };
 
+/** What a majority knows. */
+const confirmed = { ...bounds, highWatermark: 5, logEndOffset: 5, leaderEpoch: 2 };
+
 /** A follower on node 1 whose rows are damaged, and the leader on node 2 whose are not. */
 function damagedFollower(boundsHere = bounds): {
   readonly log: PartitionLog;
@@ -29,9 +34,10 @@ function damagedFollower(boundsHere = bounds): {
   const { bytes } = batchOf("whole");
   const calls: Calls = {
     serve: () => undefined,
-    call: ({ verb }) => {
+    call: ({ verb, head: question }) => {
       asked.push(verb);
-      const head = { ok: true, bounds };
+      const { consistency } = question as { consistency?: string };
+      const head = { ok: true, bounds: consistency === "linearizable" ? confirmed : bounds };
       if (verb !== "fetch") return Promise.resolve({ head, body: new Uint8Array(0) });
       return Promise.resolve({ head: { ...head, lengths: [bytes.length] }, body: bytes });
     },
@@ -97,4 +103,30 @@ test("an answer that comes late does not take the high watermark back", async ()
   log.finder.moved(3, 2);
   await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
   expect(log.bounds().highWatermark).toBe(2);
+});
+
+test("a deposed leader's word does not put a follower's reader out of range", async () => {
+  const { log, world } = damagedFollower();
+  log.here!.fetch = () => ({ ok: true, batches: [], release: () => undefined });
+  const read = (offset: number) =>
+    world.until(Promise.resolve(log.fetch({ offset, maxBytes: 1_000, consistency: "local" })));
+  expect(await read(confirmed.logEndOffset)).toMatchObject({ ok: true });
+  expect(await read(confirmed.logEndOffset + 1)).toMatchObject({ code: "offset_out_of_range" });
+});
+
+test("a neighbour's end goes back by its restart, but not by an answer that was overtaken", async () => {
+  const answers: ((answer: object) => void)[] = [];
+  const peers = { ask: () => new Promise((resolve) => void answers.push(resolve)) };
+  const parts = { world: new VirtualWorld(1), peers, regions: { neighboursOf: () => [2] } };
+  const neighbour = new Neighbour(parts as unknown as LogParts, "t/0", () => undefined);
+  const ask = () => neighbour.ask(verbs.bounds, { consistency: "local" });
+  const both = Promise.all([ask(), ask()]);
+  answers[1]({ ok: true, bounds: confirmed });
+  answers[0]({ ok: true, bounds });
+  await both;
+  expect(neighbour.bounds).toEqual(confirmed);
+  const later = ask();
+  answers[2]({ ok: true, bounds });
+  await later;
+  expect(neighbour.bounds).toEqual(bounds);
 });

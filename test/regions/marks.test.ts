@@ -5,7 +5,7 @@ import { openDoors, tripMs } from "./doors.ts";
 
 test("an age is never under a trip, and a leader's grows once its majority is silent", async () => {
   const { cluster, world, topicId } = await openDoors();
-  const ageAt = (node: number) => cluster.broker(node).records.ageMs("t", [0]);
+  const ageAt = async (node: number) => (await cluster.broker(node).records.age("t", [0])).ms;
   for (let i = 0; i < 20; i++) {
     expect(await ageAt(2)).toBeGreaterThanOrEqual(tripMs);
     await world.run(20);

@@ -58,7 +58,7 @@ test.each(seeds)(
         for (const { broker, host, nodeId } of cluster.living) {
           const replica = host.replica(`${topicId}/0`);
           if (replica === null) continue;
-          const ageMs = await broker.records.ageMs("t", [0]);
+          const { ms: ageMs } = await broker.records.age("t", [0]);
           const missing = acknowledged.find(
             ({ at, offset, term }) =>
               offset >= (replica.ready ? replica.nextOffset : replica.highWatermark) &&

@@ -10,6 +10,7 @@
 // another lane, and a busy follower drops entries.
 
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
+import { raftIdOf } from "../../consensus/identity.ts";
 import type { Replica, ReplicaHost } from "../../consensus/replica.ts";
 import type { CallResult, Calls, IncomingCall } from "../../transport/calls.ts";
 import type { Timer, World } from "../../world.ts";
@@ -233,7 +234,8 @@ function vouches(
   { ready, members: { voters, joint }, identity }: Replica,
   steady: readonly number[],
 ): boolean {
-  if (voters.length === 1) return voters[0].nodeId === identity.nodeId;
+  // A replica that is being copied may find its node's former one as the only voter.
+  if (voters.length === 1) return raftIdOf(voters[0]) === raftIdOf(identity);
   let heard = 0;
   for (const { nodeId } of voters) if (steady.includes(nodeId)) heard += 1;
   return ready && (joint ? heard === voters.length : 2 * heard > voters.length);

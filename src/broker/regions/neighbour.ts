@@ -53,16 +53,21 @@ export class Neighbour {
     const to = this.nodeId;
     if (to === null) return null;
     const asked = { to, logId: this.#logId, timeoutMs: answerMs + (question.waitMs ?? 0) };
+    const before = this.#bounds;
     const answer = await peers.ask(call, { ...question, anyReplica: true }, asked, { signal });
-    if (answer.ok && answer.bounds !== undefined && to === this.#nodeId) this.#heard(answer.bounds);
+    if (answer.ok && answer.bounds !== undefined && to === this.#nodeId)
+      this.#heard(answer.bounds, before);
     if (answer.ok || answer.code === "offset_out_of_range") return answer;
     if (signal?.aborted !== true)
       this.#failed = { nodeId: to, until: world.monotonic() + passedOverMs };
     return null;
   }
 
-  #heard(bounds: PartitionBounds): void {
+  /** `before`: what was known when the question left. */
+  #heard(bounds: PartitionBounds, before: PartitionBounds | null): void {
     const { highWatermark = -1, logStartOffset = -1 } = this.#bounds ?? {};
+    // A long answer may be overtaken by a later one. Only a neighbour that was restarted really goes back.
+    if (bounds.highWatermark < highWatermark && this.#bounds !== before) return;
     this.#bounds = bounds;
     if (bounds.highWatermark > highWatermark || bounds.logStartOffset > logStartOffset)
       this.#onAdvance();

@@ -3,6 +3,7 @@
 import type { Controller } from "../../cluster/controller.ts";
 import type { ReplicaHost } from "../../consensus/replica.ts";
 import type { Refusal } from "../../errors.ts";
+import { limits } from "../../limits.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { World } from "../../world.ts";
 import type { Assignments } from "../assignments.ts";
@@ -30,6 +31,11 @@ export interface RegionsParts {
   readonly controller: Controller;
   readonly assignments: Assignments;
   readonly reachable: (nodeId: number) => boolean;
+}
+
+/** Readers of replicas of this age are better served by the leaders, which can be asked. */
+export function lags(logs: readonly PartitionLog[], ageMs: number): boolean {
+  return ageMs > limits.followerAgeMsMax && logs.every(({ cutOff }) => cutOff === null);
 }
 
 export class Regions {

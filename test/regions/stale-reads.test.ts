@@ -1,0 +1,41 @@
+// A read at home must not take a replica's end, or a deposed leader's, for the log's.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+// Loading it takes real time, in which virtual time would run on.
+import "../../src/transactions/machine.ts";
+import { at, openDoors } from "./doors.ts";
+
+setDefaultTimeout(60_000);
+const records = "GET /v1/topics/t/records";
+
+test("a page that ends with the replica's last record and a marker is no history", async () => {
+  const { ask, write, world, cluster } = await openDoors();
+  const commit = { records: [1, 2].map(() => ({ topic: "t", value: "z" })) };
+  await ask(1, "POST /v1/transactions", { "idempotency-key": "k" }, commit);
+  await world.run(500);
+  cluster.node(2).diskMs.append = 60_000;
+  await write(1);
+  const { json } = await ask(2, `${records}?maxRecords=2`, at("linearizable"));
+  expect(json["partitions"]).toMatchObject([{ nextOffset: 3, highWatermark: 4 }]);
+  expect((await ask(2, "GET /v1/topics/t/offsets?at=latest", at("local"))).age).not.toBeNull();
+  expect((await ask(2, "GET /v1/topics/t", at("local"))).age).toBeNull();
+});
+
+test("at a node whose disk hangs, polls and strict reads go to the leader", async () => {
+  const { ask, write, world, cluster } = await openDoors();
+  await write(5);
+  await ask(1, "POST /v1/groups/other/poll", {}, { topics: ["t"] });
+  await world.run(500);
+  cluster.node(2).diskMs.append = 600_000;
+  await write(1);
+  await ask(1, "DELETE /v1/topics/t/partitions/0/records?before=2");
+  await world.run(15_000);
+  expect(cluster.broker(2).status().ready).toBe(false);
+  const answers = [
+    await ask(2, "POST /v1/groups/g/poll", {}, { topics: ["t"], waitMs: 5_000 }),
+    await ask(2, `${records}?maxRecords=1`, at("linearizable")),
+    await ask(2, `${records}?maxRecords=1`, at("bounded=5s")),
+  ];
+  const offsets = answers.map(({ json }) => json.records.map(({ offset }) => offset));
+  expect(offsets).toEqual([[2, 3, 4, 5], [2], [2]]);
+});
