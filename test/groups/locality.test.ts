@@ -71,3 +71,19 @@ test("a group follows replicas that have moved at the second sweep", () => {
   places.reverse();
   expect([ofEuAfter(10_000), ofEuAfter(10_000)]).toEqual([[1], [0]]);
 });
+
+test("members that each name a rack of their own are not compared pair by pair", () => {
+  let looks = 0;
+  const members = Array.from({ length: 200 }, (_, at) => ({
+    memberId: `m${at}`,
+    instanceId: null,
+    topics: new Set(["t"]),
+    had: new Map(),
+    get region() {
+      looks += 1;
+      return `rack${at}`;
+    },
+  }));
+  uniform(members, new Map([["t", 600]]), (_, partition) => [`rack${partition % 3}`]);
+  expect(looks).toBeLessThan(20_000);
+});

@@ -87,11 +87,14 @@ function slotsOf(
 
 /** One pass over all pairs of kinds of slots; whether anything was exchanged. */
 function exchange(slots: readonly Slot[]): boolean {
+  // Clients name their own racks. All without a replica are of one kind, or the pairs would have no bound.
+  const served = new Set(slots.flatMap(({ partition }) => partition.regions));
+  const placeOf = ({ region }: Subscriber) => (served.has(region ?? "") ? region : "");
   const kinds = [
     ...Map.groupBy(
       slots,
       ({ member, partition }) =>
-        `${member.region} ${partition === blank} ${partition.regions.join()}`,
+        `${placeOf(member)} ${partition === blank} ${partition.regions.join()}`,
     ).values(),
   ];
   const short = new Set(
