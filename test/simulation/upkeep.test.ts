@@ -136,9 +136,15 @@ test("a full disk gives a replica away, unless that is paused, at the rate that 
   });
   site.await(cluster.alterRebalance({ paused: false }));
   demand(site, "it begins", () => voters().includes("1"));
+  const hasCopied = (bytes: number) => () => {
+    const plan = site.await(cluster.rebalancePlan())!;
+    return "nodes" in plan && plan.nodes[0].bytes >= bytes;
+  };
+  demand(site, "the first page arrives", hasCopied(900_000));
   const began = site.time.now;
-  demand(site, "it ends", () => controller.state.unsettled === 0);
+  demand(site, "the last page arrives", hasCopied(5_400_000));
   expect(site.time.now - began).toBeWithin(3_500, 8_000);
+  demand(site, "it ends", () => controller.state.unsettled === 0);
   check();
   expect(site.await(cluster.rebalancePlan())).toMatchObject({ moves: [] });
 }, 60_000);
