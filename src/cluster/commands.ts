@@ -161,6 +161,8 @@ export type Command =
       readonly topicId: string;
       readonly partition: number;
       readonly replica: ReplicaIdentity;
+      /** Its disk is gone: it must not be created again, even if it is leaving. */
+      readonly lost?: boolean;
     }
   /** The log's leader tells the configuration that is applied there, none under way: replicas outside the assignment
    *  and outside of this are gone for good, and their data may die. */

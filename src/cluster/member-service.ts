@@ -101,10 +101,12 @@ export class MemberService {
       const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else. Restore it from a copy; or give it up: rivulet cluster remove ${nodeId} --force, then start with an empty folder`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
-    const commands = [
-      ...newMachine(controller.state, nodeId, told),
-      ...replacements(controller.state, nodeId),
-    ];
+    // First, for the metadata here is current afterwards: a replica that it did not know would keep its name.
+    for (const command of newMachine(controller.state, nodeId, told)) {
+      const outcome = await controller.submit(command);
+      if (!outcome.ok) return outcome;
+    }
+    const commands = replacements(controller.state, nodeId);
     for (let at = 0; at < commands.length; at += replacedAtOnce) {
       const page = commands.slice(at, at + replacedAtOnce);
       const outcomes = await Promise.all(page.map((command) => controller.submit(command)));
@@ -243,18 +245,21 @@ function newMachine(
 export const isAt = (node: NodeState, { host, port }: JoinRequest["peer"]): boolean =>
   node.peer?.host === host && node.peer.port === port;
 
-/** One for each replica of a partition that the node is to have. */
+/** One for each replica of a partition that the node is to have, or that is leaving it. */
 export function replacements(
   state: ClusterState,
   nodeId: number,
 ): readonly (Command & { readonly kind: "replaceReplica" })[] {
   const commands: (Command & { readonly kind: "replaceReplica" })[] = [];
   for (const name of state.names) {
-    const { topicId, assignments } = state.topic(name)!;
+    const { topicId, assignments, moves } = state.topic(name)!;
     for (const partition of assignments.keys())
-      for (const replica of replicasOf(state.topic(name), partition))
+      for (const replica of [
+        ...replicasOf(state.topic(name), partition),
+        ...(moves.get(partition)?.removing ?? []),
+      ])
         if (replica.nodeId === nodeId)
-          commands.push({ kind: "replaceReplica", topicId, partition, replica });
+          commands.push({ kind: "replaceReplica", topicId, partition, replica, lost: true });
   }
   return commands;
 }

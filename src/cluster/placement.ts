@@ -104,9 +104,16 @@ export function soleHoldings(
       const elsewhere = holders.some(
         (replica) => replica.nodeId !== nodeId && state.nodes.has(replica.nodeId),
       );
-      if (here && !elsewhere) found.push({ topic: name, partition });
+      if ((here && !elsewhere) || soleSource(state.topic(name)!, partition) === nodeId)
+        found.push({ topic: name, partition });
     });
   return found;
+}
+
+/** The node from which a partition's only replica is being copied; null: there is no such move. */
+function soleSource({ factor, assignments, moves }: TopicState, partition: number): number | null {
+  if (factor !== 1 || assignments[partition].length > 1) return null;
+  return moves.get(partition)?.removing.at(0)?.nodeId ?? null;
 }
 
 /** All that a repair knows of a partition; nodes by id. */
@@ -117,6 +124,8 @@ interface Placed {
   /** Regions that shall have a replica. */
   readonly readIn: readonly string[];
   readonly settled: boolean;
+  /** See soleSource(). */
+  readonly source: number | null;
 }
 
 const nobody: ReadonlySet<number> = new Set();
@@ -169,8 +178,9 @@ class Plan {
         readers: idsOf(readersOf(topic, partition)),
         readIn: this.#readIn(layout, topic, partition),
         settled: topic.moves.get(partition)?.settled ?? true,
+        source: soleSource(topic, partition),
       };
-      const key = `${placed.factor} ${placed.settled} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
+      const key = `${placed.factor} ${placed.settled} ${placed.source} ${placed.voters.join()} ${placed.readers.join()} ${placed.readIn.join()}`;
       const change = resting.has(key) ? null : this.#change(layout, placed);
       if (change === null) resting.add(key);
       else changes.push({ partition, expected: placed.voters, ...change });
@@ -198,9 +208,11 @@ class Plan {
   /** null: it stays as it is, or has to wait. */
   #change(layout: Layout, placed: Placed): Pick<ReassignedPartition, "nodes" | "readers"> | null {
     const before = [...placed.voters, ...placed.readers];
+    const from = this.#withoutLostTarget(placed);
     // Nobody is left who has the data: it would begin anew, empty, under the same name.
-    if (!before.some((nodeId) => this.#state.nodes.has(nodeId))) return null;
-    const chosen = this.#voters(layout, placed);
+    if (![...from.voters, ...from.readers].some((nodeId) => this.#state.nodes.has(nodeId)))
+      return null;
+    const chosen = this.#voters(layout, from);
     if (chosen === null) return null;
     this.#count(before, -1);
     const nodes = this.#ordered(layout, chosen, placed.voters);
@@ -213,6 +225,19 @@ class Plan {
     if (!goes) return null;
     this.#copies.push(...coming);
     return { nodes, readers };
+  }
+
+  /** A sole replica whose target is lost is planned again from where its records are. */
+  #withoutLostTarget(placed: Placed): Placed {
+    const {
+      source,
+      voters: [target],
+    } = placed;
+    const node = this.#state.nodes.get(target);
+    const isLost = node === undefined || (isEvacuated(node) && this.#silent.has(target));
+    return isLost && source !== null && !this.#silent.has(source)
+      ? { ...placed, voters: [source], settled: true }
+      : placed;
   }
 
   /** null: some must go, and cannot now. */

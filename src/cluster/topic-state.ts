@@ -100,14 +100,15 @@ export function reassign(
   return { ok: true, topic: { ...topic, assignments, moves: inOrder(moves) } };
 }
 
-/** null: the replica is not assigned (any more). */
+/** null: there is nothing to replace (any more). */
 export function replace(
   topic: TopicState,
   command: Command & { kind: "replaceReplica" },
   fresh: Fresh,
 ): TopicState | null {
   const { partition, replica } = command;
-  if (!includes(replicasOf(topic, partition), replica)) return null;
+  if (!includes(replicasOf(topic, partition), replica))
+    return command.lost === true ? replaceLeaving(topic, command, fresh) : null;
   const [voters, readers] = [topic.assignments[partition], readersOf(topic, partition)].map(
     (some) =>
       some.map((one) =>
@@ -118,6 +119,24 @@ export function replace(
   const moves = new Map(topic.moves).set(partition, moved(topic, partition, { voters, readers }));
   return { ...topic, assignments, moves: inOrder(moves) };
 }
+
+/** A node creates only its newest replica of a log (initial-members.ts). So a successor that is itself leaving keeps an empty
+ *  disk from voting under the lost one's name. */
+function replaceLeaving(
+  topic: TopicState,
+  { partition, replica }: Command & { kind: "replaceReplica" },
+  fresh: Fresh,
+): TopicState | null {
+  const move = topic.moves.get(partition);
+  if (move === undefined || !includes(move.removing, replica)) return null;
+  if ([...replicasOf(topic, partition), ...move.removing].some((one) => succeeds(one, replica)))
+    return null;
+  const removing = [...move.removing, { nodeId: replica.nodeId, incarnation: fresh() }];
+  return { ...topic, moves: new Map(topic.moves).set(partition, { ...move, removing }) };
+}
+
+const succeeds = (newer: ReplicaIdentity, older: ReplicaIdentity): boolean =>
+  newer.nodeId === older.nodeId && newer.incarnation > older.incarnation;
 
 /** null: the leader tells nothing new. */
 export function confirm(
@@ -141,7 +160,11 @@ export function confirm(
     return { ...topic, assignments: topic.assignments.with(partition, voters), moves };
   }
   const held = [...voters, ...learners];
-  const removing = move.removing.filter((replica) => includes(held, replica));
+  const leaving = move.removing.filter((replica) => includes(held, replica));
+  // Without its successor a lost replica would be its node's newest again.
+  const removing = move.removing.filter((replica) =>
+    leaving.some((one) => isSame(replica, one) || succeeds(replica, one)),
+  );
   const settled = sameSet(topic.assignments[partition], voters) && sameSet(move.readers, learners);
   const grown = move.initial.length === 1 && voters.some((voter) => !includes(move.initial, voter));
   if (removing.length === move.removing.length && settled === move.settled && grown === move.grown)

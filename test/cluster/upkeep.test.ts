@@ -7,6 +7,7 @@ import { balancePlan } from "../../src/cluster/balance.ts";
 import { settingsOrFault } from "../../src/cluster/broker-settings.ts";
 import { decodeState, encodeState } from "../../src/cluster/cluster-snapshot.ts";
 import type { ClusterState } from "../../src/cluster/cluster-state.ts";
+import { initialMembersOf, logIdOf } from "../../src/cluster/initial-members.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
 import type { LoadReport } from "../../src/cluster/load-reports.ts";
 import { reassignments } from "../../src/cluster/placement.ts";
@@ -70,6 +71,20 @@ test("a move to a node that has become absent goes elsewhere", () => {
   });
   do_(state, { kind: "markNode", nodeId: 3, absent: true });
   expect(reassignments(state, 10, { silent: new Set([3]) })[0].changes[0].nodes).toContain(4);
+});
+
+test("a lost replica that is leaving is not created again, for as long as the log counts on it", () => {
+  const state = stateOf("- - - -", "123");
+  const place = { topicId: id(1), partition: 0 };
+  const [voters] = state.topic("t")!.assignments;
+  const changes = [{ partition: 0, nodes: [1, 2, 4], expected: [1, 2, 3] }];
+  do_(state, { kind: "assignReplicas", topicId: id(1), changes });
+  do_(state, { kind: "replaceReplica", ...place, replica: voters[2], lost: true });
+  const created = [voters, state.topic("t")!.assignments[0]].map((told) => {
+    do_(state, { kind: "confirmReplicas", ...place, revision: 1, voters: told, learners: [] });
+    return initialMembersOf(state, logIdOf(place), 3);
+  });
+  expect(created).toEqual([{ incarnation: state.nextIncarnation - 1, voters: [] }, null]);
 });
 
 test("a drain and a pause outlast a new registration and a snapshot", () => {

@@ -65,8 +65,22 @@ export const upkeepMutants: readonly Mutant[] = [
   {
     id: "upkeep: a replacement votes as its predecessor",
     file: "src/cluster/member-service.ts",
-    find: "...replacements(controller.state, nodeId),",
-    replace: "",
+    find: "replacements(controller.state, nodeId);",
+    replace: "[];",
+    test: whole,
+  },
+  {
+    id: "upkeep: a replacement votes for a replica that is leaving",
+    file: "src/cluster/member-service.ts",
+    find: "lost: true",
+    replace: "lost: false",
+    test: whole,
+  },
+  {
+    id: "upkeep: the source of a sole replica is forgotten",
+    file: "src/cluster/placement.ts",
+    find: "factor !== 1 ||",
+    replace: "true ||",
     test: whole,
   },
   {

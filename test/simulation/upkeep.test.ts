@@ -6,7 +6,7 @@ import { idsOf } from "../../src/cluster/layout.ts";
 import { LoadReports } from "../../src/cluster/load-reports.ts";
 import { batchOf } from "../broker/batches.ts";
 import { Stream } from "../world/random.ts";
-import { Clients } from "./controller/clients.ts";
+import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger } from "./controller/ledger.ts";
 import { heal } from "./controller/operator.ts";
 import { Site } from "./controller/site.ts";
@@ -148,3 +148,50 @@ test("a full disk gives a replica away, unless that is paused, at the rate that 
   check();
   expect(site.await(cluster.rebalancePlan())).toMatchObject({ moves: [] });
 }, 60_000);
+
+test("a replacement does not vote for a replica that was leaving its predecessor", () => {
+  using site = new Site(1);
+  const { scene, cluster, controller, check } = formed(site, 5, [[4, 2, 3]]);
+  const [, behind, lost, leader] = site.machines;
+  const place = placesAt(site.brokers[0]).find(({ topic }) => topic === "t")!;
+  behind.kill();
+  expect(site.await(scene.clients.write(site.brokers[0], place))).toHaveProperty("offset");
+  leader.kill();
+  lost.replaceFolder(null);
+  behind.start();
+  site.run(4_000);
+  expect(site.await(cluster.reassign([{ ...place, nodes: [4, 2, 5] }]))).toEqual([{ ok: true }]);
+  lost.replaces = 3;
+  lost.pointAtOthers();
+  lost.start();
+  site.run(12_000);
+  const { unsettled } = controller.state;
+  check();
+  expect([unsettled, lost.nodeId]).toEqual([1, 3]);
+}, 60_000);
+
+test.each(["source", "target"])(
+  "a sole replica is on its second move when the %s dies",
+  (end) => {
+    using site = new Site(1);
+    const { cluster, controller, check, voters } = formed(site, 3, [[1]]);
+    const move = (to: number) => cluster.reassign([{ topic: "t", partition: 0, nodes: [to] }]);
+    site.await(move(2));
+    check();
+    site.network.cut(2, 3);
+    site.await(move(3));
+    site.machines[end === "source" ? 1 : 2].kill();
+    site.run(2_000);
+    if (end === "source")
+      expect(site.await(cluster.removeNode(2, { force: false }))).toMatchObject({
+        detail: expect.stringContaining("nobody else has t-0"),
+      });
+    else
+      expect([site.waitFor(() => controller.state.unsettled === 0, 30_000), ...voters()]).toEqual([
+        true,
+        "2",
+      ]);
+    check();
+  },
+  60_000,
+);
