@@ -300,7 +300,7 @@ async function build(needs: BuildNeeds): Promise<{
     ...membersOf(needs, reachable),
     rebalancers: [
       services.rebalancer,
-      ...moversOf(needs, services.reads),
+      ...moversOf(needs, services),
       watchCoordinators(markers, listen),
       ...(tier ? [tier] : []),
     ],
@@ -379,7 +379,10 @@ function servicesOf(
 }
 
 /** What brings about the level and the placement that the metadata wants; a node alone has nothing to move. */
-function moversOf(needs: BuildNeeds, reads: ReadSurvey) {
+function moversOf(
+  needs: BuildNeeds,
+  { reads, rebalancer }: { reads: ReadSurvey; rebalancer: Rebalancer },
+) {
   const { world, controller, host, journal, options, logs, quarantine } = needs;
   const rise = new LevelRise({ world, controller });
   if (quarantine === null) return [rise, reads];
@@ -390,6 +393,7 @@ function moversOf(needs: BuildNeeds, reads: ReadSurvey) {
     world,
     controller,
     reads,
+    rebalancer,
     absentMs: needs.settings.absentMs,
     tripMs: (from, to) => host.tripBetween(from, to),
   });

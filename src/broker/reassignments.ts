@@ -9,6 +9,7 @@
 import type { Controller } from "../cluster/controller.ts";
 import type { ReassignedPartition } from "../cluster/commands.ts";
 import { Layout } from "../cluster/layout.ts";
+import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
@@ -103,6 +104,11 @@ export class Reassignments {
     }
     const move = moves.find((one) => one.topic === topic.name && one.partition === partition);
     const before = move === undefined ? [] : formerNodes(move);
+    const { state } = this.#parts.controller;
+    const rules = rulesOf(state, topic.state.configs);
+    const outside = before.find((id) => !allows(rules, state.nodes.get(id)?.region ?? null));
+    if (outside !== undefined)
+      return invalid(topic, partition, `node ${outside} is outside placement.only`);
     if (before.length > 0) return { partition, nodes: before, expected };
     const detail = `No replica of ${topic.name}-${partition} is being moved`;
     return refuse("no_reassignment_in_progress", detail);

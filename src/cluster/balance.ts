@@ -168,8 +168,10 @@ class Balance {
 }
 
 /** How full its disk is with `more` bytes, 0 to 1. */
-const shareOf = ({ bytes, capacityBytes }: Tally, more = 0): number =>
+const shareOf = ({ bytes, capacityBytes }: LoadReport, more = 0): number =>
   (bytes + more) / capacityBytes;
+
+export const isNearlyFull = (report: LoadReport): boolean => shareOf(report) > diskShareMax;
 
 const meanOf = (nodes: readonly Tally[], of: (node: Tally) => number): number =>
   nodes.reduce((sum, node) => sum + of(node), 0) / nodes.length;

@@ -37,6 +37,8 @@ export interface PlacementView {
   readonly tripMs?: ((from: number, to: number) => number | null) | undefined;
   /** How many more replicas the node may begin to copy now. Left out: any number. */
   readonly room?: (nodeId: number) => number;
+  /** Their disks are nearly full: they do not stand in for an absent node, unless an operator drains that. */
+  readonly full?: ReadonlySet<number> | undefined;
   /** For placement.readers=auto. Left out: the readers stay as they are. */
   readonly demand?: Pick<ReadDemand, "regionsOf"> | undefined;
 }
@@ -250,10 +252,20 @@ class Plan {
       ...staying,
       ...layout.nodes.filter(({ nodeId }) => !voters.includes(nodeId) && !absent.has(nodeId)),
     ];
-    const among = without(this.#silent);
+    const loses = machinesIn(staying) < voters.length;
+    const standsIn =
+      !loses && staying.some(({ absent, maintenance }) => absent && maintenance !== "drain");
+    const among = without(
+      standsIn ? new Set([...this.#silent, ...(this.#view.full ?? [])]) : this.#silent,
+    );
     const wanted = Math.max(layout.factor(factor), machinesIn(staying));
     const size = Math.min(wanted, machinesIn(among));
-    const loses = machinesIn(staying) < voters.length;
+    // Two copies on one machine are better than one, and its name may be a mistake.
+    if (
+      staying.length === voters.length &&
+      size < Math.min(voters.length, factor ?? defaultFactorMax)
+    )
+      return null;
     // The silent node that could take the place will be up soon, or down for good.
     if (size === 0 || (loses && size < Math.min(wanted, machinesIn(without(this.#down)))))
       return null;

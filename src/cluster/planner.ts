@@ -19,6 +19,7 @@ import { sameNumbers } from "./node-registry.ts";
 import { CopiesUnderWay } from "./copies-under-way.ts";
 import { reassignments, type PlacementView } from "./placement.ts";
 import type { ReadSurvey } from "./read-survey.ts";
+import type { Rebalancer } from "./rebalancer.ts";
 import { votersPlan } from "./voters.ts";
 
 /** Partitions that move at once, of the whole cluster. */
@@ -34,6 +35,7 @@ export interface PlannerParts
   readonly world: World;
   readonly controller: Controller;
   readonly reads?: Pick<ReadSurvey, "demand">;
+  readonly rebalancer?: Pick<Rebalancer, "full">;
 }
 
 export class Planner {
@@ -104,7 +106,7 @@ export class Planner {
   }
 
   #next(): Command | null {
-    const { world, controller, tripMs, reads } = this.#parts;
+    const { world, controller, tripMs, reads, rebalancer } = this.#parts;
     const { state } = controller;
     const leader = controller.replica.identity.nodeId;
     const silent = new Set(this.#silentSince.keys());
@@ -118,6 +120,7 @@ export class Planner {
       silent,
       down,
       tripMs,
+      full: rebalancer?.full,
       demand: reads?.demand,
       room: this.#copies.room(state, silent),
     };

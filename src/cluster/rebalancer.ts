@@ -1,14 +1,16 @@
 // Carries out the moves that even out load and disks (balance.ts), at the controller's leader.
 //
 // Promise: nothing begins while it is paused or any replica is on its way, so repairs (planner.ts) come first; an imbalance
-// must last; a partition that was moved rests. The rests are in memory: another leader begins without them.
+// must last; a partition rests after a move, whoever made it. Every node keeps the rests, in memory.
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { Timer } from "../world.ts";
-import { balancePlan, votersAfter, type BalanceMove } from "./balance.ts";
+import { balancePlan, isNearlyFull, votersAfter, type BalanceMove } from "./balance.ts";
 import type { BrokerSettings } from "./broker-settings.ts";
-import { placeOf } from "./initial-members.ts";
+import type { TopicState } from "./cluster-state.ts";
+import { logIdOf, placeOf } from "./initial-members.ts";
 import { JsonCall } from "./json-call.ts";
+import { idsOf } from "./layout.ts";
 import { LoadReports, type LoadReport, type LoadReportsParts } from "./load-reports.ts";
 
 const surveyMs = 10_000;
@@ -38,11 +40,14 @@ export interface RebalancerParts extends LoadReportsParts {
 
 export class Rebalancer {
   readonly reports: LoadReports;
+  /** Nodes whose disks were nearly full at the last survey. */
+  full: ReadonlySet<number> = new Set();
   readonly #parts: RebalancerParts;
   readonly #planCall: JsonCall<RebalancePlan>;
   /** By log id: until when, monotonic ms. */
   readonly #resting = new Map<string, number>();
   readonly #streaks = { leader: 0, replica: 0 };
+  readonly #stopHearing: () => void;
   #timer: Timer;
 
   constructor(parts: RebalancerParts) {
@@ -51,6 +56,9 @@ export class Rebalancer {
     this.#planCall = new JsonCall({ ...parts, verb: "rebalance-plan", timeoutMs: 8_000 }, () =>
       this.#describe(),
     );
+    this.#stopHearing = parts.controller.onChange((change) => {
+      if (change.kind === "topicChanged") this.#noteMoves(change.topic, change.before);
+    });
     this.#timer = parts.world.setTimer(surveyMs, () => void this.#survey());
   }
 
@@ -65,6 +73,20 @@ export class Rebalancer {
 
   close(): void {
     this.#timer.cancel();
+    this.#stopHearing();
+  }
+
+  /** A partition that only gains replicas has not moved. */
+  #noteMoves({ topicId, assignments }: TopicState, before: TopicState): void {
+    for (const [partition, former] of before.assignments.entries()) {
+      if (former === assignments[partition]) continue;
+      const [from, to] = [former, assignments[partition]].map(idsOf);
+      const kind = from.every((nodeId) => to.includes(nodeId)) ? "leader" : "replica";
+      if (kind === "leader" && (from[0] === to[0] || from.length < to.length)) continue;
+      const logId = logIdOf({ topicId, partition });
+      const until = this.#parts.world.monotonic() + paces[kind].restMs;
+      this.#resting.set(logId, Math.max(until, this.#resting.get(logId) ?? 0));
+    }
   }
 
   async #survey(): Promise<void> {
@@ -72,6 +94,9 @@ export class Rebalancer {
     this.#timer = world.setTimer(surveyMs, () => void this.#survey());
     const reports =
       controller.leads && controller.state.nodes.size > 1 ? await this.reports.all() : [];
+    this.full = new Set(idsOf(reports.filter(isNearlyFull)));
+    for (const [logId, until] of this.#resting)
+      if (until <= world.monotonic()) this.#resting.delete(logId);
     const { rebalancePaused, unsettled } = controller.state;
     const plan =
       rebalancePaused || unsettled > 0 || !controller.leads ? [] : this.#movesBy(reports);
@@ -85,18 +110,13 @@ export class Rebalancer {
   }
 
   #movesBy(reports: readonly LoadReport[]): readonly BalanceMove[] {
-    const { world, controller } = this.#parts;
-    for (const [logId, until] of this.#resting)
-      if (until <= world.monotonic()) this.#resting.delete(logId);
-    return balancePlan(controller.state, reports, this.#resting.keys());
+    return balancePlan(this.#parts.controller.state, reports, this.#resting.keys());
   }
 
   async #begin(move: BalanceMove): Promise<void> {
-    const { world, controller } = this.#parts;
     const { topicId, partition } = placeOf(move.logId)!;
     const changes = [{ partition, nodes: votersAfter(move), expected: move.voters }];
-    const outcome = await controller.submit({ kind: "assignReplicas", topicId, changes });
-    if (outcome.ok) this.#resting.set(move.logId, world.monotonic() + paces[move.kind].restMs);
+    await this.#parts.controller.submit({ kind: "assignReplicas", topicId, changes });
   }
 
   async #describe(): Promise<RebalancePlan> {

@@ -51,9 +51,12 @@ export function votersPlan(state: ClusterState, view: VotersView): readonly numb
       ],
     });
   const best = idsOf(choose(view.down));
+  const allStay = layout.among(current).length === current.length;
+  // Voters that turn out to share a machine are still better than a single one.
+  if (allStay && best.length === 1 && current.length > 1) return null;
   const isAble = hasMajority(best, view.silent);
   // One that leaves cannot wait: after a recovery most voters are silent for good.
-  if (!isAble && layout.among(current).length === current.length) return null;
+  if (!isAble && allStay) return null;
   const voters = isAble ? best : idsOf(choose(view.silent));
   return voters.length === 0 || sameNumbers(voters, current) ? null : voters.sort((a, b) => a - b);
 }

@@ -107,6 +107,17 @@ test("nodes that turn out to be one machine are warned of, then kept apart", () 
   expect(reassignments(state, 9)[0].changes[0].nodes).toContainAllValues([1, 3, 4]);
 });
 
+test("the same --machine on all nodes is reported, and costs no copy and no vote", () => {
+  const state = withTopic(at("a a a"));
+  do_(state, { kind: "setControllerVoters", voters: [1, 2, 3], expected: [1] });
+  for (const nodeId of [1, 2, 3]) {
+    do_(state, { kind: "registerNode", nodeId, version: "1", machine: "m" });
+    expect(reassignments(state, 9)).toEqual([]);
+    expect(votersPlan(state, { down: new Set(), silent: new Set(), leader: 1 })).toBeNull();
+  }
+  expect(topicFault(state, state.topic("t")!, 1)).toContain("share the machine m");
+});
+
 test("no rule moves a partition or the controller to voters of whom most are silent", () => {
   const silent = new Set([2]);
   expect(reassignments(withTopic(at("a a b"), { rules: "only=a" }), 9, { silent })).toEqual([]);

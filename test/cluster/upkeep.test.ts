@@ -62,6 +62,15 @@ test.each([
   ).toBe(wanted);
 });
 
+test("a full disk stands in for an absent node only at an operator's word", () => {
+  const state = stateOf("- - - -", "123");
+  const plan = () => reassignments(state, 10, { silent: new Set([3]), full: new Set([4]) });
+  do_(state, { kind: "markNode", nodeId: 3, absent: true });
+  expect(plan()).toEqual([]);
+  do_(state, { kind: "markNode", nodeId: 3, maintenance: "drain" });
+  expect(plan()).toHaveLength(1);
+});
+
 test("a move to a node that has become absent goes elsewhere", () => {
   const state = stateOf("- - - -", "124");
   do_(state, {

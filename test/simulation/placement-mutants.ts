@@ -41,7 +41,7 @@ export const placementMutants: readonly Mutant[] = [
   {
     id: "placement: a lost voter of the controller cannot leave",
     file: "src/cluster/voters.ts",
-    find: " && layout.among(current).length === current.length",
+    find: " && allStay",
     replace: "",
     test: "test/broker/placement.test.ts",
   },

@@ -37,6 +37,15 @@ function formed(site: Site, nodes: number, replicas: number[][]) {
   return { scene, cluster, controller, check, write, voters };
 }
 
+/** Of nodes 1 and 2. */
+const smallDisks = (capacityBytes: number) =>
+  spyOn(LoadReports.prototype, "all").mockImplementation(async function (this: LoadReports) {
+    return (await Promise.all([this.of(1), this.of(2)])).map((one) => ({
+      ...one!,
+      capacityBytes,
+    }));
+  });
+
 test.each(["drain", "absence", "replace", "renumber"] as const)(
   "%s, with faults inside",
   (name) => {
@@ -117,14 +126,7 @@ test("a full disk gives a replica away, unless that is paused, at the rate that 
   using site = new Site(1);
   const { cluster, controller, write, voters, check } = formed(site, 2, [[2], [2]]);
   site.await(cluster.alterRebalance({ paused: true }));
-  using _ = spyOn(LoadReports.prototype, "all").mockImplementation(async function (
-    this: LoadReports,
-  ) {
-    return (await Promise.all([this.of(1), this.of(2)])).map((one) => ({
-      ...one!,
-      capacityBytes: 2e7,
-    }));
-  });
+  using _ = smallDisks(2e7);
   for (let n = 0; n < 12; n += 1) write(n % 2, 900_000);
   // What is still in memory is not throttled.
   site.machines[1].kill();
@@ -195,3 +197,27 @@ test.each(["source", "target"])(
   },
   60_000,
 );
+
+test("the balance does not take back what an operator has just moved", () => {
+  using site = new Site(1);
+  const { cluster, write, check } = formed(site, 2, [[1], [1]]);
+  using _ = smallDisks(3e4);
+  for (const partition of [0, 1]) write(partition, 10_000);
+  expect(site.await(cluster.rebalancePlan())).toMatchObject({ moves: [{ from: 1 }] });
+  site.await(cluster.reassign([0, 1].map((partition) => ({ topic: "t", partition, nodes: [2] }))));
+  check();
+  expect(site.await(cluster.rebalancePlan())).toMatchObject({ moves: [] });
+}, 60_000);
+
+test("a move out of a forbidden region cannot be cancelled", () => {
+  using site = new Site(1);
+  site.hasRegions = true;
+  const { cluster, controller, voters } = formed(site, 3, [[2]]);
+  site.network.cut(2, 3);
+  const changes = { "placement.only": site.machines[2].region };
+  site.await(controller.submit({ kind: "alterPlacement", changes }));
+  demand(site, "it begins", () => voters().includes("3"));
+  expect(site.await(cluster.reassign([{ topic: "t", partition: 0, nodes: null }]))).toMatchObject([
+    { code: "invalid_replica_assignment" },
+  ]);
+}, 60_000);
