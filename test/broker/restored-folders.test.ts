@@ -55,9 +55,12 @@ test("a replica of the metadata that is replaced again before it was filled foll
   const old = third.replica;
   third.replaceDamaged();
   await cluster.eventually("the successor", () => third.replica !== old);
+  cluster.network.isolate(3);
   const { identity } = third.replica;
   must(await cluster.until(first.submit({ kind: "replaceControllerReplica", ...identity })));
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+  await cluster.world.run(1_000);
+  cluster.network.heal();
   await cluster.eventually("the topic", () => third.state.topic("t"), 130_000);
   expect(third.replica.identity.incarnation).toBeGreaterThan(identity.incarnation);
 });
