@@ -65,6 +65,7 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
     "1 when state.db no longer follows; the next start fills it anew",
   ),
   rivulet_journal_flushes_total: counter("Flushes of the journal"),
+  rivulet_journal_flush_ms_total: counter("Time that flushes took, in milliseconds"),
   rivulet_journal_failed_flushes_total: counter("Flushes that the disk refused"),
   rivulet_journal_rows_written_total: counter(
     "Rows written: entries, and what the journal notes of them",

@@ -9,6 +9,7 @@ type Numbers = Readonly<Record<string, number>>;
 /** The journal's own name -> ours. `_total` marks what only grows. */
 export const journalMetricNames = {
   flushes: "journal_flushes_total",
+  flush_ms: "journal_flush_ms_total",
   failed_flushes: "journal_failed_flushes_total",
   rows_written: "journal_rows_written_total",
   bytes_written: "journal_bytes_written_total",

@@ -57,6 +57,8 @@ test("a replica of the metadata that is replaced again before it was filled foll
   await cluster.eventually("the successor", () => third.replica !== old);
   cluster.network.isolate(3);
   const { identity } = third.replica;
+  // Nothing reaches the successor before it is replaced in turn.
+  cluster.network.isolate(3, [1, 2]);
   must(await cluster.until(first.submit({ kind: "replaceControllerReplica", ...identity })));
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
   await cluster.world.run(1_000);
