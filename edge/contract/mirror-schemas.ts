@@ -15,7 +15,8 @@ const pattern: Schema = { ...text, description: "A regular expression (RE2) for 
 const acls: Schema = { type: "boolean", description: "ACLs are copied; the default is true" };
 const completeAt: Schema = {
   type: ["integer", "null"],
-  description: "All that was readable at the source then is here; ms since the Unix epoch",
+  description:
+    "The topics that are mirrored here have all that was readable at the source then; ms since the Unix epoch",
 };
 const mirror = {
   name: text,

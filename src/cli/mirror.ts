@@ -59,22 +59,26 @@ export async function listMirrors({ options, terminal }: Invocation): Promise<nu
 
 export async function showMirror(call: Invocation): Promise<number> {
   const status = await statusOf(call);
+  const lines = call.options.json ? [JSON.stringify(status)] : statusLines(status);
+  await call.terminal.out(`${lines.join("\n")}\n`);
+  return status.problems.length === 0 ? 0 : 1;
+}
+
+function statusLines(status: Status): readonly string[] {
   const rows = status.topics.map(({ topic, state, ownerEpoch, lag }) => [
     topic,
     state,
     `${ownerEpoch}`,
     `${lag ?? "-"}`,
   ]);
-  const lines = [
+  return [
     `${status.name}: ${status.pattern} from ${status.from.join(", ")}`,
     ...(rows.length > 0
-      ? tableLines([["TOPIC", "STATE", "OWNER EPOCH", "LAG"], ...rows])
+      ? tableLines([["topic", "state", "owner epoch", "lag"], ...rows])
       : ["No topic yet: it must match, and the mirror's key must be allowed to read it."]),
     ...(status.topics.some(({ state }) => state !== "owned") ? [completeText(status)] : []),
     ...problemLines(status),
   ];
-  await call.terminal.out(`${call.options.json ? JSON.stringify(status) : lines.join("\n")}\n`);
-  return status.problems.length === 0 ? 0 : 1;
 }
 
 export async function switchMirror(call: Invocation): Promise<number> {
@@ -91,12 +95,7 @@ export async function switchMirror(call: Invocation): Promise<number> {
       if (!said.has(line)) call.terminal.say(line);
       said.add(line);
     }
-    if (left.length === 0)
-      return await tell(
-        call,
-        status,
-        `Took over ${plural(topics.length, "topic")}. ${status.from[0]} mirrors this cluster now.`,
-      );
+    if (left.length === 0) return await tellSwitched(call, status, topics.length);
     await call.terminal.pause(lookMs);
   }
   throw new Failure(
@@ -104,11 +103,24 @@ export async function switchMirror(call: Invocation): Promise<number> {
   );
 }
 
+/** Exit code 1 if a topic is still read-only here. */
+async function tellSwitched(call: Invocation, status: Status, count: number): Promise<number> {
+  const left = status.topics.filter(({ state }) => state !== "owned").map(({ topic }) => topic);
+  const lines = [
+    `Took over ${plural(count, "topic")}. ${status.from[0]} mirrors this cluster now.`,
+    ...(left.length > 0 ? [`Not taken over, and read-only here: ${left.join(", ")}`] : []),
+  ];
+  await tell(call, status, lines.join("\n"));
+  return left.length === 0 ? 0 : 1;
+}
+
 export async function promoteMirror(call: Invocation): Promise<number> {
-  if (!call.options.acceptLoss)
+  if (!call.options.acceptLoss) {
+    const status = await statusOf(call);
     throw new Failure(
-      `${completeText(await statusOf(call))}\nTo go on without the rest, add --accept-loss. If the source runs, rivulet mirror switch loses nothing.`,
+      `${statusLines(status).join("\n")}\nTo go on without the rest, add --accept-loss. If the source runs, rivulet mirror switch loses nothing.`,
     );
+  }
   const taken = await takeOver(call, "promote");
   return await tell(
     call,
@@ -179,4 +191,4 @@ const problemLines = ({ problems }: Mirror): string[] =>
 const completeText = ({ completeAt }: Pick<Mirror, "completeAt">): string =>
   completeAt === null
     ? "The mirror is not known to have caught up."
-    : `Everything up to ${new Date(completeAt).toISOString()} is here, and maybe more.`;
+    : `These topics have everything up to ${new Date(completeAt).toISOString()}, and maybe more.`;

@@ -100,7 +100,8 @@ export class Mirrors {
     checkEndpoint(back);
     const { state } = this.#parts.broker.controller;
     const { problems } = summaryOf(this.#parts, mirror);
-    for (const { name: topic, other } of (await remote.ask("describe", { topics })).topics)
+    const told = (await remote.ask("describe", { topics })).topics;
+    for (const { name: topic, other } of told)
       if (
         other === null &&
         state.topic(topic) === null &&
@@ -114,7 +115,8 @@ export class Mirrors {
       clusterId: clusterIdOf(this.#parts),
       mirror: { name, topics, acls, from: back },
     });
-    return await this.#want(name, "switch");
+    // A topic that the source has deleted would wait for its release for ever.
+    return await this.#want(name, "switch", new Set(told.map(({ originId }) => originId)));
   }
 
   /** Takes the topics over as they are. The source hears of it, and of `back`, when it answers again. */
@@ -213,8 +215,10 @@ export class Mirrors {
     return { name, from, topics, acls, clusterId: told.clusterId, back: null };
   }
 
-  async #want(name: string, wanted: "switch" | "promote") {
-    const topics = topicsOf(this.#parts, name).filter(isMirrored);
+  async #want(name: string, wanted: "switch" | "promote", originIds?: ReadonlySet<string>) {
+    const topics = topicsOf(this.#parts, name).filter(
+      (topic) => isMirrored(topic) && (originIds?.has(topic.owner!.originId) ?? true),
+    );
     const open = topics.filter(
       ({ owner }) => owner!.wanted !== wanted && owner!.wanted !== "promote",
     );

@@ -136,7 +136,10 @@ const overHttp: Connect = ({ token, ca }) => {
     const isProblem = response.headers.get("content-type")?.includes("problem+json") === true;
     if (!isProblem) throw new Error(`status ${response.status}; is a Rivulet node there?`);
     const { detail, code } = JSON.parse(answer.toString()) as Record<string, string>;
-    throw new Fault("mirror_source_failed", `${detail} (${code})`);
+    throw new Fault(
+      "mirror_source_failed",
+      code === "mirror_source_failed" ? detail : `${detail} (${code})`,
+    );
   };
 };
 

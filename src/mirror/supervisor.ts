@@ -117,7 +117,11 @@ export class Supervisor {
       return last.clusterId === clusterIdOf(link) ? undefined : await createCopy(link, source);
     const owner = ownerOf(link, topic);
     if (owner.originId !== source.originId)
-      throw conflict("Another topic of that name is here. Delete it to mirror the source's");
+      throw conflict(
+        isMirrored(topic) && owner.mirror === link.mirror.name
+          ? "The source has made it anew, so this may be the last copy of the old records. Save them, then delete it here to mirror the new one"
+          : "Another topic of that name is here. Delete it to mirror the source's",
+      );
     // Who may only read a topic of this cluster must not get it by claiming a takeover.
     if (topic.owner === undefined || owner.wanted === "promote") return;
     if (owner.mirror !== link.mirror.name) {

@@ -127,3 +127,18 @@ test("a reader can neither take a topic nor fetch another", async () => {
     pages: [{ problem: "User:mirror may not read it", batches: [] }],
   });
 }, 30_000);
+
+test("a switch leaves out what the source has deleted or made anew, and says so", async () => {
+  await using a = await startSecureNode({ auth: { mode: "off" } });
+  await using b = await startSecureNode({ auth: { mode: "off" } });
+  for (const topic of ["t1", "t2", "t3"]) await run(a, `topics create ${topic}`);
+  await run(b, `mirror create dr --topics t. --from ${a.url}`);
+  await until(b, "mirror status dr", /(t\d +mirroring +0 +0\s+){3}/);
+  for (const topic of ["t2", "t3"]) await run(a, `topics delete ${topic}`);
+  await run(a, "topics create t3");
+  expect(await run(b, "mirror switch dr")).toMatch(
+    /Took over 1 topic.*\n.*read-only here: t[23], t[23]/,
+  );
+  expect(await run(b, "mirror promote dr")).toMatch(/t2 +mirroring/);
+  expect(await run(b, "mirror promote dr --accept-loss")).toContain("Took over 2 topics");
+}, 60_000);

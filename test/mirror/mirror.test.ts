@@ -134,7 +134,7 @@ test("configs and partitions follow the owner, deletions do not", async () => {
   for (const value of "xyz") await write(a, value);
   await world.run(3_000);
   expect(await b.read()).toEqual(["0 a", "1 b"]);
-  expect(b.mirrors.list()[0].problems[0].detail).toContain("Another topic of that name");
+  expect(b.mirrors.list()[0].problems[0].detail).toContain("last copy of the old records");
 });
 
 test("placement.only keeps records from a target outside it", async () => {
