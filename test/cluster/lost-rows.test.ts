@@ -59,6 +59,10 @@ test("a node whose folder came back from an older copy learns the metadata anew,
   expect(here.incarnation).toBeGreaterThan(1);
   // Two of three go on, the restored one among them.
   await cluster.members("1 2 3");
+  // While the followers are in the joint configuration, the replaced voter still counts as one failure.
+  await cluster.eventually("the end of the change at every node", () =>
+    cluster.living.every(({ controller }) => !controller.replica.members.joint),
+  );
   cluster.living.find((node) => node !== victim)!.crash();
   await cluster.topic("last", {}, victim);
   expect(names()).toBe("before last later latest");
