@@ -38,7 +38,7 @@ export async function appendInAllRegions(
   if (waiting.size === 0) return { ...outcome, reached };
   if (!replica.ready) return deposed(replica.logId);
   const missing = [...waiting.keys()].sort();
-  const detail = `The append is committed at offset ${outcome.baseOffset}, but has not reached ${missing.join(", ")} in time. To wait again, repeat it with the same Idempotency-Key`;
+  const detail = `The append is committed at offset ${outcome.baseOffset}, but has not reached region ${missing.join(", ")} in time. To wait again, repeat it with the same Idempotency-Key`;
   return refuse("request_timed_out", detail, {
     sideEffects: "unknown",
     members: { reached, missing },

@@ -85,13 +85,17 @@ class Interruptions {
     this.#answered ||= error.status !== 0;
     if (!this.#answered) return this.#giveUp(error);
     const [topic] = this.#call.positionals;
-    const words =
-      error.code === "unknown_topic_or_partition"
-        ? `There is no topic ${topic} yet; waiting for it`
-        : "The tail broke off; going on as soon as the node answers";
-    if (words !== this.#told) this.#call.terminal.say(words);
-    this.#told = words;
+    const reason = error.problem === null ? "connection" : error.code;
+    if (reason !== this.#told) this.#call.terminal.say(interruptionText(error, topic));
+    this.#told = reason;
   }
+}
+
+function interruptionText({ code, problem }: RivuletError, topic: string): string {
+  if (code === "unknown_topic_or_partition")
+    return `There is no topic ${topic} yet; waiting for it`;
+  if (problem === null) return "The tail broke off; going on as soon as the node answers";
+  return `${problem.detail} (${code}); trying again`;
 }
 
 /** Lines gathered for one write, and the count that --max bounds. */

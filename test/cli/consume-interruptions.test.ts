@@ -1,0 +1,25 @@
+import { expect, test } from "bun:test";
+import { runLine } from "./memory-terminal.ts";
+
+test("consume says once why a node refuses it for now", async () => {
+  let asked = 0;
+  using door = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch() {
+      if (++asked > 2)
+        return new Response(
+          `${JSON.stringify({ done: true, records: [], cursor: "c", partitions: [] })}\n`,
+        );
+      const detail = `Region ap has been cut off for ${asked} s`;
+      return Response.json(
+        { status: 503, code: "region_cut_off", detail, retryable: true, sideEffects: "none" },
+        { status: 503, headers: { "content-type": "application/problem+json" } },
+      );
+    },
+  });
+  expect(await runLine(`consume t --until-end --url ${door.url.origin}`)).toMatchObject({
+    code: 0,
+    err: "Region ap has been cut off for 1 s (region_cut_off); trying again",
+  });
+}, 30_000);
