@@ -65,7 +65,8 @@ export class MemberService {
     const cut = await cutDamagedMetadata(controller, this.#parts.journal);
     if (!cut.ok) return cut;
     const former = this.#former(request, renews ?? replaces);
-    if (former !== null) return await this.#renew(former, { ...told, holds });
+    if (former !== null)
+      return this.#regionFault(former, request) ?? (await this.#renew(former, { ...told, holds }));
     const applied = await controller.submit({ ...told, kind: "joinNode" });
     if (!applied.ok) return applied;
     const { state } = controller;
@@ -189,12 +190,19 @@ export class MemberService {
     if (node === undefined)
       return refusal("it is no member. Without --replace this one joins as a new node");
     if (this.#parts.reachable(nodeId)) return refusal("it is running");
-    if (node.region !== null && regionOf(node.region) !== regionOf(region))
-      return refusal(`its replicas belong in --region ${node.region}`);
+    if (!fitsRegion(node, region)) return refusal(`its replicas belong in --region ${node.region}`);
     const sole = this.#soleNames(nodeId);
     return sole === null
       ? null
       : refusal(`nobody else has ${sole}. Start it again, or delete those topics first`);
+  }
+
+  /** A new disk is sent all that the member had, which placement.only may forbid in another region. */
+  #regionFault(node: NodeState, { renews = null, region = null }: JoinRequest): Refusal | null {
+    if (renews !== null || fitsRegion(node, region)) return null;
+    const { nodeId } = node;
+    const detail = `Cannot join at the address of node ${nodeId}: its replicas belong in --region ${node.region}. Start with that region or at another address, or first: rivulet cluster remove ${nodeId}`;
+    return refuse("policy_violation", detail, { members: { nodeId, final: true } });
   }
 
   #soleHolder(nodeId: number): Refusal | null {
@@ -241,6 +249,9 @@ function newMachine(
   if (node === undefined || ((key ?? node.key) === node.key && isAt(node, peer))) return [];
   return [registrationOf({ ...node, key, peer })];
 }
+
+const fitsRegion = (node: NodeState, region: string | null): boolean =>
+  node.region === null || regionOf(node.region) === regionOf(region);
 
 export const isAt = (node: NodeState, { host, port }: JoinRequest["peer"]): boolean =>
   node.peer?.host === host && node.peer.port === port;

@@ -221,3 +221,21 @@ test("a move out of a forbidden region cannot be cancelled", () => {
     { code: "invalid_replica_assignment" },
   ]);
 }, 60_000);
+
+test("a new disk at a member's address must be in that member's region", () => {
+  using site = new Site(1);
+  site.hasRegions = true;
+  formed(site, 3, [[1, 2, 3]]);
+  const [other, , lost] = site.machines;
+  for (const region of [other.region, null, lost.region]) {
+    lost.replaceFolder(null);
+    site.run(2_000);
+    site.configure = (node) => ({ ...node, peer: { ...node.peer!, region } });
+    lost.pointAtOthers();
+    lost.start();
+    site.run(2_000);
+    if (region === lost.region) demand(site, "it joins", () => lost.broker !== null);
+    else expect(lost.failure?.message).toContain(`belong in --region ${lost.region}`);
+  }
+  expect(lost.nodeId).toBe(3);
+}, 60_000);
