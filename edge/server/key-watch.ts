@@ -38,10 +38,7 @@ export class KeyWatch {
     this.#services = services;
     this.#reader = new TailReader(services, { ...start.subject, filter: null }, start.places);
     this.#places = start.places.map((place) => ({ ...place }));
-    const unsubscribe = services.broker.topics.subscribe(
-      start.subject.topic,
-      () => void this.#run(),
-    );
+    const unsubscribe = services.feeds.subscribe(services, start.subject, () => void this.#run());
     this.#stop = () => {
       unsubscribe();
       forget();

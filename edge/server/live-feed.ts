@@ -14,6 +14,7 @@ import { refusalOf } from "../../src/errors.ts";
 import { tailTimes } from "../contract/names.ts";
 import type { Deadline } from "./deadlines.ts";
 import { KeyWatch, type Sleeper } from "./key-watch.ts";
+import { LagWatch } from "./lag-watch.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-reader.ts";
 
@@ -42,6 +43,7 @@ const chunkBytesKept = 4 * 1_048_576;
 export class LiveFeeds {
   readonly #feeds = new Map<string, LiveFeed>();
   readonly #watches = new Map<string, KeyWatch>();
+  readonly #lagWatches = new Map<string, LagWatch>();
   /** Oldest first. */
   readonly #chunks = new Set<Chunk>();
   #chunkBytes = 0;
@@ -80,6 +82,28 @@ export class LiveFeeds {
         new KeyWatch(services, { subject: { ...subject, decodeFor: undefined }, places }, forget),
       );
     return this.#watches.get(key)!;
+  }
+
+  /** Calls wake whenever there may be more to read, until the answer is called. */
+  subscribe(services: Services, subject: TailSubject, wake: () => void): () => void {
+    const unsubscribe = services.broker.topics.subscribe(subject.topic, wake);
+    if (!services.broker.cluster.spansRegions()) return unsubscribe;
+    const key = partitionsKey(subject);
+    const watch = this.#lagWatches.get(key) ?? new LagWatch(services, subject);
+    this.#lagWatches.set(key, watch);
+    watch.wakes.add(wake);
+    return () => {
+      unsubscribe();
+      if (!watch.wakes.delete(wake) || watch.wakes.size > 0) return;
+      watch.close();
+      this.#lagWatches.delete(key);
+    };
+  }
+
+  /** The replicas of this region lag, and their leaders answer. */
+  prefersLeaders(subject: TailSubject): boolean {
+    if (this.#lagWatches.size === 0) return false;
+    return this.#lagWatches.get(partitionsKey(subject))?.prefersLeaders === true;
   }
 
   keep(chunk: Chunk): void {
@@ -129,7 +153,7 @@ export class LiveFeed {
   constructor(services: Services, subject: TailSubject, forget: () => void) {
     this.#services = services;
     this.#subject = subject;
-    const unsubscribe = services.broker.topics.subscribe(subject.topic, () => this.#wake());
+    const unsubscribe = services.feeds.subscribe(services, subject, () => this.#wake());
     this.#stop = () => {
       unsubscribe();
       forget();
@@ -280,5 +304,8 @@ export class LiveFeed {
     return false;
   }
 }
+
+const partitionsKey = ({ topicId, partitions }: TailSubject): string =>
+  `${topicId} ${partitions?.join() ?? "all"}`;
 
 const stillHere = encodeUtf8(": still here\n\n");

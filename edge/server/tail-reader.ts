@@ -146,17 +146,10 @@ export class TailReader {
   async look(places: readonly number[], address: string): Promise<Found> {
     const first = this.#turn++ % places.length;
     const indexes = [...places.slice(first), ...places.slice(0, first)];
-    const { topic, isolation, filter, decodeFor: caller } = this.#subject;
-    const fetched = await this.#services.broker.records.fetch({
-      positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
-      maxBytes: readBytes,
-      minBytes: 0,
-      maxWaitMs: 0,
-      isolation,
-      plain: true,
-      // By this node's own replica, which wakes its tails: a tail asks nobody else.
-      consistency: "local",
-    });
+    const { topic, filter, decodeFor: caller } = this.#subject;
+    const fetched = await (this.#services.feeds.prefersLeaders(this.#subject)
+      ? this.#fetchAtLeaders(indexes)
+      : this.#fetch(indexes, "local"));
     if ((filter === null && !caller) || "ok" in fetched) return { indexes, fetched, filter };
     const ranges = indexes.map((i) => ({ topic, ...this.#places[i] }));
     const scan = { filter, address, ranges, maxBytes: 3 * eventCharsMax };
@@ -202,6 +195,34 @@ export class TailReader {
     if (records === 0) return hasMoved ? "passed" : "nothing";
     this.#services.metrics.recordsEncoded += records;
     return { bytes: encodeUtf8(text), records, id: this.id };
+  }
+
+  #fetch(indexes: readonly number[], consistency: "local" | "leader"): Promise<Found["fetched"]> {
+    const { topic, isolation } = this.#subject;
+    return this.#services.broker.records.fetch({
+      positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
+      maxBytes: readBytes,
+      minBytes: 0,
+      maxWaitMs: 0,
+      isolation,
+      plain: true,
+      consistency,
+    });
+  }
+
+  /** A leader that fails ends no tail: then the replicas of this region are read after all. */
+  async #fetchAtLeaders(indexes: readonly number[]): Promise<Found["fetched"]> {
+    const fetched = await this.#fetch(indexes, "leader");
+    if ("ok" in fetched) return fetched;
+    const isRecordsOrGaps = fetched.partitions.every(
+      (part, i) =>
+        part.ok || Number(part.members?.["logStartOffset"]) > this.#places[indexes[i]].offset,
+    );
+    // Its name may be another topic's by now.
+    const isDeleted = this.#services.broker.topics.withId(this.#subject.topicId) === null;
+    if (isRecordsOrGaps || isDeleted) return fetched;
+    fetched.release();
+    return await this.#fetch(indexes, "local");
   }
 
   /** Events of the records that are wanted, each with the cursor behind it. */

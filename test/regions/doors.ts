@@ -66,5 +66,5 @@ export async function openDoors(partitions = 1, settings = {}) {
     );
   // Node 4 finds the leaders.
   await ask(4, "GET /v1/topics/t/records");
-  return { cluster, world, topicId, begin, ask, write };
+  return { cluster, world, topicId, doors, begin, ask, write };
 }

@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 // Loading it takes real time, in which virtual time would run on.
 import "../../src/transactions/machine.ts";
+import type { PartitionBounds } from "../../src/broker/broker.ts";
 import { at, openDoors } from "./doors.ts";
 
 setDefaultTimeout(60_000);
@@ -38,4 +39,44 @@ test("at a node whose disk hangs, polls and strict reads go to the leader", asyn
   ];
   const offsets = answers.map(({ json }) => json.records.map(({ offset }) => offset));
   expect(offsets).toEqual([[2, 3, 4, 5], [2], [2]]);
+});
+
+test("open tails leave a replica that is stuck, outlast a cut, and come back", async () => {
+  const { doors, write, world, cluster } = await openDoors(2);
+  const texts: string[] = [];
+  for (const door of [doors[1], doors[3]])
+    for (const query of ["", "?key=k"]) {
+      const request = new Request(`http://localhost/v1/topics/t/tail${query}`);
+      const { body } = await cluster.until(Promise.resolve(door.fetch(request)));
+      const i = texts.push("") - 1;
+      void (async () => {
+        for await (const bytes of body!) texts[i] += Buffer.from(bytes).toString();
+      })();
+    }
+  const expectAfter = async (ms: number, offsets: string) => {
+    await world.run(ms);
+    const seen = texts.map((text) => text.match(/(?<="offset":)\d+|problem/g)?.join());
+    expect(seen).toEqual(texts.map(() => offsets));
+  };
+  await write(1);
+  await expectAfter(500, "0");
+  const { diskMs } = cluster.node(2);
+  const { append } = diskMs;
+  diskMs.append = 20_000;
+  await write(1);
+  await write(1);
+  await expectAfter(8_000, "0,1,2");
+  await write(1);
+  await expectAfter(2_000, "0,1,2,3");
+  await write(1);
+  // Between the leader's word and the read.
+  const known = () => cluster.broker(2).records.bounds("t", [0]) as readonly PartitionBounds[];
+  while (known()[0].highWatermark < 5) await world.run(10);
+  cluster.network.cutOff("us");
+  await world.run(3_000);
+  cluster.network.heal();
+  diskMs.append = append;
+  await expectAfter(12_000, "0,1,2,3,4");
+  await write(1);
+  await expectAfter(150, "0,1,2,3,4,5");
 });
