@@ -7,10 +7,11 @@
 // nothing goes back and forth. A partition with a voter that has not reported stays. Left to others: when (rebalancer.ts).
 
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
-import { placeOf } from "./initial-members.ts";
+import { logIdOf, placeOf } from "./initial-members.ts";
 import { idsOf, Layout } from "./layout.ts";
 import type { LoadReport } from "./load-reports.ts";
 import { machineOf, regionOf } from "./regions.ts";
+import { replicasOf } from "./topic-state.ts";
 
 const loadExcessMax = 0.25;
 /** Below it a node is not busy, however idle the others are. */
@@ -56,6 +57,27 @@ export function votersAfter({
     : voters.with(voters.indexOf(from), to);
 }
 
+/** With the nodes that lose a replica, or may be gaining one: the metadata tells only which ones are not the log's first. */
+export function movesUnderWay(
+  state: ClusterState,
+): readonly { readonly logId: string; readonly nodeIds: readonly number[] }[] {
+  if (state.unsettled === 0) return [];
+  return [...state.names].flatMap((name) => {
+    const topic = state.topic(name)!;
+    return [...topic.moves].flatMap(([partition, { settled, initial, removing }]) => {
+      if (settled) return [];
+      const added = replicasOf(topic, partition).filter(
+        ({ nodeId, incarnation }) =>
+          !initial.some((one) => one.nodeId === nodeId && one.incarnation === incarnation),
+      );
+      return {
+        logId: logIdOf({ topicId: topic.topicId, partition }),
+        nodeIds: idsOf([...added, ...removing]),
+      };
+    });
+  });
+}
+
 /** Each partition once at most, and none of the `resting` log ids. Cost: listed partitions of overloaded nodes x nodes. */
 export function balancePlan(
   state: ClusterState,
@@ -84,11 +106,14 @@ class Balance {
   readonly #inService: ReadonlySet<number>;
   /** Log ids. */
   readonly #taken: Set<string>;
+  /** Nodes whose reported bytes are about to change: they neither give nor take a replica. */
+  readonly #moving: ReadonlySet<number>;
 
   constructor(state: ClusterState, inService: ReadonlySet<number>, resting: Set<string>) {
     this.#state = state;
     this.#inService = inService;
     this.#taken = resting;
+    this.#moving = new Set(movesUnderWay(state).flatMap(({ nodeIds }) => nodeIds));
   }
 
   leadersOff(from: Tally, region: readonly Tally[]): readonly BalanceMove[] {
@@ -151,6 +176,7 @@ class Balance {
 
   /** Nodes of one machine are taken to share a disk. */
   #allows({ voters, configs }: Movable, { from, to }: Record<"from" | "to", NodeState>): boolean {
+    if (this.#moving.has(from.nodeId) || this.#moving.has(to.nodeId)) return false;
     const after = votersAfter({ kind: "replica", voters, from: from.nodeId, to: to.nodeId });
     const zones = (ids: readonly number[]) =>
       new Set(ids.map((id) => this.#state.nodes.get(id)!.region)).size;

@@ -1,11 +1,17 @@
 // Carries out the moves that even out load and disks (balance.ts), at the controller's leader.
 //
-// Promise: nothing begins while it is paused or any replica is on its way, so repairs (planner.ts) come first; an imbalance
-// must last; a partition rests after a move, whoever made it. Every node keeps the rests, in memory.
+// Promise: nothing begins while it is paused or a move is in its first five minutes, so repairs (planner.ts) come first; an
+// imbalance must last; a partition rests after a move, whoever made it. Every node keeps the rests, in memory.
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { Timer } from "../world.ts";
-import { balancePlan, isNearlyFull, votersAfter, type BalanceMove } from "./balance.ts";
+import {
+  balancePlan,
+  isNearlyFull,
+  movesUnderWay,
+  votersAfter,
+  type BalanceMove,
+} from "./balance.ts";
 import type { BrokerSettings } from "./broker-settings.ts";
 import type { TopicState } from "./cluster-state.ts";
 import { logIdOf, placeOf } from "./initial-members.ts";
@@ -14,6 +20,8 @@ import { idsOf } from "./layout.ts";
 import { LoadReports, type LoadReport, type LoadReportsParts } from "./load-reports.ts";
 
 const surveyMs = 10_000;
+/** A move that takes longer may be stuck, and is not waited for. */
+const moveWaitMs = 5 * 60_000;
 
 /** surveys: so many in a row must find such moves. For leaders that outlasts a burst, and the hand-overs of the last round. */
 const paces = {
@@ -46,6 +54,8 @@ export class Rebalancer {
   readonly #planCall: JsonCall<RebalancePlan>;
   /** By log id: until when, monotonic ms. */
   readonly #resting = new Map<string, number>();
+  /** By log id: when this leader first saw its move, monotonic ms. */
+  #movingSince = new Map<string, number>();
   readonly #streaks = { leader: 0, replica: 0 };
   readonly #stopHearing: () => void;
   #timer: Timer;
@@ -97,9 +107,9 @@ export class Rebalancer {
     this.full = new Set(idsOf(reports.filter(isNearlyFull)));
     for (const [logId, until] of this.#resting)
       if (until <= world.monotonic()) this.#resting.delete(logId);
-    const { rebalancePaused, unsettled } = controller.state;
-    const plan =
-      rebalancePaused || unsettled > 0 || !controller.leads ? [] : this.#movesBy(reports);
+    const { rebalancePaused } = controller.state;
+    const isWaiting = this.#waitsForMoves();
+    const plan = rebalancePaused || isWaiting || !controller.leads ? [] : this.#movesBy(reports);
     const due = (["leader", "replica"] as const).flatMap((kind) => {
       const moves = plan.filter((move) => move.kind === kind);
       this.#streaks[kind] =
@@ -107,6 +117,16 @@ export class Rebalancer {
       return this.#streaks[kind] === 0 ? firstRound(moves, paces[kind]) : [];
     });
     await Promise.all(due.map((move) => this.#begin(move)));
+  }
+
+  #waitsForMoves(): boolean {
+    const { world, controller } = this.#parts;
+    const now = world.monotonic();
+    const moving = controller.leads ? movesUnderWay(controller.state) : [];
+    this.#movingSince = new Map(
+      moving.map(({ logId }) => [logId, this.#movingSince.get(logId) ?? now]),
+    );
+    return [...this.#movingSince.values()].some((since) => now - since < moveWaitMs);
   }
 
   #movesBy(reports: readonly LoadReport[]): readonly BalanceMove[] {

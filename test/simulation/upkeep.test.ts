@@ -239,3 +239,22 @@ test("a new disk at a member's address must be in that member's region", () => {
   }
   expect(lost.nodeId).toBe(3);
 }, 60_000);
+
+test("a stuck move holds the balance for five minutes, and then only its own nodes", () => {
+  using site = new Site(1);
+  const { cluster, controller, write, voters } = formed(site, 4, [[1], [1], [3]]);
+  site.network.cut(3, 4);
+  site.await(cluster.reassign([{ topic: "t", partition: 2, nodes: [4] }]));
+  using _ = spyOn(LoadReports.prototype, "all").mockImplementation(async function (
+    this: LoadReports,
+  ) {
+    const reports = await Promise.all([1, 2, 3, 4].map((nodeId) => this.of(nodeId)));
+    // The stuck move's nodes have the most room.
+    return reports.map((one, i) => ({ ...one!, capacityBytes: i < 2 ? 3e4 : 3e6 }));
+  });
+  for (const partition of [0, 1]) write(partition, 10_000);
+  site.run(290_000);
+  expect(voters()).toEqual(["1", "1", "4"]);
+  site.run(50_000);
+  expect([controller.state.unsettled, ...voters().sort()]).toEqual([1, "1", "2", "4"]);
+}, 120_000);
