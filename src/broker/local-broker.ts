@@ -126,7 +126,7 @@ export class LocalBroker implements Broker {
   }
 
   /** What a mirror needs beside the verbs. */
-  get forMirrors(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "nodeId"> {
+  get forMirrors(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "large" | "nodeId"> {
     return this.#parts;
   }
 

@@ -17,12 +17,13 @@ import { writeEmptyBatch } from "../records/batch-builder.ts";
 import {
   baseOffsetAt,
   batchHeaderBytes,
-  checkBatch,
   clearProducer,
+  inspectBatch,
   nextOffsetAt,
   recordCountAt,
   stampBatch,
 } from "../records/batch-layout.ts";
+import type { BatchRules } from "../records/batch-validator.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import type { Page } from "./protocol.ts";
 import { must, type MirrorParts } from "./site.ts";
@@ -31,6 +32,17 @@ const readBytesMax = 4 * limits.entryBytesMax;
 /** A batch counts its offsets in 31 bits. */
 const holeMax = 2 ** 31 - 1;
 const holeBatchesMax = 10_000;
+/** What a topic asks of its records was the source's to judge. */
+const copyRules: BatchRules = {
+  copied: true,
+  maxMessageBytes: limits.requestBodyBytesMax,
+  decodedBytesMax: limits.decodedBytesMax,
+  timestampType: "CreateTime",
+  now: 0,
+  timestampBeforeMaxMs: Infinity,
+  timestampAfterMaxMs: Infinity,
+  compacted: false,
+};
 
 export const noPage = (problem: string): Page => ({
   problem,
@@ -94,7 +106,9 @@ export async function appendPage(
   { log, epoch, offset }: CopyTarget,
   page: Page,
 ): Promise<void> {
-  const appends = [...withHoles(page, offset)].map(async (bytes) => {
+  const batches = [...withHoles(page, offset)];
+  for (const bytes of page.batches) must(await broker.forMirrors.large.check({ bytes }, copyRules));
+  const appends = batches.map(async (bytes) => {
     const batch = broker.forMirrors.slabs.allocate(bytes.length);
     batch.bytes.set(bytes);
     const conditions = { expectedOffset: baseOffsetAt(bytes, 0), copiedIn: epoch };
@@ -113,10 +127,11 @@ function* withHoles({ batches, nextOffset }: Page, offset: number): Generator<Ui
   if (nextOffset - offset > holeMax * holeBatchesMax) throw invalidAt(nextOffset);
   let end = offset;
   for (const batch of batches) {
-    const { baseOffset, totalBytes, transactional, control } = must(checkBatch(batch));
+    const { baseOffset, totalBytes, transactional, control } = must(inspectBatch(batch));
     if (
       totalBytes !== batch.length ||
       totalBytes > limits.requestBodyBytesMax ||
+      recordCountAt(batch, 0) === 0 ||
       transactional ||
       control ||
       nextOffsetAt(batch, 0) > nextOffset

@@ -49,7 +49,10 @@ export class LargeBatches {
 
   /** validateBatch(), elsewhere when it may take long. The batch is held by the caller until then. Rejects when the Worker
    *  fails. */
-  check({ bytes }: Slice, rules: BatchRules): ValidBatch | Refusal | Promise<ValidBatch | Refusal> {
+  check(
+    { bytes }: Pick<Slice, "bytes">,
+    rules: BatchRules,
+  ): ValidBatch | Refusal | Promise<ValidBatch | Refusal> {
     if (bytes.length > rules.maxMessageBytes) return validateBatch(bytes, rules);
     const isPacked = !isPlain(bytes);
     if (bytes.length > (isPacked ? storedBytesMax : walkedBytesMax))
@@ -144,6 +147,6 @@ export function isPlain(batch: Uint8Array): boolean {
 /** Shared memory is seen by both threads; anything else is copied on its way, so no more than the batch. */
 function seen(bytes: Uint8Array): SeenBytes {
   const isShared = bytes.buffer instanceof SharedArrayBuffer;
-  const { buffer, byteOffset: at, length } = isShared ? bytes : bytes.slice();
+  const { buffer, byteOffset: at, length } = isShared ? bytes : new Uint8Array(bytes);
   return { buffer, at, length };
 }

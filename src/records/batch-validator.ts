@@ -34,6 +34,8 @@ export interface BatchRules {
   readonly compacted: boolean;
   /** The parts whose schemas are to be told. */
   readonly schemaParts?: readonly RecordPart[] | undefined;
+  /** It comes from another log, which may have stamped and compacted it: only sizes and structure are checked. */
+  readonly copied?: boolean;
 }
 
 export interface ValidBatch {
@@ -64,6 +66,7 @@ export function validateBatch(bytes: Uint8Array, rules: BatchRules): ValidBatch 
   if (tooLarge !== null) return tooLarge;
   const header = checkBatch(bytes);
   if (!header.ok) return header;
+  if (rules.copied === true) return walkCopy(openInspected(bytes, header, rules));
   const wrong = clientProblem(header, bytes.length);
   if (wrong !== null) return refuse("invalid_record", `Cannot append batch: ${wrong}`);
   if (header.timestampType === "LogAppendTime") {
@@ -128,6 +131,19 @@ function walkRecords(cursor: RecordCursor, rules: BatchRules): ValidBatch | Refu
     return refuse("invalid_record", `Cannot append batch: ${cursor.problem}`);
   }
   return judge.refusal() ?? { ok: true, header: cursor.batch, maxTimestamp, schemaUses };
+}
+
+function walkCopy(cursor: RecordCursor | Refusal): ValidBatch | Refusal {
+  if (!cursor.ok) return cursor;
+  let maxTimestamp = -1;
+  for (let before = -1; cursor.advance(); before = cursor.offsetDelta) {
+    if (cursor.offsetDelta <= before)
+      return refuse("invalid_record", "Cannot copy batch: its offsets must ascend");
+    maxTimestamp = Math.max(maxTimestamp, cursor.timestamp);
+  }
+  return cursor.problem === null
+    ? { ok: true, header: cursor.batch, maxTimestamp, schemaUses: [] }
+    : refuse("invalid_record", `Cannot copy batch: ${cursor.problem}`);
 }
 
 function noteSchemas(uses: SchemaUse[], record: RecordCursor, parts: readonly RecordPart[]): void {

@@ -6,7 +6,8 @@ import { changeOwner, logOf, must, setSeals } from "../../src/mirror/site.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
-import { stampBatch } from "../../src/records/batch-layout.ts";
+import { writeEmptyBatch } from "../../src/records/batch-builder.ts";
+import { batchHeaderBytes, field, stampBatch, stampCrc } from "../../src/records/batch-layout.ts";
 import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { batchOf } from "../broker/batches.ts";
@@ -278,6 +279,27 @@ test("a source's batch is no larger than a client's", async () => {
   const log = logOf(partsOf(b), stateOf(b), 0);
   const appended = appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page);
   expect(await world.until(appended.catch(String))).toContain("Cannot copy");
+});
+
+test("a source's batch must hold readable records, whatever its CRC says", async () => {
+  const { world, b } = await mirrored();
+  const [garbage, notGzip, twice, flipped] = [1, 2, 3, 4].map(() => keyedBatch(["x", "y"]).bytes);
+  garbage.fill(0xff, batchHeaderBytes);
+  notGzip[field.attributes + 1] = 1;
+  // The first record's offset delta becomes 1.
+  twice[batchHeaderBytes + 3] = 2;
+  const empty = new Uint8Array(batchHeaderBytes);
+  writeEmptyBatch(empty, 2);
+  for (const bytes of [garbage, notGzip, twice]) stampCrc(bytes, 0);
+  flipped[flipped.length - 2] ^= 1;
+  const log = logOf(partsOf(b), stateOf(b), 0);
+  for (const bytes of [garbage, notGzip, twice, empty, flipped]) {
+    stampBatch(bytes, 0, { baseOffset: 2, leaderEpoch: 1 });
+    const page = { problem: null, batches: [bytes], nextOffset: 4, logStartOffset: 0 };
+    const appended = appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page);
+    expect(await world.until(appended.catch(String))).toContain("Cannot");
+    expect(log.bounds().logEndOffset).toBe(2);
+  }
 });
 
 test("after a promotion the old owner returns as a mirror, and keeps its tail", async () => {
