@@ -15,15 +15,19 @@ export const isRawNumber = (value: unknown): value is RawNumber => json.isRawJSO
 export const isJsonObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !isRawNumber(value);
 
-/** JSON.parse, but a number that would be printed otherwise than it was written becomes what `keep` makes of its text. */
+/** JSON.parse, but a number that a double would change becomes what `keep` makes of its text. */
 export function parseExact(
   text: string,
   keep = (source: string): unknown => json.rawJSON(source),
 ): unknown {
   return JSON.parse(text, (_name, value: unknown, context?: { source: string }) =>
-    typeof value === "number" && String(value) !== context!.source ? keep(context!.source) : value,
+    typeof value === "number" && !isExact(value, context!.source) ? keep(context!.source) : value,
   );
 }
+
+/** The double that is printed as 1700000000123456800 is 1700000000123456768. */
+const isExact = (value: number, source: string): boolean =>
+  String(value) === source && (!/^-?\d{16,}$/.test(source) || BigInt(value) === BigInt(source));
 
 /** The text of a number; null for any other value. */
 export function digitsOf(value: unknown): string | null {

@@ -85,6 +85,45 @@ describe.each(["AVRO", "PROTOBUF", "JSON"] as const)("%s", (type) => {
   });
 });
 
+describe.each([false, true])("a nested message beside a map, normalize=%p", (normalize) => {
+  const text = `syntax = "proto3";
+    message Outer { message X { int32 x = 1; } message Y { int32 y = 1; } map<string, X> m = 1; }`;
+  const nested = protobuf.parse({ type: "PROTOBUF", text, references: [] }).file;
+  const json = { "@type": "Outer.Y", y: 7 };
+
+  /** The door reads these bytes as that JSON, and writes that JSON as these bytes. */
+  async function expectAtTheDoor(topic: string, value: Uint8Array): Promise<void> {
+    await http.send(topic, [{ value }, { value: json }]);
+    expect(JSON.parse((await http.read(topic, { schema: true })).records[0].text()!)).toEqual(json);
+    expect((await http.read(topic)).records[1].value!.toHex()).toBe(value.toHex());
+  }
+
+  test("@confluentinc/schemaregistry", async () => {
+    const topic = await newTopic(`confluent-nested-${normalize}`);
+    const client = () => new confluent.SchemaRegistryClient({ baseURLs: [url] });
+    const writer = new confluent.ProtobufSerializer(client(), confluent.SerdeType.VALUE, {
+      autoRegisterSchemas: true,
+      normalizeSchemas: normalize,
+      registry: createRegistry(nested),
+    });
+    const reader = new confluent.ProtobufDeserializer(client(), confluent.SerdeType.VALUE, {});
+    const bytes = await writer.serialize(
+      topic,
+      fromJson(nested.messages[0].nestedMessages[1], { y: 7 }),
+    );
+    expect(await reader.deserialize(topic, bytes)).toMatchObject({ y: 7 });
+    await expectAtTheDoor(topic, bytes);
+  });
+
+  test("confluent-kafka for Python", async () => {
+    const topic = await newTopic(`python-nested-${normalize}`);
+    const descriptor = toBinary(FileDescriptorProtoSchema, nested.proto).toBase64();
+    const script = join(import.meta.dir, "serializers-nested.py");
+    const hex = await Bun.$`${python} ${script} ${url} ${topic} ${descriptor} ${normalize}`.text();
+    await expectAtTheDoor(topic, Uint8Array.fromHex(hex.trim()));
+  });
+});
+
 /** The values as a Kafka consumer gets them, and as HTTP gives them. */
 async function throughBothDoors(topic: string, value: Buffer): Promise<Buffer[]> {
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });

@@ -15,6 +15,7 @@ import { fromBinary, toBinary, toJsonString } from "@bufbuild/protobuf";
 import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema,
+  type DescriptorProto,
   type FileDescriptorProto,
 } from "@bufbuild/protobuf/wkt";
 
@@ -78,7 +79,10 @@ function checkFile(text: string, imports: Record<string, string>): string {
     JSON.parse(
       toJsonString(FileDescriptorProtoSchema, proto, { registry }).replaceAll(',"options":{}', ""),
     );
-  deepStrictEqual(plain(file.proto), plain(theirs));
+  deepStrictEqual(
+    plain(file.proto),
+    plain({ ...theirs, messageType: entriesLast(theirs.messageType) }),
+  );
   const registered = protoOf(
     Buffer.from(toBinary(FileDescriptorProtoSchema, theirs)).toString("base64"),
     imports,
@@ -89,6 +93,13 @@ function checkFile(text: string, imports: Record<string, string>): string {
     if (typeof again === "string") throw new Error(`protoc refuses our text: ${again}`);
   }
   return "equal descriptors";
+}
+
+/** Our order of nested messages (describe.ts). */
+function entriesLast(messages: DescriptorProto[]): DescriptorProto[] {
+  return messages
+    .map((message) => ({ ...message, nestedType: entriesLast(message.nestedType) }))
+    .sort((a, b) => Number(a.options?.mapEntry === true) - Number(b.options?.mapEntry === true));
 }
 
 /** The value 1 survives exactly where the types are called compatible. */

@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { avroCodec } from "../../src/registry/avro/codec.ts";
 import { Mismatch } from "../../src/registry/codec.ts";
 import { jsonCodec } from "../../src/registry/json-schema/codec.ts";
+import { jsonSchema } from "../../src/registry/json-schema/format.ts";
 import { protobufCodec } from "../../src/registry/protobuf/codec.ts";
 import { besideAvsc } from "./beside-avsc.ts";
 import { avroRecord, order, orderSchemas } from "./order-schemas.ts";
@@ -64,6 +65,7 @@ describe("Avro", () => {
   test.each<[unknown, string, string]>([
     ["long", "-9223372036854775808", "ffffffffffffffffff01"],
     ["long", "9007199254740993", "8280808080808020"],
+    ["long", "1700000000123456800", "c0b4aed8c7bfce972f"],
     ["float", "0.1", "cdcccc3d"],
     ["double", '"-Infinity"', "000000000000f0ff"],
     ["bytes", '"aÿ"', "61ff"],
@@ -134,6 +136,11 @@ describe("Avro", () => {
   });
 });
 
+const typeAt = (indexes: string, body: string) =>
+  JSON.parse(proto(`syntax = "proto3"; message A { ${body} }`).decode(Uint8Array.fromHex(indexes)))[
+    "@type"
+  ] ?? "A";
+
 describe("Protobuf", () => {
   test("another message than the first has its indexes, and an int64 its digits", () => {
     const codec = proto(
@@ -143,6 +150,35 @@ describe("Protobuf", () => {
     expect(bytes.toHex()).toStartWith("040200");
     expect(codec.decode(bytes)).toBe('{"@type":"B.C","big_one":"9007199254740993"}');
   });
+
+  test("an int64 keeps its digits also where the nearest double is printed with them", () => {
+    const codec = proto("message A { optional int64 n = 1; }");
+    expect(codec.decode(codec.encode('{"n":1700000000123456800}'))).toBe(
+      '{"n":"1700000000123456800"}',
+    );
+  });
+
+  const entry =
+    "message MEntry { option map_entry = true; int32 key = 1; A value = 2; } repeated MEntry m = 1;";
+
+  test.each([
+    ["0200", "A", ""],
+    ["040002", "A.Y", "map<int32, A> m = 1; message X {} message Y {}"],
+    ["040002", "A.X", `${entry} message X {} message Y {}`],
+    ["040002", "A.X", "map<int32, A> m = 1; message X {}"],
+    ["040000", "A.X", `${entry} message X {}`],
+  ])("the indexes %s name %s in { %s }", (indexes, name, body) =>
+    expect(typeAt(indexes, body)).toBe(name),
+  );
+
+  test.each(["0202", "0201", "0101", "040000", "040006"])(
+    "the indexes %s name nothing",
+    (indexes) => {
+      expect(() => typeAt(indexes, `${entry} message X {} message Y {}`)).toThrow(
+        "name no message",
+      );
+    },
+  );
 
   test("a message without indexes is the first", () => {
     const codec = proto(orderSchemas.PROTOBUF);
@@ -174,6 +210,43 @@ test.each(["draft-04", "draft-06", "draft-07", "draft/2019-09", "draft/2020-12"]
     expect(() => codec.encode('["ab"]')).toThrow("must match pattern");
   },
 );
+
+test.each<[object, unknown, unknown]>([
+  [{ pattern: "(?i)^a$" }, "A", "b"],
+  [{ properties: { required: { type: "string", required: true } } }, {}, { required: 1 }],
+  [{ properties: { nullable: false, default: { nullable: true } } }, {}, { nullable: 1 }],
+  [{ const: { required: true } }, { required: true }, {}],
+  [{ minimum: 0, exclusiveMinimum: true, maximum: 1, exclusiveMaximum: false }, 1, 0],
+  [
+    { $schema: "http://json-schema.org/draft-04/schema#", minimum: 0, exclusiveMinimum: true },
+    1,
+    0,
+  ],
+  [
+    {
+      anyOf: [
+        { $id: "#/items", type: "string" },
+        { $id: "#/items", type: "null" },
+      ],
+    },
+    "",
+    1,
+  ],
+  [{ multipleOf: 0.01 }, 1234567890.11, 0.005],
+  [{ multipleOf: 10_000_000 }, -20_000_000, 1],
+  [{ $ref: "common/list.json" }, [1], [""]],
+  [{ $id: "https://example.com/root.json", items: { $ref: "common/list.json" } }, [[1]], [[""]]],
+])("the JSON Schema %j, which can be registered, takes %j and refuses %j", (schema, good, bad) => {
+  const references = [
+    { name: "item.json", text: '{"definitions":{"n":{"type":"number"}}}' },
+    { name: "common/list.json", text: '{"items":{"$ref":"item.json#/definitions/n"}}' },
+  ];
+  const source = { type: "JSON", text: JSON.stringify(schema), references } as const;
+  jsonSchema.validate(jsonSchema.parse(source));
+  const codec = jsonCodec(source);
+  codec.encode(JSON.stringify(good));
+  expect(() => codec.encode(JSON.stringify(bad))).toThrow(Mismatch);
+});
 
 const encodeBy = (schema: object) => () =>
   jsonCodec({ type: "JSON", text: JSON.stringify(schema), references: [] }).encode("{}");

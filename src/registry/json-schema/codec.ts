@@ -1,6 +1,12 @@
 // JSON under a JSON Schema: checked by ajv and stored as it was written.
 
-import { Ajv, type ErrorObject, type Options, type ValidateFunction } from "ajv";
+import {
+  Ajv,
+  type ErrorObject,
+  type FuncKeywordDefinition,
+  type Options,
+  type ValidateFunction,
+} from "ajv";
 import Ajv04 from "ajv-draft-04";
 import addFormats from "ajv-formats";
 import { Ajv2019 } from "ajv/dist/2019.js";
@@ -9,6 +15,8 @@ import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, parseValue, pointerTo, type Codec } from "../codec.ts";
 import { isJsonObject } from "../exact-json.ts";
 import type { SchemaSource } from "../format.ts";
+import { isMultiple } from "./compare-values.ts";
+import { draftOf, subschemasOf, type Draft } from "./documents.ts";
 
 /** Both bound memory. job-watch.ts is late on Deno, whose Workers run on for seconds after they were ended. */
 const errorsMax = 100_000;
@@ -21,9 +29,18 @@ const options: Options = {
   // Inlined references can double the code at each level.
   inlineRefs: false,
   ownProperties: true,
-  // Else 19.99 is no multiple of 0.01.
-  multipleOfPrecision: 6,
   code: { regExp: Object.assign(regExpOf, { code: "RegExp" }), process: withErrorsBounded },
+};
+
+const validators = { 4: Ajv04, 6: Ajv, 7: Ajv, 2019: Ajv2019, 2020: Ajv2020 };
+
+/** ajv's own divides doubles, so that 19.99 is no multiple of 0.01. */
+const multipleOf: FuncKeywordDefinition = {
+  keyword: "multipleOf",
+  type: "number",
+  errors: false,
+  error: { message: ({ schema }) => `must be multiple of ${Number(schema)}` },
+  validate: (step: number, value: number) => Number.isFinite(value) && isMultiple(value, step),
 };
 
 export function jsonCodec(source: SchemaSource): Codec {
@@ -43,28 +60,61 @@ export function jsonCodec(source: SchemaSource): Codec {
 }
 
 function compile({ text, references }: SchemaSource): ValidateFunction {
-  const root = schemaOf(text);
-  const draft = /draft-04|2019-09|2020-12/.exec(String(root["$schema"]))?.[0];
-  const ajv = new (
-    { "draft-04": Ajv04, "2019-09": Ajv2019, "2020-12": Ajv2020 }[draft ?? ""] ?? Ajv
-  )(options);
+  const draft = draftOf(JSON.parse(text));
+  const root = schemaOf(text, draft);
+  const ajv = new validators[draft](options);
   addFormats(ajv, { keywords: false });
+  ajv.removeKeyword("multipleOf").addKeyword(multipleOf);
   // ajv refuses what later drafts only ignore.
-  if (draft !== "draft-04") ajv.removeKeyword("id");
+  if (draft !== 4) ajv.removeKeyword("id");
   const base = root["$id"] ?? root["id"];
+  const standard = ajv.opts.uriResolver;
+  const uris = new Map(
+    references.map(({ name }) => [
+      name,
+      typeof base === "string" ? standard.resolve(base, name) : name,
+    ]),
+  );
   for (const { name, text: referenced } of references)
-    ajv.addSchema(
-      schemaOf(referenced),
-      typeof base === "string" ? ajv.opts.uriResolver.resolve(base, name) : name,
-    );
+    ajv.addSchema(schemaOf(referenced, draft), uris.get(name));
+  // As in documents.ts, a `$ref` whose URI leads nowhere may be the name of a reference.
+  ajv.opts.uriResolver = {
+    ...standard,
+    resolve(from, reference) {
+      const [name] = reference.split("#");
+      const uri = standard.resolve(from, name);
+      const isByName = uris.has(name) && !(uri in ajv.schemas) && !(uri in ajv.refs);
+      return isByName
+        ? uris.get(name)! + reference.slice(name.length)
+        : standard.resolve(from, reference);
+    },
+  };
   return ajv.compile(root);
 }
 
 /** With $async ajv would answer by a promise, which is always true. */
-function schemaOf(text: string): Record<string, unknown> {
+function schemaOf(text: string, draft: Draft): Record<string, unknown> {
   const json: unknown = JSON.parse(text);
   if (pathChars(json, 0) > pathCharsMax) throw new Error("the paths in the schema are too long");
+  adapt(json, draft);
   return isJsonObject(json) ? { ...json, $async: false } : { allOf: [json] };
+}
+
+/** Rewrites, in place, the habits of older drafts, OpenAPI and generators that the registry accepts and ajv cannot compile. */
+function adapt(json: unknown, draft: Draft): void {
+  if (Array.isArray(json)) for (const item of json) adapt(item, draft);
+  if (!isJsonObject(json)) return;
+  if (typeof json.required === "boolean") delete json.required;
+  if (typeof json.nullable === "boolean" && json.type === undefined) delete json.nullable;
+  // Such an id only repeats the subschema's place, and is often copied along with it.
+  if (typeof json.$id === "string" && json.$id.startsWith("#/")) delete json.$id;
+  for (const [flag, bound] of [
+    ["exclusiveMinimum", "minimum"],
+    ["exclusiveMaximum", "maximum"],
+  ])
+    if (draft !== 4 && typeof json[flag] === "boolean")
+      json[flag] = json[flag] ? json[bound] : undefined;
+  adapt(subschemasOf(json), draft);
 }
 
 /** ajv's code holds the whole path of each keyword. */
@@ -84,12 +134,14 @@ function withErrorsBounded(code: string): string {
   );
 }
 
-/** Patterns that were written for Java escape more characters than the flag u allows. */
+/** Patterns that were written for Java may begin with flags, and escape more characters than the flag u allows. */
 function regExpOf(pattern: string, flags: string): RegExp {
+  const [head = "", own = ""] = /^\(\?([ims]+)\)/.exec(pattern) ?? [];
+  const source = pattern.slice(head.length);
   try {
-    return new RegExp(pattern, flags);
+    return new RegExp(source, own + flags);
   } catch {
-    return new RegExp(pattern);
+    return new RegExp(source, own);
   }
 }
 

@@ -35,7 +35,8 @@ export function compareNumbers(pair: Pair<NodeOf<"number">>, difference: Differe
   const details = { path: "/multipleOf", name: "multipleOf", writer, reader };
   if (writer === undefined) difference.add("MULTIPLE_OF_ADDED", details);
   else if (reader === undefined) difference.add("MULTIPLE_OF_REMOVED", details);
-  else if (!divideEvenly([writer, reader])) difference.add("MULTIPLE_OF_CHANGED", details);
+  else if (!isMultiple(writer, reader) && !isMultiple(reader, writer))
+    difference.add("MULTIPLE_OF_CHANGED", details);
   else difference.add(reader < writer ? "MULTIPLE_OF_REDUCED" : "MULTIPLE_OF_EXPANDED", details);
 }
 
@@ -75,17 +76,17 @@ function typeName(node: Node): string {
   return "keyword" in node ? node.keyword : node.kind;
 }
 
-/** Whether one of two numbers is a multiple of the other, in decimal: as doubles, 0.3 is no multiple of 0.1. */
-function divideEvenly(numbers: [number, number]): boolean {
-  const decimals = numbers.map((number) => {
-    const [digits, exponent] = number.toExponential().replace(".", "").split("e");
+/** Of finite numbers, and in decimal: as doubles, 0.3 is no multiple of 0.1. */
+export function isMultiple(value: number, step: number): boolean {
+  const decimals = [value, step].map((number) => {
+    const [digits, exponent] = Math.abs(number).toExponential().replace(".", "").split("e");
     return { digits, exponent: Number(exponent) - digits.length };
   });
   const least = Math.min(...decimals.map(({ exponent }) => exponent));
   const [a, b] = decimals.map(
     ({ digits, exponent }) => BigInt(digits) * 10n ** BigInt(exponent - least),
   );
-  return a % b === 0n || b % a === 0n;
+  return a % b === 0n;
 }
 
 const listed = (texts: readonly string[]): string =>

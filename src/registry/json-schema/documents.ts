@@ -24,6 +24,7 @@ const mapKeywords = new Set([
   "definitions",
   "$defs",
   "dependencies",
+  "dependentRequired",
   "dependentSchemas",
 ]);
 
@@ -92,12 +93,7 @@ export class Documents {
     if (name !== "") this.#name(place.base, json);
     for (const anchor of [fragment, json.$anchor, json.$dynamicAnchor])
       if (typeof anchor === "string") this.#name(`${place.base}#${anchor}`, json);
-    for (const [keyword, value] of Object.entries(json))
-      if (!dataKeywords.has(keyword))
-        this.#index(
-          mapKeywords.has(keyword) && isJsonObject(value) ? Object.values(value) : value,
-          place,
-        );
+    this.#index(subschemasOf(json), place);
   }
 
   /** The first to claim a URI keeps it. */
@@ -109,6 +105,15 @@ export class Documents {
     this.#limit.spend(base.length / 50);
     return name === "" ? base : (URL.parse(name, base)?.href ?? name).split("#")[0];
   }
+}
+
+/** What may be a schema or a list of schemas, one level down. A `$ref` can point below an unknown keyword too. */
+export function subschemasOf(json: Record<string, unknown>): unknown[] {
+  return Object.entries(json)
+    .filter(([keyword]) => !dataKeywords.has(keyword))
+    .map(([keyword, value]) =>
+      mapKeywords.has(keyword) && isJsonObject(value) ? Object.values(value) : value,
+    );
 }
 
 /** An own member of an object or array. */

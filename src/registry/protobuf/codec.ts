@@ -11,6 +11,7 @@ import {
   toBinary,
   toJson,
   type DescField,
+  type DescFile,
   type DescMessage,
   type JsonObject,
   type JsonValue,
@@ -63,11 +64,7 @@ export function protobufCodec(source: SchemaSource): Codec {
       }
     },
     decode(payload) {
-      // @kafkajs/confluent-schema-registry writes no indexes.
-      const [message, { length }] = prefixes
-        .entries()
-        .find(([, prefix]) => prefix.every((byte, i) => payload[i] === byte)) ?? [messages[0], []];
-      const bytes = payload.subarray(length);
+      const { message, bytes } = unframe(payload, file);
       weigh(message, bytes, { types, chars: 0, depth: 0 });
       const json = toJson(message, fromBinary(message, bytes), {
         registry: types,
@@ -89,6 +86,39 @@ function prefixOf(message: DescMessage): Uint8Array {
     );
   const numbers = indexes.join() === "0" ? [0] : [indexes.length, ...indexes];
   return numbers.reduce((writer, number) => writer.sint32(number), new BinaryWriter()).finish();
+}
+
+/** The message that the indexes name, and the bytes behind them. */
+function unframe(payload: Uint8Array, file: DescFile): { message: DescMessage; bytes: Uint8Array } {
+  const reader = new BinaryReader(payload);
+  const message = readIndexes(reader, file);
+  if (message) return { message, bytes: payload.subarray(reader.pos) };
+  // @kafkajs/confluent-schema-registry writes no indexes. A message cannot begin with a byte below 8, which is field 0.
+  if (payload[0] < 8 || file.messages.length === 0)
+    throw new Mismatch("has message indexes that name no message of its schema");
+  return { message: file.messages[0], bytes: payload };
+}
+
+function readIndexes(reader: BinaryReader, file: DescFile): DescMessage | undefined {
+  const next = (): number => {
+    try {
+      return reader.sint32();
+    } catch {
+      // No varint: the bytes may be a message without indexes.
+      return -1;
+    }
+  };
+  const count = next();
+  if (count < 0) return undefined;
+  let message: DescMessage | undefined = file.messages[count === 0 ? 0 : next()];
+  for (let depth = 1; message && depth < count; depth += 1) message = nestedAt(message, next());
+  return message;
+}
+
+/** Clients differ in whether they count the entries of maps. Beside a single message, an entry's index can only mean that one. */
+function nestedAt({ proto, nestedMessages }: DescMessage, index: number): DescMessage | undefined {
+  if (nestedMessages.length === 1 && index in proto.nestedType) return nestedMessages[0];
+  return nestedMessages.find((nested) => nested.proto === proto.nestedType[index]);
 }
 
 interface Weight {

@@ -1,4 +1,5 @@
-// From a syntax tree to the FileDescriptorProto that protoc would make of it.
+// From a syntax tree to the FileDescriptorProto that protoc would make of it, with one difference: the entries of `map<,>`
+// fields stand behind the other nested messages, as at Confluent, so that they do not count in a record's message indexes.
 // Left to others: the values of options (options.ts), which need the linked file.
 
 import { create } from "@bufbuild/protobuf";
@@ -64,13 +65,16 @@ export function describe(file: FileNode, imported: Iterable<pb.FileDescriptorPro
 function message(node: MessageNode, outer: Context): pb.DescriptorProto {
   const context = { ...outer, scope: qualify(outer.scope, node.name) };
   const reserved = node.reserved.flat();
+  const entries = new Set(node.fields.map(({ mapEntry }) => mapEntry));
   const proto = create(pb.DescriptorProtoSchema, {
     name: node.name,
     field: node.fields.map((member) => field(member, context)),
     oneofDecl: node.oneofs.map((oneof) =>
       withOptions(create(pb.OneofDescriptorProtoSchema, { name: oneof.name }), oneof, context),
     ),
-    nestedType: node.messages.map((nested) => message(nested, context)),
+    nestedType: node.messages
+      .toSorted((a, b) => Number(entries.has(a)) - Number(entries.has(b)))
+      .map((nested) => message(nested, context)),
     enumType: node.enums.map((nested) => enumeration(nested, context)),
     extension: extensions(node, context),
     extensionRange: node.extensions.flatMap((statement) =>
