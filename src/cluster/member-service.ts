@@ -19,6 +19,7 @@ import type { Controller } from "./controller.ts";
 import type { JoinAnswer, JoinRequest, Removing } from "./membership.ts";
 import { registrationOf } from "./node-registry.ts";
 import { soleHoldings } from "./placement.ts";
+import { refreshMetadata } from "./refresh-metadata.ts";
 import { regionOf } from "./regions.ts";
 import { replicasOf } from "./topic-state.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -60,13 +61,21 @@ export class MemberService {
       recovery = 0,
       ...told
     } = request;
-    const fault = this.#joinFault(clusterId, recovery) ?? this.#replaceFault(request);
+    const stranger = this.#joinFault(clusterId, recovery);
+    if (stranger !== null) return stranger;
+    // A replica that the metadata here does not know yet would keep its name, and vote with an empty log.
+    const returns = replaces !== null || this.#former(request, renews) !== null;
+    const isCurrent = returns && (await refreshMetadata(controller));
+    const fault = this.#replaceFault(request);
     if (fault !== null) return fault;
     const cut = await cutDamagedMetadata(controller, this.#parts.journal);
     if (!cut.ok) return cut;
     const former = this.#former(request, renews ?? replaces);
     if (former !== null)
-      return this.#regionFault(former, request) ?? (await this.#renew(former, { ...told, holds }));
+      return (
+        this.#regionFault(former, request) ??
+        (await this.#renew(former, { ...told, holds }, isCurrent))
+      );
     const applied = await controller.submit({ ...told, kind: "joinNode" });
     if (!applied.ok) return applied;
     const { state } = controller;
@@ -89,6 +98,7 @@ export class MemberService {
   async #renew(
     { nodeId, controllerIncarnation }: NodeState,
     { holds, ...told }: Pick<JoinRequest, "holds" | "key" | "peer">,
+    isCurrent: boolean,
   ): Promise<JoinAnswer> {
     const { controller, reachable } = this.#parts;
     const what = `Cannot take node ${nodeId} in anew`;
@@ -102,7 +112,8 @@ export class MemberService {
       const detail = `${what}: what its damaged folder holds of ${sole} is nowhere else. Restore it from a copy; or give it up: rivulet cluster remove ${nodeId} --force, then start with an empty folder`;
       return refuse("policy_violation", detail, { members: { nodeId } });
     }
-    // First, for the metadata here is current afterwards: a replica that it did not know would keep its name.
+    if (!isCurrent)
+      return refuse("not_leader_or_follower", `${what}: no majority of the cluster answers`);
     for (const command of newMachine(controller.state, nodeId, told)) {
       const outcome = await controller.submit(command);
       if (!outcome.ok) return outcome;

@@ -26,6 +26,7 @@ import {
   type ReconfigurationStep,
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
+import { refreshMetadata } from "./refresh-metadata.ts";
 import {
   confirm,
   includes,
@@ -98,6 +99,8 @@ export class Reconciler {
   #damaged: (readonly [logId: string, replica: ReplicaIdentity])[] = [];
   /** When nodes were seen to be removed, monotonic ms. */
   readonly #removalNotices = new Map<number, number>();
+  /** The term in which a leader here last refreshed the metadata. */
+  readonly #informedIn = new WeakMap<Replica, number>();
   readonly #ends: (() => void)[] = [];
   readonly #counters = { changes: 0, changesRefused: 0, replicasRemoved: 0 };
   #tick: Timer | null = null;
@@ -281,11 +284,30 @@ export class Reconciler {
         pause = Math.min(pause * 1.5, lookMs.max);
         continue;
       }
+      if (step.kind === "change" && !this.#isInformed(replica)) {
+        if (await this.#inform(replica)) continue;
+        return;
+      }
       const goesOn = await this.#take(replica, step);
       await this.#report(replica);
       if (!goesOn) return;
       pause = lookMs.first;
     }
+  }
+
+  /** An earlier leader may have known a later assignment, and reported that replicas of the one known here have left. Taken
+   *  in again, they would delete their records on hearing of that. So a leader refreshes the metadata once in its term. */
+  #isInformed(replica: Replica): boolean {
+    return replica.logId === controllerLogId || this.#informedIn.get(replica) === replica.role.term;
+  }
+
+  /** False: the controller does not answer. */
+  async #inform(replica: Replica): Promise<boolean> {
+    const { controller } = this.#parts;
+    const { term } = replica.role;
+    const isCurrent = controller.reachesLeader && (await refreshMetadata(controller));
+    if (isCurrent) this.#informedIn.set(replica, term);
+    return isCurrent;
   }
 
   /** False: no further step now. */

@@ -77,6 +77,20 @@ export const upkeepMutants: readonly Mutant[] = [
     test: whole,
   },
   {
+    id: "upkeep: a node is renewed by old metadata",
+    file: "src/cluster/member-service.ts",
+    find: "await refreshMetadata(controller)",
+    replace: "true",
+    test: whole,
+  },
+  {
+    id: "upkeep: replicas are moved by old metadata",
+    file: "src/cluster/reconciler.ts",
+    find: "!this.#isInformed(replica)",
+    replace: "false",
+    test: whole,
+  },
+  {
     id: "upkeep: the source of a sole replica is forgotten",
     file: "src/cluster/placement.ts",
     find: "factor !== 1 ||",

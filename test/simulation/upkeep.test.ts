@@ -258,3 +258,44 @@ test("a stuck move holds the balance for five minutes, and then only its own nod
   site.run(50_000);
   expect([controller.state.unsettled, ...voters().sort()]).toEqual([1, "1", "2", "4"]);
 }, 120_000);
+
+test("a leader with old metadata does not move to a replica that was given up since", () => {
+  using site = new Site(1);
+  const { scene, cluster, controller, check } = formed(site, 6, [[2]]);
+  const place = placesAt(site.brokers[0]).find(({ topic }) => topic === "t")!;
+  const move = (nodes: number[]) => site.await(cluster.reassign([{ ...place, nodes }]));
+  move([2, 4]);
+  check();
+  for (const voter of [2, 4]) for (const target of [5, 6]) site.network.cut(voter, target);
+  move([6]);
+  site.run(500);
+  // Nodes 4 and 6 do not hear that the move has another target.
+  for (const stale of [4, 6]) site.network.cut(1, stale);
+  move([5]);
+  const leaving = () => idsOf(controller.state.topic("t")!.moves.get(0)!.removing);
+  demand(site, "node 6 is given up", () => !leaving().includes(6));
+  for (const voter of [2, 4]) site.network.heal(voter, 6);
+  site.await(cluster.setMaintenance(2, "restart"));
+  site.run(11_000);
+  expect(site.await(scene.clients.write(site.brokers[3], place))).toHaveProperty("offset");
+  check();
+}, 60_000);
+
+test("a member with old metadata renews all replicas of a node that lost its journal", () => {
+  using site = new Site(1);
+  const { scene, check } = formed(site, 5, [[1]]);
+  const [, behind, lost] = site.machines;
+  site.network.cut(1, 2);
+  site.await(site.brokers[0].topics.create({ name: "new", replicas: [[4, 2, 3]] }));
+  const place = placesAt(site.brokers[0]).find(({ topic }) => topic === "new")!;
+  expect(site.await(scene.clients.write(site.brokers[0], place))).toHaveProperty("offset");
+  site.machines[3].kill();
+  lost.replaceFolder(null);
+  site.run(200);
+  lost.pointAtOthers([behind]);
+  lost.start();
+  site.run(200);
+  site.network.heal();
+  site.run(12_000);
+  check();
+}, 60_000);

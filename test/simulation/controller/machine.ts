@@ -121,8 +121,7 @@ export class Machine {
   }
 
   /** Stands for --join, which finds the same addresses over HTTP. */
-  pointAtOthers(): void {
-    const others = this.#site.machines.filter((other) => other !== this);
+  pointAtOthers(others = this.#site.machines.filter((other) => other !== this)): void {
     writePeers(
       this.#dir,
       others.map(({ nodeId, address: port }) => ({ nodeId, host: "memory", port })),
