@@ -112,6 +112,8 @@ export interface PeerAccess extends FolderCheck, Pick<ControllerAccess, "wantedI
   readonly recovery?: number;
   /** Takes what this node has to do for a recovery: it starts anew by it. Left out: it cannot be recovered. */
   readonly onOrder?: (order: RecoveryOrder) => void;
+  /** Hears of that order before any survivor has got its own. */
+  readonly onNotice?: (order: RecoveryOrder) => void;
   /** Why a cluster that was just formed takes neither topics nor members; null: it does. Left out: likewise. */
   readonly doubt?: () => Promise<Refusal | null>;
 }
@@ -339,8 +341,8 @@ function membersOf(
   const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
   const members = new MemberService({ ...known, world });
   if (access?.onOrder === undefined) return { members, recovery: null };
-  const { calls, onOrder } = access;
-  return { members, recovery: new Recovery({ ...known, calls, onOrder }) };
+  const { calls, onOrder, onNotice } = access;
+  return { members, recovery: new Recovery({ ...known, calls, onOrder, onNotice }) };
 }
 
 /** What takes requests about records. */

@@ -16,6 +16,9 @@ import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { isSame, replicasOf } from "./topic-state.ts";
 
+/** How long the notice of an order counts: that of a recovery which broke off must not meet a later one. */
+export const noticeMs = 30_000;
+
 /** What a survivor does at its next start. */
 export interface RecoveryOrder {
   readonly recovery: number;

@@ -25,7 +25,11 @@ import type { RecoveryOrder } from "./recovery-order.ts";
 import { isSame, replicasOf } from "./topic-state.ts";
 
 const askMs = 5_000;
-const verbs = { copies: "recovery-copies", order: "recovery-order" } as const;
+const verbs = {
+  copies: "recovery-copies",
+  notice: "recovery-notice",
+  order: "recovery-order",
+} as const;
 
 /** One replica's log, as far as it tells which is the best. */
 export interface Copy extends Candidate {
@@ -68,6 +72,8 @@ export interface RecoveryParts {
   readonly recovery: number;
   /** Writes the order down and starts the node anew. */
   readonly onOrder: (order: RecoveryOrder) => void;
+  /** Hears of the order before any survivor restarts, so that this node does not take itself for left behind. */
+  readonly onNotice?: ((order: RecoveryOrder) => void) | undefined;
 }
 
 export class Recovery {
@@ -79,6 +85,11 @@ export class Recovery {
     calls.serve(verbs.copies, () => {
       const copies = [...this.#copiesHere()];
       return Promise.resolve({ head: { recovery, copies } });
+    });
+    calls.serve(verbs.notice, ({ head }) => {
+      if (parts.controller.reachesLeader) throw stillLed;
+      parts.onNotice?.(head as RecoveryOrder);
+      return Promise.resolve({ head: null });
     });
     calls.serve(verbs.order, ({ head }) => {
       const order = head as RecoveryOrder;
@@ -111,6 +122,7 @@ export class Recovery {
     const orders = ordersOf(plan, recovery);
     try {
       if (plan.controller === null) await this.#replaceOthers(plan);
+      else await this.#giveNotice(orders);
       for (const [to, order] of orders)
         if (to !== nodeId)
           await calls.call({ to, verb: verbs.order, head: order, timeoutMs: askMs });
@@ -120,6 +132,13 @@ export class Recovery {
     const own = orders.get(nodeId);
     if (own !== undefined) onOrder(own);
     return plan;
+  }
+
+  async #giveNotice(orders: ReadonlyMap<number, RecoveryOrder>): Promise<void> {
+    const { nodeId, calls, onNotice } = this.#parts;
+    for (const [to, order] of orders)
+      if (to === nodeId) onNotice?.(order);
+      else await calls.call({ to, verb: verbs.notice, head: order, timeoutMs: askMs });
   }
 
   /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once. */

@@ -73,7 +73,7 @@ import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
-import { forgetOrder, orderObeyed, takeOrder, writeOrder } from "./recovering.ts";
+import { forgetOrder, orderObeyed, takeOrder } from "./recovering.ts";
 import { openStorage, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
@@ -497,17 +497,11 @@ function seatOf(
     metrics: () => peers.metrics(),
     doubt: () => peers.founding?.doubt() ?? Promise.resolve(null),
     recovery: identity.recovery ?? 0,
-    ...(dir === null ? {} : { onOrder: (order) => recover(dir, order, peers) }),
+    ...(dir === null ? {} : { onOrder: (order) => peers.obey(order) }),
+    onNotice: (order) => peers.expect(order),
   };
   if (isFirst || host.logIds().includes("controller")) return access;
   return { ...access, initialMembers: { incarnation: identity.controllerIncarnation, voters: [] } };
-}
-
-/** The node starts anew by the order. The answer to who asked for it leaves first. */
-function recover(dir: string, order: RecoveryOrder, peers: PeerSide): void {
-  writeOrder(dir, order);
-  const why = new Fault("shutting_down", "The cluster goes on without those that it lost");
-  peers.end({ why, next: "restart" });
 }
 
 /** A member that has been one before and holds nothing would vote anew where it has voted, or form a second cluster. */

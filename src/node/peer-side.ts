@@ -17,6 +17,7 @@ import { controllerLogId } from "../consensus/identity.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { renamed } from "../broker/metrics.ts";
 import { PeerList } from "../cluster/peer-list.ts";
+import { noticeMs, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import { codes, Fault, refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
@@ -34,6 +35,7 @@ import {
 import type { Log } from "./logs.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
+import { writeOrder } from "./recovering.ts";
 import { readRefusal, writeRefusal } from "./refused-folder.ts";
 
 export interface PeerSideNeeds {
@@ -124,6 +126,7 @@ export class PeerSide {
   /** Nodes to which the replicas here do not speak yet. */
   readonly #withheld = new Set<number>();
   #host: Host | null = null;
+  #expected: { readonly order: RecoveryOrder; readonly until: number } | null = null;
   #known = "";
   /** The highest node id that has sent a packet; 0: none. */
   #newestSender = 0;
@@ -218,6 +221,20 @@ export class PeerSide {
     this.#ended.resolve(ending);
   }
 
+  /** The order is about to come; a survivor that has restarted by its own may call first. */
+  expect(order: RecoveryOrder): void {
+    this.#expected = { order, until: this.#world.monotonic() + noticeMs };
+  }
+
+  /** The node, which has a folder, starts anew by the order. The answer to who asked for it leaves first. */
+  obey(order: RecoveryOrder): void {
+    // The folder may belong to the next start by now.
+    if (this.#closed) return;
+    writeOrder(this.#dir!, order);
+    const why = new Fault("shutting_down", "The cluster goes on without those that it lost");
+    this.end({ why, next: "restart" });
+  }
+
   /** Stops the node, at later starts too. */
   refuseFolder(why: Fault): void {
     try {
@@ -248,6 +265,11 @@ export class PeerSide {
     const recovery = recoveryIn(cluster, this.#identity);
     if (recovery === null) return this.founding?.called(from, cluster);
     if (recovery <= (this.#identity.recovery ?? 0)) return;
+    if (
+      this.#expected?.order.recovery === recovery &&
+      this.#world.monotonic() < this.#expected.until
+    )
+      return this.obey(this.#expected.order);
     const detail = `The cluster went on without this node (node ${from} says so): what it alone has is set aside`;
     const why = new Fault("wrong_cluster", detail, { members: { recovery } });
     this.leftBehind = why;

@@ -1,6 +1,8 @@
 // Whole nodes with their controller in virtual time; `controller-run.ts` runs more seeds.
 
 import { expect, spyOn, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 
 import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
@@ -211,4 +213,26 @@ test("a voter does not wait for a removed node that still calls", () => {
   second.start();
   expect(site.waitFor(() => second.broker?.controller.reachesLeader === true, 7_000)).toBe(true);
   expect(third.broker!.controller.reachesLeader).toBe(true);
+}, 60_000);
+
+test("a survivor keeps its records when another restarts for the recovery before it", () => {
+  using site = new Site(1);
+  const ledger = new Ledger(site);
+  const clients = new Clients(site, ledger);
+  const [first, second, ...lost] = Array.from({ length: 5 }, () => site.add());
+  site.run(5_000);
+  site.await(first.broker!.topics.create({ name: "t", replicas: [[1]] }));
+  site.await(clients.write(first.broker!, placesAt(first.broker!)[0]));
+  for (const machine of lost) machine.kill();
+  site.run(6_000);
+  const { cluster, controller } = first.broker!;
+  // The second's answer to its order is lost.
+  const transport = site.network.at(second.nodeId)!;
+  const send = transport.send.bind(transport);
+  const isOrdered = () => existsSync(join(site.dir, String(second.port), "recovery.json"));
+  spyOn(transport, "send").mockImplementation((...packet) => isOrdered() || send(...packet));
+  void cluster.recover(controller.state.clusterId!);
+  site.run(5_000);
+  heal({ site, ledger, clients }, { mayRecover: false });
+  expect(ledger.receipts[0].offset).toBe(0);
 }, 60_000);

@@ -89,6 +89,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a survivor gets no notice of its order",
+    file: "src/cluster/recovery.ts",
+    find: "await this.#giveNotice(orders);",
+    replace: "void orders;",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a voter waits for a removed node",
     file: "src/node/peer-side.ts",
     find: "this.#host?.recollection?.onRemoved(nodeId);",
