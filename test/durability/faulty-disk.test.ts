@@ -80,13 +80,14 @@ describe.skipIf(!canMount)("a disk that fills up", () => {
   test("appends are refused with 507, reads go on, room makes it writable again", async () => {
     const folder = await mkdtemp(join(tmpdir(), "rivulet-full-"));
     const filler = join(folder, "filler");
-    expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=320m", "tmpfs", folder]).status).toBe(0);
+    expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=400m", "tmpfs", folder]).status).toBe(0);
     try {
       const data = join(folder, "data");
       const acknowledged = new Map<number, string>();
       await using node = await startNodeProcess({ data });
       expect((await call(node.url, "/v1/topics", newTopic())).status).toBe(201);
-      await writeFile(filler, new Uint8Array(40 * mebibyte));
+      // A fast writer passes the reserve by 40 MiB before the node notices: removing this must free more than that.
+      await writeFile(filler, new Uint8Array(120 * mebibyte));
       const refused = await writeUntilRefused(node, acknowledged);
       expect(refused.status).toBe(507);
       expect(acknowledged.size).toBeGreaterThan(10);
