@@ -65,6 +65,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/records",
     ".",
   ],
+  "src/sql": ["src/registry", "src/bytes", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
   "src/schema": ["src/bytes", "."],
