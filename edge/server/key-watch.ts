@@ -5,7 +5,7 @@
 // a new partition, a failure, the topic's end) wakes all, and each feed meets it by itself.
 
 import { Buffer } from "node:buffer";
-import type { Position } from "./cursor.ts";
+import type { Position } from "../../src/records/cursor.ts";
 import type { RecordFilter, WantedKey } from "./record-filter.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type TailSubject } from "./tail-reader.ts";

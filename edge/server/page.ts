@@ -18,7 +18,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { recordCountAt } from "../../src/records/batch-layout.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { costs } from "../http/turn-budget.ts";
-import type { Position } from "./cursor.ts";
+import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import { RecordReader } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";

@@ -18,7 +18,7 @@ import { isolationSchema } from "../contract/isolation.ts";
 import { offsetSchema, partitionSchema } from "../contract/schemas.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
-import { readCursor, type Position } from "./cursor.ts";
+import { readCursor, type Position } from "../../src/records/cursor.ts";
 import { unknownPartition } from "./placement.ts";
 import { filterFields, type RecordFilter } from "./record-filter.ts";
 import type { Fields, Parsed } from "./route.ts";

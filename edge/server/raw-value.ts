@@ -7,7 +7,7 @@ import type { TopicView } from "../../src/broker/broker.ts";
 import { refuse } from "../../src/errors.ts";
 import { mediaTypes } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import type { Position } from "./cursor.ts";
+import type { Position } from "../../src/records/cursor.ts";
 import { withFetched } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
 import { respond } from "./response-headers.ts";

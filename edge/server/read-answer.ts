@@ -17,7 +17,7 @@ import type { ChunkEncoder } from "./content-encoding.ts";
 import { scanBytes } from "./filter-ahead.ts";
 import { LongPoll } from "./long-poll.ts";
 import type { RouteContext } from "./route-context.ts";
-import { CursorWriter, type Position } from "./cursor.ts";
+import { CursorWriter, type Position } from "../../src/records/cursor.ts";
 import { partText, positionsOf, readPage, type Page, type PagePart } from "./page.ts";
 import { problemOf } from "./problem.ts";
 import type { RecordFilter } from "./record-filter.ts";

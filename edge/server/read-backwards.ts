@@ -9,7 +9,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { BackwardReader } from "./backward-reader.ts";
-import { CursorWriter } from "./cursor.ts";
+import { CursorWriter } from "../../src/records/cursor.ts";
 import { filterAhead } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
 import { boundsOf, outOfRange, parseTime, type Start, type StartQuery } from "./positions.ts";

@@ -29,7 +29,7 @@ import {
   type BatchHeader,
 } from "../../src/records/batch-layout.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
-import type { Position } from "./cursor.ts";
+import type { Position } from "../../src/records/cursor.ts";
 import { LongPoll } from "./long-poll.ts";
 import { fetchInTurn } from "./page.ts";
 import { outOfRange } from "./positions.ts";

@@ -13,7 +13,7 @@ import { refusalOf } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { tailTimes } from "../contract/names.ts";
 import type { LiveLine, LiveSource } from "../http/message.ts";
-import { readCursor, type Position } from "./cursor.ts";
+import { readCursor, type Position } from "../../src/records/cursor.ts";
 import type { LiveFeed, Subscriber } from "./live-feed.ts";
 import { problemOf } from "./problem.ts";
 import type { RequestContext } from "./request-context.ts";

@@ -16,7 +16,7 @@ import type {
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import { CursorWriter, type Position } from "./cursor.ts";
+import { CursorWriter, type Position } from "../../src/records/cursor.ts";
 import { filterAhead } from "./filter-ahead.ts";
 import { outOfRange, tooManyToTail } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";

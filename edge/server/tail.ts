@@ -4,7 +4,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
-import { readCursor } from "./cursor.ts";
+import { readCursor } from "../../src/records/cursor.ts";
 import {
   askedPartitions,
   readFields,

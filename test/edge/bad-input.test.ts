@@ -2,7 +2,7 @@
 // header can carry, and readers that come and go.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { CursorWriter } from "../../edge/server/cursor.ts";
+import { CursorWriter } from "../../src/records/cursor.ts";
 import { EventReader } from "./events.ts";
 import { openDoor, type DoorUnderTest } from "./harness.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { CursorWriter, readCursor } from "../../edge/server/cursor.ts";
+import { CursorWriter, readCursor } from "../../src/records/cursor.ts";
 
 const topicId = "5121b595-6143-40ee-ad55-fb638c77fee0";
 

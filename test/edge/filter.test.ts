@@ -1,7 +1,7 @@
 // Server-side filters: what comes, where reading goes on, what a cursor says of it.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:test";
-import { readCursor } from "../../edge/server/cursor.ts";
+import { readCursor } from "../../src/records/cursor.ts";
 import { tailTimes } from "../../edge/contract/names.ts";
 import { limits } from "../../src/limits.ts";
 import { EventReader, type TailEvent } from "./events.ts";

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { limits } from "../../src/limits.ts";
-import { CursorWriter } from "../../edge/server/cursor.ts";
+import { CursorWriter } from "../../src/records/cursor.ts";
 import { EventReader } from "./events.ts";
 import { settle } from "../world/real-time.ts";
 import { openDoor, type Answered, type DoorUnderTest } from "./harness.ts";

@@ -10,8 +10,8 @@
 // nothing in a cursor is secret; in plain JavaScript it costs less than a call out.
 
 import { Buffer } from "node:buffer";
-import { murmur2 } from "../../src/bytes/murmur2.ts";
-import { limits } from "../../src/limits.ts";
+import { murmur2 } from "../bytes/murmur2.ts";
+import { limits } from "../limits.ts";
 
 export interface Position {
   readonly partition: number;
