@@ -118,6 +118,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
+  "src/connect": ["src/jobs", "src/registry", "src/tier", "src/bytes", "edge/client", "."],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
     "src/tier",

@@ -1,0 +1,54 @@
+// Decimals between their text and Kafka's bytes: the unscaled integer in two's complement, big end first, as short as
+// it can be.
+//
+// Promise: exact; nothing is rounded.
+
+import { DataError } from "./data.ts";
+
+/** An exponent beyond this would let a few bytes stand for a huge number. PostgreSQL's widest numeric has 147,455. */
+const digitsMax = 150_000;
+
+/** "12.5" at scale 2 is 1250n. Takes an exponent. Throws DataError for what is no number or would lose a digit. */
+export function unscaledOf(text: string, scale: number): bigint {
+  const parts = /^([-+]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:[eE]([-+]?\d+))?$/.exec(text);
+  if (parts === null) throw new DataError(`Cannot read "${text.slice(0, 60)}" as a decimal`);
+  const [, sign, whole, fraction = "", exponent = "0"] = parts;
+  const shift = scale - fraction.length + Number(exponent);
+  if (Math.abs(shift) > digitsMax)
+    throw new DataError(`Cannot read a decimal of more than ${digitsMax} digits`);
+  const digits = BigInt(sign + whole + fraction);
+  if (shift === 0) return digits;
+  if (shift > 0) return digits * 10n ** BigInt(shift);
+  const unit = 10n ** BigInt(-shift);
+  if (digits % unit === 0n) return digits / unit;
+  throw new DataError(`Cannot write ${text.slice(0, 60)} as a decimal of scale ${scale}`);
+}
+
+/** 1250n at scale 2 is "12.50". Throws DataError for an absurd scale. */
+export function decimalText(unscaled: bigint, scale: number): string {
+  if (!(Math.abs(scale) <= digitsMax))
+    throw new DataError(
+      `Cannot read a decimal: its scale must be within ${digitsMax}, got ${scale}`,
+    );
+  if (scale <= 0) return String(unscaled * 10n ** BigInt(-scale));
+  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, "0");
+  return `${unscaled < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+}
+
+/** Owned. Throws as unscaledOf(). */
+export function decimalToBytes(text: string, scale: number): Uint8Array {
+  let rest = unscaledOf(text, scale);
+  const bytes: number[] = [];
+  for (;;) {
+    const low = Number(rest & 0xffn);
+    bytes.push(low);
+    rest >>= 8n;
+    if (rest === (low < 0x80 ? 0n : -1n)) return new Uint8Array(bytes.toReversed());
+  }
+}
+
+export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
+  if (bytes.length === 0) throw new DataError("Cannot read a decimal of no bytes");
+  const unsigned = BigInt(`0x${bytes.toHex()}`);
+  return decimalText(BigInt.asIntN(bytes.length * 8, unsigned), scale);
+}
