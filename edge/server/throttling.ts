@@ -5,6 +5,7 @@
 
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { RateName } from "../../src/security/quota-table.ts";
+import { sleep } from "../../src/world.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Route } from "./route.ts";
@@ -20,7 +21,7 @@ export async function handleThrottled(call: RouteContext): Promise<HttpAnswer> {
   const ms = delayOf(call, ["request_percentage", rate]);
   if (typeof ms !== "number") return call.refuse(ms);
   quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
-  if (ms > 0) await pause(call, ms);
+  if (ms > 0) await sleep(call.services.world, ms);
   return await route.handle(call);
 }
 
@@ -28,7 +29,7 @@ export async function handleThrottled(call: RouteContext): Promise<HttpAnswer> {
 export async function throttle(call: RouteContext, rate: RateName): Promise<Refusal | null> {
   const ms = delayOf(call, [rate]);
   if (typeof ms !== "number") return ms;
-  if (ms > 0) await pause(call, ms);
+  if (ms > 0) await sleep(call.services.world, ms);
   return null;
 }
 
@@ -45,7 +46,7 @@ function delayOf(call: RouteContext, rates: readonly RateName[]): number | Refus
 export async function payDebt(call: RouteContext, rate: RateName): Promise<void> {
   let leftMs = call.charge(rate, 0);
   while (leftMs > 0 && !call.services.closing.aborted && !call.context.request.signal.aborted) {
-    await pause(call, Math.min(leftMs, delayMsMax));
+    await sleep(call.services.world, Math.min(leftMs, delayMsMax));
     leftMs = Math.min(leftMs - delayMsMax, call.charge(rate, 0));
   }
 }
@@ -63,8 +64,4 @@ function usualQuota({ action, resource }: Route): RateName | "exempt" {
   if (resource === "public") return "exempt";
   if (action === "write") return "producer_byte_rate";
   return action === "read" && resource === "topic" ? "consumer_byte_rate" : "request_percentage";
-}
-
-function pause({ services }: RouteContext, ms: number): Promise<void> {
-  return new Promise((resolve) => void services.world.setTimer(ms, resolve));
 }

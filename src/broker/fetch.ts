@@ -205,8 +205,10 @@ class PendingFetch {
       return undefined;
     await this.fill();
     if (this.bytes === 0 || !this.enough) return undefined;
-    const records = home.reduce((sum, position) => sum + position.recordsMin, 0);
-    if (records <= history.records && !home.some(({ hasMore }) => hasMore)) return undefined;
+    const isHistory =
+      home.some(({ hasMore }) => hasMore) ||
+      home.reduce((sum, position) => sum + position.recordsMin, 0) > history.records;
+    if (!isHistory) return undefined;
     const logs = home.map(({ log }) => log!);
     const ageMs = await regions.ageMs(logs);
     // A replica that is stuck would show deleted records for ever.

@@ -29,7 +29,7 @@ import {
   type Offset,
   type Term,
 } from "../quantities.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
 import { damageRow } from "./control-rows.ts";
@@ -171,7 +171,7 @@ class OpenJournal implements Journal {
       if (log.rows.first > index || log.dropped || this.#closing !== null) return;
       if (index > log.hardState.commit) return;
       if (this.#files.full().length === 0) this.#writer.roll();
-      await new Promise<void>((resolve) => this.#world.setTimer(sealing.lookMs, resolve));
+      await sleep(this.#world, sealing.lookMs);
     }
   }
 
