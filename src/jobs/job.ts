@@ -1,0 +1,108 @@
+// What a job is, and what the doors can do with jobs: connectors, deployed Streams apps and SQL queries alike.
+//
+//   spec in __jobs --> the leader of that topic places its tasks --> a node runs each in a Worker of its child process
+//
+// Promise: any node answers for any job. Left to others: what a task does (its kind's module, see kinds.ts and task.ts),
+// and who may (the door has asked authorize()).
+
+import type { Refusal } from "../errors.ts";
+import type { JobKind } from "./kinds.ts";
+
+export interface JobName {
+  readonly kind: JobKind;
+  /** Unique within the kind: 1 to 200 characters, no control characters. */
+  readonly name: string;
+}
+
+export interface TaskName extends JobName {
+  /** From 0. */
+  readonly task: number;
+}
+
+/** "paused" and "stopped" both end the tasks; what else they mean is the kind's to say. */
+export type Target = "running" | "paused" | "stopped";
+
+export interface NewJob<Config = unknown> extends JobName {
+  /** The kind's own: a JSON value of at most 512 KiB. */
+  readonly config: Config;
+  /** How many tasks: 0 to 256. With none the spec is only stored. */
+  readonly tasks: number;
+  readonly target: Target;
+  /** Whose rights the tasks have, as ACLs name it: the caller's principal. */
+  readonly principal: string;
+  /** Its tasks run in this region while a node lives there. */
+  readonly region?: string;
+}
+
+export interface JobSpec<Config = unknown> extends NewJob<Config> {
+  /** Rises with each put(), and is never used twice in a cluster. Tasks start anew when it changes. */
+  readonly revision: number;
+}
+
+/** "restarting": it failed and waits for its next try. "failed": so it did five times in a row; it is still tried. */
+export type TaskState = "unassigned" | "running" | "restarting" | "failed" | Target;
+
+export interface TaskStatus {
+  readonly task: number;
+  readonly state: TaskState;
+  readonly nodeId: number | null;
+  /** Why it failed last, with the stack; null while it is well. */
+  readonly trace: string | null;
+  /** What somebody should look after, though it runs. */
+  readonly warnings: readonly string[];
+  /** What the task has told by report(). */
+  readonly report: Readonly<Record<string, unknown>>;
+}
+
+export interface LogLine {
+  /** ms since the Unix epoch. */
+  readonly time: number;
+  readonly level: "info" | "warn" | "error";
+  readonly message: string;
+}
+
+type Done<Members = unknown> = ({ readonly ok: true } & Members) | Refusal;
+
+/** Nothing here rejects; the iteration of answers throws Fault. */
+export interface Jobs {
+  /** By name, with all that was put before the call, at whichever node. */
+  list<Config>(kind: JobKind): Promise<Done<{ readonly specs: readonly JobSpec<Config>[] }>>;
+  /** Refuses job_not_found. */
+  get<Config>(job: JobName): Promise<Done<{ readonly spec: JobSpec<Config> }>>;
+  /** `ifRevision`: null creates, else job_already_exists; a number replaces that revision, else precondition_failed or
+   *  job_not_found. Resolves when it is committed, not when the tasks run. */
+  put<Config>(
+    job: NewJob<Config>,
+    condition: { readonly ifRevision: number | null },
+  ): Promise<Done<{ readonly spec: JobSpec<Config> }>>;
+  /** Its tasks are ended and their state folders removed. Refuses job_not_found. */
+  delete(job: JobName): Promise<Done>;
+  /** Calls back after this node has learnt of a change to any spec, until the answer is called. */
+  watch(changed: () => void): () => void;
+
+  /** One a task, as its node tells now. */
+  status(job: JobName): Promise<Done<{ readonly tasks: readonly TaskStatus[] }>>;
+  /** The last 200 lines that it wrote on the node where it is now. */
+  logs(task: TaskName): Promise<Done<{ readonly lines: readonly LogLine[] }>>;
+  /** Now, without a back-off. */
+  restart(task: TaskName): Promise<Done>;
+
+  /** What the task's answer() yields to the question, wherever it runs; one that is just starting is waited for, up to
+   *  10 s. The task is asked for more only as they are taken; break or abort to end it. Question and answers are JSON
+   *  values of at most 4 MiB each. Throws Fault: job_not_found, task_unavailable (also when the task ends or moves in
+   *  between), and what the task throws as a Fault. */
+  ask<Answer>(task: TaskName, question: unknown, signal?: AbortSignal): AsyncIterable<Answer>;
+  /** The same, of a Worker that is started on this node for this question alone and ends with it: it runs the kind's
+   *  `transient` export. Also throws overloaded: 64 of them run here. */
+  transient<Answer>(
+    of: Pick<NewJob, "kind" | "principal">,
+    question: unknown,
+    signal?: AbortSignal,
+  ): AsyncIterable<Answer>;
+}
+
+/** Of a question that has one answer. */
+export async function firstOf<Answer>(answers: AsyncIterable<Answer>): Promise<Answer> {
+  for await (const answer of answers) return answer;
+  throw new Error("The task gave no answer");
+}

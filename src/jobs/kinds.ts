@@ -1,0 +1,7 @@
+// The kinds of jobs, each with the module that its tasks run (task.ts). Modules are loaded in Workers only.
+
+import type { TaskModule } from "./task.ts";
+
+export type JobKind = "connector" | "app" | "query";
+
+export const kinds: Partial<Record<JobKind, () => Promise<TaskModule>>> = {};
