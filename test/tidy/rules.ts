@@ -79,6 +79,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "edge/client",
     ".",
   ],
+  "src/views": ["src/streams", "src/broker", "src/journal", "src/records", "src/bytes", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
   "src/schema": ["src/bytes", "."],
