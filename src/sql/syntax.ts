@@ -183,7 +183,7 @@ export interface ColumnSyntax extends FieldSyntax {
   readonly header?: string;
 }
 
-/** WITH (...). Names are upper case unless quoted. A number that is no safe integer is its text. */
+/** WITH (...). Names are upper case. A number that is no safe integer is its text. */
 export type Properties = Readonly<Record<string, string | number | boolean | null>>;
 
 export type SourceKind = "stream" | "table";
