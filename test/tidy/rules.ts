@@ -80,6 +80,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/views": ["src/streams", "src/broker", "src/journal", "src/records", "src/bytes", "."],
+  "src/dataflow": ["src/journal", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
   "src/schema": ["src/bytes", "."],

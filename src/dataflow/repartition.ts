@@ -1,0 +1,39 @@
+// Brings changes to the shard that holds their key. With one shard it hands them on, and costs a call.
+//
+// Operators with state ask for it by themselves. A join sends both sides through it, also a side whose key has not changed:
+// so topics need no equal numbers of partitions, nor the same partitioner.
+
+import type { Change } from "./change.ts";
+import type { Flow, Named } from "./graph.ts";
+import { keyBytes, toArray } from "./key-bytes.ts";
+import { packValue, unpackValue } from "./value-bytes.ts";
+
+/** For an operator with one input: all changes of a key come to one shard. */
+export const byKey = <V>(input: Flow<V>): Flow<V> =>
+  input.placement === "any" ? repartition(input) : input;
+
+/** For an operator with several: they come to the shard where the other inputs have that key. */
+export const byHash = <V>(input: Flow<V>): Flow<V> =>
+  input.placement === "hash" || input.placement === "all" ? input : repartition(input);
+
+export function repartition<V>(input: Flow<V>, { name }: Named = {}): Flow<V> {
+  return input.graph.add<V>({
+    kind: "repartition",
+    name,
+    inputs: [input],
+    placement: "hash",
+    start(context, send) {
+      const topic = context.repartitionTopic;
+      if (topic === undefined) return [send];
+      context.read(topic, ({ value }) => send(unpackValue(bytesOf(value!)) as Change<V>));
+      const write = (change: Change<V>): void => {
+        const key = toArray(keyBytes(change.key));
+        context.write({ topic, timestamp: change.time, key, value: packValue(change) });
+      };
+      return [write];
+    },
+  });
+}
+
+const bytesOf = (payload: Uint8Array | string): Uint8Array =>
+  typeof payload === "string" ? new TextEncoder().encode(payload) : payload;

@@ -1,0 +1,89 @@
+// A Map that can be walked in the order of its keys, and pays for that only from the first walk on: most state is never walked.
+//
+// The order is a list of sorted pages (a B+ tree of two levels): a new key moves at most one page's keys.
+
+import type { KeyBytes } from "../key-bytes.ts";
+
+const pageKeysMax = 256;
+
+export class SortedMap<V> {
+  readonly #values = new Map<KeyBytes, V>();
+  /** All keys of `#values`, ascending; no page is empty. null until the first walk. */
+  #pages: KeyBytes[][] | null = null;
+
+  get size(): number {
+    return this.#values.size;
+  }
+
+  get(key: KeyBytes): V | undefined {
+    return this.#values.get(key);
+  }
+
+  set(key: KeyBytes, value: V): void {
+    const { size } = this.#values;
+    this.#values.set(key, value);
+    if (this.#pages !== null && this.#values.size > size) insert(this.#pages, key);
+  }
+
+  delete(key: KeyBytes): void {
+    if (this.#values.delete(key) && this.#pages !== null) remove(this.#pages, key);
+  }
+
+  /** In no order. */
+  entries(): Iterable<[KeyBytes, V]> {
+    return this.#values;
+  }
+
+  /** The entries with `from <= key < end`, ascending. The map must not change meanwhile. */
+  *walk(from: KeyBytes, end: KeyBytes): Generator<[KeyBytes, V], undefined> {
+    const pages = (this.#pages ??= pagesOf([...this.#values.keys()].sort()));
+    for (let index = pageFor(pages, from); index < pages.length; index++) {
+      const page = pages[index];
+      for (let at = placeIn(page, from); at < page.length; at++) {
+        if (page[at] >= end) return;
+        yield [page[at], this.#values.get(page[at])!];
+      }
+    }
+  }
+}
+
+function pagesOf(keys: readonly KeyBytes[]): KeyBytes[][] {
+  const length = Math.ceil(keys.length / pageKeysMax);
+  return Array.from({ length }, (_, n) => keys.slice(n * pageKeysMax, (n + 1) * pageKeysMax));
+}
+
+function insert(pages: KeyBytes[][], key: KeyBytes): void {
+  if (pages.length === 0) return void pages.push([key]);
+  const index = pageFor(pages, key);
+  const page = pages[index];
+  page.splice(placeIn(page, key), 0, key);
+  if (page.length > pageKeysMax) pages.splice(index + 1, 0, page.splice(pageKeysMax / 2));
+}
+
+function remove(pages: KeyBytes[][], key: KeyBytes): void {
+  const index = pageFor(pages, key);
+  const page = pages[index];
+  page.splice(placeIn(page, key), 1);
+  if (page.length === 0) pages.splice(index, 1);
+}
+
+/** The last page that begins at or before the key; else the first. */
+function pageFor(pages: readonly KeyBytes[][], key: KeyBytes): number {
+  return Math.max(0, countWhile(pages, (page) => page[0] <= key) - 1);
+}
+
+function placeIn(page: readonly KeyBytes[], key: KeyBytes): number {
+  return countWhile(page, (other) => other < key);
+}
+
+/** Binary search: `holds` is true for the first so many items, and for no other. */
+function countWhile<T>(items: readonly T[], holds: (item: T) => boolean): number {
+  let low = 0;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (holds(items[middle])) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,199 @@
+// State in a SQLite file, behind a write-back cache.
+//
+//   get:   waiting (set since the last commit)  ->  cache (read or written lately)  ->  the file
+//
+// Promise: the file changes in `commit()` alone, in one transaction. A call into libSQL costs as much as twenty steps of an
+// operator, so rows are written a hundred to a statement, and a file whose rows all are in the cache is not asked at all.
+// Left to others: opening and closing the file, and when to commit.
+
+import type { Connection, SqlValue } from "../../journal/sqlite.ts";
+import { fromArray, toArray, type KeyBytes } from "../key-bytes.ts";
+import { packValue, unpackValue } from "../value-bytes.ts";
+import { SortedMap } from "./sorted-map.ts";
+import type { Entry, Rows, Store } from "./store.ts";
+
+export interface SqliteStoreOptions {
+  /** Rows kept in memory besides those that wait for a commit, for each name. Default 100,000. */
+  readonly cachedRowsMax?: number;
+}
+
+/** Every method throws the Faults of the connection. */
+export class SqliteStore implements Store {
+  readonly #db: Connection;
+  readonly #cachedRowsMax: number;
+  readonly #rows = new Map<string, SqliteRows<unknown>>();
+
+  /** Keeps its rows in the table `state` of `db`; other tables are the caller's. */
+  constructor(db: Connection, { cachedRowsMax = 100_000 }: SqliteStoreOptions = {}) {
+    this.#db = db;
+    this.#cachedRowsMax = cachedRowsMax;
+    db.exec("CREATE TABLE IF NOT EXISTS state (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID");
+  }
+
+  get uncommitted(): number {
+    return this.#rows.values().reduce((sum, rows) => sum + rows.uncommitted, 0);
+  }
+
+  rows<V>(name: string): Rows<V> {
+    if (!this.#rows.has(name))
+      this.#rows.set(name, new SqliteRows(new FileRows(this.#db, name), this.#cachedRowsMax));
+    return this.#rows.get(name) as Rows<V>;
+  }
+
+  /** `also` writes the caller's own tables in the same transaction. After a failure the rows still wait. */
+  commit(also?: () => void): void {
+    this.#db.exec("BEGIN IMMEDIATE");
+    try {
+      for (const rows of this.#rows.values()) rows.write();
+      also?.();
+      this.#db.exec("COMMIT");
+    } catch (error) {
+      this.#db.rollBack();
+      throw error;
+    }
+    for (const rows of this.#rows.values()) rows.written();
+  }
+}
+
+/** Stands in a Map for "there is no such row", where undefined says "not known". */
+const absent = Symbol("absent");
+type Known<V> = V | typeof absent;
+
+class SqliteRows<V> implements Rows<V> {
+  readonly #file: FileRows<V>;
+  readonly #cachedRowsMax: number;
+  #waiting = new SortedMap<Known<V>>();
+  /** Rows as they are in the file, oldest first. */
+  readonly #cache = new Map<KeyBytes, Known<V>>();
+  /** The cache holds every row of the file. */
+  #isComplete: boolean;
+
+  constructor(file: FileRows<V>, cachedRowsMax: number) {
+    this.#file = file;
+    this.#cachedRowsMax = cachedRowsMax;
+    this.#isComplete = file.range("", "\xff", 1).length === 0;
+  }
+
+  get uncommitted(): number {
+    return this.#waiting.size;
+  }
+
+  get(key: KeyBytes): V | undefined {
+    let known = this.#waiting.get(key);
+    if (known === undefined) known = this.#cache.get(key);
+    if (known === undefined && !this.#isComplete)
+      this.#remember(key, (known = this.#file.get(key)));
+    return known === absent ? undefined : known;
+  }
+
+  set(key: KeyBytes, value: V | undefined): void {
+    const isInNoFile = value === undefined && this.#isComplete && !this.#cache.has(key);
+    if (isInNoFile) this.#waiting.delete(key);
+    else this.#waiting.set(key, value === undefined ? absent : value);
+  }
+
+  /** Merges two ascending walks; of a key in both, the waiting row is the newer. */
+  range(from: KeyBytes, end: KeyBytes, limit = Infinity): Entry<V>[] {
+    const found: Entry<V>[] = [];
+    const newer = this.#waiting.walk(from, end);
+    const older = this.#file.walk(from, end);
+    let waiting = newer.next().value;
+    let filed = older.next().value;
+    while (found.length < limit && (waiting !== undefined || filed !== undefined)) {
+      const isWaitingFirst =
+        filed === undefined || (waiting !== undefined && waiting[0] <= filed[0]);
+      const [key, value] = isWaitingFirst ? waiting! : filed!;
+      if (value !== absent) found.push([key, value]);
+      if (waiting?.[0] === key) waiting = newer.next().value;
+      if (filed?.[0] === key) filed = older.next().value;
+    }
+    return found;
+  }
+
+  write(): void {
+    this.#file.write(this.#waiting.entries());
+  }
+
+  written(): void {
+    for (const [key, value] of this.#waiting.entries()) {
+      this.#cache.delete(key);
+      if (value !== absent) this.#remember(key, value);
+    }
+    this.#waiting = new SortedMap();
+  }
+
+  #remember(key: KeyBytes, value: Known<V>): void {
+    this.#cache.set(key, value);
+    if (this.#cache.size <= this.#cachedRowsMax) return;
+    // A quarter at once: to find a Map's oldest key takes as long as there are deleted ones before it.
+    this.#isComplete = false;
+    for (const oldest of this.#cache.keys()) {
+      if (this.#cache.size <= this.#cachedRowsMax * 0.75) break;
+      this.#cache.delete(oldest);
+    }
+  }
+}
+
+const rowsPerCall = 100;
+const marks = (mark: string, count: number): string => Array(count).fill(mark).join(",");
+const put = (count: number): string =>
+  `INSERT OR REPLACE INTO state VALUES ${marks("(?,?)", count)}`;
+const drop = (count: number): string => `DELETE FROM state WHERE key IN (${marks("?", count)})`;
+
+/** One name's rows in the file. Their keys begin with the name and a zero, as in the changelog. */
+class FileRows<V> {
+  readonly #db: Connection;
+  readonly #prefix: KeyBytes;
+
+  constructor(db: Connection, name: string) {
+    this.#db = db;
+    this.#prefix = `${fromArray(new TextEncoder().encode(name))}\0`;
+  }
+
+  get(key: KeyBytes): Known<V> {
+    const value = this.#db.scalar("SELECT value FROM state WHERE key = ?", [this.#blob(key)]);
+    return value === null ? absent : (unpackValue(value as Uint8Array) as V);
+  }
+
+  range(from: KeyBytes, end: KeyBytes, limit: number): Entry<V>[] {
+    const sql = "SELECT key, value FROM state WHERE key >= ? AND key < ? ORDER BY key LIMIT ?";
+    const rows = this.#db.all(sql, [this.#blob(from), this.#blob(end), limit]) as Uint8Array[][];
+    return rows.map(([key, value]) => [
+      fromArray(key.subarray(this.#prefix.length)),
+      unpackValue(value) as V,
+    ]);
+  }
+
+  /** In pages that grow: most walks end after a row or two. */
+  *walk(from: KeyBytes, end: KeyBytes): Generator<Entry<V>, undefined> {
+    for (let limit = 4; ; limit = Math.min(limit * 4, 1024)) {
+      const page = this.range(from, end, limit);
+      yield* page;
+      if (page.length < limit) return;
+      from = `${page[limit - 1][0]}\0`;
+    }
+  }
+
+  write(rows: Iterable<[KeyBytes, Known<V>]>): void {
+    const puts: SqlValue[][] = [];
+    const drops: SqlValue[][] = [];
+    for (const [key, value] of rows)
+      if (value === absent) drops.push([this.#blob(key)]);
+      else puts.push([this.#blob(key), packValue(value)]);
+    this.#runAll(put, puts);
+    this.#runAll(drop, drops);
+  }
+
+  /** Two statements serve every count: the connection keeps each that it has prepared. */
+  #runAll(sqlFor: (count: number) => string, rows: readonly SqlValue[][]): void {
+    const [many, one] = [sqlFor(rowsPerCall), sqlFor(1)];
+    let at = 0;
+    for (; at + rowsPerCall <= rows.length; at += rowsPerCall)
+      this.#db.run(many, rows.slice(at, at + rowsPerCall).flat());
+    for (; at < rows.length; at++) this.#db.run(one, rows[at]);
+  }
+
+  #blob(key: KeyBytes): Uint8Array {
+    return toArray(this.#prefix + key);
+  }
+}

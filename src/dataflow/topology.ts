@@ -1,0 +1,209 @@
+// A graph at work on a store: records go in, and at the end of an epoch comes out all that is to be committed together.
+//
+//   for (const record of batch) { topology.advance(streamTime); topology.process(record); }
+//   const { outputs, state, views } = topology.endEpoch();     // one atomic write to the log; after it, store.commit()
+//
+// Promise: synchronous and deterministic: the same calls give the same results. A call that throws has changed nothing.
+// Left to others: reading and writing the log, the order of records, stream time, and what to do about a record that fails.
+
+import type { Change, Payload, Receiver } from "./change.ts";
+import { Clock, type TimeRule } from "./clock.ts";
+import type { Context, Flow, Graph } from "./graph.ts";
+import type { KeyBytes } from "./key-bytes.ts";
+import type { InputRecord, OutputRecord, ViewRow } from "./ports.ts";
+import { State, type StateRow } from "./state.ts";
+import type { Rows, Store } from "./store/store.ts";
+
+export interface TopologyOptions {
+  /** What `emit` sends of a table: its "net" change over the epoch (default), or "every" change. */
+  readonly changes?: "net" | "every" | undefined;
+  /** Default "given". */
+  readonly time?: TimeRule | undefined;
+  /** With several shards: the topic for each of `graph.repartitions`, with a partition a shard. */
+  readonly repartitionTopic?: ((name: string) => string) | undefined;
+  /** Sees the key and value of each output and row of state, and throws if the log would not take them. */
+  readonly check?:
+    ((record: { readonly key: Payload; readonly value: Payload }) => void) | undefined;
+}
+
+export interface Epoch {
+  /** In the order in which they arose. */
+  readonly outputs: readonly OutputRecord[];
+  /** For the changelog: each changed row once. `restoreRow` puts one back. */
+  readonly state: readonly StateRow[];
+  /** Each changed row once. */
+  readonly views: readonly ViewChange[];
+  /** How many records were left out because their windows had closed. */
+  readonly late: number;
+}
+
+export interface ViewChange {
+  readonly view: string;
+  /** Names the row within its view. */
+  readonly id: KeyBytes;
+  /** undefined: deleted, if it was there. */
+  readonly row: ViewRow | undefined;
+}
+
+export class Topology {
+  readonly graph: Graph;
+  readonly #options: TopologyOptions;
+  readonly #state: State;
+  readonly #readers = new Map<string, ((record: InputRecord) => void)[]>();
+  // These three are in the order of the graph: what a node lets go reaches later nodes before their turn.
+  readonly #clocks: { readonly clock: Clock; readonly lagMs: number }[] = [];
+  readonly #wallClocks: ((now: number) => void)[] = [];
+  readonly #held: { changes: Map<KeyBytes, Change | undefined>; release: Receiver<never> }[] = [];
+  #outputs: OutputRecord[] = [];
+  #views: ViewChange[] = [];
+  #late = 0;
+
+  /** The store holds the state so far, or gets it by `restoreRow` before the first record. */
+  constructor(graph: Graph, store: Store, options: TopologyOptions = {}) {
+    this.graph = graph;
+    this.#options = options;
+    this.#state = new State(store);
+    const followers = new Map<Flow, Receiver<never>[]>();
+    for (const node of graph.nodes) {
+      const mine: Receiver<never>[] = [];
+      followers.set(node, mine);
+      const receivers = node.operator.start(this.#contextOf(node), (change) => {
+        for (const receive of mine) receive(change as Change<never>);
+      });
+      node.operator.inputs.forEach((input, at) => followers.get(input)!.push(receivers[at]));
+    }
+  }
+
+  /** The topics to read: those of the sources, and repartition topics. */
+  get topics(): string[] {
+    return [...this.#readers.keys()];
+  }
+
+  /** Whether `punctuate()` has anything to call. */
+  get needsWallClock(): boolean {
+    return this.#wallClocks.length > 0;
+  }
+
+  /** Rows of the caller's own that go into the changelog with the epoch, such as input positions. `name`: printable ASCII. */
+  rows<V>(name: string): Rows<V> {
+    return this.#state.rows(`@${name}`);
+  }
+
+  /** Runs a record through the graph. Throws what a decoder, an encoder or a user's function throws. */
+  process(record: InputRecord): void {
+    const readers = this.#readers.get(record.topic);
+    if (readers === undefined)
+      throw new TypeError(`Cannot process a record of ${record.topic}: no step reads that topic`);
+    this.#step(() => {
+      for (const read of readers) read(record);
+    });
+  }
+
+  /** Moves stream time (ms) forward, which closes windows. An earlier time does nothing. Throws as `process()` does. */
+  advance(streamTime: number): void {
+    if (this.#clocks.length === 0) return;
+    this.#step(() => {
+      for (const { clock, lagMs } of this.#clocks) clock.advance(streamTime - lagMs);
+    });
+  }
+
+  /** Tells processors the time of day (ms). Throws as `process()` does. */
+  punctuate(now: number): void {
+    this.#step(() => {
+      for (const call of this.#wallClocks) call(now);
+    });
+  }
+
+  /**
+   * Lets go what was held back, and gives the epoch's results. If that throws, the whole epoch is undone; to find the record
+   * at fault, run them again in an epoch each.
+   */
+  endEpoch(): Epoch {
+    try {
+      for (const { changes, release } of this.#held)
+        for (const change of changes.values()) if (change) release(change as Change<never>);
+      const state = this.#state.changedRows();
+      if (this.#options.check) state.forEach(this.#options.check);
+      const epoch = {
+        outputs: this.#outputs,
+        state,
+        views: lastOfEach(this.#views),
+        late: this.#late,
+      };
+      this.#beginEpoch();
+      return epoch;
+    } catch (error) {
+      this.undoEpoch();
+      throw error;
+    }
+  }
+
+  /** Takes back all since the last `endEpoch()`. */
+  undoEpoch(): void {
+    this.#state.undoEpoch();
+    this.#beginEpoch();
+  }
+
+  #beginEpoch(): void {
+    this.#state.beginEpoch();
+    for (const { changes } of this.#held) changes.clear();
+    this.#outputs = [];
+    this.#views = [];
+    this.#late = 0;
+  }
+
+  #step(work: () => void): void {
+    const outputs = this.#outputs.length;
+    const views = this.#views.length;
+    this.#state.beginStep();
+    try {
+      work();
+    } catch (error) {
+      this.#state.undoStep();
+      this.#outputs.length = outputs;
+      this.#views.length = views;
+      throw error;
+    }
+  }
+
+  #contextOf({ name, lagMs, operator }: Flow): Context {
+    const { changes = "net", time = "given", repartitionTopic, check } = this.#options;
+    return {
+      name,
+      changes,
+      time,
+      repartitionTopic: operator.kind === "repartition" ? repartitionTopic?.(name) : undefined,
+      rows: (part) => this.#state.rows(part === undefined ? name : `${name}/${part}`),
+      clock: (onAdvance, part = "time") => {
+        const clock = new Clock(this.#state.rows(`${name}/${part}`), time, onAdvance);
+        this.#clocks.push({ clock, lagMs });
+        return clock;
+      },
+      hold: (release) => this.#hold(release),
+      onWallClock: (call) => this.#wallClocks.push(call),
+      late: () => this.#late++,
+      read: (topic, read) => this.#readers.set(topic, [...(this.#readers.get(topic) ?? []), read]),
+      write: (record) => {
+        check?.(record);
+        this.#outputs.push(record);
+      },
+      show: (view, id, row) => this.#views.push({ view, id, row }),
+    };
+  }
+
+  #hold<V>(release: Receiver<V>): Pick<Rows<Change<V>>, "get" | "set"> {
+    const changes = new Map<KeyBytes, Change<V> | undefined>();
+    this.#held.push({ changes, release });
+    return {
+      get: (key) => changes.get(key),
+      set: (key, change) => {
+        this.#state.willWrite(changes, key, changes.get(key));
+        changes.set(key, change);
+      },
+    };
+  }
+}
+
+function lastOfEach(changes: readonly ViewChange[]): ViewChange[] {
+  return [...new Map(changes.map((change) => [`${change.view}\0${change.id}`, change])).values()];
+}
