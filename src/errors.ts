@@ -107,6 +107,9 @@ export const codes = {
   security_metadata_stale: row(-1, 503, true, "Keys and ACLs may be out of date here"),
   audit_log_unavailable: row(-1, 503, true, "The audit log cannot be written"),
   // Codes that Kafka does not have.
+  job_not_found: row(-1, 404, false, "No such connector, app or query"),
+  job_already_exists: row(-1, 409, false, "A connector, app or query has that name"),
+  task_unavailable: row(-1, 503, true, "The task does not run now"),
   topic_is_mirrored: row(44, 409, false, "Another cluster owns the topic"),
   mirror_source_failed: row(-1, 409, false, "The other cluster does not answer, or refuses"),
   no_committed_offset: row(-1, 409, false, "The group has committed no offset"),
@@ -211,4 +214,14 @@ export function refusalOf(thrown: unknown): Refusal {
   report?.(thrown);
   const detail = "An unexpected error was logged by the node";
   return { ok: false, code: "unknown_server_error", detail, sideEffects: "unknown" };
+}
+
+/** Throws a refusal as a Fault. */
+export function granted<T extends object>(outcome: T): Exclude<T, Refusal> {
+  if ("ok" in outcome && outcome.ok === false) throw faultOf(outcome as unknown as Refusal);
+  return outcome as Exclude<T, Refusal>;
+}
+
+export function faultOf({ code, detail, sideEffects }: Refusal): Fault {
+  return new Fault(code, detail, { sideEffects });
 }

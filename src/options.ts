@@ -9,6 +9,7 @@
 import { accessOptions } from "./access-options.ts";
 import { consumeOptions } from "./consume-options.ts";
 import { groupOptions } from "./group-options.ts";
+import { jobOptions } from "./job-options.ts";
 import { machineOptions } from "./machine-options.ts";
 import { tokenOptions } from "./token-options.ts";
 import { userOptions } from "./user-options.ts";
@@ -320,6 +321,7 @@ export const optionTable = {
   ...tokenOptions,
   ...userOptions,
   ...mirrorOptions,
+  ...jobOptions,
   ...schemaOptions,
   ...groupOptions,
   ...consumeOptions,

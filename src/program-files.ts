@@ -3,7 +3,7 @@
 //   from sources   src/program-files.ts     src/journal/write-worker.ts     drizzle/
 //   as a bundle    dist/node/command.js     dist/node/write-worker.js       drizzle/      (launcher/bundle.ts)
 
-/** Entries of Workers, from here. */
+/** Entries of Workers and of the process for jobs, from here. */
 export const workerFiles = {
   "write-worker": "./journal/write-worker.ts",
   "compactor-worker": "./journal/compactor-worker.ts",
@@ -12,6 +12,8 @@ export const workerFiles = {
   "large-batch-worker": "./partition/large-batch-worker.ts",
   "codec-worker": "./registry/codec-worker.ts",
   "read-model-worker": "./cluster/read-model-worker.ts",
+  "job-process": "./jobs/job-process.ts",
+  "task-worker": "./jobs/task-worker.ts",
 } as const;
 
 export type WorkerName = keyof typeof workerFiles;

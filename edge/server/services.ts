@@ -18,6 +18,7 @@ import type { LiveStats } from "./live-stats.ts";
 import type { Steps } from "./steps.ts";
 import type { Turns } from "./turns.ts";
 import type { Crowd } from "../../src/sockets/crowd.ts";
+import type { Jobs } from "../../src/jobs/job.ts";
 import type { Mirrors } from "../../src/mirror/mirrors.ts";
 
 /** One line for the log of the node; the door formats nothing. */
@@ -45,6 +46,10 @@ export interface DoorOptions {
   readonly peer?: string | undefined;
   /** Loaded at the first call. Left out: the door stands without a node. */
   readonly mirrors?: () => Promise<Mirrors>;
+  /** Loaded at the first call. Left out: the door stands without a node. */
+  readonly jobs?: () => Promise<Jobs>;
+  /** --allow-deploy: callers may send code for the nodes to run. */
+  readonly allowDeploy?: boolean;
   /** Its port is bound beyond loopback. */
   readonly isExposed?: boolean;
   /** How long an append may take before the answer is request_timed_out, ms. */

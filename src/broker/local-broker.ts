@@ -130,6 +130,11 @@ export class LocalBroker implements Broker {
     return this.#parts;
   }
 
+  /** What jobs need beside the verbs. */
+  get forJobs(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "calls" | "nodeId"> {
+    return this.#parts;
+  }
+
   /** A peer speaks to a replica that is not open here: it is opened or created, if the metadata names it. */
   wanted(logId: string, incarnation: number): void {
     if (this.#parts.shutdown.isOver) return;

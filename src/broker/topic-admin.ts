@@ -15,6 +15,7 @@ import {
   auditTopic,
   collisionKey,
   isInternalTopic,
+  jobsTopic,
   topicNameFault,
 } from "../cluster/topic-names.ts";
 import {
@@ -202,7 +203,7 @@ export class TopicAdmin {
   async #makeInternal(name: string): Promise<Topic | Refusal> {
     const created = await this.#submitNew({
       name,
-      ...(name === auditTopic ? auditShape : internalShape),
+      ...({ [auditTopic]: auditShape, [jobsTopic]: jobsShape }[name] ?? internalShape),
     });
     if (!("ok" in created) || !isOvertaken(created)) return created;
     return this.#parts.topics.byName(name) ?? unknownTopic(name);
@@ -393,6 +394,12 @@ export class TopicAdmin {
 
 /** Kafka's own: by the number of partitions its tools find a group's. */
 const internalShape = { partitions: 50, factor: null, configs: { "cleanup.policy": "compact" } };
+
+const jobsShape = {
+  partitions: 1,
+  factor: null,
+  configs: { "cleanup.policy": "compact", "max.message.bytes": "1048588" },
+};
 
 /** Kept for 90 days whatever its size, so that no flood pushes events out. No default of the node changes that. */
 const auditShape = {

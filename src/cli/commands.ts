@@ -3,6 +3,7 @@
 // Promise: the command line knows nothing that is not here; a command's code is loaded only when it runs.
 
 import { peerOptionNames, type OptionName, type Options, type Origins } from "../options.ts";
+import { jobOptionNames } from "../job-options.ts";
 import { accessCommands } from "./access-commands.ts";
 import { tlsOptionNames } from "../tls-options.ts";
 import type { Terminal } from "./terminal.ts";
@@ -61,6 +62,7 @@ const rows: readonly Command[] = [
       "corsOrigins",
       "durability",
       "tier",
+      ...jobOptionNames,
       "acceptLoss",
       "config",
       "configFile",

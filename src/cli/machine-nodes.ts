@@ -92,6 +92,7 @@ export class MachineNodes {
       peer: countedUp(peer, n),
       kafka: this.#namesKafka ? countedUp(kafka, n) : null,
       registry: this.#namesRegistry ? countedUp(this.#options.registry, n) : null,
+      connect: this.#options.connect === "off" ? null : countedUp(this.#options.connect, n),
       "kafka-advertise": countedUp(kafkaAdvertise, n),
       "advertise-peer": countedUp(advertisePeer, n),
       "advertise-http": advertiseHttp && this.url(n),

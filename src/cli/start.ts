@@ -107,6 +107,7 @@ function warnOfUnknownVariables(env: Invocation["terminal"]["env"], log: Log): v
   for (const name of Object.keys(env)) {
     if (!name.startsWith("RIVULET_") || known.includes(name)) continue;
     if (name === "RIVULET_LAUNCHER_PIPE" || name === "RIVULET_TOKEN") continue;
+    if (name.startsWith("RIVULET_SECRET_")) continue;
     log.write("warn", "Unknown variable has no effect", {
       name,
       nearest: nearestName(name, known) ?? undefined,
@@ -184,6 +185,7 @@ async function startOrExplain(
       durability,
       acceptLoss,
       tier: await tierOf(call, log),
+      jobs: { ...call.options, connect: parseAddress(call.options.connect) },
       settings,
       log,
     };

@@ -24,12 +24,14 @@ export function collisionKey(name: string): string {
 }
 
 export const auditTopic = "__audit_log";
+export const jobsTopic = "__jobs";
 
 const internalNames: ReadonlySet<string> = new Set([
   "__consumer_offsets",
   "__transaction_state",
   "__share_group_state",
   auditTopic,
+  jobsTopic,
 ]);
 
 /** Topics that the node makes itself, in its own shape. Others may begin with two underscores too, as Debezium's do. */

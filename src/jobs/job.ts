@@ -5,6 +5,7 @@
 // Promise: any node answers for any job. Left to others: what a task does (its kind's module, see kinds.ts and task.ts),
 // and who may (the door has asked authorize()).
 
+import type { Right } from "../authorize.ts";
 import type { Refusal } from "../errors.ts";
 import type { JobKind } from "./kinds.ts";
 
@@ -30,6 +31,8 @@ export interface NewJob<Config = unknown> extends JobName {
   readonly target: Target;
   /** Whose rights the tasks have, as ACLs name it: the caller's principal. */
   readonly principal: string;
+  /** The caller's `narrowed`: the part of these rights that its token carries. Left out or null: all. */
+  readonly narrowed?: readonly Right[] | null;
   /** Its tasks run in this region while a node lives there. */
   readonly region?: string;
 }
@@ -37,6 +40,8 @@ export interface NewJob<Config = unknown> extends JobName {
 export interface JobSpec<Config = unknown> extends NewJob<Config> {
   /** Rises with each put(), and is never used twice in a cluster. Tasks start anew when it changes. */
   readonly revision: number;
+  /** Its first revision: another one for a job that was deleted and made anew. */
+  readonly firstRevision: number;
 }
 
 /** "restarting": it failed and waits for its next try. "failed": so it did five times in a row; it is still tried. */
@@ -95,7 +100,7 @@ export interface Jobs {
   /** The same, of a Worker that is started on this node for this question alone and ends with it: it runs the kind's
    *  `transient` export. Also throws overloaded: 64 of them run here. */
   transient<Answer>(
-    of: Pick<NewJob, "kind" | "principal">,
+    of: Pick<NewJob, "kind" | "principal" | "narrowed">,
     question: unknown,
     signal?: AbortSignal,
   ): AsyncIterable<Answer>;

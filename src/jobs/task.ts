@@ -12,16 +12,22 @@ export interface TaskModule {
   transient?(question: unknown, context: TaskContext): AsyncIterable<unknown>;
 }
 
-export interface TaskContext {
+export interface TaskContext extends Permissions {
   /** Of this node's door, with the rights of the job's principal. It outlives `signal`, for the last commit. */
   readonly client: Client;
   readonly world: World;
   readonly signal: AbortSignal;
-  /** Folders that the operator of this node has named; null: none. */
+  log(level: LogLine["level"], message: string): void;
+}
+
+/** What the operator of this node allows. */
+export interface Permissions {
+  /** null: none was named. */
   readonly folders: Folders;
   /** --allow-private: names, addresses and networks that may be called though they are not public. */
   readonly allowPrivate: readonly string[];
-  log(level: LogLine["level"], message: string): void;
+  /** --allow-deploy: code that came in a spec may run here. */
+  readonly allowDeploy: boolean;
 }
 
 export interface Folders {

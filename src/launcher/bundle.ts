@@ -72,7 +72,9 @@ async function build(outdir: string): Promise<readonly string[]> {
       format: "cjs",
       bytecode: true,
       minify: { whitespace: true, syntax: true },
-      external: Object.keys(manifest.dependencies).filter((one) => !bundledPackages.includes(one)),
+      external: Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }).filter(
+        (one) => !bundledPackages.includes(one),
+      ),
       // In this format Bun would put in the source's path on the machine that builds.
       define: { "import.meta.url": "bundleUrl" },
       banner: "const bundleUrl = Bun.pathToFileURL(__filename).href;",

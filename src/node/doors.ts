@@ -7,9 +7,11 @@ import { registryPath } from "../../edge/server/registry/path.ts";
 import type { DoorLogLine } from "../../edge/server/services.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import type { Jobs } from "../jobs/job.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import { NodeJobs } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { silentLog, type Log } from "./logs.ts";
@@ -18,27 +20,34 @@ import { LazyMirrors } from "../mirror/lazy-mirrors.ts";
 
 type DoorParts = Parts & { readonly security: Security };
 /** The HTTP door's port and the registry's, which stop together. `registry`: its URL. */
-type HttpPorts = Served & { readonly registry: string };
+type HttpPorts = Served & { readonly registry: string; readonly jobs: () => Promise<Jobs> };
+
+interface DoorNeeds {
+  readonly told: DoorTls | undefined;
+  readonly onKafkaClient: (from: string) => void;
+  readonly jobs: NodeJobs;
+}
 
 export async function openDoors(parts: DoorParts, broker: LocalBroker) {
   const hasTls = (parts.options.tls ?? parts.options.peer?.tls ?? null) !== null;
   const tls = hasTls ? (await import("./door-tls.ts")).doorTls(parts, broker) : undefined;
   let kafka: KafkaPort | null = null;
   const onKafkaClient = wrongPortWarning(parts, () => kafka);
-  const { door, served: http } = await openDoor(parts, broker, { told: tls, onKafkaClient });
-  const served = await withRegistryPort(parts, { broker, door, http });
+  const jobs = new NodeJobs(parts, broker);
+  const { door, served: http } = await openDoor(parts, broker, { told: tls, onKafkaClient, jobs });
+  const served = await jobs.start(door, await withRegistryPort(parts, { broker, door, http }));
   kafka = await openKafka(parts, broker, served);
   return { door, served, tls, kafka };
 }
 
-export function reachedAt({ url, port, registry }: HttpPorts, kafka: KafkaPort | null) {
-  return { url, port, registry, kafka: kafka === null ? null : addressText(kafka) };
+export function reachedAt({ url, port, registry, jobs }: HttpPorts, kafka: KafkaPort | null) {
+  return { url, port, registry, jobs, kafka: kafka === null ? null : addressText(kafka) };
 }
 
 async function openDoor(
   { options, slabs, world, log, security }: DoorParts,
   broker: LocalBroker,
-  { told, onKafkaClient }: { told: DoorTls | undefined; onKafkaClient: (from: string) => void },
+  { told, onKafkaClient, jobs }: DoorNeeds,
 ): Promise<{ readonly door: Door; readonly served: Served }> {
   const [{ createDoor }, { serve }] = await Promise.all([
     import("../../edge/server/door.ts"),
@@ -64,6 +73,8 @@ async function openDoor(
       isExposed: !http.loopback,
       security,
       mirrors: () => mirrors.open(),
+      jobs: () => jobs.open(),
+      allowDeploy: options.jobs?.allowDeploy ?? false,
       tls: told,
       peer: peer && addressText(peer),
       log: log === silentLog ? null : (line) => logAnswer(log, line),
@@ -104,7 +115,7 @@ function wrongPortWarning({ world, log }: Parts, kafka: () => KafkaPort | null) 
 async function withRegistryPort(
   { options, opened: { dir }, world, log }: DoorParts,
   { broker, door, http }: { broker: LocalBroker; door: Door; http: Served },
-): Promise<HttpPorts> {
+): Promise<Omit<HttpPorts, "jobs">> {
   const { registry = null, tls, proxies, settings } = options;
   if (registry === null) return { ...http, registry: http.url + registryPath };
   try {

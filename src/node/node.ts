@@ -38,6 +38,7 @@ import { endOrder, obeyOrder, type RecoveryOrder } from "../cluster/recovery-ord
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { createSuccessor } from "../consensus/successor-replica.ts";
 import { Fault } from "../errors.ts";
+import type { Jobs } from "../jobs/job.ts";
 import { closeStore } from "../journal/store.ts";
 import type { Journal } from "../journal/journal.ts";
 import { Levels, type Program } from "../levels.ts";
@@ -62,6 +63,7 @@ import {
 } from "./data-folder.ts";
 import { writeMetadataCopy } from "./metadata-copy.ts";
 import { handOver } from "./handover.ts";
+import type { JobOptions } from "./jobs.ts";
 import { advertisedKafka, type KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
@@ -84,6 +86,7 @@ export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   readonly kafka?: KafkaOptions | null;
   /** Left out or null: the schema registry has no port of its own. */
   readonly registry?: RegistryPortOptions | null;
+  readonly jobs?: JobOptions;
   /** Left out or null: the node is alone. */
   readonly peer?: PeerOptions | null;
   /** How nodes meet; left out: over the network, as processes do. For clusters within one process. */
@@ -124,6 +127,7 @@ export interface RunningNode {
   /** For schema.registry.url. */
   readonly registry: string;
   readonly broker: LocalBroker;
+  readonly jobs: () => Promise<Jobs>;
   readonly security: Security;
   /** undefined: no port has TLS. */
   readonly tls: DoorTls | undefined;

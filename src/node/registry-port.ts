@@ -6,6 +6,7 @@
 import { join } from "node:path";
 import { serve, urlOf, type Served, type ServeOptions } from "../../edge/serve.ts";
 import { registryPath } from "../../edge/server/registry/path.ts";
+import { below } from "../../edge/http/below.ts";
 import type { HttpRequest } from "../../edge/http/message.ts";
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
@@ -37,7 +38,7 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
   const known = file === null ? null : readPort(file);
   const first = known ?? wanted.port;
   const door = {
-    answer: (request: HttpRequest) => needs.door.answer(belowRegistryPath(request)),
+    answer: (request: HttpRequest) => needs.door.answer(below(registryPath, request)),
     close: () => undefined,
   };
   for (let port = first; ; port += 1) {
@@ -65,21 +66,6 @@ export async function openRegistryPort(wanted: RegistryPortOptions, needs: Needs
         );
     }
   }
-}
-
-function belowRegistryPath(request: HttpRequest): HttpRequest {
-  const { method, target, headers, body, address, secured } = request;
-  return {
-    method,
-    target: registryPath + target,
-    headers,
-    body,
-    address,
-    secured,
-    get signal() {
-      return request.signal;
-    },
-  };
 }
 
 async function isRegistry(url: string, world: World): Promise<boolean> {

@@ -58,6 +58,7 @@ export class Security {
   readonly #watches: Watches;
   readonly #localDigest: string;
   readonly #listeners = new Set<() => void>();
+  readonly #granted = new Map<string, Credential>();
   #mode: AuthMode = "off";
   /** Of this epoch; made at the first question. */
   #matcher: AclMatcher | null = null;
@@ -140,6 +141,18 @@ export class Security {
     };
     const checked = isKey ? this.#checkKey(text, host) : this.checkToken(text, host, use);
     return checked instanceof Promise ? checked.then(noted) : noted(checked);
+  }
+
+  /** A key with the principal's rights for a task of a job: it works at this node alone, until it is revoked. */
+  grant(holder: Pick<Credential, "principal" | "clientId" | "narrowed">): {
+    readonly key: string;
+    revoke(): void;
+  } {
+    const key = newKeyText(this.world, "task");
+    const digest = digestOf(key);
+    const isRevoked = (): boolean => !this.#granted.has(digest);
+    this.#granted.set(digest, { ...theNode, ...holder, mechanism: "task", isRevoked });
+    return { key, revoke: () => void this.#granted.delete(digest) };
   }
 
   /** What is no API key. Failures are not counted here. */
@@ -254,7 +267,8 @@ export class Security {
   #checkKey(key: string, host: string): Authenticated {
     const digest = digestOf(key);
     if (digest === this.#localDigest) return localCredential;
-    return checkApiKey(this, key, digest) ?? this.failures.refusal(host) ?? wrongCredential;
+    const found = this.#granted.get(digest) ?? checkApiKey(this, key, digest);
+    return found ?? this.failures.refusal(host) ?? wrongCredential;
   }
 
   #decide(

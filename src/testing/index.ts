@@ -16,6 +16,7 @@ import { createMemoryStore } from "../journal/memory-store.ts";
 import { parseAddress } from "../address.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../node/node.ts";
 import { version } from "../version.ts";
+import type { TestJobOptions } from "./test-jobs.ts";
 import { TestClient } from "./test-client.ts";
 
 export type { HeaderValue, NewRecord, Receipt, TopicOptions } from "../../edge/client/client.ts";
@@ -30,6 +31,8 @@ export interface TestBrokerOptions {
   readonly port?: number;
   /** Broker settings under Kafka's names, e.g. {"num.partitions": "3"}. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** What connectors and apps may use, as the flags of `rivulet start` of the same names. */
+  readonly jobs?: TestJobOptions;
 }
 
 /** Starts a broker. Rejects with Fault for wrong settings and with Error when the folder is in use. */
@@ -43,20 +46,21 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
 interface Setup {
   readonly storage: NodeOptions["storage"];
   readonly settings: Readonly<Record<string, string>>;
+  readonly jobs: TestJobOptions;
   /** A folder to remove at the end, or null. */
   readonly scratch: string | null;
 }
 
-function setupOf({ storage = "memory", settings = {} }: TestBrokerOptions): Setup {
+function setupOf({ storage = "memory", settings = {}, jobs = {} }: TestBrokerOptions): Setup {
   if (storage === "memory")
-    return { storage: { memory: createMemoryStore() }, settings, scratch: null };
-  if (storage !== "disk") return { storage, settings, scratch: null };
+    return { storage: { memory: createMemoryStore() }, settings, jobs, scratch: null };
+  if (storage !== "disk") return { storage, settings, jobs, scratch: null };
   const scratch = mkdtempSync(join(tmpdir(), "rivulet-test-"));
-  return { storage: { dir: scratch }, settings, scratch };
+  return { storage: { dir: scratch }, settings, jobs, scratch };
 }
 
 async function startOn(
-  { storage, settings }: Setup,
+  { storage, settings, jobs }: Setup,
   port: number,
   kafkaPort = 0,
 ): Promise<RunningNode> {
@@ -64,7 +68,7 @@ async function startOn(
   assert(http !== null, () => `The port must be 0-65535, got ${port}`);
   const listen = { host: "127.0.0.1", port: kafkaPort };
   const kafka = { listen, advertise: null, isMovable: false };
-  const node = await startNode({ storage, http, kafka, version, settings });
+  const node = await startNode({ storage, http, kafka, version, settings, jobs });
   if (!("heldBy" in node)) return node;
   throw new Error(`Cannot start: process ${node.heldBy?.pid ?? "?"} uses the data folder`);
 }

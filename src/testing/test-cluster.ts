@@ -17,6 +17,7 @@ import { MemoryMeeting } from "../node/memory-peers.ts";
 import { MemoryNetwork, type RoundTrips } from "../transport/memory-network.ts";
 import { sleep, systemWorld, withWallClock } from "../world.ts";
 import { TestClient } from "./test-client.ts";
+import type { TestJobOptions } from "./test-jobs.ts";
 import { TestNode } from "./test-node.ts";
 
 export interface TestClusterOptions {
@@ -30,6 +31,8 @@ export interface TestClusterOptions {
   readonly roundTripMs?: RoundTrips;
   /** Broker settings of every node under Kafka's names, e.g. {"num.partitions": "3"}. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** What connectors and apps may use, as the flags of `rivulet start` of the same names. */
+  readonly jobs?: TestJobOptions;
   /** HTTP port of the first node; left out or 0: a free one. */
   readonly port?: number;
   /** The nodes' wall clock, ms since the epoch; timers keep to real time. Left out: this machine's. */
@@ -61,6 +64,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
         place: i + 1,
         folder,
         settings,
+        jobs: options.jobs ?? {},
         region: regions[i] ?? null,
         port: i === 0 ? port : 0,
       }),

@@ -15,6 +15,7 @@ import type { Peer } from "../transport/transport.ts";
 import { version } from "../version.ts";
 import type { World } from "../world.ts";
 import { doorOf, Life, storeOf, transportOf, worldOf } from "./life.ts";
+import type { TestJobOptions } from "./test-jobs.ts";
 import { TestClient } from "./test-client.ts";
 
 /** @internal */
@@ -26,6 +27,7 @@ export interface TestNodeParts {
   /** Folder of all nodes' folders; null: in memory. */
   readonly folder: string | null;
   readonly settings: Readonly<Record<string, string>>;
+  readonly jobs?: TestJobOptions;
   readonly region: string | null;
   /** For HTTP; 0: a free one. */
   readonly port: number;
@@ -86,7 +88,7 @@ export class TestNode extends TestClient {
    *  others, where no folder tells.
    *  @internal */
   async start(join?: string, peers: readonly Peer[] = []): Promise<void> {
-    const { meeting, place, settings, region } = this.#parts;
+    const { meeting, place, settings, region, jobs = {} } = this.#parts;
     const life = new Life();
     this.#life = life;
     // A member tells others its URL before its door is open: the port is bound first, so that nobody else takes it.
@@ -109,6 +111,7 @@ export class TestNode extends TestClient {
       },
       version,
       settings,
+      jobs,
       world: worldOf(life, this.#parts.world),
     });
     if ("heldBy" in started)

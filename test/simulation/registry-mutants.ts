@@ -3,7 +3,7 @@
 import type { Mutant } from "./mutant-list.ts";
 
 const test = "test/simulation/registry.test.ts";
-const file = "src/broker/registry/schemas-log.ts";
+const file = "src/broker/folded-log.ts";
 
 export const registryMutants: readonly Mutant[] = [
   {

@@ -99,6 +99,8 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
+    "src/jobs",
+    "src/connect",
     "src/mirror",
     "src/registry",
     "src/security",
@@ -114,6 +116,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/jobs",
     "src/mirror",
     "src/records",
     "src/registry",

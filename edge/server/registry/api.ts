@@ -6,8 +6,7 @@
 // Every path may also stand behind /contexts/{context}.
 
 import { Buffer } from "node:buffer";
-import { granted } from "../../../src/broker/registry/schemas-log.ts";
-import { codes, Fault } from "../../../src/errors.ts";
+import { codes, Fault, granted } from "../../../src/errors.ts";
 import { fail, RegistryError } from "../../../src/registry/errors.ts";
 import { changesSomething } from "../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../http/message.ts";

@@ -2,7 +2,7 @@
 
 import type { Action } from "../../../src/authorize.ts";
 import type { Registry } from "../../../src/broker/registry/registry.ts";
-import { granted } from "../../../src/broker/registry/schemas-log.ts";
+import { granted } from "../../../src/errors.ts";
 import type { Version } from "../../../src/registry/content.ts";
 import { fail } from "../../../src/registry/errors.ts";
 import type { Formats } from "../../../src/registry/format-jobs.ts";

@@ -9,7 +9,7 @@
 // decides without an await (schemas are compared in a Worker) and cuts its log (other registries must be able to read this one).
 
 import { decodeUtf8, encodeUtf8 } from "../../bytes/unicode.ts";
-import { Fault } from "../../errors.ts";
+import { Fault, granted } from "../../errors.ts";
 import { deleteConfig, deleteMode, setConfig, setMode } from "../../registry/config.ts";
 import type { Version } from "../../registry/content.ts";
 import { deleteContext, deleteSubject, deleteVersion } from "../../registry/delete.ts";
@@ -29,7 +29,7 @@ import { versionsWithId } from "../../registry/versions.ts";
 import type { CallResult, IncomingCall } from "../../transport/calls.ts";
 import { sleep } from "../../world.ts";
 import { changeVerb, type RegistryParts } from "./lazy-registry.ts";
-import { granted, SchemasLog } from "./schemas-log.ts";
+import { SchemasLog } from "./schemas-log.ts";
 
 const changes = {
   register,
@@ -211,7 +211,7 @@ export class Registry implements SchemaLookup {
       if (growing.has(kind)) this.#checkRoom(fold.state, request!.subject);
       if (fold.topicId === null) return await this.#createTopic().then(() => null);
       await this.#checkWriter();
-      return (await this.#log.append(before, records)) ? { answer } : null;
+      return (await this.#log.change(before, records)) ? { answer } : null;
     } catch (thrown) {
       if (!(thrown instanceof RegistryError)) throw thrown;
       return fold.offset === before.offset ? { kind: thrown.kind, message: thrown.message } : null;

@@ -1,0 +1,209 @@
+// This node's fold of a compacted topic with one partition, and the way to append to it. It reads as a consumer does, and
+// only when asked, so it works on a node without a replica and whoever wrote the records.
+//
+// Promise: current() has everything that was committed before the call. Every method throws a Fault where the broker refuses.
+
+import type { SlabPool } from "../bytes/slab.ts";
+import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
+import { Fault, faultOf, granted } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { batchBytes, buildBatch } from "../records/batch-builder.ts";
+import { isControlAt } from "../records/control-batch.ts";
+import { openRecords } from "../records/record-iterator.ts";
+import type { World } from "../world.ts";
+import type { Broker } from "./broker.ts";
+import { emptied } from "./fetch.ts";
+import { verbs } from "./partition-verbs.ts";
+import type { Topics } from "./topics.ts";
+import { unknownTopic } from "./unknown-names.ts";
+
+export interface FoldParts {
+  readonly world: World;
+  readonly slabs: SlabPool;
+  readonly topics: Topics;
+  readonly broker: Pick<Broker, "topics" | "records" | "cluster">;
+}
+
+/** A null value is a tombstone. */
+export interface TextRecord {
+  readonly key: string;
+  readonly value: string | null;
+}
+
+/** The state of the records below `offset`. Both move on in place, a whole batch at a time. */
+export interface Fold<State> {
+  /** null: there is no topic. */
+  readonly topicId: string | null;
+  readonly state: State;
+  offset: number;
+}
+
+/** Folded in one turn of the event loop: about 5 ms. */
+const pageBytes = 256 * 1024;
+const appendMs = 10_000;
+
+export class FoldedLog<State extends { apply(record: TextRecord): void }> {
+  /** When the leader was last asked, by the monotonic clock. */
+  protected askedAt = -Infinity;
+  readonly #parts: FoldParts;
+  readonly #topic: string;
+  readonly #newState: () => State;
+  #fold: Fold<State>;
+  #underWay: Promise<unknown> = Promise.resolve();
+  #following: Promise<Fold<State>> | null = null;
+
+  constructor(parts: FoldParts, topic: string, newState: () => State) {
+    this.#parts = parts;
+    this.#topic = topic;
+    this.#newState = newState;
+    this.#fold = this.#empty(null);
+  }
+
+  /** However many ask, one question to the leader is under way, and one follows for all who came meanwhile. */
+  current(): Promise<Fold<State>> {
+    this.#following ??= this.#underWay.then(() => {
+      this.#following = null;
+      const caughtUp = this.#catchUp();
+      this.#underWay = caughtUp.catch(() => undefined);
+      return caughtUp;
+    });
+    return this.#following;
+  }
+
+  /** What is in memory, however old. */
+  known(): State {
+    return this.#fold.topicId === this.#topicId() ? this.#fold.state : this.#newState();
+  }
+
+  /** As append() writes them. */
+  encode(records: readonly TextRecord[]) {
+    const timestamp = this.#parts.world.now();
+    return records.map(({ key, value }) => ({
+      key: encodeUtf8(key),
+      value: value === null ? null : encodeUtf8(value),
+      headers: [],
+      timestamp,
+    }));
+  }
+
+  /** One batch, if the log still ends where the fold did. False: it does not, and nothing was written. */
+  async append(
+    { topicId, offset }: Pick<Fold<State>, "topicId" | "offset">,
+    records: ReturnType<FoldedLog<State>["encode"]>,
+  ): Promise<boolean> {
+    const { slabs, broker } = this.#parts;
+    const batch = slabs.allocate(batchBytes(records));
+    try {
+      buildBatch(batch.bytes, records);
+      const conditions = { expectedOffset: offset };
+      const [outcome] = await broker.records.produce({
+        acks: "all",
+        timeoutMs: appendMs,
+        appends: [{ topic: this.#topic, topicId: topicId ?? "", partition: 0, batch, conditions }],
+        trusted: true,
+        internal: true,
+      });
+      if (outcome.ok) return true;
+      if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none")
+        return false;
+      throw faultOf(outcome);
+    } finally {
+      batch.release();
+    }
+  }
+
+  async #catchUp(): Promise<Fold<State>> {
+    const { broker, world } = this.#parts;
+    this.askedAt = world.monotonic();
+    if (this.#topicId() === null) granted(await broker.cluster.catchUp());
+    const topicId = this.#topicId();
+    if (topicId === null) return (this.#fold = this.#empty(null));
+    const [{ lastStableOffset: end }] = granted(
+      await broker.records.currentBounds(this.#topic, [0], "linearizable"),
+    );
+    const continues = this.#fold.topicId === topicId && this.#fold.offset <= end;
+    if (continues && (await this.#readOn(end))) return this.#fold;
+    return (this.#fold = await this.#readAll(topicId, end));
+  }
+
+  /** False: compaction came first, and may have taken a tombstone of something that the fold still has. */
+  async #readOn(end: number): Promise<boolean> {
+    const fold = this.#fold;
+    while (fold.offset < end) {
+      const { records, next } = await this.#page(fold.offset);
+      if (records.length < next - fold.offset) return false;
+      for (const record of records) fold.state.apply(record);
+      fold.offset = next;
+    }
+    return true;
+  }
+
+  async #readAll(topicId: string, end: number): Promise<Fold<State>> {
+    const fold = this.#empty(topicId);
+    let epoch: number | undefined;
+    while (fold.offset < end) {
+      const { records, next, leaderEpoch } = await this.#page(fold.offset);
+      // Each replica compacts by itself: a value from one and no tombstone from another would bring it back.
+      if ((epoch ??= leaderEpoch) !== leaderEpoch) return await this.#readAll(topicId, end);
+      for (const record of records) fold.state.apply(record);
+      fold.offset = next;
+    }
+    return fold;
+  }
+
+  /** At least one offset from `offset` on, which is committed. Always the leader's bytes: an ordinary fetch begins in the
+   *  replica here, which after a long absence has values whose tombstones the leader no longer has. */
+  async #page(offset: number) {
+    const { topics, world } = this.#parts;
+    await new Promise<void>((resolve) => world.defer(resolve));
+    const log = granted(topics.byName(this.#topic)?.log(0) ?? unknownTopic(this.#topic));
+    const from = { offset, maxBytes: pageBytes, consistency: "leader" } as const;
+    const page = await log.atLeader(verbs.fetch, from);
+    if (!page.ok && page.code === "offset_out_of_range")
+      throw new Fault(
+        "storage_damaged",
+        `Cannot read ${this.#topic} at ${offset}: its records were deleted. Its cleanup.policy must be compact`,
+      );
+    if (!page.ok) throw faultOf(page);
+    try {
+      const { batches, aborted } = page;
+      const read = recordsIn(
+        aborted === undefined ? batches : emptied({ batches, aborted }),
+        offset,
+      );
+      if (read.next > offset) return { ...read, leaderEpoch: page.bounds.leaderEpoch };
+      throw new Fault(
+        "request_timed_out",
+        `Cannot read ${this.#topic} beyond offset ${offset} yet`,
+      );
+    } finally {
+      page.release();
+    }
+  }
+
+  #topicId(): string | null {
+    return this.#parts.broker.topics.named(this.#topic)?.topicId ?? null;
+  }
+
+  #empty(topicId: string | null): Fold<State> {
+    return { topicId, state: this.#newState(), offset: 0 };
+  }
+}
+
+function recordsIn(batches: readonly Uint8Array[], fromOffset: number) {
+  const records = [];
+  let next = fromOffset;
+  for (const bytes of batches) {
+    const cursor = granted(
+      openRecords(bytes, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }),
+    );
+    next = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
+    if (isControlAt(bytes, 0)) continue;
+    while (cursor.next())
+      records.push({ key: textOf(cursor.key) ?? "", value: textOf(cursor.value) });
+  }
+  return { records, next };
+}
+
+/** What is not UTF-8 becomes a text that is not JSON. */
+const textOf = (bytes: Uint8Array | null): string | null => bytes && (decodeUtf8(bytes) ?? "?");

@@ -1,0 +1,63 @@
+// Options of what a node runs for its users (connectors, apps, queries): rows of the one table (options.ts).
+
+import type { Option } from "./options.ts";
+
+const folder = { kind: "text", default: null, unit: "DIR" } as const;
+
+export const jobOptions = {
+  connect: {
+    flag: "connect",
+    env: "RIVULET_CONNECT",
+    kind: "text",
+    default: "off",
+    form: "addressOrOff",
+    unit: "HOST:PORT",
+    why: "A port of its own for Kafka Connect's REST API, 8083 by habit; it is always at /compat/connect too",
+  },
+  plugins: {
+    ...folder,
+    flag: "plugins",
+    env: "RIVULET_PLUGINS",
+    why: "A folder with connectors and transforms of your own, the same on every node",
+  },
+  secrets: {
+    ...folder,
+    flag: "secrets",
+    env: "RIVULET_SECRETS",
+    why: "A folder with the files that a connector's settings may name, and seal.key for its passwords",
+  },
+  files: {
+    ...folder,
+    flag: "files",
+    env: "RIVULET_FILES",
+    why: "The one folder in which connectors may read and write files",
+  },
+  allowPrivate: {
+    flag: "allow-private",
+    env: "RIVULET_ALLOW_PRIVATE",
+    kind: "list",
+    default: null,
+    unit: "HOST",
+    why: "A name, address or network that HTTP connectors may call though it is not public",
+  },
+  allowDeploy: {
+    flag: "allow-deploy",
+    env: "RIVULET_ALLOW_DEPLOY",
+    kind: "flag",
+    default: false,
+    unit: "",
+    why: "Run code that administrators send. It can do all that the node's own process can",
+  },
+  jobMemoryMb: {
+    flag: "job-memory",
+    env: "RIVULET_JOB_MEMORY",
+    kind: "integer",
+    default: 2_048,
+    min: 64,
+    max: 1_048_576,
+    unit: "MB",
+    why: "The process that runs connectors, apps and queries is started anew when it takes more",
+  },
+} as const satisfies Record<string, Option>;
+
+export const jobOptionNames = Object.keys(jobOptions) as (keyof typeof jobOptions)[];

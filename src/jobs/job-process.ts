@@ -1,0 +1,63 @@
+// The child process of a node: it starts a Worker for each run, passes messages on, and ends Workers that hang.
+//
+// A Worker alone contains only JavaScript: a native crash ends the whole process, and its memory has no limit. That is why
+// this is not the node's process. Promise: it ends with its node, after kill -9 too, for no task's code runs in this thread.
+
+import process from "node:process";
+import { Worker } from "node:worker_threads";
+import { workerUrl } from "../program-files.ts";
+import { systemWorld as world } from "../world.ts";
+import { beatMs, stopMs, traceOf } from "./messages.ts";
+import type { FromProcess, FromWorker, ToProcess } from "./messages.ts";
+
+/** Counted in beats, not by the clock: a machine that slept has no hanging Workers. */
+const silentBeatsMax = 30_000 / beatMs;
+
+const runs = new Map<number, { readonly worker: Worker; silentBeats: number }>();
+
+/** Not exit(), which waits for a Worker in a native call. */
+const die = (): void => void process.kill(process.pid, "SIGKILL");
+const tell = (message: FromProcess): void => void process.send?.(message);
+
+process.on("disconnect", die);
+// These come to the whole process group. The node wants last commits first.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+process.on("message", ({ run, message }: ToProcess) => {
+  if (message.type === "start") start(run);
+  if (message.type === "stop") world.setTimer(stopMs, () => end(run, "It did not stop in time"));
+  runs.get(run)?.worker.postMessage(message, []);
+});
+beat();
+
+function start(run: number): void {
+  const worker = new Worker(workerUrl("task-worker"));
+  const state = { worker, silentBeats: 0 };
+  runs.set(run, state);
+  worker.on("message", (message: FromWorker) => {
+    state.silentBeats = 0;
+    if (message.type === "ended") end(run, message.trace);
+    else if (message.type !== "beat") tell({ run, message });
+  });
+  worker.on("error", (error) => end(run, traceOf(error)));
+  worker.on("exit", (code) => end(run, `Its Worker has exited with code ${code}`));
+}
+
+function end(run: number, trace: string): void {
+  const worker = runs.get(run)?.worker;
+  if (worker === undefined) return;
+  runs.delete(run);
+  const lastResort = world.setTimer(stopMs, die);
+  void worker.terminate().finally(() => {
+    lastResort.cancel();
+    tell({ run, message: { type: "ended", trace } });
+  });
+}
+
+function beat(): void {
+  tell({ memoryBytes: process.memoryUsage.rss() });
+  for (const [run, state] of runs) {
+    if (++state.silentBeats > silentBeatsMax)
+      end(run, "It has kept its thread busy for 30 s without a pause, and was ended");
+  }
+  world.setTimer(beatMs, beat);
+}

@@ -1,0 +1,88 @@
+// Starts runs: each in a child process, with a key of its own for a port that only tasks may use.
+//
+// The port is plain HTTP on loopback, also under --secure: the node's certificate need not name 127.0.0.1, and nothing is
+// encrypted on its way to the same machine. Promise: a run's key ends with it.
+
+import { Fault } from "../errors.ts";
+import type { Security } from "../security/security.ts";
+import type { World } from "../world.ts";
+import { Child, type Run, type RunEvents } from "./child.ts";
+import type { NewJob } from "./job.ts";
+import type { WorkerSetup } from "./messages.ts";
+import type { Permissions } from "./task.ts";
+
+interface Port {
+  readonly url: string;
+  stop(how: { readonly graceMs: number }): Promise<void>;
+}
+
+export interface LauncherParts {
+  readonly world: World;
+  readonly security: Pick<Security, "grant">;
+  readonly permissions: Permissions;
+  readonly memoryBytesMax: number;
+  /** Opens the door on loopback, for requests whose Authorization header is admitted. */
+  listen(admits: (authorization: string | undefined) => boolean): Promise<Port>;
+}
+
+export interface Launch extends Pick<NewJob, "kind" | "principal" | "narrowed">, RunEvents {
+  readonly task: WorkerSetup["task"];
+  /** For quotas and the audit log. */
+  readonly clientId: string;
+  /** Runs that name the same one share a process. */
+  readonly processName: string;
+}
+
+export class Launcher {
+  readonly #parts: LauncherParts;
+  readonly #children = new Map<string, Child>();
+  readonly #authorizations = new Set<string | undefined>();
+  #port: Promise<Port> | null = null;
+  #isClosed = false;
+
+  constructor(parts: LauncherParts) {
+    this.#parts = parts;
+  }
+
+  /** Rejects when the node stops, or the system has no port or process to give. */
+  async start(launch: Launch): Promise<Run> {
+    const { security, permissions } = this.#parts;
+    const { kind, task, principal, narrowed = null, clientId } = launch;
+    const { url } = await this.#listen();
+    const child = this.#child(launch.processName);
+    const grant = security.grant({ principal, narrowed, clientId });
+    const authorization = `Bearer ${grant.key}`;
+    this.#authorizations.add(authorization);
+    const run = child.start({ kind, url, key: grant.key, permissions, task }, launch);
+    void run.ended.finally(() => {
+      this.#authorizations.delete(authorization);
+      grant.revoke();
+    });
+    return run;
+  }
+
+  /** Kills what still runs. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const child of this.#children.values()) child.kill("ended with its node");
+    await (await this.#port?.catch(() => null))?.stop({ graceMs: 0 });
+  }
+
+  #listen(): Promise<Port> {
+    if (this.#isClosed) throw stopping();
+    this.#port ??= this.#parts.listen((given) => this.#authorizations.has(given));
+    this.#port.catch(() => (this.#port = null));
+    return this.#port;
+  }
+
+  #child(name: string): Child {
+    if (this.#isClosed) throw stopping();
+    for (const [known, child] of this.#children) if (child.isDead) this.#children.delete(known);
+    const { world, memoryBytesMax } = this.#parts;
+    const child = this.#children.get(name) ?? new Child(world, memoryBytesMax);
+    this.#children.set(name, child);
+    return child;
+  }
+}
+
+const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

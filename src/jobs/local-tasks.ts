@@ -1,0 +1,115 @@
+// The tasks that are placed on this node, and what any node may ask about them.
+//
+// Promise: a state folder goes when its job is gone and its task has ended, also if the node was down meanwhile.
+
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Fault } from "../errors.ts";
+import type { World } from "../world.ts";
+import type { JobSpec, TaskName } from "./job.ts";
+import type { JobTable } from "./job-table.ts";
+import type { Launcher } from "./launcher.ts";
+import { Supervisor } from "./supervisor.ts";
+
+export interface LocalTasksParts {
+  readonly world: World;
+  readonly launcher: Launcher;
+  readonly nodeId: number;
+  /** For state folders; null: a temporary one. */
+  readonly dir: string | null;
+  readonly current: () => Promise<JobTable>;
+  /** Asks a former owner to let go. Never rejects. */
+  readonly release: (task: TaskName, from: number) => Promise<void>;
+  readonly warn: (message: string, more: Readonly<Record<string, unknown>>) => void;
+}
+
+export class LocalTasks {
+  readonly #parts: LocalTasksParts;
+  /** By the name of the state folder, so that a job that is made anew does not inherit anything. */
+  readonly #tasks = new Map<string, Supervisor>();
+  #dir: string | null;
+  #table: JobTable | null = null;
+  #isClosed = false;
+
+  constructor(parts: LocalTasksParts) {
+    this.#parts = parts;
+    this.#dir = parts.dir;
+  }
+
+  /** Starts and stops what the table says. */
+  follow(table: JobTable): void {
+    if (this.#isClosed) return;
+    this.#table = table;
+    const wanted = new Map<string, JobSpec>();
+    for (const spec of table.specs.values()) {
+      for (const [task, { nodeId, from }] of table.placesOf(spec).slice(0, spec.tasks).entries()) {
+        if (nodeId !== this.#parts.nodeId) continue;
+        const folder = folderOf(spec, task);
+        wanted.set(folder, spec);
+        if (!this.#tasks.has(folder)) this.#tasks.set(folder, this.#supervise(spec, task, from));
+      }
+    }
+    for (const [folder, supervisor] of this.#tasks) supervisor.want(wanted.get(folder) ?? null);
+    this.#removeFolders();
+  }
+
+  find(spec: JobSpec, task: number): Supervisor | undefined {
+    return this.#tasks.get(folderOf(spec, task));
+  }
+
+  /** Throws the Fault task_unavailable. */
+  get(spec: JobSpec, task: number): Supervisor {
+    const found = this.find(spec, task);
+    if (found !== undefined) return found;
+    throw new Fault("task_unavailable", `Task ${task} of ${spec.name} is moving to another node`);
+  }
+
+  /** Settles when all have ended. Their folders stay, unless they are temporary. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const supervisor of this.#tasks.values()) supervisor.want(null);
+    await Promise.all(Array.from(this.#tasks.values(), ({ done }) => done));
+    if (this.#parts.dir === null && this.#dir !== null) remove(this.#dir);
+  }
+
+  #supervise(spec: JobSpec, task: number, from: number | null): Supervisor {
+    const { world, launcher, nodeId, current, release, warn } = this.#parts;
+    const name = { kind: spec.kind, name: spec.name, task };
+    const folder = folderOf(spec, task);
+    this.#dir ??= mkdtempSync(join(tmpdir(), "rivulet-jobs-"));
+    const parts = {
+      world,
+      launcher,
+      index: task,
+      stateFolder: join(this.#dir, folder),
+      released: async () => (from === null ? undefined : await release(name, from)),
+      owns: async ({ revision }: JobSpec) => (await current()).owns({ ...name, revision }, nodeId),
+      failed: (detail: string) => warn("A task has failed", { ...name, detail }),
+      gone: () => {
+        this.#tasks.delete(folder);
+        this.#removeFolders();
+      },
+    };
+    return new Supervisor(parts, spec);
+  }
+
+  #removeFolders(): void {
+    if (this.#isClosed || this.#dir === null || this.#table === null) return;
+    const jobs = new Set(this.#table.specs.values().map((spec) => folderOf(spec, "")));
+    try {
+      for (const folder of existsSync(this.#dir) ? readdirSync(this.#dir) : []) {
+        if (!jobs.has(folder.replace(/\d+$/, "")) && !this.#tasks.has(folder))
+          remove(join(this.#dir, folder));
+      }
+    } catch (fault) {
+      this.#parts.warn("Cannot remove the state of a deleted job", { fault });
+    }
+  }
+}
+
+/** Without the job's name, which may hold anything. */
+const folderOf = ({ kind, firstRevision }: JobSpec, task: number | ""): string =>
+  `${kind}-${firstRevision}-${task}`;
+
+const remove = (folder: string): void => rmSync(folder, { recursive: true, force: true });

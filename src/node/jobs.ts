@@ -1,0 +1,119 @@
+// Jobs on a node: src/jobs is loaded when the cluster has its first job, or somebody asks about one.
+//
+// Promise: until then there is no process, topic, port or timer for them. Tasks end before the doors close, so that they can
+// commit what they have.
+
+import { join, resolve } from "node:path";
+import { below } from "../../edge/http/below.ts";
+import type { Served, ServeOptions } from "../../edge/serve.ts";
+import { connectPath } from "../../edge/server/connect/path.ts";
+import { addressText, type Address } from "../address.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
+import { jobsTopic } from "../cluster/topic-names.ts";
+import { Fault } from "../errors.ts";
+import type { ClusterJobs } from "../jobs/cluster-jobs.ts";
+import { jobVerb } from "../jobs/messages.ts";
+import type { Security } from "../security/security.ts";
+import { doorConnectionsMax } from "../sockets/connections-max.ts";
+import { jobOptions } from "../job-options.ts";
+import type { Parts } from "./node.ts";
+
+/** As job-options.ts describes them. */
+export interface JobOptions {
+  readonly connect?: Address | null;
+  readonly plugins?: string | null;
+  readonly secrets?: string | null;
+  readonly files?: string | null;
+  readonly allowPrivate?: readonly string[];
+  readonly allowDeploy?: boolean;
+  readonly jobMemoryMb?: number;
+}
+
+type JobParts = Parts & { readonly security: Security };
+type Answer = ServeOptions["door"]["answer"];
+
+export class NodeJobs {
+  readonly #parts: JobParts;
+  readonly #broker: LocalBroker;
+  readonly #door = Promise.withResolvers<ServeOptions["door"]>();
+  #jobs: Promise<ClusterJobs> | null = null;
+  #isStopping = false;
+
+  constructor(parts: JobParts, broker: LocalBroker) {
+    this.#parts = parts;
+    this.#broker = broker;
+    broker.forJobs.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
+  }
+
+  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for --connect. */
+  async start<Ports extends Served>(door: ServeOptions["door"], ports: Ports) {
+    const own = await this.#openConnectPort(door).catch(async (fault: unknown) => {
+      await ports.stop({ graceMs: 0 });
+      throw fault;
+    });
+    this.#door.resolve(door);
+    const look = (): void => {
+      if (this.#jobs === null && !this.#isStopping && this.#broker.topics.named(jobsTopic) !== null)
+        void this.open();
+    };
+    this.#broker.controller.onChange(look);
+    look();
+    const stop: Served["stop"] = async (how) => {
+      this.#isStopping = true;
+      if (this.#jobs !== null) await (await this.#jobs).close(how.graceMs);
+      await Promise.all([ports.stop(how), own?.stop(how)]);
+    };
+    return { ...ports, stop, jobs: () => this.open() };
+  }
+
+  open(): Promise<ClusterJobs> {
+    if (this.#jobs === null && this.#isStopping)
+      return Promise.reject(new Fault("shutting_down", "The node is stopping"));
+    return (this.#jobs ??= this.#load());
+  }
+
+  async #load(): Promise<ClusterJobs> {
+    const { ClusterJobs } = await import("../jobs/cluster-jobs.ts");
+    const { world, log, security, opened, options } = this.#parts;
+    const { plugins, secrets, files, allowPrivate = [], allowDeploy = false } = options.jobs ?? {};
+    const door = await this.#door.promise;
+    return new ClusterJobs({
+      world,
+      security,
+      broker: this.#broker,
+      dir: opened.dir && resolve(join(opened.dir, "jobs")),
+      permissions: {
+        folders: { plugins: whole(plugins), secrets: whole(secrets), files: whole(files) },
+        allowPrivate,
+        allowDeploy,
+      },
+      memoryBytesMax: (options.jobs?.jobMemoryMb ?? jobOptions.jobMemoryMb.default) * 2 ** 20,
+      listen: (admits) =>
+        this.#serve({ host: "127.0.0.1", port: 0 }, (request) =>
+          admits(request.headers["authorization"]) ? door.answer(request) : forTasksOnly,
+        ),
+      warn: (message, more) => log.write("warn", message, more),
+    });
+  }
+
+  async #openConnectPort(door: ServeOptions["door"]): Promise<Served | null> {
+    const { jobs: { connect = null } = {}, tls, proxies } = this.#parts.options;
+    if (connect === null) return null;
+    const answer: Answer = (request) => door.answer(below(connectPath, request));
+    return await this.#serve({ ...connect, tls, proxies }, answer).catch((cause: unknown) => {
+      const why = (cause as { code?: string }).code ?? String(cause);
+      throw new Fault("invalid_config", `Cannot open --connect ${addressText(connect)}: ${why}`);
+    });
+  }
+
+  async #serve(place: Omit<ServeOptions, "door">, answer: Answer): Promise<Served> {
+    const { serve } = await import("../../edge/serve.ts");
+    // The two doors have most of the process's descriptors.
+    const connectionsMax = Math.ceil(doorConnectionsMax(this.#parts.options.settings).http / 8);
+    return await serve({ ...place, connectionsMax, door: { answer, close: () => undefined } });
+  }
+}
+
+const whole = (folder: string | null = null): string | null => folder && resolve(folder);
+
+const forTasksOnly = { status: 403, headers: {}, body: "This port is for the node's own tasks\n" };
