@@ -72,6 +72,7 @@ interface PackedMove {
   readonly settled: boolean;
   readonly grown: boolean;
   readonly readers?: readonly number[];
+  readonly sole?: readonly number[];
 }
 
 interface Rows {
@@ -118,7 +119,16 @@ const columns: {
     moves: 2,
     owner: 2,
   },
-  move: { partition: 2, initial: 2, removing: 2, revision: 2, settled: 2, grown: 2, readers: 2 },
+  move: {
+    partition: 2,
+    initial: 2,
+    removing: 2,
+    revision: 2,
+    settled: 2,
+    grown: 2,
+    readers: 2,
+    sole: 2,
+  },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
 };
 
@@ -274,10 +284,9 @@ export function topicRow(topic: TopicState, at = everything): Packed {
 }
 
 function moveRow([partition, move]: readonly [number, Reassignment], at: At): Packed {
-  const [initial, removing, readers] = [move.initial, move.removing, move.readers].map(
-    flatAssignment,
-  );
-  return pack("move", { ...move, partition, initial, removing, readers }, at);
+  const lists = [move.initial, move.removing, move.readers, move.sole];
+  const [initial, removing, readers, sole] = lists.map(flatAssignment);
+  return pack("move", { ...move, partition, initial, removing, readers, sole }, at);
 }
 
 function unpackTopic(packed: Packed): TopicState {
@@ -301,10 +310,9 @@ function unpackTopic(packed: Packed): TopicState {
 
 function unpackMove(packed: Packed): [number, Reassignment] {
   const { partition, ...move } = unpack("move", packed);
-  const [initial, removing, readers] = [move.initial, move.removing, move.readers ?? []].map(
-    assignmentOf,
-  );
-  return [partition, { ...move, initial, removing, readers }];
+  const lists = [move.initial, move.removing, move.readers ?? [], move.sole ?? []];
+  const [initial, removing, readers, sole] = lists.map(assignmentOf);
+  return [partition, { ...move, initial, removing, readers, sole }];
 }
 
 function unpackCounts(flat: readonly number[]): TopicState["earlierCounts"] {

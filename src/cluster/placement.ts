@@ -91,7 +91,7 @@ export function reassignments(
 }
 
 /** Partitions that have no replica but on this node, not counting nodes that were removed, nor those that a log's
- *  first and only voter has not let in yet. */
+ *  only voter may not have let in yet. */
 export function soleHoldings(
   state: ClusterState,
   nodeId: number,
@@ -106,7 +106,7 @@ export function soleHoldings(
       const elsewhere = holders.some(
         (replica) => replica.nodeId !== nodeId && state.nodes.has(replica.nodeId),
       );
-      if ((here && !elsewhere) || soleSource(state.topic(name)!, partition) === nodeId)
+      if ((here && !elsewhere) || move?.sole.some((replica) => replica.nodeId === nodeId) === true)
         found.push({ topic: name, partition });
     });
   return found;

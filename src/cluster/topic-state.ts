@@ -58,6 +58,9 @@ export interface Reassignment {
   readonly grown: boolean;
   /** Wanted learners, on other nodes than the voters. */
   readonly readers: Assignment;
+  /** Those that may be the log's only voter: the one that its leader last told of, and each that was assigned alone since
+   *  and is no longer. */
+  readonly sole: Assignment;
 }
 
 /** The partition's wanted learners. */
@@ -132,7 +135,7 @@ function replaceLeaving(
   if ([...replicasOf(topic, partition), ...move.removing].some((one) => succeeds(one, replica)))
     return null;
   const removing = [...move.removing, { nodeId: replica.nodeId, incarnation: fresh() }];
-  return { ...topic, moves: new Map(topic.moves).set(partition, { ...move, removing }) };
+  return withMove(topic, partition, { ...move, removing });
 }
 
 const succeeds = (newer: ReplicaIdentity, older: ReplicaIdentity): boolean =>
@@ -150,6 +153,9 @@ export function confirm(
     const detail = `Cannot confirm replicas of ${topic.name}-${partition}: revision must be ${move.revision}, got ${revision}`;
     return refuse("precondition_failed", detail);
   }
+  const [voter] = voters;
+  if (voters.length === 1 && !includes([...replicasOf(topic, partition), ...move.removing], voter))
+    return withMove(topic, partition, takenBack(move, voter));
   if (hasStayed(voters, topic.assignments[partition], move)) {
     const removing = move.removing.filter((replica) => !includes(voters, replica));
     const moves = new Map(topic.moves).set(partition, {
@@ -167,11 +173,21 @@ export function confirm(
   );
   const settled = sameSet(topic.assignments[partition], voters) && sameSet(move.readers, learners);
   const grown = move.initial.length === 1 && voters.some((voter) => !includes(move.initial, voter));
-  if (removing.length === move.removing.length && settled === move.settled && grown === move.grown)
-    return null;
+  const sole = voters.length === 1 && !settled ? voters : [];
+  const isKnown = settled === move.settled && grown === move.grown && sameSet(sole, move.sole);
+  if (isKnown && removing.length === move.removing.length) return null;
   const moves = new Map(topic.moves);
-  moves.set(partition, { ...move, removing, settled, grown });
+  moves.set(partition, { ...move, removing, settled, grown, sole });
   return { ...topic, moves: inOrder(moves) };
+}
+
+/** A recovery has made a replica the only voter that was given up before: it has all the records that are left. */
+function takenBack(move: Reassignment, voter: ReplicaIdentity): Reassignment {
+  return { ...move, removing: [voter, ...move.removing], settled: false, sole: [voter] };
+}
+
+function withMove(topic: TopicState, partition: number, move: Reassignment): TopicState {
+  return { ...topic, moves: new Map(topic.moves).set(partition, move) };
 }
 
 /** The only voter is to make room for the only assigned replica, which would have nobody to copy from. */
@@ -203,6 +219,8 @@ function moved(
   const dropped = replicasOf(topic, partition).filter(
     (one) => !includes([...voters, ...readers], one),
   );
+  const sole = move?.sole ?? [];
+  const wasSole = before.length === 1 && !sameSet(before, voters) && !includes(sole, before[0]);
   return {
     initial: move?.initial ?? before,
     removing: [...(move?.removing ?? []), ...dropped],
@@ -212,6 +230,7 @@ function moved(
       sameSet(before, voters) && sameSet(move?.readers ?? [], readers) && (move?.settled ?? true),
     grown: move?.grown ?? false,
     readers,
+    sole: wasSole ? [...sole, ...before] : sole,
   };
 }
 

@@ -98,6 +98,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: whole,
   },
   {
+    id: "upkeep: a sole replica that is planned again counts as copied",
+    file: "src/cluster/topic-state.ts",
+    find: "wasSole ? [...sole, ...before] : sole",
+    replace: "wasSole ? sole : sole",
+    test: whole,
+  },
+  {
     id: "upkeep: a pause is not heeded",
     file: "src/cluster/rebalancer.ts",
     find: "rebalancePaused || ",

@@ -4,6 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 
 import { idsOf } from "../../src/cluster/layout.ts";
 import { LoadReports } from "../../src/cluster/load-reports.ts";
+import { refuse } from "../../src/errors.ts";
 import { batchOf } from "../broker/batches.ts";
 import { Stream } from "../world/random.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
@@ -297,5 +298,47 @@ test("a member with old metadata renews all replicas of a node that lost its jou
   site.run(200);
   site.network.heal();
   site.run(12_000);
+  check();
+}, 60_000);
+
+test.each([
+  ["is to be one of two", [[2, 3]]],
+  ["is to be on two others", [[3, 4]]],
+  ["has got another target", [[3, 1], [4]]],
+])(
+  "a sole replica that %s still keeps its node from being replaced",
+  (_, plans) => {
+    using site = new Site(1);
+    const { cluster, check } = formed(site, 4, [[1]]);
+    const move = (nodes: number[]) =>
+      site.await(cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+    move([2]);
+    check();
+    site.machines[1].kill();
+    for (const nodes of plans) move(nodes);
+    site.run(2_000);
+    site.configure = (node) => ({ ...node, peer: { ...node.peer!, replaces: 2 } });
+    const machine = site.add();
+    site.run(500);
+    expect(machine.failure?.message).toContain("nobody else has t-0");
+  },
+  60_000,
+);
+
+test("a sole replica is planned again before its arrival is reported", () => {
+  using site = new Site(1);
+  const { cluster, check } = formed(site, 3, [[1]]);
+  const move = (to: number) =>
+    site.await(cluster.reassign([{ topic: "t", partition: 0, nodes: [to] }]));
+  const [, target] = site.machines;
+  spyOn(target.broker!.controller, "submit").mockResolvedValue(refuse("node_unreachable", "Lost"));
+  move(2);
+  site.run(4_000);
+  target.kill();
+  move(3);
+  site.run(2_000);
+  expect(site.await(cluster.removeNode(2, { force: false }))).toMatchObject({
+    detail: expect.stringContaining("nobody else has t-0"),
+  });
   check();
 }, 60_000);
