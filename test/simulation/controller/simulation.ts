@@ -19,7 +19,7 @@ import { Site } from "./site.ts";
 const episodesPerSeed = 4;
 const nodesMax = { plain: 5, regions: 7 };
 
-const anywhere = { kill, partition, join, remove, restore, loseDisk, loseMajority };
+const anywhere = { kill, partition, cutLeader, join, remove, restore, loseDisk, loseMajority };
 const episodes = { ...anywhere, cutRegion, burnRegion };
 /** Drawn only by name. */
 const named = {
@@ -110,6 +110,23 @@ function partition({ site }: Scene, random: Stream): void {
   site.run(2 * someMs(random));
 }
 
+/** Some nodes reach everybody but the controller's leader: they lead partitions and serve, by metadata that grows old. */
+function cutLeader(scene: Scene, random: Stream): void {
+  const { site, clients } = scene;
+  const leader = site.machines.find(({ broker }) => broker?.controller.leads === true);
+  const others = site.machines.filter((one) => one !== leader).map(({ nodeId }) => nodeId);
+  if (leader === undefined) return;
+  // Mostly it keeps its majority.
+  const countMax = random.chance(0.8) ? Math.max(1, others.length >> 1) : others.length;
+  const stale = random.some(others, random.between(1, countMax));
+  site.trace(`${stale.join()} cut off from the controller's leader ${leader.nodeId}`);
+  site.network.isolate(leader.nodeId, stale);
+  clients.pauseMs = 60;
+  site.run(2_000 + 2 * someMs(random));
+  clients.pauseMs = 200;
+  if (random.chance(0.5)) kill(scene, random);
+}
+
 function join(scene: Scene, random: Stream): void {
   const { site } = scene;
   if (site.machines.length === nodesMax[site.hasRegions ? "regions" : "plain"]) return;
@@ -173,7 +190,7 @@ function loseMajority(scene: Scene, random: Stream): void {
   const { site } = scene;
   const { length } = site.machines;
   const victims = random.some(site.machines, random.between(Math.ceil(length / 2), length - 1));
-  if (random.chance(0.5)) partition(scene, random);
+  if (random.chance(0.6)) random.pick([partition, cutLeader])(scene, random);
   for (const victim of victims) victim.kill();
   site.network.heal();
   site.run(6_000);
