@@ -77,7 +77,8 @@ export class Assignments {
 
   /** A committed record says that this node's replica of that incarnation is out of the log for good. */
   isGone(logId: string, incarnation: number): boolean {
-    return isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation });
+    const isGivenUp = isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation });
+    return isGivenUp && this.#quarantine?.keeps(logId) !== true;
   }
 
   /** Without its zone; "" when it told none. */

@@ -33,8 +33,7 @@ import {
   type FolderCheck,
 } from "../cluster/older-metadata.ts";
 import { Rebalancer } from "../cluster/rebalancer.ts";
-import { Recovery } from "../cluster/recovery.ts";
-import type { RecoveryOrder } from "../cluster/recovery-order.ts";
+import { Recovery, type Survivor } from "../cluster/recovery.ts";
 import { Reconciler } from "../cluster/reconciler.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { InitialMembers, ReplicaHost } from "../consensus/replica.ts";
@@ -110,10 +109,8 @@ export interface PeerAccess extends FolderCheck, Pick<ControllerAccess, "wantedI
   readonly connect?: (peers: readonly Peer[]) => void;
   /** How often the cluster was recovered; left out: never. */
   readonly recovery?: number;
-  /** Takes what this node has to do for a recovery: it starts anew by it. Left out: it cannot be recovered. */
-  readonly onOrder?: (order: RecoveryOrder) => void;
-  /** Hears of that order before any survivor has got its own. */
-  readonly onNotice?: (order: RecoveryOrder) => void;
+  /** Left out or null: it cannot be recovered. */
+  readonly survivor?: Survivor | null;
   /** Why a cluster that was just formed takes neither topics nor members; null: it does. Left out: likewise. */
   readonly doubt?: () => Promise<Refusal | null>;
 }
@@ -207,7 +204,8 @@ async function openMetadata(
     serveCopies(starting, host);
   }
   const { listen, controller } = await openController({ ...starting, host, access, options });
-  const quarantine = access && (await Quarantine.open({ ...starting, host, controller }));
+  const order = () => access?.survivor?.order ?? null;
+  const quarantine = access && (await Quarantine.open({ ...starting, host, controller, order }));
   const assignments = new Assignments(() => controller.state, nodeId, quarantine);
   return { listen, controller, assignments, quarantine };
 }
@@ -340,9 +338,9 @@ function membersOf(
 ): { readonly members: MemberService; readonly recovery: Recovery | null } {
   const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
   const members = new MemberService({ ...known, world });
-  if (access?.onOrder === undefined) return { members, recovery: null };
-  const { calls, onOrder, onNotice } = access;
-  return { members, recovery: new Recovery({ ...known, calls, onOrder, onNotice }) };
+  if (!access?.survivor) return { members, recovery: null };
+  const { calls, survivor } = access;
+  return { members, recovery: new Recovery({ ...known, world, calls, survivor }) };
 }
 
 /** What takes requests about records. */
@@ -390,7 +388,8 @@ function moversOf(
   if (quarantine === null) return [rise, reads];
   const { nodeId } = options;
   const damaged = damagedPartitions(journal);
-  const reconciled = { world, controller, host, logs: logs, nodeId, damaged };
+  const isRecovering = () => (needs.access?.survivor?.order ?? null) !== null;
+  const reconciled = { world, controller, host, logs, nodeId, damaged, isRecovering };
   const planner = new Planner({
     world,
     controller,

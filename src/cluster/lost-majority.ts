@@ -27,10 +27,11 @@ export interface Candidate extends LogEnd {
 /** What a silent node may have. */
 const everything: LogEnd = { lastTerm: Infinity, lastIndex: Infinity };
 
-/** As in an election; of two equal ones the one whose records are whole. null: there is none. */
+/** As in an election; of two equal ones a sole voter, which may commit more by itself, else the one whose records are whole.
+ *  null: there is none. */
 export function bestOf<C extends Candidate>(copies: readonly C[]): C | null {
   const isBetter = (a: C, b: C): boolean =>
-    isFurther(a, b) || (!isFurther(b, a) && a.part === "leads" && b.part !== "leads");
+    isFurther(a, b) || (!isFurther(b, a) && rankOf(a) > rankOf(b));
   return copies.reduce<C | null>(
     (best, copy) => (best === null || isBetter(copy, best) ? copy : best),
     null,
@@ -58,6 +59,11 @@ export function isLost(copies: readonly Candidate[], silent: ReadonlySet<number>
     // It campaigns among the voters that it knows. After a restore those may be earlier ones, and only a leader could tell it.
     return includes(copy.voters.flat(), voter) && isElected(copy, copy.voters);
   });
+}
+
+function rankOf({ part, voters, replica }: Candidate): number {
+  if (part !== "leads") return 0;
+  return voters.length > 0 && voters.flat().every((voter) => isSame(voter, replica)) ? 2 : 1;
 }
 
 function isFurther(a: LogEnd, b: LogEnd): boolean {

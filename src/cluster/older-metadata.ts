@@ -15,7 +15,7 @@ import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { logIndex } from "../quantities.ts";
 import type { CallRequest, Calls } from "../transport/calls.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import { controllerLogId } from "./controller.ts";
 
 const verb = "metadata-end";
@@ -140,7 +140,7 @@ export async function askAtStart<Answer>(
       return head as Answer;
     } catch {
       // Not connected yet, or starting itself.
-      await new Promise<void>((resolve) => void world.setTimer(pauseMs, resolve));
+      await sleep(world, pauseMs);
     }
   }
 }

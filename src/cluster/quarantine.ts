@@ -31,6 +31,7 @@ import type { Controller } from "./controller.ts";
 import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
+import type { RecoveryOrder } from "./recovery-order.ts";
 import { verdictOn, votersOf, type LogCopy, type Verdict } from "./replica-verdict.ts";
 import { includes, replicasOf } from "./topic-state.ts";
 
@@ -43,6 +44,8 @@ const verdictsAtOnce = 100;
 export interface QuarantineParts extends StartingNode {
   readonly host: ReplicaHost;
   readonly controller: Controller;
+  /** The order of a recovery that has not ended here; left out or null: there is none. */
+  readonly order?: () => RecoveryOrder | null;
 }
 
 /** The replica of a log that this node would open or create, and what the metadata says of that log. */
@@ -93,12 +96,19 @@ export class Quarantine {
 
   /** Whether the log's replica must be neither opened nor created now. Cost as a rule: O(1). */
   holds(logId: string): boolean {
+    // With another that is created as a voter it would elect a leader beside the copy that the recovery has chosen.
+    if (this.#parts.order?.() && this.#parts.host.incarnationOf(logId) === null) return true;
     if (this.#isChosen && !this.#held.has(logId)) return false;
     const candidate = this.#candidate(logId);
     if (candidate === null) return false;
     if (this.#isChosen) return this.#held.get(logId) === candidate.own.raftId;
     const isSole = votersOf(candidate.own.configuration.state).length === 1;
     return isSole || (this.#hasLost && this.#isInDoubt(candidate));
+  }
+
+  /** Whether a recovery has chosen the replica here, and the metadata may not know so yet. Cost during one: O(partitions). */
+  keeps(logId: string): boolean {
+    return this.#parts.order?.()?.alone.some(([chosen]) => chosen === logId) === true;
   }
 
   /** Whether a replica that is created here must wait to be told who the voters are. */

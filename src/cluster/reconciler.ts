@@ -71,6 +71,8 @@ export interface ReconcilerParts {
   readonly nodeId: number;
   /** Partition logs of which the journal found damaged rows on this node's disk when it opened. */
   readonly damaged?: Iterable<string>;
+  /** This node has the metadata of a recovery, and is still replacing the other replicas: nobody is to follow it yet. */
+  readonly isRecovering?: () => boolean;
 }
 
 /** What is wanted of a log, as one state of the metadata says. */
@@ -344,9 +346,11 @@ export class Reconciler {
   }
 
   #goal(logId: string): Goal | null {
-    const { controller } = this.#parts;
-    if (logId === controllerLogId)
+    const { controller, isRecovering } = this.#parts;
+    if (logId === controllerLogId) {
+      if (controller.alone && isRecovering?.() === true) return null;
       return { target: controller.state.controllerTarget(), oneANode: false };
+    }
     const moving = this.#moving(logId);
     if (moving === null) return null;
     const voters = moving.topic.assignments[moving.partition];

@@ -4,6 +4,8 @@
 //             partitions are recovered), before anybody opens them
 //   leads     whoever has the controller replaces all other replicas: none that was left behind ever counts again
 //
+// Until a survivor has heard of that, it creates no replica and deletes none that was chosen (quarantine.ts).
+//
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
@@ -11,13 +13,13 @@ import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-
 import { Fault } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { World } from "../world.ts";
-import { logIdOf } from "./initial-members.ts";
+import { logIdOf, type LogPlace } from "./initial-members.ts";
 import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { isSame, replicasOf } from "./topic-state.ts";
+import { includes, isSame, replicasOf } from "./topic-state.ts";
 
-/** How long the notice of an order counts: that of a recovery which broke off must not meet a later one. */
-export const noticeMs = 30_000;
+/** Their commands share flushes. */
+const partitionsAtOnce = 100;
 
 /** What a survivor does at its next start. */
 export interface RecoveryOrder {
@@ -26,6 +28,8 @@ export interface RecoveryOrder {
   readonly alone: readonly (readonly [logId: string, incarnation: number])[];
   /** Of the controller's holder: the replicas that stay, by log; null: another node has the controller. */
   readonly stay: Readonly<Record<string, ReplicaIdentity>> | null;
+  /** Of the others: the incarnation of the metadata's replica here, which stands aside. */
+  readonly aside?: number;
   /** Single partitions are recovered: the other replicas here go on as they are. */
   readonly othersStay?: true;
   /** The first half is done. */
@@ -51,30 +55,57 @@ export async function obeyOrder(
   }
 }
 
-/** Rejects with Fault where the controller does not lead any more: the next start goes on. */
-export async function endOrder({ stay }: RecoveryOrder, controller: Controller): Promise<void> {
-  for (const command of stay === null ? [] : replacements(controller, stay)) {
-    const outcome = await controller.submit(command);
-    if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
-  }
-}
-
-function replacements(
-  { state, replica: own }: Controller,
-  stay: NonNullable<RecoveryOrder["stay"]>,
-): readonly Command[] {
-  const commands: Command[] = [];
-  for (const name of state.names) {
+/** Resolves when the metadata here tells what became of every replica. Rejects with Fault where the controller refuses. */
+export async function endOrder(order: RecoveryOrder, controller: Controller): Promise<void> {
+  const { othersStay, stay, aside = 0 } = order;
+  if (othersStay === true) return;
+  if (stay === null) return await replaced(controller, aside);
+  const { state, replica: own } = controller;
+  const places = state.names.flatMap((name) => {
     const { topicId, assignments } = state.topic(name)!;
-    for (const partition of assignments.keys())
-      for (const replica of replicasOf(state.topic(name), partition)) {
-        const kept = stay[logIdOf({ topicId, partition })];
-        if (kept === undefined || !isSame(kept, replica))
-          commands.push({ kind: "replaceReplica", topicId, partition, replica });
-      }
-  }
+    return assignments.map((_, partition) => ({ topicId, partition }));
+  });
+  const replace = (place: LogPlace) => replaceBeside(controller, place, stay[logIdOf(place)]);
+  for (let at = 0; at < places.length; at += partitionsAtOnce)
+    await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));
   for (const { nodeId, controllerIncarnation: incarnation } of state.nodes.values())
     if (nodeId !== own.identity.nodeId)
-      commands.push({ kind: "replaceControllerReplica", nodeId, incarnation });
-  return commands;
+      await commit(controller, { kind: "replaceControllerReplica", nodeId, incarnation });
+}
+
+/** The replicas of the metadata are replaced last, and hear nothing before that (reconciler.ts). */
+function replaced(controller: Controller, incarnation: number): Promise<void> {
+  const { nodeId } = controller.replica.identity;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const look = (): void => {
+    if ((controller.state.nodes.get(nodeId)?.controllerIncarnation ?? 0) > incarnation) resolve();
+  };
+  const end = controller.onChange(look);
+  look();
+  return promise.finally(end);
+}
+
+/** Leaves `kept` as the partition's only replica with a past: no other is created again as a voter, not even one that is
+ *  leaving. Rejects with Fault where the controller refuses. */
+export async function replaceBeside(
+  controller: Controller,
+  place: LogPlace,
+  kept: ReplicaIdentity | undefined,
+): Promise<void> {
+  const topic = () => controller.state.topicById(place.topicId);
+  const move = () => topic()?.moves.get(place.partition);
+  const known = [...replicasOf(topic(), place.partition), ...(move()?.removing ?? [])];
+  for (const replica of known)
+    if (kept === undefined || !isSame(kept, replica))
+      await commit(controller, { kind: "replaceReplica", ...place, replica, lost: true });
+  const revision = move()?.revision;
+  if (kept === undefined || revision === undefined || includes(known, kept)) return;
+  // Its node had not heard that it was given up, and would delete it now.
+  const members = { voters: [kept], learners: [] };
+  await commit(controller, { kind: "confirmReplicas", ...place, revision, ...members });
+}
+
+async function commit(controller: Controller, command: Command): Promise<void> {
+  const outcome = await controller.submit(command);
+  if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
 }

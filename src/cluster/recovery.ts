@@ -1,12 +1,13 @@
 // Going on without a majority that is lost for good: which copies are the best left, and what each survivor has to do.
 //
-//   every survivor tells its copies --> the best of each log --> orders: "you are its only voter from now on"
-//       --> each survivor writes its order down and starts anew by it (node/recovering.ts)
+//   every survivor halts its replicas and tells its copies --> the best of each log --> orders: "you are its only voter"
+//       --> each survivor writes down a notice of its order: from then on the recovery needs nobody to drive it
+//       --> each starts anew by its order (node/recovering.ts), when told to or when another one that has done so calls
 //       --> the one with the controller replaces all other replicas: they begin with nothing, as learners
 //
 // A person asks for it, with the cluster's id: what was answered and lies on lost nodes alone is gone. The cluster goes
 // on under a raised recovery number, which is part of its name between nodes: a node that returns without it is not let
-// in before it has begun anew. While the controller has a leader only partitions can be lost, by damage or with removed
+// in before it has begun anew. The number is the time in ms, so that no two attempts share one. While the controller has a leader only partitions can be lost, by damage or with removed
 // nodes (lost-majority.ts): the best copy of each becomes its only voter, and its others are replaced. Promise: refused
 // where nothing is lost for good. Left to others: carrying out an order.
 
@@ -17,16 +18,18 @@ import { damageOf } from "../consensus/replica-faults.ts";
 import { Fault, refuse, refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, ReplicaState } from "../journal/journal.ts";
 import type { Calls } from "../transport/calls.ts";
+import type { World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
+import { sameNumbers } from "./node-registry.ts";
 import { hasLostVote } from "./quarantine.ts";
-import type { RecoveryOrder } from "./recovery-order.ts";
-import { isSame, replicasOf } from "./topic-state.ts";
+import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
 
 const askMs = 5_000;
 const verbs = {
   copies: "recovery-copies",
+  halt: "recovery-halt",
   notice: "recovery-notice",
   order: "recovery-order",
 } as const;
@@ -62,7 +65,23 @@ interface Copies {
   readonly copies: ReadonlyMap<string, Copy>;
 }
 
+/** By node id. */
+type Told = ReadonlyMap<number, Copies>;
+
+/** What a recovery asks of the node as a whole. */
+export interface Survivor {
+  /** The order by which this node has started, until the recovery has ended here; null: there is none. */
+  readonly order: RecoveryOrder | null;
+  /** For a while its replicas say nothing to those of other nodes, so that they commit nothing. */
+  halt(): void;
+  /** Writes the order down, to be obeyed when a node calls that has obeyed its own. */
+  expect(order: RecoveryOrder): void;
+  /** Writes the order down and starts the node anew. */
+  obey(order: RecoveryOrder): void;
+}
+
 export interface RecoveryParts {
+  readonly world: World;
   readonly controller: Controller;
   readonly journal: Journal;
   readonly nodeId: number;
@@ -70,10 +89,7 @@ export interface RecoveryParts {
   readonly calls: Calls;
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
-  /** Writes the order down and starts the node anew. */
-  readonly onOrder: (order: RecoveryOrder) => void;
-  /** Hears of the order before any survivor restarts, so that this node does not take itself for left behind. */
-  readonly onNotice?: ((order: RecoveryOrder) => void) | undefined;
+  readonly survivor: Survivor;
 }
 
 export class Recovery {
@@ -81,20 +97,24 @@ export class Recovery {
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
-    const { calls, recovery, onOrder } = parts;
+    const { calls, recovery, survivor } = parts;
     calls.serve(verbs.copies, () => {
       const copies = [...this.#copiesHere()];
       return Promise.resolve({ head: { recovery, copies } });
     });
+    calls.serve(verbs.halt, async () => {
+      await this.#halt();
+      return { head: null };
+    });
     calls.serve(verbs.notice, ({ head }) => {
       if (parts.controller.reachesLeader) throw stillLed;
-      parts.onNotice?.(head as RecoveryOrder);
+      survivor.expect(head as RecoveryOrder);
       return Promise.resolve({ head: null });
     });
     calls.serve(verbs.order, ({ head }) => {
       const order = head as RecoveryOrder;
       if (order.othersStay !== true && parts.controller.reachesLeader) throw stillLed;
-      onOrder(order);
+      survivor.obey(order);
       return Promise.resolve({ head: null });
     });
   }
@@ -105,40 +125,65 @@ export class Recovery {
     return "ok" in found ? found : found.plan;
   }
 
-  /** Resolves when every survivor has its order; this node ends and starts anew behind it. Never rejects. */
+  /** Resolves when every survivor has its order, or a notice of it; this node ends and starts anew behind it. Never rejects. */
   async recover(clusterId: string): Promise<RecoveryPlan | Refusal> {
     const found = await this.#survey();
     if ("ok" in found) return found;
-    const { plan, recovery } = found;
+    const { plan } = found;
     if (clusterId !== plan.clusterId)
       return refuse("invalid_request", `Cannot recover ${clusterId}: this is ${plan.clusterId}`);
     if (plan.controller?.best === null)
       return refuse("policy_violation", "Cannot recover: no survivor has the cluster's metadata");
-    if (plan.controller === null && !(await this.#isStillLost(plan))) {
-      const detail = "Cannot recover: a partition has changed meanwhile; run the command again";
-      return refuse("policy_violation", detail);
-    }
-    const { nodeId, calls, onOrder } = this.#parts;
-    const orders = ordersOf(plan, recovery);
     try {
-      if (plan.controller === null) await this.#replaceOthers(plan);
-      else await this.#giveNotice(orders);
-      for (const [to, order] of orders)
-        if (to !== nodeId)
-          await calls.call({ to, verb: verbs.order, head: order, timeoutMs: askMs });
+      if (plan.controller !== null) return await this.#recoverCluster(plan.survivors);
+      return await this.#recoverPartitions(plan);
     } catch (thrown) {
       return refusalOf(thrown);
     }
-    const own = orders.get(nodeId);
-    if (own !== undefined) onOrder(own);
+  }
+
+  /** Survivors may still be a partition's majority. What they committed after its copy was chosen would be lost, so they halt
+   *  first. */
+  async #recoverCluster(survivors: readonly number[]): Promise<RecoveryPlan | Refusal> {
+    const { world, nodeId, survivor } = this.#parts;
+    const others = survivors.filter((other) => other !== nodeId);
+    await Promise.all([this.#halt(), ...others.map((to) => this.#tell(to, verbs.halt, null))]);
+    const found = await this.#survey();
+    if ("ok" in found) return found;
+    const { plan, told } = found;
+    if (plan.controller === null || !sameNumbers(plan.survivors, survivors))
+      return changedMeanwhile("the cluster");
+    const later = [...told.values()].map(({ recovery }) => recovery + 1);
+    const orders = clusterOrders(plan, told, Math.max(...later, Math.floor(world.now())));
+    survivor.expect(orders.get(nodeId)!);
+    for (const to of others) await this.#tell(to, verbs.notice, orders.get(to));
+    await Promise.allSettled(others.map((to) => this.#tell(to, verbs.order, orders.get(to))));
+    survivor.obey(orders.get(nodeId)!);
     return plan;
   }
 
-  async #giveNotice(orders: ReadonlyMap<number, RecoveryOrder>): Promise<void> {
-    const { nodeId, calls, onNotice } = this.#parts;
-    for (const [to, order] of orders)
-      if (to === nodeId) onNotice?.(order);
-      else await calls.call({ to, verb: verbs.notice, head: order, timeoutMs: askMs });
+  async #recoverPartitions(plan: RecoveryPlan): Promise<RecoveryPlan | Refusal> {
+    if (!(await this.#isStillLost(plan))) return changedMeanwhile("a partition");
+    const { nodeId, recovery, survivor } = this.#parts;
+    const orders = partitionOrders(plan, recovery);
+    await this.#replaceOthers(plan);
+    for (const [to, order] of orders) if (to !== nodeId) await this.#tell(to, verbs.order, order);
+    const own = orders.get(nodeId);
+    if (own !== undefined) survivor.obey(own);
+    return plan;
+  }
+
+  async #tell(to: number, verb: string, head: unknown): Promise<void> {
+    await this.#parts.calls.call({ to, verb, head, timeoutMs: askMs });
+  }
+
+  /** Resolves when the journal tells all that the replicas here have sent to others. */
+  async #halt(): Promise<void> {
+    const { controller, journal, survivor } = this.#parts;
+    if (controller.reachesLeader) throw stillLed;
+    survivor.halt();
+    // An empty write settles behind those that are queued for its log.
+    await Promise.all([...journal.replicas()].map(({ replica }) => journal.enqueue({ replica })));
   }
 
   /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once. */
@@ -153,18 +198,11 @@ export class Recovery {
    *  that it knows, and could find itself the only one. */
   async #replaceOthers({ partitions }: RecoveryPlan): Promise<void> {
     const { controller } = this.#parts;
-    for (const { logId, best } of partitions) {
-      const place = placeOf(logId)!;
-      const assigned = replicasOf(controller.state.topicById(place.topicId), place.partition);
-      for (const replica of assigned) {
-        if (best === null || isSame(replica, best.replica)) continue;
-        const outcome = await controller.submit({ kind: "replaceReplica", ...place, replica });
-        if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
-      }
-    }
+    for (const { logId, best } of partitions)
+      if (best !== null) await replaceBeside(controller, placeOf(logId)!, best.replica);
   }
 
-  async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly recovery: number } | Refusal> {
+  async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly told: Told } | Refusal> {
     const { controller, nodeId, reachable, recovery } = this.#parts;
     const { state, reachesLeader: isLed } = controller;
     const told = new Map<number, Copies>([[nodeId, { recovery, copies: this.#copiesHere() }]]);
@@ -196,7 +234,7 @@ export class Recovery {
       controller: isLed ? null : own,
       partitions,
     } as const;
-    return { plan, recovery: Math.max(...[...told.values()].map((copies) => copies.recovery)) };
+    return { plan, told };
   }
 
   async #ask(to: number): Promise<Copies | null> {
@@ -275,13 +313,18 @@ const stillLed = new Fault(
   "Cannot recover the cluster: its controller has a leader",
 );
 
-function copiesOf(told: ReadonlyMap<number, Copies>, logId: string): readonly Copy[] {
+function changedMeanwhile(what: string): Refusal {
+  const detail = `Cannot recover: ${what} has changed meanwhile; run the command again`;
+  return refuse("policy_violation", detail);
+}
+
+function copiesOf(told: Told, logId: string): readonly Copy[] {
   return [...told.values()].flatMap(({ copies }) => copies.get(logId) ?? []);
 }
 
 /** Partitions that survivors hold and this node's metadata, which may be behind theirs, does not name. */
 function unheardOf(
-  told: ReadonlyMap<number, Copies>,
+  told: Told,
   known: readonly RecoveryRow[],
   state: Controller["state"],
 ): readonly RecoveryRow[] {
@@ -304,22 +347,45 @@ function nothingLost(silent: ReadonlySet<number>): Refusal {
   return refuse("policy_violation", `${detail} as long as node ${away} may come back. ${hint}`);
 }
 
-function ordersOf(
-  { controller, partitions, survivors }: RecoveryPlan,
+/** By node id. */
+type Orders = ReadonlyMap<number, RecoveryOrder>;
+
+function clusterOrders(
+  { controller, partitions }: RecoveryPlan,
+  told: Told,
   recovery: number,
-): ReadonlyMap<number, RecoveryOrder> {
-  const rows = controller === null ? partitions : [controller, ...partitions];
-  const kept = rows.flatMap(({ logId, best }) => (best === null ? [] : [[logId, best.replica]]));
-  const stay = Object.fromEntries(kept) as Record<string, ReplicaIdentity>;
+): Orders {
+  const stay = keptOf([controller!, ...partitions]);
   const orders = new Map<number, RecoveryOrder>();
-  for (const nodeId of survivors) {
-    const own = Object.entries(stay).filter(([, replica]) => replica.nodeId === nodeId);
-    const alone = own.map(([logId, { incarnation }]) => [logId, incarnation] as const);
-    if (controller !== null) {
-      const leads = stay[controllerLogId].nodeId === nodeId;
-      orders.set(nodeId, { recovery: recovery + 1, alone, stay: leads ? stay : null });
-    } else if (alone.length > 0)
-      orders.set(nodeId, { recovery, alone, stay: null, othersStay: true });
+  for (const [nodeId, { copies }] of told) {
+    const own = { recovery, alone: keptOn(nodeId, stay) };
+    const aside = copies.get(controllerLogId)?.replica.incarnation ?? 0;
+    const leads = stay[controllerLogId].nodeId === nodeId;
+    orders.set(nodeId, leads ? { ...own, stay } : { ...own, stay: null, aside });
   }
   return orders;
+}
+
+function partitionOrders({ partitions, survivors }: RecoveryPlan, recovery: number): Orders {
+  const stay = keptOf(partitions);
+  const orders = new Map<number, RecoveryOrder>();
+  for (const nodeId of survivors) {
+    const alone = keptOn(nodeId, stay);
+    if (alone.length > 0) orders.set(nodeId, { recovery, alone, stay: null, othersStay: true });
+  }
+  return orders;
+}
+
+/** By log id. */
+function keptOf(
+  rows: readonly Pick<RecoveryRow, "logId" | "best">[],
+): Record<string, ReplicaIdentity> {
+  return Object.fromEntries(
+    rows.flatMap(({ logId, best }) => (best === null ? [] : [[logId, best.replica]])),
+  );
+}
+
+function keptOn(nodeId: number, stay: Record<string, ReplicaIdentity>): RecoveryOrder["alone"] {
+  const own = Object.entries(stay).filter(([, replica]) => replica.nodeId === nodeId);
+  return own.map(([logId, { incarnation }]) => [logId, incarnation] as const);
 }

@@ -51,6 +51,7 @@ import { hasJournal, setFormerAside } from "./former-data.ts";
 import { writePeers } from "./known-peers.ts";
 import type { Log } from "./logs.ts";
 import type { PeerNetwork, PeerOptions } from "./peering.ts";
+import { forgetOrder } from "./recovering.ts";
 import { forgetRefusal } from "./refused-folder.ts";
 import { peek, type Opened, type Storage } from "./storage.ts";
 
@@ -190,6 +191,8 @@ async function join(
       // Without their keys the next start would let none of them in.
       writePeers(dir, peers);
       forgetRefusal(dir);
+      // It names replicas that were just set aside.
+      forgetOrder(dir);
     }
     const of = { nodeId, clusterId, controllerIncarnation: incarnation, unborn: true } as const;
     const identity = remember(dir, recovery === 0 ? of : { ...of, recovery });

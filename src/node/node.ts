@@ -34,7 +34,7 @@ import { registrationOf } from "../cluster/node-registry.ts";
 import type { JoinRequest } from "../cluster/membership.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
-import { endOrder, obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
+import { obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import { createSuccessor } from "../consensus/successor-replica.ts";
 import { Fault } from "../errors.ts";
@@ -75,7 +75,7 @@ import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
-import { forgetOrder, orderObeyed, takeOrder } from "./recovering.ts";
+import { orderObeyed, takeOrder } from "./recovering.ts";
 import { openStorage, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
@@ -212,6 +212,7 @@ async function startOnce(
     await core.peers?.listenForMembers();
     const founding = core.peers?.founding ?? null;
     const confirmed = confirm(parts, broker, founding);
+    void core.peers?.survivor?.end(broker.controller);
     if (founding === null) await confirmed;
     else
       confirmed.catch((fault) => log.write("error", "Cannot remember who this node is", { fault }));
@@ -322,18 +323,12 @@ function httpOf(peer: PeerOptions, { http, tls }: NodeOptions): string | null {
 
 /** Remembers who the node is. One that began a cluster stays free to join another until it is sure of its own. */
 async function confirm(
-  { opened: { dir }, membership: { identity }, order }: Parts,
+  { opened: { dir }, membership: { identity } }: Parts,
   broker: LocalBroker,
   founding: Founding | null,
 ): Promise<void> {
   if (dir === null) return;
   rememberLevel(dir, broker);
-  // What does not succeed now is done by the next start.
-  if (order !== null)
-    endOrder(order, broker.controller).then(
-      () => forgetOrder(dir),
-      () => undefined,
-    );
   const clusterId = clusterIdOf(broker);
   void founding?.refuted.then(() => becomeMember(dir, { ...identity, clusterId, unborn: true }));
   if (founding === null || (await founding.doubt()) === null)
@@ -478,11 +473,7 @@ function placeOf(peer: PeerOptions, options: NodeOptions) {
 }
 
 /** The replica of the controller's log is created once: by joining, or, with no voter but itself, by the first node. */
-function seatOf(
-  peers: PeerSide,
-  host: Host,
-  { membership: { identity }, opened: { dir } }: Parts,
-): PeerAccess {
+function seatOf(peers: PeerSide, host: Host, { membership: { identity } }: Parts): PeerAccess {
   const { calls, transport } = peers;
   // A connection alone says little: that of a process that stands still stays open for seconds.
   const reachable: PeerAccess["reachable"] = (other) =>
@@ -501,8 +492,7 @@ function seatOf(
     metrics: () => peers.metrics(),
     doubt: () => peers.founding?.doubt() ?? Promise.resolve(null),
     recovery: identity.recovery ?? 0,
-    ...(dir === null ? {} : { onOrder: (order) => peers.obey(order) }),
-    onNotice: (order) => peers.expect(order),
+    survivor: peers.survivor,
   };
   if (isFirst || host.logIds().includes("controller")) return access;
   return { ...access, initialMembers: { incarnation: identity.controllerIncarnation, voters: [] } };

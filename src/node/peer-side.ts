@@ -11,13 +11,13 @@ import type { CertificateRequest } from "../tls/x509.ts";
 import { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
-import type { InPacket, Lane, Peer, Transport, TransportEvents } from "../transport/transport.ts";
+import type { OutPacket, Peer, Transport } from "../transport/transport.ts";
 import type { Host, HostOptions } from "../consensus/host.ts";
 import { controllerLogId } from "../consensus/identity.ts";
+import { packetKinds } from "../consensus/wire/packet-kinds.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
 import { renamed } from "../broker/metrics.ts";
 import { PeerList } from "../cluster/peer-list.ts";
-import { noticeMs, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import { codes, Fault, refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
 import type { World } from "../world.ts";
@@ -33,10 +33,11 @@ import {
   type AddressChange,
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
+import { PeerEventRouter } from "./peer-event-router.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
-import { writeOrder } from "./recovering.ts";
 import { readRefusal, writeRefusal } from "./refused-folder.ts";
+import { SurvivingNode } from "./survivor.ts";
 
 export interface PeerSideNeeds {
   readonly world: World;
@@ -97,6 +98,8 @@ export interface Ending {
 export class PeerSide {
   readonly transport: Transport;
   readonly calls: RpcChannel;
+  /** null: without a folder it cannot be recovered. */
+  readonly survivor: SurvivingNode | null;
   /** Once open; null: the cluster was there before this start. */
   founding: Founding | null = null;
   /** The latest incarnation of the metadata's replica here that a peer has spoken to in vain. */
@@ -126,10 +129,9 @@ export class PeerSide {
   /** Nodes to which the replicas here do not speak yet. */
   readonly #withheld = new Set<number>();
   #host: Host | null = null;
-  #expected: { readonly order: RecoveryOrder; readonly until: number } | null = null;
   #known = "";
-  /** The highest node id that has sent a packet; 0: none. */
-  #newestSender = 0;
+  /** Nodes that have sent a packet. */
+  readonly #senders = new Set<number>();
   /** The other members as they were known before the metadata was. */
   #first: readonly Peer[] = [];
 
@@ -170,6 +172,9 @@ export class PeerSide {
       onStranger: (from, cluster, asker) => this.#onStranger(from, cluster, asker),
     });
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
+    const onResume = () => this.#connected().forEach((other) => this.#host?.onUp(other));
+    const restart = (why: Fault) => this.end({ why, next: "restart" });
+    this.survivor = dir === null ? null : new SurvivingNode({ world, dir, onResume, restart });
   }
 
   /** Why this node may be cut off from the others; null: nobody has refused it. */
@@ -221,20 +226,6 @@ export class PeerSide {
     this.#ended.resolve(ending);
   }
 
-  /** The order is about to come; a survivor that has restarted by its own may call first. */
-  expect(order: RecoveryOrder): void {
-    this.#expected = { order, until: this.#world.monotonic() + noticeMs };
-  }
-
-  /** The node, which has a folder, starts anew by the order. The answer to who asked for it leaves first. */
-  obey(order: RecoveryOrder): void {
-    // The folder may belong to the next start by now.
-    if (this.#closed) return;
-    writeOrder(this.#dir!, order);
-    const why = new Fault("shutting_down", "The cluster goes on without those that it lost");
-    this.end({ why, next: "restart" });
-  }
-
   /** Stops the node, at later starts too. */
   refuseFolder(why: Fault): void {
     try {
@@ -265,11 +256,7 @@ export class PeerSide {
     const recovery = recoveryIn(cluster, this.#identity);
     if (recovery === null) return this.founding?.called(from, cluster);
     if (recovery <= (this.#identity.recovery ?? 0)) return;
-    if (
-      this.#expected?.order.recovery === recovery &&
-      this.#world.monotonic() < this.#expected.until
-    )
-      return this.obey(this.#expected.order);
+    if (this.survivor?.follow(recovery) === true) return;
     const detail = `The cluster went on without this node (node ${from} says so): what it alone has is set aside`;
     const why = new Fault("wrong_cluster", detail, { members: { recovery } });
     this.leftBehind = why;
@@ -279,9 +266,9 @@ export class PeerSide {
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
    *  lead every log beside the real leaders. */
   #onSender(from: number): void {
-    if (from > this.#newestSender && this.#isUnknown(from))
+    if (!this.#senders.has(from) && this.#isUnknown(from))
       this.#host?.recollection?.onUnknown(from);
-    this.#newestSender = Math.max(this.#newestSender, from);
+    this.#senders.add(from);
     if (!this.#knowsNobody && !this.#hasForgotten(from)) return;
     const knows = this.#knowsNobody ? "knows of no other node" : "does not know it";
     const detail =
@@ -303,7 +290,7 @@ export class PeerSide {
   }
 
   #hasForgotten(nodeId: number): boolean {
-    if (this.#owner === null || nodeId === 0 || (this.#identity.recovery ?? 0) > 0) return false;
+    if (this.#owner === null || (this.#identity.recovery ?? 0) > 0) return false;
     const { nodes, removedNodes } = this.#owner.state();
     return !nodes.has(nodeId) && !removedNodes.has(nodeId) && this.#owner.decidesAlone();
   }
@@ -319,8 +306,9 @@ export class PeerSide {
   async listenForMembers(): Promise<void> {
     if (this.leftBehind !== null) throw this.leftBehind;
     // It called while this node waited for the members that it knows (cluster/older-metadata.ts).
-    if (this.#hasForgotten(this.#newestSender)) {
-      this.#onSender(this.#newestSender);
+    const forgotten = [...this.#senders].find((nodeId) => this.#hasForgotten(nodeId));
+    if (forgotten !== undefined) {
+      this.#onSender(forgotten);
       throw (await this.ended).why;
     }
     const { callMsMax } = this.#network;
@@ -391,7 +379,7 @@ export class PeerSide {
   /** What the host is made with beside its own. */
   get forHost(): Pick<HostOptions, "onWanted" | "onReach" | "transport"> {
     const send: Transport["send"] = (to, lane, packet) => {
-      if (!this.#withheld.has(to)) return this.transport.send(to, lane, packet);
+      if (!this.#withholds(to, packet)) return this.transport.send(to, lane, packet);
       packet.release?.();
       return false;
     };
@@ -404,6 +392,12 @@ export class PeerSide {
       },
       onReach: (nodeId, reached) => this.calls.onReach(nodeId, reached),
     };
+  }
+
+  /** A halted node still beats: else a second try of the recovery would take it for lost. */
+  #withholds(to: number, { head }: OutPacket): boolean {
+    if (this.#withheld.has(to)) return true;
+    return this.survivor?.isHalted === true && head[0] === packetKinds.message;
   }
 
   #announce(peers: readonly Peer[], isHeard: () => boolean): Promise<void> {
@@ -439,6 +433,7 @@ export class PeerSide {
   async close(): Promise<void> {
     this.#closed = true;
     this.founding?.close();
+    this.survivor?.close();
     this.#handover?.close();
     this.#peers?.close();
     this.calls.close();
@@ -551,43 +546,3 @@ const starting = refuse(
   "not_leader_or_follower",
   "Cannot join: the node that was asked is starting",
 );
-
-/** What the transport tells goes to both who live on it. */
-class PeerEventRouter implements TransportEvents {
-  readonly #ears: readonly TransportEvents[];
-  readonly #calls: TransportEvents;
-  readonly #host: TransportEvents;
-  readonly #heard: (nodeId: number) => void;
-  readonly #onSender: (nodeId: number) => void;
-
-  constructor(
-    calls: RpcChannel,
-    host: Host,
-    heard: (nodeId: number) => void,
-    onSender: (nodeId: number) => void,
-  ) {
-    this.#onSender = onSender;
-    this.#calls = calls;
-    this.#host = host;
-    this.#ears = [calls, host];
-    this.#heard = heard;
-  }
-
-  onPacket(packet: InPacket): void {
-    if (packet.lane === "control") this.#onSender(packet.from);
-    (packet.lane === "call" ? this.#calls : this.#host).onPacket(packet);
-  }
-
-  onUp(nodeId: number): void {
-    this.#heard(nodeId);
-    for (const ear of this.#ears) ear.onUp(nodeId);
-  }
-
-  onBroken(nodeId: number, lane: Lane): void {
-    for (const ear of this.#ears) ear.onBroken(nodeId, lane);
-  }
-
-  onDown(nodeId: number): void {
-    for (const ear of this.#ears) ear.onDown(nodeId);
-  }
-}

@@ -1,7 +1,7 @@
 // DIR/recovery.json: what a survivor of a cluster without a majority was told to do at its next start (cluster/recovery-order.ts).
 //
-//   order written --> start: the cluster's recovery number is raised --> replicas here become sole voters --> the
-//       controller leads: all other replicas are replaced --> order deleted
+//   notice written (DIR/recovery-notice.json) --> order written --> start: the cluster's recovery number is raised
+//       --> replicas here become sole voters --> the controller leads: all other replicas are replaced --> order deleted
 //
 // Promise: a start that breaks off begins where it was; until the end nobody else is let in by an old name.
 
@@ -11,14 +11,23 @@ import type { RecoveryOrder } from "../cluster/recovery-order.ts";
 import { becomeMember, readOrNull, writeWhole, type Identity } from "./data-folder.ts";
 
 const orderFile = (dir: string): string => join(dir, "recovery.json");
+const noticeFile = (dir: string): string => join(dir, "recovery-notice.json");
+
+/** The order that is to come. It does nothing by itself: the recovery may break off. */
+export function writeNotice(dir: string, order: RecoveryOrder): void {
+  writeWhole(dir, noticeFile(dir), `${JSON.stringify(order)}\n`);
+}
 
 export function writeOrder(dir: string, order: RecoveryOrder): void {
   writeWhole(dir, orderFile(dir), `${JSON.stringify(order)}\n`);
 }
 
+export const readNotice = (dir: string): RecoveryOrder | null => orderIn(noticeFile(dir));
+export const readOrder = (dir: string): RecoveryOrder | null => orderIn(orderFile(dir));
+
 /** null: there is none. */
-function readOrder(dir: string): RecoveryOrder | null {
-  const text = readOrNull(orderFile(dir));
+function orderIn(file: string): RecoveryOrder | null {
+  const text = readOrNull(file);
   return text === null ? null : (JSON.parse(text) as RecoveryOrder);
 }
 
@@ -43,5 +52,5 @@ export function orderObeyed(dir: string, order: RecoveryOrder): void {
 }
 
 export function forgetOrder(dir: string): void {
-  rmSync(orderFile(dir), { force: true });
+  for (const file of [noticeFile(dir), orderFile(dir)]) rmSync(file, { force: true });
 }

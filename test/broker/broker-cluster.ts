@@ -76,6 +76,12 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     const { nodeId, order, region } = this;
     const isBorn = host.logIds().includes("controller");
     const initialMembers = isBorn ? null : this.#initialMembers;
+    const survivor = {
+      order,
+      halt: () => undefined,
+      expect: () => undefined,
+      obey: (given: RecoveryOrder) => void (this.order = given),
+    };
     const broker = await createBroker({
       world,
       journal,
@@ -84,7 +90,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       access: {
         calls,
         reachable,
-        onOrder: (given) => void (this.order = given),
+        survivor,
         ...(initialMembers && { initialMembers }),
       },
       options: {
@@ -95,7 +101,9 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
         openFormats: () => BrokerNode.formats!,
       },
     });
-    if (order !== null) await endOrder(order, broker.controller);
+    const ended = order && endOrder(order, broker.controller).then(() => (survivor.order = null));
+    // The others' ends when they hear from the one with the metadata.
+    if (order?.stay) await ended;
     this.order = null;
     return broker;
   }

@@ -6,6 +6,7 @@ import { join } from "node:path";
 
 import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { DiskMemory } from "../../src/consensus/liveness/disk-memory.ts";
 import { refuse } from "../../src/errors.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger } from "./controller/ledger.ts";
@@ -235,4 +236,24 @@ test("a survivor keeps its records when another restarts for the recovery before
   site.run(5_000);
   heal({ site, ledger, clients }, { mayRecover: false });
   expect(ledger.receipts[0].offset).toBe(0);
+}, 60_000);
+
+test("a restored voter waits for each member that it does not know, not only for the newest", () => {
+  using site = new Site(1);
+  const [first] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  first.backUp();
+  const copy = first.copies.at(-1)!;
+  const [fourth, fifth] = [site.add(), site.add()];
+  site.run(3_000);
+  for (const machine of site.machines.slice(0, 3)) machine.kill();
+  first.replaceFolder(copy);
+  using awaited = spyOn(DiskMemory.prototype, "onUnknown");
+  const nodeIds = [fourth.nodeId, fifth.nodeId].sort((a, b) => b - a);
+  site.network.cut(1, nodeIds[1]);
+  first.start();
+  site.run(500);
+  site.network.heal();
+  site.run(500);
+  expect(awaited.mock.calls.flat()).toEqual(nodeIds);
 }, 60_000);

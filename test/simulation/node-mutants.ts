@@ -3,6 +3,8 @@
 
 import type { Mutant } from "./mutant-list.ts";
 
+const recovery = "test/simulation/recovery.test.ts";
+
 export const nodeMutants: readonly Mutant[] = [
   {
     id: "a leader stamps entries by a clock that is off",
@@ -91,8 +93,64 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "a survivor gets no notice of its order",
     file: "src/cluster/recovery.ts",
-    find: "await this.#giveNotice(orders);",
-    replace: "void orders;",
+    find: "await this.#tell(to, verbs.notice, orders.get(to));",
+    replace: "void to;",
+    test: recovery,
+  },
+  {
+    id: "survivors commit while their copies are chosen",
+    file: "src/cluster/recovery.ts",
+    find: "survivor.halt();",
+    replace: "void survivor;",
+    test: recovery,
+  },
+  {
+    id: "a learner is chosen before its sole voter",
+    file: "src/cluster/lost-majority.ts",
+    find: "? 2 : 1;",
+    replace: "? 1 : 1;",
+    test: recovery,
+  },
+  {
+    id: "two tries of a recovery share its number",
+    file: "src/cluster/recovery.ts",
+    find: ", Math.floor(world.now())",
+    replace: "",
+    test: recovery,
+  },
+  {
+    id: "a survivor creates replicas before the recovery has ended",
+    file: "src/cluster/quarantine.ts",
+    find: "this.#parts.order?.() &&",
+    replace: "false &&",
+    test: recovery,
+  },
+  {
+    id: "a recovery passes over replicas that are leaving",
+    file: "src/cluster/recovery-order.ts",
+    find: "replica, lost: true }",
+    replace: "replica }",
+    test: recovery,
+  },
+  {
+    id: "a chosen copy that was given up is deleted",
+    file: "src/broker/assignments.ts",
+    find: " && this.#quarantine?.keeps(logId) !== true",
+    replace: "",
+    test: recovery,
+  },
+  {
+    id: "a node that joins anew keeps its order",
+    file: "src/node/membership.ts",
+    find: "forgetOrder(dir);",
+    replace: "",
+    test: recovery,
+  },
+  {
+    id: "a restored voter waits for its newest unknown caller alone",
+    file: "src/node/peer-side.ts",
+    find: "!this.#senders.has(from)",
+    replace: "from > Math.max(...this.#senders)",
     test: "test/simulation/controller.test.ts",
   },
   {

@@ -1,0 +1,179 @@
+// `cluster recover` with whole nodes in virtual time: it gives up only what lies on lost nodes alone.
+
+import { expect, spyOn, test } from "bun:test";
+
+import { Clients, placesAt } from "./controller/clients.ts";
+import { Ledger } from "./controller/ledger.ts";
+import type { Machine } from "./controller/machine.ts";
+import { heal } from "./controller/operator.ts";
+import { Site } from "./controller/site.ts";
+import { demand } from "./controller/upkeep.ts";
+
+const topicId = "a54f83bb-83ec-4c72-8f14-2c369426db7c";
+
+/** So many nodes, and a topic "t" of one partition. The ledger is never told of a loss. */
+function formed(site: Site, nodes: number, replicas: number[]) {
+  const ledger = new Ledger(site);
+  const clients = new Clients(site, ledger);
+  while (site.machines.length < nodes) {
+    const machine = site.add();
+    demand(site, "it joins", () => machine.broker !== null);
+  }
+  site.run(2_000);
+  const node = (nodeId: number): Machine => site.machines[nodeId - 1];
+  // Not by topics.create(), which would wake the partition.
+  const assignments = [replicas.map((nodeId) => ({ nodeId, incarnation: 1 }))];
+  const topic = { name: "t", topicId, assignments, configs: {}, explicitFactor: true } as const;
+  site.await(node(1).broker!.controller.submit({ kind: "createTopic", ...topic }));
+  // A commit index reaches the disk only with a later entry.
+  site.await(node(1).broker!.controller.submit({ kind: "pauseRebalance", paused: true }));
+  site.run(100);
+  const [place] = placesAt(node(1).broker!);
+  return {
+    node,
+    write: (nodeId: number) => clients.write(node(nodeId).broker!, place),
+    move: (nodes: number[]): void => {
+      const moved = site.await(node(1).broker!.cluster.reassign([{ ...place, nodes }]));
+      expect(moved).toEqual([{ ok: true }]);
+    },
+    lose: (nodeIds: number[]): void => {
+      for (const nodeId of nodeIds) node(nodeId).kill();
+      site.run(6_000);
+    },
+    recover: (nodeId: number) => {
+      const { cluster, controller } = node(nodeId).broker!;
+      return cluster.recover(controller.state.clusterId!);
+    },
+    check: () => heal({ site, ledger, clients }, { mayRecover: false }),
+  };
+}
+
+/** Calls `act` in place of sending each call of that verb from the machine's present process. */
+function intercept(site: Site, { nodeId }: Machine, verb: string, act: (to: number) => boolean) {
+  const transport = site.network.at(nodeId)!;
+  const send = transport.send.bind(transport);
+  spyOn(transport, "send").mockImplementation(
+    (to, lane, packet) =>
+      (Buffer.from(packet.head).includes(verb) && act(to)) || send(to, lane, packet),
+  );
+}
+
+test("a survivor that dies between its notice and its order keeps its records", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [6]);
+  site.await(write(6));
+  lose([3, 4, 5]);
+  intercept(site, node(1), "recovery-order", (to) => to === 6 && (node(6).kill(), true));
+  void recover(1);
+  site.run(40_000);
+  check();
+}, 60_000);
+
+test("the notice of a recovery that broke off is not taken for that of a later one", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [1, 2, 6]);
+  site.await(write(1));
+  lose([3, 4, 5]);
+  // Node 1 would have had the metadata and the partition.
+  intercept(
+    site,
+    node(1),
+    "recovery-notice",
+    () => (site.time.after(0, () => node(1).kill()), true),
+  );
+  void recover(1);
+  site.run(2_000);
+  expect(site.await(recover(2))).toMatchObject({ survivors: [2, 6] });
+  site.run(8_000);
+  expect(site.await(write(2))).toHaveProperty("offset");
+  check();
+}, 60_000);
+
+test.each([
+  ["a majority", [6, 7, 2], null],
+  // Node 2 stays a learner until node 5 has caught up too.
+  ["a sole voter", [6], [6, 2, 5]],
+])(
+  "%s among the survivors acknowledges nothing that the chosen copy lacks",
+  (_, replicas, wanted) => {
+    using site = new Site(1);
+    const { node, write, move, lose, recover, check } = formed(site, 7, replicas);
+    site.await(write(6));
+    site.network.cut(6, 5);
+    if (wanted !== null) move(wanted);
+    site.run(1_000);
+    lose([3, 4, 5]);
+    // Node 2 restarts first, and the others' orders are late.
+    for (const other of [6, 7]) site.network.cut(2, other);
+    intercept(site, node(1), "recovery-order", (to) => to === 6 && (void write(6), true));
+    void recover(1);
+    site.run(8_000);
+    check();
+  },
+  60_000,
+);
+
+test("survivors do not begin an unused partition beside its chosen copy", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
+  lose([3, 4, 5]);
+  site.await(recover(1));
+  node(1).kill();
+  demand(site, "the others serve", () => (site.run(500), site.brokers.length === 2));
+  site.await(write(2));
+  check();
+}, 60_000);
+
+test("nor do replicas that are leaving", () => {
+  using site = new Site(1);
+  const { node, write, move, lose, recover, check } = formed(site, 7, [7, 2, 6]);
+  // They hear of the move only after the recovery.
+  for (const nodeId of [2, 6, 7]) site.network.isolate(nodeId);
+  site.run(3_000);
+  move([3, 4, 5]);
+  lose([3, 4, 5]);
+  site.network.heal();
+  site.run(3_000);
+  expect(site.await(recover(1))).toMatchObject({ ok: true });
+  // Node 2 has the chosen copy, and does not lead yet.
+  node(2).kill();
+  site.run(12_000);
+  expect(site.await(write(6))).toMatchObject({ ok: false });
+  check();
+}, 60_000);
+
+test("the best copy that is left is kept though the metadata has given it up", () => {
+  using site = new Site(1);
+  const { node, write, move, lose, recover, check } = formed(site, 6, [5]);
+  site.await(write(5));
+  move([5, 6]);
+  check();
+  site.network.cut(1, 6);
+  move([5]);
+  demand(site, "it has left", () => node(1).broker!.controller.state.unsettled === 0);
+  lose([3, 4, 5]);
+  site.network.heal();
+  site.run(3_000);
+  expect(site.await(recover(1))).toMatchObject({
+    partitions: [{ best: { replica: { nodeId: 6 } } }],
+  });
+  site.run(5_000);
+  check();
+}, 60_000);
+
+test("a survivor that a second recovery has left behind forgets the order of the first", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
+  site.await(write(2));
+  lose([3, 4, 5]);
+  site.await(recover(1));
+  node(1).kill();
+  site.run(8_000);
+  expect(site.await(recover(2))).toMatchObject({ survivors: [2, 6] });
+  site.run(5_000);
+  const kept = () => node(2).broker!.controller.state.nodes.get(2)!.controllerIncarnation;
+  const before = kept();
+  check();
+  site.run(5_000);
+  expect(kept()).toBe(before);
+}, 60_000);
