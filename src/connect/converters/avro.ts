@@ -1,0 +1,228 @@
+// Connect's schemas as Avro's and back, as Confluent's AvroConverter has them: what Avro cannot say stands in `connect.*`.
+//
+// A union of several types becomes a struct with a field for each. A recursive type has no Connect schema: its values
+// come without one.
+
+import { Buffer } from "node:buffer";
+import { avroCodec } from "../../registry/avro/codec.ts";
+import { parseAvro } from "../../registry/avro/parse.ts";
+import { decimalOf, nameOf, simpleName, type AvroType } from "../../registry/avro/schema.ts";
+import { isJsonObject, parseExact } from "../../registry/exact-json.ts";
+import { dateSchema, decimalSchema, logical, optional, scaleOf, structSchema } from "../data.ts";
+import { timeSchema, timestampSchema, type Schema, type SchemaType } from "../data.ts";
+import { decimalToBytes } from "../decimal.ts";
+import { readerOf, textReadersOf, type Reader, type ReaderDialect } from "./json-reader.ts";
+import { wrong, writersOf, type Writer } from "./json-writer.ts";
+import type { Format } from "./registry.ts";
+
+const unionName = "io.confluent.connect.avro.Union";
+const defaultName = "io.confluent.connect.avro.ConnectDefault";
+const entryName = "io.confluent.connect.avro.MapEntry";
+
+const primitives: Readonly<Record<string, SchemaType>> = {
+  boolean: "boolean",
+  int: "int32",
+  long: "int64",
+  float: "float32",
+  double: "float64",
+  string: "string",
+  bytes: "bytes",
+  fixed: "bytes",
+  enum: "string",
+  null: "string",
+};
+
+/** The first three are written too. Connect has no types finer than ms: Debezium's stand for them. */
+const logicalTypes = new Map<unknown, Schema>([
+  ["date", dateSchema],
+  ["time-millis", timeSchema],
+  ["timestamp-millis", timestampSchema],
+  ["time-micros", { type: "int64", name: "io.debezium.time.MicroTime" }],
+  ["timestamp-micros", { type: "int64", name: "io.debezium.time.MicroTimestamp" }],
+  ["timestamp-nanos", { type: "int64", name: "io.debezium.time.NanoTimestamp" }],
+]);
+
+const isRawBytes = ({ type, name }: Schema) => type === "bytes" && name !== logical.decimal;
+
+const latin1: Writer = (value) => {
+  if (!(value instanceof Uint8Array)) throw wrong("bytes", value);
+  return JSON.stringify(Buffer.from(value).toString("latin1"));
+};
+
+const writing = { defaults: false, decimals: "NUMERIC", entries: "objects" } as const;
+const writerOf = writersOf({ ...writing, own: (one) => (isRawBytes(one) ? latin1 : undefined) });
+
+/** In a default, a decimal is its bytes. */
+const defaultWriterOf = writersOf({
+  ...writing,
+  own(schema) {
+    if (schema.name !== logical.decimal) return isRawBytes(schema) ? latin1 : undefined;
+    return (value) => latin1(decimalToBytes(value as string, scaleOf(schema)));
+  },
+});
+
+const reading: ReaderDialect = {
+  defaults: false,
+  own(schema) {
+    if (schema.name === unionName) return unionReader(schema);
+    if (isRawBytes(schema)) return (json) => new Uint8Array(Buffer.from(json as string, "latin1"));
+    return undefined;
+  },
+};
+const textReaderOf = textReadersOf(reading);
+
+export const avro: Format = {
+  type: "AVRO",
+  codecOf: avroCodec,
+  // Null is a tombstone, so the whole is never a union with it.
+  print: (schema) => JSON.stringify(typeOf(schema, new Map())),
+  writerOf,
+  readerOf(source) {
+    const { root } = parseAvro(source);
+    const schema = isRecursive(root, [], new Set()) ? undefined : schemaOf(root, new Map());
+    const read = textReaderOf(schema);
+    return (json) => ({ schema, value: read(json) });
+  },
+};
+
+/** Records that were printed: the Connect schema, as text, by the name that it got. */
+type Printed = Map<string, string>;
+
+/** A default must be of a union's first branch. */
+function nullableOf(schema: Schema, printed: Printed): unknown {
+  const type = typeOf(schema, printed);
+  if (!schema.optional) return type;
+  return (schema.default ?? null) === null ? ["null", type] : [type, "null"];
+}
+
+function typeOf(schema: Schema, printed: Printed): unknown {
+  const own = {
+    "connect.doc": schema.doc,
+    "connect.version": schema.version,
+    "connect.parameters": schema.parameters,
+    "connect.name": schema.name,
+  };
+  const type = bareTypeOf(schema, printed);
+  const isBare = typeof type === "string" && Object.values(own).every((one) => one === undefined);
+  if (isBare || (typeof type === "string" && schema.type === "struct")) return type;
+  return { ...(typeof type === "string" ? { type } : type), ...own };
+}
+
+function bareTypeOf(schema: Schema, printed: Printed): string | object {
+  const { type, keys, values } = schema;
+  if (type === "struct") return recordOf(schema, printed);
+  if (type === "array") return { type, items: nullableOf(schema.items!, printed) };
+  if (type === "map") {
+    if (keys!.type === "string") return { type, values: nullableOf(values!, printed) };
+    const entry = structSchema(entryName, Object.entries({ key: keys!, value: values! }));
+    return { type: "array", items: recordOf(entry, printed) };
+  }
+  if (type === "int8" || type === "int16") return { type: "int", "connect.type": type };
+  if (schema.name === logical.decimal) {
+    const precision = Number(schema.parameters?.["connect.decimal.precision"] ?? 64);
+    return { type, scale: scaleOf(schema), precision, logicalType: "decimal" };
+  }
+  const kind = Object.keys(primitives).find((name) => primitives[name] === type)!;
+  const known = [...logicalTypes].slice(0, 3).find(([, { name }]) => name === schema.name);
+  return known === undefined ? kind : { type: kind, logicalType: known[0] };
+}
+
+/** A name may be defined once: the same struct again is that name, another one gets a number. */
+function recordOf({ name = defaultName, fields = [] }: Schema, printed: Printed): string | object {
+  const legal = name.replaceAll(/[^\w.]/g, "_").replaceAll(/(?<=^|\.)(?=[\d.]|$)/g, "_");
+  const shape = JSON.stringify(fields, withDigits);
+  let full = legal;
+  for (let count = 2; printed.has(full); full = `${legal}${count++}`)
+    if (printed.get(full) === shape) return full;
+  printed.set(full, shape);
+  const namespace = full.slice(0, Math.max(0, full.lastIndexOf(".")));
+  const members = fields.map((field) => {
+    const { schema } = field;
+    const standIn = schema.default ?? null;
+    const hasDefault = standIn !== null || schema.optional;
+    const fallback = hasDefault ? parseExact(defaultWriterOf(schema)(standIn)) : undefined;
+    return { name: field.name, type: nullableOf(schema, printed), default: fallback };
+  });
+  return { type: "record", name: simpleName(full), namespace, fields: members };
+}
+
+const withDigits = (_name: string, value: unknown) =>
+  typeof value === "bigint" ? String(value) : value;
+
+function partsOf(type: AvroType): readonly AvroType[] {
+  if (type.kind === "record") return type.fields.map((field) => field.type);
+  if (type.kind === "union") return type.branches;
+  return type.kind === "array" ? [type.items] : type.kind === "map" ? [type.values] : [];
+}
+
+function isRecursive(type: AvroType, above: AvroType[], seen: Set<AvroType>): boolean {
+  if (seen.has(type)) return above.includes(type);
+  seen.add(type);
+  return partsOf(type).some((part) => isRecursive(part, [...above, type], seen));
+}
+
+function schemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
+  if (!made.has(type)) made.set(type, newSchemaOf(type, made));
+  return made.get(type)!;
+}
+
+function newSchemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
+  if (type.kind === "union") {
+    const branches = type.branches.filter(({ kind }) => kind !== "null");
+    const fields = branches.map(
+      (one) => [simpleName(nameOf(one)), optional(schemaOf(one, made))] as const,
+    );
+    const schema =
+      branches.length === 1 ? schemaOf(branches[0], made) : structSchema(unionName, fields);
+    return branches.length < type.branches.length ? optional(schema) : schema;
+  }
+  const own = Object.entries(type.properties).flatMap(([name, value]) => {
+    const member = /^connect\.(name|version|doc|parameters)$/.exec(name)?.[1];
+    return member === undefined ? [] : [[member, value] as const];
+  });
+  return { ...bareSchemaOf(type, made), ...Object.fromEntries(own) };
+}
+
+function bareSchemaOf(type: Exclude<AvroType, { kind: "union" }>, made: Map<AvroType, Schema>): Schema {
+  if (type.kind === "record") {
+    const fields = type.fields.map(({ name, type: part, default: given = null }) => {
+      const schema = schemaOf(part, made);
+      const isPlain = given !== null && typeof given !== "object" && schema.type !== "bytes";
+      return [name, isPlain && !schema.fields ? { ...schema, default: given } : schema] as const;
+    });
+    return structSchema(type.name.startsWith(defaultName) ? undefined : type.name, fields);
+  }
+  if (type.kind === "map")
+    return { type: "map", keys: { type: "string" }, values: schemaOf(type.values, made) };
+  if (type.kind === "array") {
+    const items = schemaOf(type.items, made);
+    if (!nameOf(type.items).startsWith(entryName)) return { type: "array", items };
+    return { type: "map", keys: items.fields![0].schema, values: items.fields![1].schema };
+  }
+  const decimal = decimalOf(type);
+  if (decimal !== null) return decimalSchema(decimal.scale, decimal.precision);
+  const { "connect.type": narrow, logicalType } = type.properties;
+  if (narrow === "int8" || narrow === "int16") return { type: narrow };
+  const known = logicalTypes.get(logicalType);
+  if (known?.type === primitives[type.kind]) return known;
+  return type.kind === "null" ? { type: "string", optional: true } : { type: primitives[type.kind] };
+}
+
+/** The value goes to the first field that takes it; a record among several comes wrapped in its name. */
+function unionReader({ fields = [] }: Schema): Reader {
+  const readers = fields.map(({ name, schema }) => ({ name, read: readerOf(schema, reading) }));
+  const isWrapped = fields.filter(({ schema }) => schema.fields ?? schema.keys).length > 1;
+  return (json) => {
+    const wrapper = isWrapped && isJsonObject(json) ? Object.entries(json)[0] : undefined;
+    for (const { name, read } of readers) {
+      if (wrapper !== undefined && simpleName(wrapper[0]) !== name) continue;
+      if (name === "bytes" && typeof json !== "string") continue;
+      try {
+        return { [name]: read(wrapper === undefined ? json : wrapper[1]) };
+      } catch {
+        // It is of a later branch.
+      }
+    }
+    throw wrong("of a branch of its union", json);
+  };
+}

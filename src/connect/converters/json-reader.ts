@@ -1,0 +1,179 @@
+// JSON text as values of a schema: the way back from json-writer.ts.
+//
+// Promise: no digit of an int64 or a decimal is lost. Unlike Kafka's JsonConverter, which reads "abc" as the number 0 and
+// 300 as the int8 44, a value that does not fit its schema is refused.
+
+import { Mismatch, parseValue, valueDepthMax, within } from "../../registry/codec.ts";
+import { digitsOf, isJsonObject } from "../../registry/exact-json.ts";
+import { int64, logical, memberOf, oncePerSchema, scaleOf, setMember } from "../data.ts";
+import type { Schema } from "../data.ts";
+import { decimalFromBytes, decimalText, unscaledOf } from "../decimal.ts";
+import { fail, wrong } from "./json-writer.ts";
+
+/** Of parsed JSON. Throws Mismatch. */
+export type Reader = (json: unknown) => unknown;
+
+export interface ReaderDialect {
+  /** Null is read as the schema's default, where it has one. */
+  readonly defaults: boolean;
+  /** A reader of the dialect's own for JSON of this schema that is not null. */
+  own?(schema: Schema): Reader | undefined;
+}
+
+/** For each schema, what reads a JSON text; without a schema, `parseJson`. It throws Mismatch. */
+export function textReadersOf(
+  dialect: ReaderDialect,
+): (schema: Schema | undefined) => (text: string) => unknown {
+  const textReaderOf = oncePerSchema((schema) => {
+    const read = readerOf(schema, dialect);
+    const mayRound = hasDecimal(schema);
+    // A double would round a decimal that is written as a number.
+    return (text: string) =>
+      read(mayRound && /\.(?<=\d\.)\d/.test(text) ? parseValue(text) : parseJson(text));
+  });
+  return (schema) => (schema === undefined ? parseJson : textReaderOf(schema));
+}
+
+/** JSON.parse, but an integer beyond 2^53 is a bigint. Throws Mismatch.
+ *
+ *  Every change event has such a number (`ts_ns`), and a reviver is ten times slower than JSON.parse. So the long integers
+ *  are collected from the text, and the doubles that they became are exchanged afterwards. */
+export function parseJson(text: string): unknown {
+  const exact = new Map<number, bigint>();
+  for (const digits of text.match(/-?\d{16,}(?![\d.eE])/g) ?? []) {
+    const rounded = Number(digits);
+    if (Number.isSafeInteger(rounded) || !Number.isFinite(rounded)) continue;
+    if ((exact.get(rounded) ?? BigInt(digits)) !== BigInt(digits))
+      return parseValue(text, (source) => (/^-?\d+$/.test(source) ? int64(source) : +source));
+    exact.set(rounded, BigInt(digits));
+  }
+  try {
+    const json: unknown = JSON.parse(text);
+    return exact.size === 0 ? json : withExact(json, exact, 0);
+  } catch (thrown) {
+    throw thrown instanceof Mismatch ? thrown : new Mismatch("is not JSON");
+  }
+}
+
+function withExact(json: unknown, exact: ReadonlyMap<number, bigint>, depth: number): unknown {
+  if (typeof json === "number") return Math.abs(json) < 2 ** 53 ? json : (exact.get(json) ?? json);
+  if (typeof json !== "object" || json === null) return json;
+  if (depth > valueDepthMax) throw new Mismatch(`is nested deeper than ${valueDepthMax}`);
+  const members = json as Record<string, unknown>;
+  for (const name of Object.keys(members)) {
+    const member = withExact(members[name], exact, depth + 1);
+    if (typeof member === "bigint") setMember(members, name, member);
+  }
+  return json;
+}
+
+export function readerOf(schema: Schema, dialect: ReaderDialect): Reader {
+  const read = dialect.own?.(schema) ?? present(schema, dialect);
+  const standIn = dialect.defaults ? (schema.default ?? null) : null;
+  return (json) => {
+    if (json !== null && json !== undefined) return read(json);
+    if (standIn !== null || schema.optional) return standIn;
+    throw new Mismatch("is null, but is required and has no default");
+  };
+}
+
+function present(schema: Schema, dialect: ReaderDialect): Reader {
+  switch (schema.type) {
+    case "boolean":
+    case "string":
+      return (json) => (typeof json === schema.type ? json : fail(`a ${schema.type}`, json));
+    case "float32":
+    case "float64":
+      return float;
+    case "bytes":
+      return schema.name === logical.decimal ? decimal(scaleOf(schema)) : bytes;
+    case "array":
+      return list(readerOf(schema.items!, dialect));
+    case "map":
+      return map(schema, dialect);
+    case "struct":
+      return struct(schema, dialect);
+    default:
+      return integer(Number(schema.type.slice(3)));
+  }
+}
+
+function integer(bits: number): Reader {
+  const end = 2 ** (bits - 1);
+  return (json) => {
+    const digits = typeof json === "object" ? digitsOf(json) : null;
+    const value = digits === null ? json : /^-?\d+$/.test(digits) ? BigInt(digits) : +digits;
+    if (typeof value === "bigint" && BigInt.asIntN(bits, value) === value) return int64(value);
+    const fits = typeof value === "number" && Number.isSafeInteger(value);
+    return fits && value < end && value >= -end ? value : fail(`an int${bits}`, json);
+  };
+}
+
+function float(json: unknown): number {
+  if (typeof json === "number" || typeof json === "bigint") return Number(json);
+  if (json === "NaN" || json === "Infinity" || json === "-Infinity") return Number(json);
+  return Number(digitsOf(json) ?? fail("a number", json));
+}
+
+function decimal(scale: number): Reader {
+  return (json) => {
+    if (typeof json === "string") return decimalFromBytes(bytes(json), scale);
+    const digits = typeof json === "bigint" ? String(json) : digitsOf(json);
+    return decimalText(unscaledOf(digits ?? fail("a decimal", json), scale), scale);
+  };
+}
+
+function bytes(json: unknown): Uint8Array {
+  try {
+    return Uint8Array.fromBase64(json as string);
+  } catch {
+    throw wrong("bytes in base64", json);
+  }
+}
+
+function list(read: Reader): Reader {
+  return (json) => {
+    if (!Array.isArray(json)) throw wrong("an array", json);
+    return json.map((item, index) => member(index, read, item));
+  };
+}
+
+function map({ keys, values }: Schema, dialect: ReaderDialect): Reader {
+  const [readKey, readValue] = [readerOf(keys!, dialect), readerOf(values!, dialect)];
+  const readEntry: Reader = (entry) => {
+    const pair = isJsonObject(entry) ? [entry["key"], entry["value"]] : entry;
+    if (!Array.isArray(pair) || pair.length !== 2) throw wrong("a key and a value", entry);
+    return [readKey(pair[0]), readValue(pair[1])];
+  };
+  if (keys!.type !== "string")
+    return (json) => new Map(list(readEntry)(json) as [unknown, unknown][]);
+  return (json) => {
+    if (!isJsonObject(json)) throw wrong("an object", json);
+    const entries = Object.entries(json);
+    return Object.fromEntries(entries.map(([key, item]) => [key, member(key, readValue, item)]));
+  };
+}
+
+function struct({ fields = [] }: Schema, dialect: ReaderDialect): Reader {
+  const readers = fields.map(({ name, schema }) => ({ name, read: readerOf(schema, dialect) }));
+  return (json) => {
+    if (!isJsonObject(json)) throw wrong("an object", json);
+    const value: Record<string, unknown> = {};
+    for (const { name, read } of readers)
+      setMember(value, name, member(name, read, memberOf(json, name)));
+    return value;
+  };
+}
+
+function member(step: string | number, read: Reader, json: unknown): unknown {
+  try {
+    return read(json);
+  } catch (thrown) {
+    throw within(step, thrown);
+  }
+}
+
+function hasDecimal({ name, items, keys, values, fields = [] }: Schema): boolean {
+  const parts = [items, keys, values, ...fields.map(({ schema }) => schema)];
+  return name === logical.decimal || parts.some((part) => part !== undefined && hasDecimal(part));
+}

@@ -1,0 +1,215 @@
+// Converters whose schemas lie in the cluster's registry, in Confluent's framing:
+//
+//   | 0 | the schema's id, 4 bytes | the value in the schema's format |
+//
+// Promise: the registry is asked once for each schema and subject. What it refuses is a DataError; when it cannot be
+// reached, the error is an ordinary one. Left to others: each format's mapping to Connect's schemas.
+
+import { Mismatch, type Codec } from "../../registry/codec.ts";
+import { InvalidSchema, type SchemaSource, type SchemaType } from "../../registry/format.ts";
+import { bool, int, oneOf, type ConfigOf } from "../config.ts";
+import { DataError, oncePerSchema, type Schema } from "../data.ts";
+import { schemaOfValue } from "../infer.ts";
+import type { Writer } from "./json-writer.ts";
+import { bytesOf, type Converter, type Typed } from "./wire.ts";
+
+/** Confluent's REST API of the cluster's registry; `path`: "/schemas/ids/1". */
+export type AskRegistry = (path: string, init?: RequestInit) => Promise<Response>;
+
+/** A schema language. Values go by way of the JSON that the registry's codecs take and give. */
+export interface Format {
+  readonly type: SchemaType;
+  codecOf(source: SchemaSource): Codec;
+  /** The schema in this language. Throws Mismatch for one that it cannot express. */
+  print(schema: Schema): string;
+  writerOf(schema: Schema | undefined): Writer;
+  /** What reads the JSON that the codec of this schema decodes. */
+  readerOf(source: SchemaSource): (json: string) => Typed;
+}
+
+const strategies = ["TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy"] as const;
+const strategyRow = oneOf(strategies, { default: "TopicNameStrategy", doc: "How subjects are named." });
+const strategy = { ...strategyRow, parse: (name: string) => strategyRow.parse(name.split(".").at(-1)!) };
+
+export const registrySettings = {
+  "auto.register.schemas": bool({ default: true, doc: "False: a schema must be there already." }),
+  "normalize.schemas": bool({ default: false, doc: "Schemas are normalized by the registry." }),
+  "use.latest.version": bool({
+    default: false,
+    doc: "With auto.register.schemas=false: write by the subject's latest schema, as it was when the task began.",
+  }),
+  "use.schema.id": int({
+    default: -1,
+    doc: "With auto.register.schemas=false: write by the schema of this id.",
+  }),
+  "key.subject.name.strategy": strategy,
+  "value.subject.name.strategy": strategy,
+};
+
+interface Options {
+  readonly side: "key" | "value";
+  readonly settings: ConfigOf<typeof registrySettings>;
+  readonly registry: AskRegistry;
+}
+
+interface Registered {
+  readonly id: number;
+  readonly codec: Codec;
+}
+
+/** A version or a schema, as the registry answers. */
+interface Stored {
+  readonly id: number;
+  readonly schema: string;
+  readonly schemaType?: SchemaType;
+  readonly references?: readonly { name: string; subject: string; version: number }[];
+}
+
+const cachedMax = 1_000;
+
+export function registryConverter(format: Format, options: Options): Converter {
+  const schemas = new RegistrySchemas(format, options);
+  const { settings } = options;
+  const isFixed =
+    !settings["auto.register.schemas"] &&
+    (settings["use.latest.version"] || settings["use.schema.id"] >= 0);
+  const printed = oncePerSchema((schema) => format.print(schema));
+  const writers = new Map<string, Map<string, Registered>>();
+  const readers = new Map<number, (payload: Uint8Array) => Typed>();
+  return {
+    encode(topic, given, value) {
+      if (value === null || value === undefined) return null;
+      const schema = given ?? (isFixed ? undefined : inferred(value));
+      const json = format.writerOf(schema)(value);
+      const text = isFixed ? "" : printed(schema!);
+      const subject = subjectOf(topic, schema, options);
+      const bySubject = writers.get(text) ?? keep(writers, text, new Map<string, Registered>());
+      const known = bySubject.get(subject);
+      if (known !== undefined) return framed(known, json);
+      const found = isFixed ? schemas.fixed(subject) : schemas.register(subject, text);
+      return found.then((registered) => framed(keep(bySubject, subject, registered), json));
+    },
+    decode(_topic, wire) {
+      if (wire === null) return { value: null };
+      const bytes = bytesOf(wire);
+      if (bytes.length < 5 || bytes[0] !== 0)
+        throw new Mismatch("does not begin with a schema's id: was it written by another converter?");
+      const id = new DataView(bytes.buffer, bytes.byteOffset).getInt32(1);
+      const payload = bytes.subarray(5);
+      const read = readers.get(id);
+      return read?.(payload) ?? schemas.reader(id).then((made) => keep(readers, id, made)(payload));
+    },
+  };
+}
+
+function inferred(value: unknown): Schema {
+  if (typeof value !== "object" || value instanceof Uint8Array) return schemaOfValue(value)!;
+  throw new Mismatch(
+    "has no schema. Register one, and set the converter's auto.register.schemas=false and use.latest.version=true",
+  );
+}
+
+function subjectOf(topic: string, schema: Schema | undefined, { side, settings }: Options): string {
+  const strategy = settings[`${side}.subject.name.strategy`];
+  if (strategy === "TopicNameStrategy") return `${topic}-${side}`;
+  if (schema?.name === undefined) throw new Mismatch(`needs a schema with a name for ${strategy}`);
+  return strategy === "RecordNameStrategy" ? schema.name : `${topic}-${schema.name}`;
+}
+
+function framed({ id, codec }: Registered, json: string): Uint8Array {
+  const payload = codec.encode(json);
+  const bytes = new Uint8Array(5 + payload.length);
+  new DataView(bytes.buffer).setInt32(1, id);
+  bytes.set(payload, 5);
+  return bytes;
+}
+
+function keep<K, V>(cache: Map<K, V>, key: K, value: V): V {
+  if (cache.size >= cachedMax) cache.delete(cache.keys().next().value!);
+  cache.set(key, value);
+  return value;
+}
+
+class RegistrySchemas {
+  readonly #format: Format;
+  readonly #options: Options;
+
+  constructor(format: Format, options: Options) {
+    this.#format = format;
+    this.#options = options;
+  }
+
+  async register(subject: string, text: string): Promise<Registered> {
+    const { settings } = this.#options;
+    const { type } = this.#format;
+    const codec = this.#codecOf({ type, text, references: [] });
+    const verb = settings["auto.register.schemas"] ? "/versions" : "";
+    const path = `${pathOf(subject)}${verb}?normalize=${settings["normalize.schemas"]}`;
+    const { id } = await this.#ask(path, { schemaType: type, schema: text });
+    return { id, codec };
+  }
+
+  async fixed(subject: string): Promise<Registered> {
+    const id = this.#options.settings["use.schema.id"];
+    const stored = await this.#ask(
+      id < 0 ? `${pathOf(subject)}/versions/latest` : `/schemas/ids/${id}`,
+    );
+    return { id: id < 0 ? stored.id : id, codec: this.#codecOf(await this.#sourceOf(stored)) };
+  }
+
+  async reader(id: number): Promise<(payload: Uint8Array) => Typed> {
+    const source = await this.#sourceOf(await this.#ask(`/schemas/ids/${id}`));
+    const codec = this.#codecOf(source);
+    const read = this.#format.readerOf(source);
+    return (payload) => read(decoded(codec, payload));
+  }
+
+  #codecOf(source: SchemaSource): Codec {
+    try {
+      return this.#format.codecOf(source);
+    } catch (thrown) {
+      if (!(thrown instanceof InvalidSchema)) throw thrown;
+      throw new Mismatch(`has a schema that ${source.type} does not allow: ${thrown.message}`);
+    }
+  }
+
+  async #sourceOf(stored: Stored): Promise<SchemaSource> {
+    const { schemaType: type = "AVRO" } = stored;
+    if (type !== this.#format.type)
+      throw new Mismatch(`has a schema of ${type}, but the converter is for ${this.#format.type}`);
+    const texts = new Map<string, string>();
+    const collect = async ({ references = [] }: Stored): Promise<void> => {
+      for (const { name, subject, version } of references) {
+        if (texts.has(name)) continue;
+        const target = await this.#ask(`${pathOf(subject)}/versions/${version}?deleted=true`);
+        await collect(target);
+        texts.set(name, target.schema);
+      }
+    };
+    await collect(stored);
+    const references = Array.from(texts, ([name, text]) => ({ name, text }));
+    return { type, text: stored.schema, references };
+  }
+
+  async #ask(path: string, body?: object): Promise<Stored> {
+    const headers = { "content-type": "application/vnd.schemaregistry.v1+json" };
+    const init = body && { method: "POST", headers, body: JSON.stringify(body) };
+    const response = await this.#options.registry(path, init);
+    if (response.ok) return (await response.json()) as Stored;
+    const said = (await response.text()).slice(0, 1_000);
+    const message = `The registry answers ${response.status} to ${path}: ${said}`;
+    throw [404, 409, 422].includes(response.status) ? new DataError(message) : new Error(message);
+  }
+}
+
+/** Protobuf's library throws errors of its own for bytes that end too early. */
+function decoded(codec: Codec, payload: Uint8Array): string {
+  try {
+    return codec.decode(payload);
+  } catch (thrown) {
+    if (thrown instanceof Mismatch) throw thrown;
+    throw new Mismatch(`does not fit its schema (${(thrown as Error).message})`);
+  }
+}
+
+const pathOf = (subject: string): string => `/subjects/${encodeURIComponent(subject)}`;
