@@ -183,7 +183,10 @@ function newSchemaOf(type: AvroType, made: Map<AvroType, Schema>): Schema {
   return { ...bareSchemaOf(type, made), ...Object.fromEntries(own) };
 }
 
-function bareSchemaOf(type: Exclude<AvroType, { kind: "union" }>, made: Map<AvroType, Schema>): Schema {
+function bareSchemaOf(
+  type: Exclude<AvroType, { kind: "union" }>,
+  made: Map<AvroType, Schema>,
+): Schema {
   if (type.kind === "record") {
     const fields = type.fields.map(({ name, type: part, default: given = null }) => {
       const schema = schemaOf(part, made);
@@ -205,7 +208,9 @@ function bareSchemaOf(type: Exclude<AvroType, { kind: "union" }>, made: Map<Avro
   if (narrow === "int8" || narrow === "int16") return { type: narrow };
   const known = logicalTypes.get(logicalType);
   if (known?.type === primitives[type.kind]) return known;
-  return type.kind === "null" ? { type: "string", optional: true } : { type: primitives[type.kind] };
+  return type.kind === "null"
+    ? { type: "string", optional: true }
+    : { type: primitives[type.kind] };
 }
 
 /** The value goes to the first field that takes it; a record among several comes wrapped in its name. */

@@ -75,7 +75,9 @@ function partsOf({ items, keys, values, fields }: Schema): object {
 function schemaOf(json: unknown): Schema | null {
   if (!isJsonObject(json) || "$ref" in json || "allOf" in json) return null;
   const { type, oneOf, anyOf, title, description } = json;
-  const choices = Array.isArray(type) ? type.map((one) => ({ ...json, type: one })) : (oneOf ?? anyOf);
+  const choices = Array.isArray(type)
+    ? type.map((one) => ({ ...json, type: one }))
+    : (oneOf ?? anyOf);
   if (Array.isArray(choices)) {
     const others = choices.filter((one) => !isJsonObject(one) || one["type"] !== "null");
     const schema = others.length === 1 ? schemaOf(others[0]) : null;

@@ -25,17 +25,21 @@ export const bytesConverter = converter(
 
 interface Layout {
   readonly size: number;
-  set(view: DataView, value: number): void;
+  set(view: DataView, value: number | bigint): void;
   get(view: DataView): unknown;
 }
 
 const layouts = {
-  boolean: { size: 1, set: (v, n) => v.setUint8(0, +n), get: (v) => v.getUint8(0) !== 0 },
+  boolean: { size: 1, set: (v, n) => v.setUint8(0, Number(n)), get: (v) => v.getUint8(0) !== 0 },
   int16: { size: 2, set: (v, n) => v.setInt16(0, Number(n)), get: (v) => v.getInt16(0) },
   int32: { size: 4, set: (v, n) => v.setInt32(0, Number(n)), get: (v) => v.getInt32(0) },
-  int64: { size: 8, set: (v, n) => v.setBigInt64(0, BigInt(n)), get: (v) => int64(v.getBigInt64(0)) },
-  float32: { size: 4, set: (v, n) => v.setFloat32(0, n), get: (v) => v.getFloat32(0) },
-  float64: { size: 8, set: (v, n) => v.setFloat64(0, n), get: (v) => v.getFloat64(0) },
+  int64: {
+    size: 8,
+    set: (v, n) => v.setBigInt64(0, BigInt(n)),
+    get: (v) => int64(v.getBigInt64(0)),
+  },
+  float32: { size: 4, set: (v, n) => v.setFloat32(0, Number(n)), get: (v) => v.getFloat32(0) },
+  float64: { size: 8, set: (v, n) => v.setFloat64(0, Number(n)), get: (v) => v.getFloat64(0) },
 } satisfies Record<string, Layout>;
 
 export function primitiveConverter(type: keyof typeof layouts): Converter {

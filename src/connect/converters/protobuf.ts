@@ -35,7 +35,7 @@ const wellKnown: readonly WellKnown[] = [
     message: "google.protobuf.Timestamp",
     file: "google/protobuf/timestamp.proto",
     schema: timestampSchema,
-    write: (ms: number) => new Date(Number(ms)),
+    write: (ms: number | bigint) => new Date(Number(ms)),
     read: (text: string) => Date.parse(text),
   },
   {
@@ -103,7 +103,7 @@ const textReaderOf = textReadersOf({
   own(schema): Reader | undefined {
     const known = knownOf(schema);
     if (known !== undefined) return (json) => known.read(json as never, schema);
-    if (schema.type === "int64") return (json) => int64(String(json as string));
+    if (schema.type === "int64") return (json) => int64(json as string);
     if (schema.type !== "string") return undefined;
     return (json) => (typeof json === "string" ? json : JSON.stringify(json));
   },

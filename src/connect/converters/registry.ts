@@ -28,8 +28,14 @@ export interface Format {
 }
 
 const strategies = ["TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy"] as const;
-const strategyRow = oneOf(strategies, { default: "TopicNameStrategy", doc: "How subjects are named." });
-const strategy = { ...strategyRow, parse: (name: string) => strategyRow.parse(name.split(".").at(-1)!) };
+const strategyRow = oneOf(strategies, {
+  default: "TopicNameStrategy",
+  doc: "How subjects are named.",
+});
+const strategy = {
+  ...strategyRow,
+  parse: (name: string) => strategyRow.parse(name.split(".").at(-1)!),
+};
 
 export const registrySettings = {
   "auto.register.schemas": bool({ default: true, doc: "False: a schema must be there already." }),
@@ -93,7 +99,9 @@ export function registryConverter(format: Format, options: Options): Converter {
       if (wire === null) return { value: null };
       const bytes = bytesOf(wire);
       if (bytes.length < 5 || bytes[0] !== 0)
-        throw new Mismatch("does not begin with a schema's id: was it written by another converter?");
+        throw new Mismatch(
+          "does not begin with a schema's id: was it written by another converter?",
+        );
       const id = new DataView(bytes.buffer, bytes.byteOffset).getInt32(1);
       const payload = bytes.subarray(5);
       const read = readers.get(id);

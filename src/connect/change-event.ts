@@ -1,0 +1,25 @@
+// Debezium's change events, for those who take them: {before, after, source, op, ...}.
+
+import { isStruct, type ConnectRecord, type Schema, type Struct } from "./data.ts";
+
+export interface ChangeEvent extends Struct {
+  /** read, create, update, delete, truncate, message */
+  readonly op: "r" | "c" | "u" | "d" | "t" | "m";
+  readonly before?: Struct | null;
+  readonly after?: Struct | null;
+  readonly source: Struct;
+}
+
+/** The record's value, if it is such an event. It is known by its shape, since it may have come without a schema. */
+export function changeEventOf({ value }: ConnectRecord): ChangeEvent | null {
+  if (!isStruct(value) || !isStruct(value["source"])) return null;
+  const isEvent = typeof value["op"] === "string" && /^[rcudtm]$/.test(value["op"]);
+  return isEvent && ("after" in value || "ts_ms" in value) ? (value as ChangeEvent) : null;
+}
+
+/** Of `before` and `after`. */
+export const rowSchemaOf = (envelope: Schema | undefined): Schema | undefined =>
+  envelope?.fields?.find(({ name }) => name === "after")?.schema;
+
+/** What stands for a large value that an update left as it was, and that PostgreSQL therefore does not send. */
+export const unavailableValue = "__debezium_unavailable_value";
