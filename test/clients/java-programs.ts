@@ -33,6 +33,24 @@ export const javaPrograms = {
     version: "3.7.1",
     packages: [["io.debezium", "debezium-connector-postgres", "3.7.1.Final"]],
   },
+  "debezium-engine": {
+    version: "3.7.1",
+    packages: [
+      ["io.debezium", "debezium-embedded", "3.7.1.Final"],
+      ["io.debezium", "debezium-connector-postgres", "3.7.1.Final"],
+      ["io.debezium", "debezium-connector-mysql", "3.7.1.Final"],
+      ["io.debezium", "debezium-connector-mariadb", "3.7.1.Final"],
+      logging,
+    ],
+  },
+  "debezium-mongodb": {
+    version: "3.6.1",
+    packages: [
+      ["io.debezium", "debezium-embedded", "3.6.1.Final"],
+      ["io.debezium", "debezium-connector-mongodb", "3.6.1.Final"],
+      logging,
+    ],
+  },
   spark: {
     version: "4.3.0",
     packages: [

@@ -42,8 +42,11 @@ export class MysqlServer extends ServerProcess {
   /** Runs statements on a connection of their own; the rows, if it is one query. */
   async query<Row = Record<string, unknown>>(sql: string, database = ""): Promise<Row[]> {
     const client = await this.connect(database);
-    const [rows] = await client.query(sql).finally(() => client.end());
-    return rows as Row[];
+    try {
+      return (await client.query(sql))[0] as Row[];
+    } finally {
+      await client.end();
+    }
   }
 }
 

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
-import pg from "pg";
+import { Client } from "pg";
 import { fromConda, type Found } from "./packages.ts";
 import { newPlace, ServerProcess, unprivileged, type Place } from "./server-process.ts";
 
@@ -33,8 +33,8 @@ export class PostgresServer extends ServerProcess {
   }
 
   /** A connection, which the caller ends. */
-  async connect(database = "postgres"): Promise<pg.Client> {
-    const client = new pg.Client(this.url(database)).on("error", () => {});
+  async connect(database = "postgres"): Promise<Client> {
+    const client = new Client(this.url(database)).on("error", () => {});
     await client.connect();
     return client;
   }
@@ -42,8 +42,11 @@ export class PostgresServer extends ServerProcess {
   /** Runs statements on a connection of their own; the rows of the last. */
   async query<Row = Record<string, unknown>>(sql: string, database = "postgres"): Promise<Row[]> {
     const client = await this.connect(database);
-    const results = await client.query(sql).finally(() => client.end());
-    return [results].flat().at(-1)!.rows as Row[];
+    try {
+      return [await client.query(sql)].flat().at(-1)!.rows as Row[];
+    } finally {
+      await client.end();
+    }
   }
 }
 
