@@ -51,9 +51,14 @@ export class Topology {
   readonly #state: State;
   readonly #readers = new Map<string, ((record: InputRecord) => void)[]>();
   // These three are in the order of the graph: what a node lets go reaches later nodes before their turn.
-  readonly #clocks: { readonly clock: Clock; readonly lagMs: number }[] = [];
-  readonly #wallClocks: ((now: number) => void)[] = [];
-  readonly #held: { changes: Map<KeyBytes, Change | undefined>; release: Receiver<never> }[] = [];
+  readonly #onStreamTime: ((now: number) => void)[] = [];
+  readonly #onWallClock: ((now: number) => void)[] = [];
+  readonly #onEpochEnd: (() => void)[] = [];
+  readonly #held: Map<KeyBytes, unknown>[] = [];
+  /** Nodes that hold changes until the epoch ends, and all behind them. */
+  readonly #deferred = new Set<Flow>();
+  /** The highest that `advance()` was told in this epoch. */
+  #streamTime = -Infinity;
   #outputs: OutputRecord[] = [];
   #views: ViewChange[] = [];
   #late = 0;
@@ -67,6 +72,7 @@ export class Topology {
     for (const node of graph.nodes) {
       const mine: Receiver<never>[] = [];
       followers.set(node, mine);
+      if (node.operator.inputs.some((input) => this.#deferred.has(input))) this.#deferred.add(node);
       const receivers = node.operator.start(this.#contextOf(node), (change) => {
         for (const receive of mine) receive(change as Change<never>);
       });
@@ -81,7 +87,7 @@ export class Topology {
 
   /** Whether `punctuate()` has anything to call. */
   get needsWallClock(): boolean {
-    return this.#wallClocks.length > 0;
+    return this.#onWallClock.length > 0;
   }
 
   /** Rows of the caller's own that go into the changelog with the epoch, such as input positions. `name`: printable ASCII. */
@@ -101,16 +107,17 @@ export class Topology {
 
   /** Moves stream time (ms) forward, which closes windows. An earlier time does nothing. Throws as `process()` does. */
   advance(streamTime: number): void {
-    if (this.#clocks.length === 0) return;
+    if (streamTime <= this.#streamTime) return;
     this.#step(() => {
-      for (const { clock, lagMs } of this.#clocks) clock.advance(streamTime - lagMs);
+      for (const call of this.#onStreamTime) call(streamTime);
     });
+    this.#streamTime = streamTime;
   }
 
   /** Tells processors the time of day (ms). Throws as `process()` does. */
   punctuate(now: number): void {
     this.#step(() => {
-      for (const call of this.#wallClocks) call(now);
+      for (const call of this.#onWallClock) call(now);
     });
   }
 
@@ -120,8 +127,7 @@ export class Topology {
    */
   endEpoch(): Epoch {
     try {
-      for (const { changes, release } of this.#held)
-        for (const change of changes.values()) if (change) release(change as Change<never>);
+      for (const call of this.#onEpochEnd) call();
       const state = this.#state.changedRows();
       if (this.#options.check) state.forEach(this.#options.check);
       const epoch = {
@@ -146,7 +152,8 @@ export class Topology {
 
   #beginEpoch(): void {
     this.#state.beginEpoch();
-    for (const { changes } of this.#held) changes.clear();
+    for (const changes of this.#held) changes.clear();
+    this.#streamTime = -Infinity;
     this.#outputs = [];
     this.#views = [];
     this.#late = 0;
@@ -166,7 +173,8 @@ export class Topology {
     }
   }
 
-  #contextOf({ name, lagMs, operator }: Flow): Context {
+  #contextOf(node: Flow): Context {
+    const { name, operator } = node;
     const { changes = "net", time = "given", repartitionTopic, check } = this.#options;
     return {
       name,
@@ -176,11 +184,11 @@ export class Topology {
       rows: (part) => this.#state.rows(part === undefined ? name : `${name}/${part}`),
       clock: (onAdvance, part = "time") => {
         const clock = new Clock(this.#state.rows(`${name}/${part}`), time, onAdvance);
-        this.#clocks.push({ clock, lagMs });
+        this.#drive(clock, node);
         return clock;
       },
-      hold: (release) => this.#hold(release),
-      onWallClock: (call) => this.#wallClocks.push(call),
+      hold: (release) => this.#hold(release, node),
+      onWallClock: (call) => this.#onWallClock.push(call),
       late: () => this.#late++,
       read: (topic, read) => this.#readers.set(topic, [...(this.#readers.get(topic) ?? []), read]),
       write: (record) => {
@@ -191,9 +199,20 @@ export class Topology {
     };
   }
 
-  #hold<V>(release: Receiver<V>): Pick<Rows<Change<V>>, "get" | "set"> {
+  /** Behind a node that holds changes, time too waits for the end of the epoch: or a long epoch would make them late. */
+  #drive(clock: Clock, node: Flow): void {
+    const advance = (streamTime: number): void => clock.advance(streamTime - node.lagMs);
+    if (this.#deferred.has(node)) this.#onEpochEnd.push(() => advance(this.#streamTime));
+    else this.#onStreamTime.push(advance);
+  }
+
+  #hold<V>(release: Receiver<V>, node: Flow): Pick<Rows<Change<V>>, "get" | "set"> {
     const changes = new Map<KeyBytes, Change<V> | undefined>();
-    this.#held.push({ changes, release });
+    this.#held.push(changes);
+    this.#deferred.add(node);
+    this.#onEpochEnd.push(() => {
+      for (const change of changes.values()) if (change !== undefined) release(change);
+    });
     return {
       get: (key) => changes.get(key),
       set: (key, change) => {

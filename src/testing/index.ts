@@ -20,6 +20,7 @@ import type { TestJobOptions } from "./test-jobs.ts";
 import { TestClient } from "./test-client.ts";
 
 export type { HeaderValue, NewRecord, Receipt, TopicOptions } from "../../edge/client/client.ts";
+export { drive, type DrivenRecord, type Driver } from "../streams/drive.ts";
 export type { ReadOptions, TestRecord } from "./records.ts";
 export { startCluster, type TestCluster, type TestClusterOptions } from "./test-cluster.ts";
 export type { TestNode } from "./test-node.ts";

@@ -16,6 +16,10 @@ export const javaPrograms = {
       logging,
     ],
   },
+  "streams-driver": {
+    version: kafkaVersion,
+    packages: [["org.apache.kafka", "kafka-streams-test-utils", kafkaVersion], logging],
+  },
   connect: {
     version: kafkaVersion,
     packages: [

@@ -80,6 +80,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/views": ["src/streams", "src/broker", "src/journal", "src/records", "src/bytes", "."],
+  "src/streams": ["src/dataflow", "src/registry", "src/records", "."],
   "src/dataflow": ["src/journal", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
@@ -153,6 +154,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/testing": [
+    "src/streams",
     "src/security",
     "src/node",
     "src/cluster",

@@ -1,0 +1,101 @@
+// A serde for a subject of the schema registry: Avro, Protobuf or JSON Schema, in Confluent's wire format.
+//
+// Values are what the HTTP door shows of such a record as JSON. Each record is read by the schema that it names; records are
+// written by the subject's version as it is when the app starts. The codecs are loaded when the first schema is.
+
+import type { Registry } from "../dataflow/ports.ts";
+import { schemaPrefixBytes, unframe } from "../records/schema-id.ts";
+import type { Codec } from "../registry/codec.ts";
+import type { SchemaSource, SchemaType } from "../registry/format.ts";
+import { bytesOf, json, jsonText, parseJson, type Encoded, type Serde } from "./serde.ts";
+
+export interface SubjectOptions {
+  /** To write with. Default: the latest. */
+  readonly version?: number;
+}
+
+/** `T` is the caller's word; `rivulet schema types` writes it. Under `drive()` records are plain JSON. */
+export function subject<T = unknown>(name: string, { version }: SubjectOptions = {}): Serde<T> {
+  const readers = new Map<number, Codec | Error>();
+  let writer: { readonly id: number; readonly codec: Codec } | undefined;
+  let standIn: Serde<T> | undefined;
+  return {
+    encode(value) {
+      if (standIn !== undefined) return standIn.encode(value);
+      const payload = writer!.codec.encode(jsonText(value));
+      const framed = new Uint8Array(schemaPrefixBytes + payload.length);
+      new DataView(framed.buffer).setInt32(1, writer!.id);
+      framed.set(payload, schemaPrefixBytes);
+      return framed;
+    },
+    decode(payload) {
+      if (standIn !== undefined) return standIn.decode(payload);
+      const reader = readers.get(idIn(payload));
+      if (reader === undefined)
+        throw new TypeError(`Cannot read a record of ${name}: it must begin with a schema's id`);
+      if (reader instanceof Error) throw reader;
+      return parseJson(reader.decode(bytesOf(payload).subarray(schemaPrefixBytes))) as T;
+    },
+    schemas: {
+      async prepareToRead(payloads, registry) {
+        standIn = undefined;
+        for (const id of new Set(payloads.map(idIn)))
+          if (id > 0 && !readers.has(id)) readers.set(id, await readerOf(id, registry));
+      },
+      async prepareToWrite(registry) {
+        standIn = undefined;
+        const stored = (await registry(`${pathOf(name)}/${version ?? "latest"}`)) as Stored;
+        writer = { id: stored.id, codec: await codecOf(stored, registry) };
+      },
+      doWithout: () => void (standIn = json<T>()),
+    },
+  };
+}
+
+/** As the registry tells a schema. */
+interface Stored {
+  readonly id: number;
+  readonly schema: string;
+  readonly schemaType?: SchemaType;
+  readonly references?: readonly { name: string; subject: string; version: number }[];
+}
+
+const pathOf = (subject: string): string => `/subjects/${encodeURIComponent(subject)}/versions`;
+
+/** 0: it names none. */
+function idIn(payload: Encoded): number {
+  const id = unframe("value", bytesOf(payload), [])?.id;
+  return typeof id === "number" ? id : 0;
+}
+
+/** An id that the registry does not know is the record's fault, and must not hold up the records around it. */
+async function readerOf(id: number, registry: Registry): Promise<Codec | Error> {
+  try {
+    return await codecOf((await registry(`/schemas/ids/${id}`)) as Stored, registry);
+  } catch (cause) {
+    if ((cause as { status?: number }).status !== 404) throw cause;
+    return new TypeError(`Cannot read a record: the registry has no schema ${id}`, { cause });
+  }
+}
+
+const makers: Record<SchemaType, () => Promise<(source: SchemaSource) => Codec>> = {
+  AVRO: async () => (await import("../registry/avro/codec.ts")).avroCodec,
+  JSON: async () => (await import("../registry/json-schema/codec.ts")).jsonCodec,
+  PROTOBUF: async () => (await import("../registry/protobuf/codec.ts")).protobufCodec,
+};
+
+async function codecOf(stored: Stored, registry: Registry): Promise<Codec> {
+  const texts = new Map<string, string>();
+  const collect = async ({ references = [] }: Stored): Promise<void> => {
+    for (const { name, subject, version } of references) {
+      if (texts.has(name)) continue;
+      const target = (await registry(`${pathOf(subject)}/${version}?deleted=true`)) as Stored;
+      await collect(target);
+      texts.set(name, target.schema);
+    }
+  };
+  await collect(stored);
+  const type = stored.schemaType ?? "AVRO";
+  const references = Array.from(texts, ([name, text]) => ({ name, text }));
+  return (await makers[type]())({ type, text: stored.schema, references });
+}

@@ -1,0 +1,117 @@
+// The topics of an app, each with its serdes: records become changes here, and changes records.
+
+import type { Change, Header, Payload } from "../dataflow/change.ts";
+import { Graph, type Flow, type Named } from "../dataflow/graph.ts";
+import { sink, source, type InputRecord } from "../dataflow/ports.ts";
+import { anyKey, json, string, type Serde } from "./serde.ts";
+
+export interface ReadOptions<K, V> extends Named {
+  /** Default `string()`. */
+  readonly key?: Serde<K>;
+  /** Default `json()`. */
+  readonly value?: Serde<V>;
+  /** When it happened, in whole ms since the Unix epoch. Default, and for tombstones: the record's timestamp. */
+  readonly time?: (value: V, key: K | null) => number;
+}
+
+export interface WriteOptions<K, V> extends Named {
+  /** Default: the one that it was read with; for a new key, a string as it is and all else as JSON. */
+  readonly key?: Serde<NonNullable<K>>;
+  /** Default `json()`. */
+  readonly value?: Serde<NonNullable<V>>;
+  /** Default: by the key's hash, as Kafka's producer. */
+  readonly partition?: (value: V, key: K) => number;
+  /** Default: those of the input record, unless the result comes from several. */
+  readonly headers?: (value: V, key: K) => readonly Header[];
+}
+
+export interface Serdes {
+  readonly key: Serde<unknown>;
+  readonly value: Serde<unknown>;
+}
+
+/** What a stream or table is made of. */
+export interface Pipe<V> {
+  readonly topics: Topics;
+  readonly flow: Flow<V>;
+  /** That read the key, for as long as it has not changed. */
+  readonly keySerde: Serde<unknown> | undefined;
+}
+
+export class Topics {
+  readonly graph = new Graph();
+  readonly inputs = new Map<string, Serdes>();
+  readonly outputs = new Map<string, Serdes>();
+
+  read<K, V>(topic: string, options: ReadOptions<K, V> & { global?: boolean }): Pipe<V> {
+    const { key = string() as Serde<K>, value = json<V>(), time, name, global } = options;
+    if (!this.inputs.has(topic)) this.inputs.set(topic, { key, value });
+    const decode = (record: InputRecord): Change<V> => {
+      const itsKey = decoded(key, record.key);
+      const after = decoded(value, record.value) ?? undefined;
+      const at = time && after !== undefined ? checked(time(after, itsKey)) : record.timestamp;
+      const headers = record.headers.length === 0 ? undefined : record.headers;
+      return { key: itsKey, before: undefined, after, time: at, window: undefined, headers };
+    };
+    const flow = source<V>(this.graph, {
+      name,
+      topic,
+      global,
+      decode,
+      timeOf: time && ((record) => decode(record).time),
+      ...((key.schemas ?? value.schemas) && {
+        async prepare(records, registry) {
+          await key.schemas?.prepareToRead(
+            records.flatMap(({ key }) => key ?? []),
+            registry,
+          );
+          await value.schemas?.prepareToRead(
+            records.flatMap(({ value }) => value ?? []),
+            registry,
+          );
+        },
+      }),
+    });
+    return { topics: this, flow, keySerde: key };
+  }
+
+  write<K, V>(topic: string, { flow, keySerde }: Pipe<unknown>, options: WriteOptions<K, V>): void {
+    const key: Serde<unknown> = options.key ?? keySerde ?? anyKey;
+    const value: Serde<unknown> = options.value ?? json();
+    if (!this.outputs.has(topic)) this.outputs.set(topic, { key, value });
+    sink(flow, {
+      name: options.name,
+      topic,
+      encode(change) {
+        const [itsKey, after] = [keyOf(change) as K, (change.after ?? null) as V];
+        return {
+          key: encoded(key, itsKey),
+          value: encoded(value, after),
+          partition: options.partition?.(after, itsKey),
+          headers: options.headers?.(after, itsKey) ?? change.headers,
+        };
+      },
+      async prepare(registry) {
+        await key.schemas?.prepareToWrite(registry);
+        await value.schemas?.prepareToWrite(registry);
+      },
+    });
+  }
+}
+
+/** The key as an app's functions see it: with its window, if it has one. */
+export function keyOf({ key, window }: Pick<Change, "key" | "window">): unknown {
+  return window === undefined ? key : { key, start: window.start, end: window.end };
+}
+
+export const decoded = <T>(serde: Serde<T>, payload: Payload): T | null =>
+  payload === null ? null : serde.decode(payload);
+
+export const encoded = <T>(serde: Serde<T>, value: T | null | undefined): Payload =>
+  value === null || value === undefined ? null : serde.encode(value);
+
+/** Throws RangeError for what is no time: it would end up in keys of state. */
+export function checked(time: number): number {
+  if (Number.isSafeInteger(time) && time >= 0) return time;
+  throw new RangeError(`A record's time must be whole milliseconds since 1970, got ${time}`);
+}
