@@ -38,6 +38,12 @@ export function nextTurn(world: Pick<World, "defer">): Promise<void> {
   return new Promise((resolve) => world.defer(resolve));
 }
 
+/** Keeps the process from ending for want of work, which timers do not, until the answer is called. */
+export function keepProcessAlive(): () => void {
+  const handle = setInterval(() => undefined, 2 ** 30);
+  return () => clearInterval(handle);
+}
+
 /** The same world with another wall clock. */
 export function withWallClock(world: World, now: () => number): World {
   return {

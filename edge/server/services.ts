@@ -18,6 +18,7 @@ import type { LiveStats } from "./live-stats.ts";
 import type { Steps } from "./steps.ts";
 import type { Turns } from "./turns.ts";
 import type { Crowd } from "../../src/sockets/crowd.ts";
+import type { Views } from "../../src/views/views.ts";
 import type { Jobs } from "../../src/jobs/job.ts";
 import type { Mirrors } from "../../src/mirror/mirrors.ts";
 
@@ -48,6 +49,8 @@ export interface DoorOptions {
   readonly mirrors?: () => Promise<Mirrors>;
   /** Loaded at the first call. Left out: the door stands without a node. */
   readonly jobs?: () => Promise<Jobs>;
+  /** Likewise. */
+  readonly views?: () => Promise<Views>;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
   /** Its port is bound beyond loopback. */

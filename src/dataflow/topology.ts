@@ -85,6 +85,11 @@ export class Topology {
     return [...this.#readers.keys()];
   }
 
+  /** Whether `advance()` has anything to move. */
+  get needsStreamTime(): boolean {
+    return this.#onStreamTime.length > 0;
+  }
+
   /** Whether `punctuate()` has anything to call. */
   get needsWallClock(): boolean {
     return this.#onWallClock.length > 0;

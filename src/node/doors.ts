@@ -16,6 +16,7 @@ import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { silentLog, type Log } from "./logs.ts";
 import type { Parts } from "./node.ts";
+import { lazyViews } from "./views.ts";
 import { LazyMirrors } from "../mirror/lazy-mirrors.ts";
 
 type DoorParts = Parts & { readonly security: Security };
@@ -45,7 +46,7 @@ export function reachedAt({ url, port, registry, jobs }: HttpPorts, kafka: Kafka
 }
 
 async function openDoor(
-  { options, slabs, world, log, security }: DoorParts,
+  parts: DoorParts,
   broker: LocalBroker,
   { told, onKafkaClient, jobs }: DoorNeeds,
 ): Promise<{ readonly door: Door; readonly served: Served }> {
@@ -53,6 +54,8 @@ async function openDoor(
     import("../../edge/server/door.ts"),
     import("../../edge/serve.ts"),
   ]);
+  const { options, slabs, world, log, security } = parts;
+  const views = lazyViews(parts, broker);
   const { http, tls, proxies, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
   const advertised = options.peer?.advertiseHttp ?? null;
   const peer = options.peer?.advertisePeer ?? options.peer?.listen;
@@ -74,6 +77,7 @@ async function openDoor(
       security,
       mirrors: () => mirrors.open(),
       jobs: () => jobs.open(),
+      views: views.open,
       allowDeploy: options.jobs?.allowDeploy ?? false,
       tls: told,
       peer: peer && addressText(peer),
@@ -94,6 +98,7 @@ async function openDoor(
   mirrors.start();
   const stop: Served["stop"] = (how) => {
     mirrors.close();
+    views.close();
     return served.stop(how);
   };
   return { door, served: { ...served, stop } };

@@ -79,8 +79,17 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "edge/client",
     ".",
   ],
+  "src/streams": [
+    "src/dataflow",
+    "src/views",
+    "src/jobs",
+    "src/journal",
+    "src/records",
+    "edge/client",
+    "src/registry",
+    ".",
+  ],
   "src/views": ["src/streams", "src/broker", "src/journal", "src/records", "src/bytes", "."],
-  "src/streams": ["src/dataflow", "src/registry", "src/records", "."],
   "src/dataflow": ["src/journal", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
@@ -100,6 +109,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
+    "src/views",
     "src/jobs",
     "src/connect",
     "src/mirror",
@@ -117,6 +127,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/views",
     "src/jobs",
     "src/mirror",
     "src/records",

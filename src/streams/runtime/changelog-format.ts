@@ -1,0 +1,74 @@
+// What lies in an app's changelog: a compacted topic with one partition a shard. The first byte of a key tells which.
+//
+//   s KEY           a row of the operators' state
+//   v NAME 00 KEY   a row of a view (view-row.ts)
+//   d               the views' definitions, as JSON
+//   e               the end of an epoch, as JSON: how far each input was dealt with. The last record of every epoch
+//   p N, h          the parts of an epoch too large for one commit, and their number (huge-epoch.ts)
+//
+// Promise: a null value deletes; the records up to any `e` are the whole state for its positions.
+
+import { Buffer } from "node:buffer";
+import type { TopicPosition } from "./input-topic.ts";
+import type { Heard } from "./stream-time.ts";
+
+export interface ChangelogRecord {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | null;
+}
+
+export const tags = {
+  state: 0x73,
+  view: 0x76,
+  views: 0x64,
+  end: 0x65,
+  part: 0x70,
+  huge: 0x68,
+} as const;
+
+export interface EpochEnd {
+  readonly format: 1;
+  /** Of the operators that made the state. */
+  readonly fingerprint: string;
+  /** When it was committed, by the task's clock; ms since the Unix epoch. */
+  readonly time: number;
+  readonly inputs: Positions;
+  /** With several shards: what each has told of its time. */
+  readonly heard?: Heard | undefined;
+}
+
+/** By topic. */
+export type Positions = Readonly<Record<string, TopicPosition>>;
+
+/** One prefix of an ACL covers all that an app needs for itself. */
+export const namesOf = (app: string) =>
+  ({
+    changelog: `${app}-changelog`,
+    repartition: (step: string) => `${app}-repartition-${step}`,
+    deadLetters: `${app}-dead-letters`,
+    /** The group that hears its positions. */
+    lagGroup: app,
+    /** The group of its processes. */
+    owners: `${app}-owners`,
+    fence: (shard: number) => `${app}-${shard}`,
+  }) as const;
+
+/** Who has not seen a changelog's end for longer may have missed tombstones that are gone. */
+export const trustMsOf = (deleteRetentionMs: string | undefined): number =>
+  Number(deleteRetentionMs ?? defaultDeleteRetentionMs) / 2;
+
+export const defaultDeleteRetentionMs = 7 * 24 * 3_600_000;
+
+export function tagged(tag: number, rest: Uint8Array): Uint8Array {
+  const key = Buffer.allocUnsafe(1 + rest.length);
+  key[0] = tag;
+  key.set(rest, 1);
+  return key;
+}
+
+export const jsonRecord = (tag: number, value: unknown): ChangelogRecord => ({
+  key: Uint8Array.of(tag),
+  value: Buffer.from(JSON.stringify(value)),
+});
+
+export const textOf = (value: Uint8Array): string => new TextDecoder().decode(value);

@@ -1,0 +1,182 @@
+// One shard's partition of a changelog: becoming its only writer, reading it, and the one commit of an epoch.
+//
+//   raise the transactional fence -> set the partition's token to its epoch -> is the fence still mine? -> only then read
+//
+// Promise: after acquire() nothing of an earlier owner can be added. A commit counts whole or not at all; after one that
+// rejects, acquire() and read: the log tells which.
+
+import { Buffer } from "node:buffer";
+import type {
+  AtomicRecord,
+  Client,
+  Fence,
+  ReadRecord,
+  Topic,
+} from "../../../edge/client/client.ts";
+import { errorOfAnswer } from "../../../edge/client/errors.ts";
+import { Fault } from "../../errors.ts";
+import { limits } from "../../limits.ts";
+import { CursorWriter } from "../../records/cursor.ts";
+import {
+  defaultDeleteRetentionMs,
+  namesOf,
+  trustMsOf,
+  type ChangelogRecord,
+} from "./changelog-format.ts";
+import { hasCode } from "./input-topic.ts";
+
+export interface ChangelogPage {
+  readonly records: readonly ChangelogRecord[];
+  readonly nextOffset: number;
+  /** It reaches the end of what is committed. */
+  readonly isLast: boolean;
+}
+
+export interface Shard {
+  readonly app: string;
+  readonly shard: number;
+  readonly shards: number;
+}
+
+export class Changelog {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+  /** See trustMsOf(). */
+  readonly trustMs: number;
+  readonly #client: Client;
+  readonly #fenceId: string;
+  #fence: Fence | null = null;
+
+  constructor(client: Client, { app, shard }: Shard, topic: Topic) {
+    this.#client = client;
+    this.#fenceId = namesOf(app).fence(shard);
+    this.topic = topic.name;
+    this.topicId = topic.topicId;
+    this.partition = shard;
+    this.trustMs = trustMsOf(topic.configs["delete.retention.ms"]);
+  }
+
+  /** Rejects with `producer_fenced` when somebody else began later. */
+  async acquire(signal: AbortSignal): Promise<void> {
+    const fence = await this.#client.raiseFence(this.#fenceId, { signal });
+    // One attempt: a repeat of it that arrives late would let this owner in again, behind the next one.
+    const answer = await this.#client.fetch(
+      `/v1/topics/${this.topic}/partitions/${this.partition}/fence`,
+      {
+        method: "PUT",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ token: String(fence.epoch) }),
+        signal,
+      },
+    );
+    const json: unknown = await answer.json().catch(() => null);
+    if (!answer.ok) throw errorOfAnswer({ status: answer.status, headers: answer.headers, json });
+    await this.#client.atomically([], { fence, signal });
+    this.#fence = fence;
+  }
+
+  /** Pages from the offset to the end; the next is on its way while one is used. */
+  async *read(offset: number, signal: AbortSignal): AsyncGenerator<ChangelogPage, void> {
+    for (let coming = this.#page(offset, signal); ;) {
+      const page = await coming;
+      if (page.isLast) return yield page;
+      coming = this.#page(page.nextOffset, signal);
+      coming.catch(() => undefined);
+      yield page;
+    }
+  }
+
+  /** Resolves with the offset behind the last row. Rows alone cost one flush, with outputs it is a transaction. */
+  async commit({ rows, outputs }: Commit, signal: AbortSignal): Promise<number> {
+    const { topic, partition } = this;
+    const fence = this.#fence!;
+    if (outputs.length === 0 && rows.length <= limits.recordsPerRequestMax) {
+      const receipts = await this.#client.send(topic, rows, {
+        partition,
+        fence: String(fence.epoch),
+        signal,
+      });
+      return receipts.at(-1)!.offset + 1;
+    }
+    const own = rows.map(({ key, value }) => ({ topic, partition, key, value }));
+    const receipts = await this.#client.atomically([...outputs, ...own], { fence, signal });
+    return receipts.at(-1)!.offset + 1;
+  }
+
+  async #page(offset: number, signal: AbortSignal): Promise<ChangelogPage> {
+    const cursor = new CursorWriter(this.topicId, "some").write([
+      { partition: this.partition, offset },
+    ]);
+    const page = await this.#client.read(this.topic, {
+      from: { cursor },
+      maxRecords: limits.recordsPerRequestMax,
+      maxBytes: 4 * 1024 * 1024,
+      consistency: "linearizable",
+      signal,
+    });
+    const [{ nextOffset, highWatermark, lastStableOffset = highWatermark }] = page.partitions;
+    return {
+      records: page.records.map(recordOf),
+      nextOffset,
+      isLast: nextOffset >= lastStableOffset,
+    };
+  }
+}
+
+export interface Commit {
+  /** At least one. */
+  readonly rows: readonly ChangelogRecord[];
+  readonly outputs: readonly AtomicRecord[];
+}
+
+/** Makes the topic where it is missing. Throws Fault `state_mismatch` when it has another number of shards. */
+export async function openChangelog(
+  client: Client,
+  of: Shard,
+  signal: AbortSignal,
+): Promise<Changelog> {
+  const name = namesOf(of.app).changelog;
+  const configs = {
+    "cleanup.policy": "compact",
+    "delete.retention.ms": defaultDeleteRetentionMs,
+    "max.message.bytes": limits.requestBodyBytesMax,
+  };
+  const topic = await topicOrNew(client, name, { partitions: of.shards, configs, signal });
+  if (topic.partitions !== of.shards) {
+    const detail = `Cannot run ${of.app} with ${of.shards} shards: its state has ${topic.partitions}. Reset it, or give it a new name`;
+    throw new Fault("state_mismatch", detail);
+  }
+  if (topic.configs["cleanup.policy"] !== "compact") {
+    const detail = `Cannot keep the state of ${of.app} in ${name}: its cleanup.policy must be compact. Reset the app`;
+    throw new Fault("state_mismatch", detail);
+  }
+  return new Changelog(client, of, topic);
+}
+
+/** One that is there is taken as it is. */
+export async function topicOrNew(
+  client: Client,
+  name: string,
+  wanted: NonNullable<Parameters<Client["admin"]["ensureTopic"]>[1]>,
+): Promise<Topic> {
+  try {
+    return await client.admin.describeTopic(name, wanted);
+  } catch (error) {
+    if (!hasCode(error, "unknown_topic_or_partition")) throw error;
+    return await client.admin.ensureTopic(name, wanted);
+  }
+}
+
+function recordOf(record: ReadRecord): ChangelogRecord {
+  const { key, keyBase64, value, valueBase64 } = record.toJSON();
+  return { key: bytesOf(key, keyBase64) ?? Buffer.alloc(0), value: bytesOf(value, valueBase64) };
+}
+
+function bytesOf(
+  text: string | null | undefined,
+  base64: string | null | undefined,
+): Uint8Array | null {
+  if (typeof text === "string") return Buffer.from(text);
+  return typeof base64 === "string" ? Buffer.from(base64, "base64") : null;
+}

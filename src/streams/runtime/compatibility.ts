@@ -1,0 +1,43 @@
+// Whether an app may go on from the state that an earlier version of it has left.
+
+import { Fault } from "../../errors.ts";
+import type { ViewDefinition } from "./view-row.ts";
+
+export interface Shape {
+  /** See Graph.fingerprint(). */
+  readonly fingerprint: string;
+  readonly views: readonly ViewDefinition[];
+}
+
+/** Throws Fault `state_mismatch`, which names what differs. */
+export function checkShape(
+  app: string,
+  { stored, wanted }: { stored: Shape; wanted: Shape },
+): void {
+  const [before, now] = [stored, wanted].map(({ fingerprint }) =>
+    fingerprint.split("\n").filter(Boolean),
+  );
+  const differences = [
+    ...before.filter((line) => !now.includes(line)).map((line) => `was  ${line}`),
+    ...now.filter((line) => !before.includes(line)).map((line) => `is   ${line}`),
+    ...wanted.views.flatMap((view) => viewDifference(view, stored.views)),
+  ];
+  if (differences.length === 0) return;
+  const advice = `Run \`rivulet apps reset ${app}\` to compute it again, or give the app a new name`;
+  throw new Fault(
+    "state_mismatch",
+    `Cannot run ${app} on the state of another version:\n  ${differences.join("\n  ")}\n${advice}`,
+  );
+}
+
+function viewDifference(
+  { name, columns }: ViewDefinition,
+  stored: readonly ViewDefinition[],
+): string[] {
+  const before = stored.find((one) => one.name.toLowerCase() === name.toLowerCase());
+  if (before === undefined) return [`the view ${name} is new, and would lack the rows so far`];
+  const kept = columns?.slice(0, before.columns?.length);
+  return JSON.stringify(kept) === JSON.stringify(before.columns)
+    ? []
+    : [`the view ${name} had other columns`];
+}

@@ -1,0 +1,57 @@
+// What becomes of a record that cannot be processed, and how it is found when only its whole epoch fails.
+//
+// An encoder behind a net change throws at the epoch's end, and the log refuses a commit as a whole. Then the epoch is run
+// again in halves, until one record is left. That costs a restart of the task for each halving.
+
+import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
+import { epochRecordsMax, messageOf, placeOf, recordFault, type Gathered } from "./epochs.ts";
+
+/** The record as it came, with Kafka Streams' headers (KIP-1034). */
+export function deadLetter(
+  topic: string,
+  record: InputRecord,
+  { error, now }: { error: unknown; now: number },
+): OutputRecord {
+  const told = {
+    exception: error instanceof Error ? error.name : typeof error,
+    message: messageOf(error).slice(0, 2_000),
+    stacktrace: error instanceof Error ? (error.stack ?? "").slice(0, 4_000) : "",
+    topic: record.topic,
+    partition: String(record.partition),
+    offset: String(record.offset),
+  };
+  const own = Object.entries(told).map(
+    ([name, text]) => [`__streams.errors.${name}`, text.toWellFormed()] as const,
+  );
+  return {
+    topic,
+    timestamp: now,
+    key: record.key,
+    value: record.value,
+    headers: [...record.headers, ...own],
+  };
+}
+
+export class Search {
+  /** How many records an epoch may have. */
+  countMax = epochRecordsMax;
+  /** Among so many of the next records is the one. */
+  #suspects = 0;
+  #found: { readonly place: string; readonly error: unknown } | null = null;
+
+  readonly knownFailure = (record: InputRecord): unknown =>
+    this.#found !== null && this.#found.place === placeOf(record) ? this.#found.error : undefined;
+
+  /** The epoch is to be run again. Throws Fault `record_failed` when no record is at fault. */
+  failed({ count, last }: Gathered, error: unknown): void {
+    if (last === undefined || (count === 1 && this.knownFailure(last) !== undefined))
+      throw recordFault(undefined, error);
+    if (count === 1) this.#found = { place: placeOf(last), error };
+    [this.#suspects, this.countMax] = [count, Math.ceil(count / 2)];
+  }
+
+  committed(count: number): void {
+    this.#suspects -= count;
+    if (this.#suspects <= 0) [this.#found, this.countMax] = [null, epochRecordsMax];
+  }
+}

@@ -1,0 +1,91 @@
+// An epoch that is too large for one commit, as when one row of a foreign key's right side has a million results.
+//
+//   write its parts into the changelog -> write their number: now it counts -> commit each part, and delete it with that
+//
+// Promise: every record comes out once, whenever the owner dies: the next one drops parts without a number, and goes on
+// with the others. Its end is in the last part, so views show all of it or nothing; output topics get it part by part.
+
+import { Buffer } from "node:buffer";
+import { pack, unpack } from "msgpackr";
+import type { AtomicRecord } from "../../../edge/client/client.ts";
+import { jsonRecord, tagged, tags, type ChangelogRecord } from "./changelog-format.ts";
+import type { Commit } from "./changelog.ts";
+
+/** By sizeOf(). A commit may have 32 MiB and 100,000 records as they travel, an ordinary write 16 MiB. */
+const commitBytesMax = 8 * 1024 * 1024;
+const partBytes = 4 * 1024 * 1024;
+
+const hugeKey = Uint8Array.of(tags.huge);
+
+/** The commits that make the epoch count, in order. */
+export function* commitsOf(epoch: Commit): Generator<Commit, void> {
+  const bytes = [epoch.outputs, epoch.rows].flat().reduce((sum, one) => sum + sizeOf(one), 0);
+  if (bytes <= commitBytesMax) {
+    yield epoch;
+    return;
+  }
+  const parts = partsOf(epoch);
+  for (const { key, part } of parts) yield { rows: [{ key, value: pack(part) }], outputs: [] };
+  yield { rows: [jsonRecord(tags.huge, parts.length)], outputs: [] };
+  yield* finishing(parts);
+}
+
+/** The commits that end what an owner left; `left`: the changelog's records with the tags `part` and `huge`. */
+export function* commitsAfter(left: readonly ChangelogRecord[]): Generator<Commit, void> {
+  const parts = left
+    .filter(({ key }) => key[0] === tags.part)
+    .sort((a, b) => Buffer.compare(a.key, b.key));
+  if (parts.length < left.length)
+    yield* finishing(parts.map(({ key, value }) => ({ key, part: unpack(value!) as Commit })));
+  else if (parts.length > 0)
+    yield { rows: parts.map(({ key }) => ({ key, value: null })), outputs: [] };
+}
+
+interface Part {
+  readonly key: Uint8Array;
+  readonly part: Commit;
+}
+
+function* finishing(parts: readonly Part[]): Generator<Commit, void> {
+  for (const { key, part } of parts) {
+    const done = key === parts.at(-1)!.key ? [key, hugeKey] : [key];
+    yield { ...part, rows: [...done.map((one) => ({ key: one, value: null })), ...part.rows] };
+  }
+}
+
+function partsOf({ rows, outputs }: Commit): Part[] {
+  const parts: { rows: ChangelogRecord[]; outputs: AtomicRecord[] }[] = [];
+  let bytes = Infinity;
+  const partFor = (record: ChangelogRecord | AtomicRecord) => {
+    bytes += sizeOf(record);
+    if (bytes > partBytes) {
+      parts.push({ rows: [], outputs: [] });
+      bytes = sizeOf(record);
+    }
+    return parts.at(-1)!;
+  };
+  for (const output of outputs) partFor(output).outputs.push(output);
+  for (const row of rows) partFor(row).rows.push(row);
+  return parts.map((part, at) => ({
+    key: tagged(tags.part, Buffer.from(String(at).padStart(6, "0"))),
+    part,
+  }));
+}
+
+/** About what a record counts for in a commit, bytes. */
+export function sizeOf({
+  key,
+  value,
+  headers,
+}: (ChangelogRecord & { headers?: undefined }) | AtomicRecord): number {
+  let bytes = 128 + lengthOf(key) + lengthOf(value);
+  if (Array.isArray(headers))
+    for (const [name, one] of headers as [string, unknown][])
+      bytes += 128 + name.length + lengthOf(one);
+  return bytes;
+}
+
+function lengthOf(value: unknown): number {
+  if (typeof value === "string") return Buffer.byteLength(value);
+  return value instanceof Uint8Array ? value.length : 0;
+}

@@ -1,0 +1,349 @@
+// One input topic, read ahead of its task: a queue for each partition, and what is known of where each ends.
+//
+//   behind, or in doubt -> a read that answers at once      at the end -> a read that waits
+//   a read fails        -> each of its partitions is asked alone until it answers, so that one dead leader holds up no other
+//
+// Promise: each committed record is queued once, in order, however answers overlap. A partition is read only while its queue
+// is empty, which bounds the memory. Left to others: the order between partitions, and time (inputs.ts).
+
+import {
+  RivuletError,
+  type Client,
+  type Page,
+  type ReadRecord,
+} from "../../../edge/client/client.ts";
+import type { InputRecord } from "../../dataflow/ports.ts";
+import { Fault } from "../../errors.ts";
+import { CursorWriter } from "../../records/cursor.ts";
+import type { World } from "../../world.ts";
+
+import { pause, withDeadline } from "./waiting.ts";
+
+export interface TimedRecord extends InputRecord {
+  /** What it counts for in stream time, ms; -1: nothing. */
+  time: number;
+}
+
+export class InputPartition {
+  readonly topic: InputTopic;
+  readonly partition: number;
+  /** Behind the queue. -1: wherever the log starts. */
+  readOffset: number;
+  /** When the last answer was asked for, if it reached the log's end; in the order of `Surroundings.tick`. -1: it did not. */
+  endSeenTick = -1;
+  /** When the queue came. */
+  arrivedTick = 0;
+  /** Since when nothing has come though the end was reached; monotonic ms. */
+  quietSince = Infinity;
+  isOutOfReach = false;
+  /** Where committed records ended at the last answer; -1: none has come. */
+  endOffset = -1;
+  /** The highest time of a record that was taken, ms; -1: none was. */
+  time: number;
+  #queue: readonly TimedRecord[] = [];
+  #taken = 0;
+
+  constructor(topic: InputTopic, partition: number, at: { offset: number; time: number }) {
+    this.topic = topic;
+    this.partition = partition;
+    this.readOffset = at.offset;
+    this.time = at.time;
+  }
+
+  get head(): TimedRecord | undefined {
+    return this.#queue[this.#taken];
+  }
+
+  /** Of the first record that was not taken. */
+  get position(): number {
+    return this.head?.offset ?? this.readOffset;
+  }
+
+  take(): void {
+    this.time = Math.max(this.time, this.head!.time);
+    this.#taken += 1;
+    if (this.#taken === this.#queue.length) [this.#queue, this.#taken] = [[], 0];
+  }
+
+  append(records: readonly TimedRecord[]): void {
+    this.#queue = [...this.#queue.slice(this.#taken), ...records];
+    this.#taken = 0;
+  }
+}
+
+/** How far a topic was dealt with; by partition. */
+export interface TopicPosition {
+  readonly topicId: string;
+  /** -1: wherever the log starts. */
+  readonly offsets: readonly number[];
+  readonly times: readonly number[];
+}
+
+export interface Surroundings {
+  readonly client: Client;
+  readonly world: World;
+  readonly signal: AbortSignal;
+  /** Rises with each call. */
+  tick(): number;
+  /** Something has come, or is known now. */
+  changed(): void;
+  /** Reading cannot go on. */
+  failed(error: unknown): void;
+  readonly warn: (name: string, message: string | null) => void;
+}
+
+export interface TopicChoice {
+  readonly name: string;
+  /** Where it begins without a position. */
+  readonly from: "earliest" | "latest";
+  readonly position: TopicPosition | undefined;
+  readonly isOwn: (partition: number) => boolean;
+  /** Sees each page before it is queued, and may set the times of its records. */
+  readonly prepare: (records: readonly TimedRecord[]) => Promise<void>;
+}
+
+const pageRecords = 10_000;
+const pageBytes = 4 * 1024 * 1024;
+/** New partitions are noticed within so long. */
+const waitMs = 20_000;
+/** A partition that has not answered for so long beyond its wait is out of reach. */
+const patienceMs = 5_000;
+const againMs = 500;
+
+export class InputTopic {
+  readonly name: string;
+  readonly partitions: InputPartition[] = [];
+  readonly #choice: TopicChoice;
+  readonly #around: Surroundings;
+  #topicId: string | null = null;
+  /** The others' too. */
+  #partitionCount = 0;
+  #describedAt = -Infinity;
+  #isDescribing = false;
+  #isReading = false;
+  #waiting: { readonly on: readonly InputPartition[]; readonly end: AbortController } | null = null;
+
+  constructor(choice: TopicChoice, around: Surroundings) {
+    this.name = choice.name;
+    this.#choice = choice;
+    this.#around = around;
+  }
+
+  /** Finds its partitions. One that is not there yet is waited for in the background, and read from its start. */
+  async open(): Promise<void> {
+    const { client, signal } = this.#around;
+    const { from, position } = this.#choice;
+    await this.#describe();
+    if (from === "earliest" || position !== undefined || this.#topicId === null) return;
+    const ends = await client.read(this.name, { from: "latest", signal });
+    for (const one of this.partitions)
+      one.readOffset =
+        ends.partitions.find((end) => end.partition === one.partition)?.nextOffset ?? -1;
+  }
+
+  get position(): TopicPosition | undefined {
+    if (this.#topicId === null) return undefined;
+    const offsets = Array.from({ length: this.#partitionCount }, () => -1);
+    const times = [...offsets];
+    for (const { partition, position, time } of this.partitions)
+      [offsets[partition], times[partition]] = [position, time];
+    return { topicId: this.#topicId, offsets, times };
+  }
+
+  /** Asks for what is missing. `doubtTick`: an end that was seen before it is looked at again. */
+  read(doubtTick = 0): void {
+    const { world, signal } = this.#around;
+    if (signal.aborted) return;
+    if (world.monotonic() - this.#describedAt > (this.#topicId === null ? againMs : waitMs))
+      this.#inBackground(this.#describe());
+    if (this.#isReading) return;
+    const empty = this.partitions.filter((one) => one.head === undefined && !one.isOutOfReach);
+    if (empty.some((one) => one.endSeenTick < doubtTick)) this.#inBackground(this.#readNow(empty));
+    else if (empty.some((one) => this.#waiting?.on.includes(one) !== true))
+      this.#inBackground(this.#waitOn(empty));
+  }
+
+  #inBackground(work: Promise<void>): void {
+    work.then(
+      () => this.#around.changed(),
+      (error: unknown) => this.#around.failed(error),
+    );
+  }
+
+  async #describe(): Promise<void> {
+    if (this.#isDescribing) return;
+    const { client, signal, world } = this.#around;
+    [this.#isDescribing, this.#describedAt] = [true, world.monotonic()];
+    try {
+      const { topicId, partitions } = await client.admin.describeTopic(this.name, { signal });
+      if (topicId !== (this.#topicId ?? this.#choice.position?.topicId ?? topicId))
+        throw this.#gone();
+      this.#topicId = topicId;
+      this.#grow(partitions);
+      this.#around.warn(`topic ${this.name}`, null);
+    } catch (error) {
+      if (!hasCode(error, "unknown_topic_or_partition")) throw error;
+      if (this.#topicId !== null || this.#choice.position !== undefined) throw this.#gone();
+      this.#around.warn(`topic ${this.name}`, `Waiting for the topic ${this.name} to be made`);
+    } finally {
+      this.#isDescribing = false;
+    }
+  }
+
+  #grow(count: number): void {
+    const { position, isOwn } = this.#choice;
+    for (; this.#partitionCount < count; this.#partitionCount++) {
+      const partition = this.#partitionCount;
+      const at = {
+        offset: position?.offsets[partition] ?? -1,
+        time: position?.times[partition] ?? -1,
+      };
+      if (isOwn(partition)) this.partitions.push(new InputPartition(this, partition, at));
+    }
+  }
+
+  async #readNow(wanted: readonly InputPartition[]): Promise<void> {
+    this.#isReading = true;
+    await this.#readTogether(wanted, { waitMs: 0, signal: this.#around.signal });
+    this.#isReading = false;
+    this.read();
+  }
+
+  async #waitOn(on: readonly InputPartition[]): Promise<void> {
+    this.#waiting?.end.abort();
+    const waiting = { on, end: new AbortController() };
+    this.#waiting = waiting;
+    const signal = AbortSignal.any([waiting.end.signal, this.#around.signal]);
+    await this.#readTogether(on, { waitMs, signal });
+    if (this.#waiting === waiting) this.#waiting = null;
+    this.read();
+  }
+
+  async #readTogether(wanted: readonly InputPartition[], how: How): Promise<void> {
+    try {
+      await this.#page(wanted, how);
+    } catch (error) {
+      if (how.signal.aborted) return;
+      this.#throwIfLasting(error);
+      for (const one of wanted) if (!one.isOutOfReach) this.#inBackground(this.#reach(one));
+    }
+  }
+
+  async #reach(one: InputPartition): Promise<void> {
+    const { signal, world } = this.#around;
+    const name = `partition ${this.name}-${one.partition}`;
+    [one.isOutOfReach, one.quietSince] = [true, Infinity];
+    while (!signal.aborted) {
+      try {
+        await this.#page([one], { waitMs: 0, signal });
+        break;
+      } catch (error) {
+        this.#throwIfLasting(error);
+        if (hasCode(error, "unknown_topic_or_partition")) await this.#describe();
+        if (!signal.aborted) this.#around.warn(name, `Cannot read ${name}: ${String(error)}`);
+        await pause(world, againMs, signal);
+      }
+    }
+    one.isOutOfReach = false;
+    this.#around.warn(name, null);
+    this.read();
+  }
+
+  #throwIfLasting(error: unknown): void {
+    if (hasCode(error, "topic_recreated")) throw this.#gone();
+    if (error instanceof Fault) throw error;
+    if (error instanceof RivuletError && [401, 403].includes(error.status)) throw error;
+  }
+
+  async #page(wanted: readonly InputPartition[], how: How): Promise<void> {
+    const { client, world } = this.#around;
+    const share = wanted.length / this.partitions.length;
+    const askedTick = this.#around.tick();
+    const positions = wanted.map(({ partition, readOffset }) => ({
+      partition,
+      offset: Math.max(0, readOffset),
+    }));
+    try {
+      const page = await withDeadline(
+        world,
+        { ms: how.waitMs + patienceMs, signal: how.signal },
+        (signal) =>
+          client.read(this.name, {
+            from: { cursor: new CursorWriter(this.#topicId!, "some").write(positions) },
+            maxRecords: Math.max(1_000, Math.floor(pageRecords * share)),
+            maxBytes: Math.max(pageBytes / 16, Math.floor(pageBytes * share)),
+            waitMs: how.waitMs,
+            signal,
+          }),
+      );
+      const records = page.records.map((record) => timedOf(this.name, record));
+      if (records.length > 0) await this.#choice.prepare(records);
+      this.#take({ records, partitions: page.partitions }, { wanted, askedTick });
+    } catch (error) {
+      if (!hasCode(error, "offset_out_of_range")) throw error;
+      this.#goOnAtStart(error as RivuletError);
+    }
+  }
+
+  #take(
+    page: Pick<Page, "partitions"> & { records: readonly TimedRecord[] },
+    { wanted, askedTick }: { wanted: readonly InputPartition[]; askedTick: number },
+  ): void {
+    const records = Map.groupBy(page.records, ({ partition }) => partition);
+    const bounds = new Map(page.partitions.map((one) => [one.partition, one]));
+    for (const one of wanted) {
+      const {
+        nextOffset,
+        highWatermark,
+        lastStableOffset = highWatermark,
+      } = bounds.get(one.partition)!;
+      if (nextOffset < one.readOffset) continue;
+      const fresh =
+        records.get(one.partition)?.filter(({ offset }) => offset >= one.readOffset) ?? [];
+      if (fresh.length > 0) {
+        one.append(fresh);
+        [one.arrivedTick, one.quietSince] = [this.#around.tick(), Infinity];
+      }
+      [one.readOffset, one.endOffset] = [nextOffset, lastStableOffset];
+      one.endSeenTick = nextOffset < lastStableOffset ? -1 : Math.max(askedTick, one.endSeenTick);
+      if (one.endSeenTick >= 0)
+        one.quietSince = Math.min(one.quietSince, this.#around.world.monotonic());
+    }
+  }
+
+  /** What retention took cannot be had; a log that is shorter than it was is not the one that the state was made of. */
+  #goOnAtStart({ problem }: RivuletError): void {
+    const one = this.partitions.find(({ partition }) => partition === problem?.["partition"])!;
+    const [start, end] = [Number(problem?.["logStartOffset"]), Number(problem?.["logEndOffset"])];
+    const name = `${this.name}-${one.partition}`;
+    if (one.readOffset > end) {
+      const detail = `Cannot read ${name} at offset ${one.readOffset}: it ends at ${end}, so records were lost. Reset the app`;
+      throw new Fault("input_changed", detail);
+    }
+    if (one.readOffset >= 0 && one.readOffset < start)
+      this.#around.warn(
+        `gap ${name}`,
+        `Offsets ${one.readOffset} to ${start - 1} of ${name} were deleted before they were read`,
+      );
+    one.readOffset = Math.max(one.readOffset, start);
+  }
+
+  #gone(): Fault {
+    const detail = `Cannot go on in ${this.name}: the topic that was read so far has been deleted. Reset the app`;
+    return new Fault("input_changed", detail);
+  }
+}
+
+function timedOf(topic: string, record: ReadRecord): TimedRecord {
+  const { partition, offset, timestamp, key, headers } = record;
+  const value = record.toJSON().value ?? record.value;
+  return { topic, partition, offset, timestamp, key, value, headers, time: timestamp };
+}
+
+interface How {
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+}
+
+export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
+  error instanceof RivuletError && codes.includes(error.code);

@@ -1,0 +1,179 @@
+// All input of a task as one sequence: global tables first, else the record with the lowest time.
+//
+// Promise: a record waits until every other partition has one to compare with, or has been seen at its end; for other topics,
+// seen after the record came. So what was written to one topic before a record of another is never overtaken by it. Only
+// a partition out of reach is passed over, and that holds up stream time.
+
+import type { Client } from "../../../edge/client/client.ts";
+import type { Graph } from "../../dataflow/graph.ts";
+import type { Registry, Source } from "../../dataflow/ports.ts";
+import type { World } from "../../world.ts";
+import type { Positions } from "./changelog-format.ts";
+import {
+  InputTopic,
+  type InputPartition,
+  type Surroundings,
+  type TimedRecord,
+} from "./input-topic.ts";
+import { registryOf } from "./registry-calls.ts";
+import { lowestOf, type Mark } from "./stream-time.ts";
+import { Bell } from "./waiting.ts";
+
+export interface InputsOptions {
+  readonly client: Client;
+  readonly world: World;
+  /** Ends all reading. */
+  readonly signal: AbortSignal;
+  readonly warn: Surroundings["warn"];
+  readonly graph: Graph;
+  /** Those of the graph's sources, and repartition topics. */
+  readonly topics: readonly string[];
+  readonly positions: Positions;
+  /** Where a source without a position begins. */
+  readonly from: (topic: string) => "earliest" | "latest";
+  readonly shard: number;
+  readonly shards: number;
+}
+
+/** A partition that has been at its end for so long does not hold up stream time. */
+const idleMs = 1_000;
+/** A time further ahead of the clock is a mistake, and would close every window. */
+const aheadMsMax = 3_600_000;
+
+export class Inputs {
+  readonly #options: InputsOptions;
+  readonly #topics: readonly InputTopic[];
+  readonly #globals = new Set<InputTopic>();
+  /** Whose records move stream time. */
+  readonly #timed: InputTopic[] = [];
+  readonly #bell: Bell;
+  #failure: { readonly error: unknown } | null = null;
+  #isHeldUp = false;
+
+  constructor(options: InputsOptions) {
+    const { client, world, signal, warn } = options;
+    let tick = 0;
+    this.#options = options;
+    this.#bell = new Bell(world);
+    const changed = (): void => this.#bell.ring();
+    const failed = (error: unknown): void => {
+      this.#failure ??= { error };
+      changed();
+    };
+    const around = { client, world, signal, warn, changed, failed, tick: () => ++tick };
+    this.#topics = options.topics.map((name) => this.#topicOf(name, around));
+  }
+
+  async open(): Promise<void> {
+    await Promise.all(this.#topics.map((topic) => topic.open()));
+  }
+
+  /** Behind what was taken. */
+  get positions(): Positions {
+    return Object.fromEntries(
+      this.#topics.flatMap(({ name, position }) => (position ? [[name, position]] : [])),
+    );
+  }
+
+  get partitions(): InputPartition[] {
+    return this.#topics.flatMap(({ partitions }) => partitions);
+  }
+
+  /** The last peek() gave nothing though there may be more: an answer is on its way. */
+  get isHeldUp(): boolean {
+    return this.#isHeldUp;
+  }
+
+  /** The partition whose head comes next, for the caller to take(); null: none can yet. Throws when reading cannot go on. */
+  peek(): InputPartition | null {
+    if (this.#failure !== null) throw this.#failure.error;
+    const first = this.#first();
+    this.#isHeldUp = false;
+    for (const topic of this.#topics) {
+      const doubtTick = first === null || first.topic === topic ? 0 : first.arrivedTick;
+      const isOpen = topic.partitions.some(
+        (one) => one.head === undefined && !one.isOutOfReach && one.endSeenTick < doubtTick,
+      );
+      if (isOpen) topic.read(doubtTick);
+      this.#isHeldUp ||= isOpen;
+    }
+    return this.#isHeldUp ? null : first;
+  }
+
+  /** Asks for more where a queue is empty. */
+  readAhead(): void {
+    for (const topic of this.#topics) topic.read();
+  }
+
+  /** Resolves when something has come, or after `ms`. */
+  changed(ms: number, signal: AbortSignal): Promise<void> {
+    this.readAhead();
+    return this.#failure === null ? this.#bell.wait(ms, signal) : Promise.resolve();
+  }
+
+  /** Of the sources; a queue's head counts as dealt with. `now`: monotonic. */
+  mark(now: number): Mark {
+    const marks: Mark[] = [];
+    for (const { partitions } of this.#timed)
+      for (const { head, time, quietSince } of partitions)
+        marks.push({
+          time: Math.max(time, head?.time ?? -1),
+          isIdle: head === undefined && now - quietSince >= idleMs,
+        });
+    return lowestOf(marks);
+  }
+
+  #first(): InputPartition | null {
+    let [first, lowest] = [null as InputPartition | null, Infinity];
+    for (const topic of this.#topics)
+      for (const one of topic.partitions) {
+        const { head } = one;
+        if (head === undefined) continue;
+        if (this.#globals.has(topic)) return one;
+        if (head.time < lowest) [first, lowest] = [one, head.time];
+      }
+    return first;
+  }
+
+  #topicOf(name: string, around: Surroundings): InputTopic {
+    const { graph, positions, from, shard, shards, client, signal, world } = this.#options;
+    const sources = graph.sources.filter(({ topic }) => topic === name);
+    const isGlobal = sources.some(({ global }) => global);
+    const registry = registryOf(client, signal);
+    const topic = new InputTopic(
+      {
+        name,
+        from: sources.length === 0 || isGlobal ? "earliest" : from(name),
+        position: Object.hasOwn(positions, name) ? positions[name] : undefined,
+        isOwn: (partition) => isGlobal || partition % shards === shard,
+        prepare: (records) =>
+          prepare(records, { sources, registry, timeMax: world.now() + aheadMsMax }),
+      },
+      around,
+    );
+    if (isGlobal) this.#globals.add(topic);
+    if (sources.some(({ global }) => !global)) this.#timed.push(topic);
+    return topic;
+  }
+}
+
+async function prepare(
+  records: readonly TimedRecord[],
+  {
+    sources,
+    registry,
+    timeMax,
+  }: { sources: readonly Source<unknown>[]; registry: Registry; timeMax: number },
+): Promise<void> {
+  for (const source of sources) await source.prepare?.(records, registry);
+  const timeOf = sources.find((source) => source.timeOf !== undefined)?.timeOf;
+  for (const record of records) {
+    try {
+      if (timeOf !== undefined) record.time = timeOf(record);
+    } catch {
+      // It fails again when it is processed, where `onError` decides.
+      record.time = -1;
+    }
+    if (!(record.time <= timeMax)) record.time = -1;
+  }
+}

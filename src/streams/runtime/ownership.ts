@@ -1,0 +1,233 @@
+// A task from one fencing to the next doubt: it restores, then commits epoch after epoch. Whatever it throws, it is over.
+
+import { RivuletError } from "../../../edge/client/client.ts";
+import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
+import { limits } from "../../limits.ts";
+import {
+  jsonRecord,
+  namesOf,
+  tagged,
+  tags,
+  type ChangelogRecord,
+  type EpochEnd,
+} from "./changelog-format.ts";
+import { openChangelog, topicOrNew, type Changelog, type Commit } from "./changelog.ts";
+import { checkShape, type Shape } from "./compatibility.ts";
+import { Epochs, isOurs, messageOf, placeOf, type Gathered } from "./epochs.ts";
+import { deadLetter, type Search } from "./failures.ts";
+import { commitsAfter, commitsOf } from "./huge-epoch.ts";
+import { Progress } from "./progress.ts";
+import type { StateFile } from "./state-file.ts";
+import type { Task } from "./task.ts";
+import { claimView, definitionOf, viewRecord } from "./view-row.ts";
+
+/** Nothing of the epoch counts; the search for the record at fault goes on. */
+export class EpochRefused extends Error {}
+
+interface Parts {
+  readonly file: StateFile;
+  readonly search: Search;
+  /** Ends a commit that is under way. */
+  readonly over: AbortSignal;
+}
+
+/** The log refuses for the sake of a record. */
+const refusals = new Set([
+  "message_too_large",
+  "invalid_record",
+  "invalid_timestamp",
+  "schema_violation",
+]);
+/** Failed records that are logged, of each epoch. */
+const loggedMax = 3;
+
+export function shapeOf({ graph, layouts }: Task): Shape {
+  return {
+    fingerprint: graph.fingerprint(),
+    views: graph.views.map((view) => definitionOf(view, layouts?.get(view.name))),
+  };
+}
+
+export class Ownership {
+  readonly #task: Task;
+  readonly #parts: Parts;
+  readonly #shape: Shape;
+  readonly #counts = { restored: 0, epochs: 0, records: 0, late: 0, failed: 0 };
+  #changelog!: Changelog;
+  #epochs!: Epochs;
+  #failedInEpoch = 0;
+
+  constructor(task: Task, parts: Parts) {
+    this.#task = task;
+    this.#parts = parts;
+    this.#shape = shapeOf(task);
+  }
+
+  /** Resolves when the task's signal has aborted. */
+  async run(): Promise<void> {
+    const { signal } = this.#task;
+    const { file, search, over } = this.#parts;
+    const reading = new AbortController();
+    try {
+      await this.#restore();
+      const repartitionTopics = await this.#makeTopics();
+      await this.#begin(AbortSignal.any([reading.signal, signal]));
+      const progress = new Progress({ ...this.#task, repartitionTopics, signal: over });
+      const { inputs } = this.#epochs;
+      while (!signal.aborted) {
+        const gathered = await this.#epochs.gather(search.countMax, signal);
+        await this.#end(gathered);
+        file.writeIfDue();
+        if (gathered.stop !== undefined) throw gathered.stop;
+        progress.tellIfDue(() => inputs.positions);
+      }
+      file.write();
+      await progress.tellLast(inputs.positions);
+    } finally {
+      reading.abort();
+    }
+  }
+
+  async #restore(): Promise<void> {
+    const { client, signal, app } = this.#task;
+    const { file } = this.#parts;
+    const changelog = await openChangelog(client, this.#task, signal);
+    this.#changelog = changelog;
+    await changelog.acquire(signal);
+    this.#counts.restored = await file.catchUp(changelog, signal);
+    const { parts } = file;
+    for (const commit of commitsAfter(parts)) await changelog.commit(commit, signal);
+    if (parts.length > 0) await file.catchUp(changelog, signal);
+    file.write();
+    const { end, views } = file;
+    if (end !== null) checkShape(app, { stored: { ...end, views }, wanted: this.#shape });
+  }
+
+  /** Resolves with the names of the repartition topics. */
+  async #makeTopics(): Promise<string[]> {
+    const { client, app, graph, shards, onError, signal } = this.#task;
+    const names = namesOf(app);
+    const large = { "max.message.bytes": limits.requestBodyBytesMax };
+    if (onError === "dead-letter")
+      await topicOrNew(client, names.deadLetters, { configs: large, signal });
+    const topics = shards === 1 ? [] : graph.repartitions.map(names.repartition);
+    const configs = {
+      ...large,
+      "retention.ms": -1,
+      "message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
+    };
+    for (const topic of topics)
+      await topicOrNew(client, topic, { partitions: shards, configs, signal });
+    return topics;
+  }
+
+  async #begin(reading: AbortSignal): Promise<void> {
+    const { app, shard, shards, client, signal } = this.#task;
+    const { file, search } = this.#parts;
+    const { views } = this.#shape;
+    this.#epochs = new Epochs({
+      ...this.#task,
+      signal: reading,
+      store: file.store,
+      start: file.end ?? { inputs: {} },
+      repartitionTopic: shards === 1 ? undefined : namesOf(app).repartition,
+      knownFailure: search.knownFailure,
+      onFailure: (record, error) => this.#putAside(record, error),
+    });
+    await this.#epochs.open();
+    // At once: "latest" must not be asked again after a crash, and a view answers before its first row.
+    const isNew = JSON.stringify(views) !== JSON.stringify(file.views);
+    const known = file.end?.inputs;
+    if (
+      isNew ||
+      known === undefined ||
+      Object.keys(this.#epochs.inputs.positions).some((topic) => !(topic in known))
+    )
+      await this.#commit({ rows: [], outputs: [] }, isNew ? [jsonRecord(tags.views, views)] : []);
+    if (shard === 0)
+      for (const { name } of views) await claimView(client, { view: name, app }, signal);
+    this.#task.log(
+      "info",
+      `Running${shards > 1 ? ` shard ${shard}` : ""}, after ${this.#counts.restored} records of the changelog`,
+    );
+    this.#report();
+  }
+
+  async #end(gathered: Gathered): Promise<void> {
+    const { search } = this.#parts;
+    const refused = (error: unknown): EpochRefused => {
+      search.failed(gathered, error);
+      return new EpochRefused();
+    };
+    let commit: Commit;
+    try {
+      commit = this.#results();
+    } catch (error) {
+      throw isOurs(error) ? error : refused(error);
+    }
+    if (gathered.count + commit.rows.length + commit.outputs.length === 0) return;
+    await this.#commit(commit, []).catch((error: unknown) => {
+      const isOfRecord =
+        error instanceof RivuletError && error.sideEffects === "none" && refusals.has(error.code);
+      throw isOfRecord ? refused(error) : error;
+    });
+    search.committed(gathered.count);
+    this.#counts.epochs += 1;
+    this.#counts.records += gathered.count;
+    this.#counts.failed += this.#failedInEpoch;
+    this.#failedInEpoch = 0;
+    this.#report();
+  }
+
+  #results(): Commit {
+    const { outputs, state, views, late } = this.#epochs.end();
+    this.#counts.late += late;
+    const rows = [
+      ...state.map(({ key, value }) => ({ key: tagged(tags.state, key), value })),
+      ...views.map((change) => viewRecord(change, this.#task.layouts?.get(change.view))),
+    ];
+    return {
+      rows,
+      outputs: outputs.map(({ headers, ...output }) =>
+        headers?.length ? { ...output, headers } : output,
+      ),
+    };
+  }
+
+  /** `own`: records that the file keeps as they are. */
+  async #commit({ rows, outputs }: Commit, own: readonly ChangelogRecord[]): Promise<void> {
+    const { inputs, heard } = this.#epochs;
+    const { fingerprint } = this.#shape;
+    const end: EpochEnd = {
+      format: 1,
+      fingerprint,
+      time: this.#task.world.now(),
+      inputs: inputs.positions,
+      heard,
+    };
+    const kept = [...own, jsonRecord(tags.end, end)];
+    let offset = 0;
+    for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
+      offset = await this.#changelog.commit(commit, this.#parts.over);
+    this.#parts.file.acknowledged(kept, offset);
+  }
+
+  #putAside(record: InputRecord, error: unknown): readonly OutputRecord[] | null {
+    const { onError = "stop", app, world } = this.#task;
+    if (onError === "stop") return null;
+    if (++this.#failedInEpoch <= loggedMax)
+      this.#task.log("warn", `Left out the record at ${placeOf(record)}: ${messageOf(error)}`);
+    return onError === "skip"
+      ? []
+      : [deadLetter(namesOf(app).deadLetters, record, { error, now: world.now() })];
+  }
+
+  #report(): void {
+    const { partitions } = this.#epochs.inputs;
+    const lag = partitions.reduce(
+      (sum, { endOffset, position }) => sum + Math.max(0, endOffset - Math.max(0, position)),
+      0,
+    );
+    this.#task.report?.({ shard: this.#task.shard, ...this.#counts, lag });
+  }
+}

@@ -1,0 +1,94 @@
+// What others hear of a task's committed positions: the app's consumer group, for its lag alone, and the repartition
+// topics, whose records are deleted once they were dealt with. Nothing depends on either, so a failure is only warned of.
+
+import type { Client } from "../../../edge/client/client.ts";
+import { errorOfAnswer } from "../../../edge/client/errors.ts";
+import type { World } from "../../world.ts";
+import { namesOf, type Positions } from "./changelog-format.ts";
+import { messageOf } from "./epochs.ts";
+import { withDeadline } from "./waiting.ts";
+
+export interface ProgressParts {
+  readonly client: Client;
+  readonly world: World;
+  readonly app: string;
+  readonly repartitionTopics: readonly string[];
+  readonly signal: AbortSignal;
+  readonly warn: (name: string, message: string | null) => void;
+}
+
+const tellMs = 1_000;
+const purgeMs = 30_000;
+const patienceMs = 3_000;
+
+export class Progress {
+  readonly #parts: ProgressParts;
+  #told = "";
+  #toldAt = -Infinity;
+  #purgedAt = -Infinity;
+  #underWay: Promise<void> | null = null;
+
+  constructor(parts: ProgressParts) {
+    this.#parts = parts;
+  }
+
+  /** In the background, at most once a second. */
+  tellIfDue(positions: () => Positions): void {
+    const now = this.#parts.world.monotonic();
+    if (this.#underWay !== null || now - this.#toldAt < tellMs) return;
+    this.#toldAt = now;
+    this.#underWay = this.#tell(positions()).finally(() => (this.#underWay = null));
+  }
+
+  async tellLast(positions: Positions): Promise<void> {
+    await this.#underWay;
+    await this.#tell(positions);
+  }
+
+  async #tell(positions: Positions): Promise<void> {
+    const { world, signal, warn } = this.#parts;
+    const offsets = Object.entries(positions).flatMap(([topic, position]) =>
+      position.offsets.flatMap((offset, partition) =>
+        offset < 0 ? [] : [{ topic, partition, offset }],
+      ),
+    );
+    const body = JSON.stringify({ offsets });
+    if (offsets.length === 0 || body === this.#told) return;
+    try {
+      await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
+        await this.#purge(offsets, limited);
+        await this.#commit(body, limited);
+      });
+      this.#told = body;
+      warn("progress", null);
+    } catch (error) {
+      if (!signal.aborted)
+        warn("progress", `Cannot tell how far the app has got: ${messageOf(error)}`);
+    }
+  }
+
+  async #commit(body: string, signal: AbortSignal): Promise<void> {
+    const { client, app } = this.#parts;
+    const headers = { "content-type": "application/json" };
+    const answer = await client.fetch(`/v1/groups/${namesOf(app).lagGroup}/offsets`, {
+      method: "POST",
+      headers,
+      body,
+      signal,
+    });
+    const json: unknown = await answer.json().catch(() => null);
+    if (!answer.ok) throw errorOfAnswer({ status: answer.status, headers: answer.headers, json });
+  }
+
+  async #purge(
+    offsets: readonly { topic: string; partition: number; offset: number }[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { client, world, repartitionTopics } = this.#parts;
+    if (world.monotonic() - this.#purgedAt < purgeMs) return;
+    this.#purgedAt = world.monotonic();
+    for (const { topic, partition, offset } of offsets)
+      if (offset > 0 && repartitionTopics.includes(topic))
+        await client.admin.deleteRecords(topic, { partition, before: offset, signal });
+  }
+}

@@ -1,0 +1,28 @@
+// The schema registry as sources and sinks ask it: its REST API at the node's own door, with the client's rights.
+
+import { RivuletError, type Client } from "../../../edge/client/client.ts";
+import type { Registry } from "../../dataflow/ports.ts";
+
+/** Its calls reject with RivuletError, whose `status` is the answer's. */
+export function registryOf(client: Client, signal: AbortSignal): Registry {
+  return async (path, body) => {
+    const post = {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
+    } as const;
+    const answer = await client.fetch(`/compat/registry${path}`, {
+      ...(body !== undefined && post),
+      signal,
+    });
+    const json = (await answer.json().catch(() => null)) as { message?: string } | null;
+    if (answer.ok) return json;
+    const { status } = answer;
+    const message = `The schema registry answered ${status} to ${path}: ${json?.message ?? answer.statusText}`;
+    throw new RivuletError(message, {
+      code: "bad_answer",
+      status,
+      retryable: status >= 500 || status === 429,
+    });
+  };
+}

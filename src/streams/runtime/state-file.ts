@@ -1,0 +1,158 @@
+// A shard's state on the local disk: a prefix of its changelog, folded into one SQLite file.
+//
+// Promise: rows and the offset that they reach are written in one transaction, and only what the log has acknowledged: the
+// file may lag the changelog, and never leads it. So there is nothing to roll back after a crash, and it may be deleted.
+
+import { rmSync } from "node:fs";
+import { fromArray, toArray } from "../../dataflow/key-bytes.ts";
+import { restoreRow } from "../../dataflow/state.ts";
+import { SqliteStore } from "../../dataflow/store/sqlite.ts";
+import type { Rows } from "../../dataflow/store/store.ts";
+import { Fault } from "../../errors.ts";
+import { openSqlite, type Connection } from "../../journal/sqlite.ts";
+import type { World } from "../../world.ts";
+import { tags, textOf, type ChangelogRecord, type EpochEnd } from "./changelog-format.ts";
+import type { Changelog } from "./changelog.ts";
+import { hasCode } from "./input-topic.ts";
+import type { ViewDefinition } from "./view-row.ts";
+
+interface Reach {
+  readonly topicId: string;
+  /** Of the first record that is not in it. */
+  readonly offset: number;
+  /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
+  readonly endSeenAt: number;
+}
+
+const writeBehind = { ms: 1_000, rows: 100_000 } as const;
+
+export class StateFile {
+  readonly #path: string;
+  readonly #world: World;
+  #db: Connection | null = null;
+  #store!: SqliteStore;
+  #writtenAt = 0;
+
+  constructor(path: string, world: World) {
+    this.#path = path;
+    this.#world = world;
+  }
+
+  get store(): SqliteStore {
+    return this.#store;
+  }
+
+  /** The end of the last epoch; null: there was none. */
+  get end(): EpochEnd | null {
+    return this.#json(tags.end) as EpochEnd | null;
+  }
+
+  get views(): readonly ViewDefinition[] {
+    return (this.#json(tags.views) ?? []) as ViewDefinition[];
+  }
+
+  /** What is there of a huge epoch. */
+  get parts(): ChangelogRecord[] {
+    const all = this.#own.range("", "\xff").map(([key, value]) => ({ key: toArray(key), value }));
+    return all.filter(({ key }) => key[0] === tags.part || key[0] === tags.huge);
+  }
+
+  /** Forgets what was not written. A file that cannot be read is begun anew. */
+  open(): void {
+    try {
+      this.#db ??= connect(this.#path);
+      this.#store = new SqliteStore(this.#db);
+    } catch (error) {
+      if (!(error instanceof Fault && error.code === "storage_damaged")) throw error;
+      this.discard();
+    }
+  }
+
+  /** Begins an empty one. */
+  discard(): void {
+    this.close();
+    for (const ending of ["", "-wal", "-shm"]) rmSync(this.#path + ending, { force: true });
+    this.#db = connect(this.#path);
+    this.#store = new SqliteStore(this.#db);
+  }
+
+  /** Reads the changelog to its end; resolves with the number of records. */
+  async catchUp(changelog: Changelog, signal: AbortSignal): Promise<number> {
+    const reach = this.#reach.get("");
+    const isTrusted =
+      reach?.topicId === changelog.topicId &&
+      this.#world.now() - reach.endSeenAt < changelog.trustMs;
+    if (reach !== undefined && !isTrusted) this.discard();
+    try {
+      return await this.#readOn(changelog, signal);
+    } catch (error) {
+      // The log is shorter than the file: records were lost.
+      if (!hasCode(error, "offset_out_of_range") || !isTrusted) throw error;
+      this.discard();
+      return await this.#readOn(changelog, signal);
+    }
+  }
+
+  /** The log has taken the store's changes and these records, up to the offset. */
+  acknowledged(records: readonly ChangelogRecord[], offset: number): void {
+    for (const { key, value } of records) this.#own.set(fromArray(key), value ?? undefined);
+    this.#reach.set("", { ...this.#reach.get("")!, offset, endSeenAt: this.#world.now() });
+  }
+
+  /** Between epochs. */
+  writeIfDue(): void {
+    const isOld = this.#world.monotonic() - this.#writtenAt >= writeBehind.ms;
+    if (isOld || this.#store.uncommitted >= writeBehind.rows) this.write();
+  }
+
+  /** Between epochs. */
+  write(): void {
+    if (this.#store.uncommitted > 0) this.#store.commit();
+    this.#writtenAt = this.#world.monotonic();
+  }
+
+  close(): void {
+    this.#db?.close();
+    this.#db = null;
+  }
+
+  get #reach(): Rows<Reach> {
+    return this.#store.rows("#reach");
+  }
+
+  /** Records of the changelog that are neither state nor rows of views. */
+  get #own(): Rows<Uint8Array> {
+    return this.#store.rows("#own");
+  }
+
+  #json(tag: number): unknown {
+    const value = this.#own.get(String.fromCharCode(tag));
+    return value === undefined ? null : JSON.parse(textOf(value));
+  }
+
+  async #readOn(changelog: Changelog, signal: AbortSignal): Promise<number> {
+    let reach = this.#reach.get("") ?? {
+      topicId: changelog.topicId,
+      offset: 0,
+      endSeenAt: this.#world.now(),
+    };
+    let count = 0;
+    for await (const { records, nextOffset, isLast } of changelog.read(reach.offset, signal)) {
+      for (const { key, value } of records) {
+        if (key[0] === tags.state) restoreRow(this.#store, { key: key.subarray(1), value });
+        else if (key[0] !== tags.view) this.#own.set(fromArray(key), value ?? undefined);
+      }
+      reach = { ...reach, offset: nextOffset, ...(isLast && { endSeenAt: this.#world.now() }) };
+      this.#reach.set("", reach);
+      count += records.length;
+      this.writeIfDue();
+    }
+    return count;
+  }
+}
+
+function connect(path: string): Connection {
+  const db = openSqlite(path, "rw");
+  db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL");
+  return db;
+}

@@ -1,0 +1,141 @@
+// Views in the log: their definitions and rows in an app's changelog, and the topic by which a name finds its app.
+//
+//   topic view.NAME, newest record: {"app": "shop"}  -->  topic shop-changelog, keys "v" NAME 00 KEY
+//
+// Promise: a row carries its own JSON text, so every node answers with the very text that the app made.
+
+import { Buffer } from "node:buffer";
+import { pack, unpack } from "msgpackr";
+import type { Client } from "../../../edge/client/client.ts";
+import { toArray } from "../../dataflow/key-bytes.ts";
+import type { View, ViewRow } from "../../dataflow/ports.ts";
+import type { ViewChange } from "../../dataflow/topology.ts";
+import { Fault } from "../../errors.ts";
+import { topicOfView, type ViewColumn } from "../../views/table.ts";
+import { namesOf, tags, type ChangelogRecord } from "./changelog-format.ts";
+import { topicOrNew } from "./changelog.ts";
+import { hasCode } from "./input-topic.ts";
+
+export interface ViewDefinition {
+  readonly name: string;
+  /** Left out: the members of its rows' JSON, as they come. Later versions of an app may only add some at the end. */
+  readonly columns?: readonly ViewColumn[];
+  /** Each by the names of its columns. */
+  readonly indexes: readonly (readonly string[])[];
+}
+
+export type Cell = number | bigint | string | Uint8Array | null;
+
+export interface StoredRow {
+  /** An object, by column. */
+  readonly json: string;
+  /** One for each declared column. */
+  readonly cells?: readonly Cell[];
+}
+
+/** Of a view whose columns are known beforehand, as those of a SQL table. */
+export interface ViewLayout {
+  readonly columns: readonly ViewColumn[];
+  rowOf(row: ViewRow): Required<StoredRow>;
+}
+
+/** Throws TypeError for a name that no topic could have. */
+export function definitionOf(
+  { name, index = [] }: View,
+  layout: ViewLayout | undefined,
+): ViewDefinition {
+  if (!/^[\w.-]{1,200}$/.test(name))
+    throw new TypeError(
+      `Cannot name a view "${name}": use up to 200 letters, digits, ".", "_" and "-"`,
+    );
+  return {
+    name,
+    ...(layout && { columns: layout.columns }),
+    indexes: index.map((one) => [one].flat()),
+  };
+}
+
+export function viewRecord(
+  { view, id, row }: ViewChange,
+  layout: ViewLayout | undefined,
+): ChangelogRecord {
+  const key = toArray(`${String.fromCharCode(tags.view)}${view.toLowerCase()}\0${id}`);
+  if (row === undefined) return { key, value: null };
+  const { json, cells }: StoredRow = layout?.rowOf(row) ?? { json: jsonOf(row) };
+  return { key, value: pack([json, cells ?? null]) };
+}
+
+/** Key and window, then the value's members; a value that has none, or one of those names, is the member `value`. */
+function jsonOf({ key, window, value }: ViewRow): string {
+  const head = { key, windowStart: window?.start, windowEnd: window?.end };
+  const isSpread =
+    Object.prototype.toString.call(value) === "[object Object]" &&
+    Object.keys(head).every(
+      (name) =>
+        !(name in (value as object)) || (name === "key" && (value as typeof head).key === key),
+    );
+  return JSON.stringify({ ...head, ...(isSpread ? (value as object) : { value }) }, asJson);
+}
+
+function asJson(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const given = this[name];
+  if (typeof given === "bigint")
+    return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(String(given));
+  if (typeof given !== "object") return value;
+  if (given instanceof Uint8Array) return Buffer.from(given).toString("base64");
+  if (given instanceof Map) return Object.fromEntries(given);
+  return given instanceof Set ? [...given] : value;
+}
+
+/** `view` is in lower case. */
+export function readViewRecord({ key, value }: ChangelogRecord): {
+  view: string;
+  key: Uint8Array;
+  row: StoredRow | null;
+} {
+  const end = key.indexOf(0);
+  const place = {
+    view: String.fromCharCode(...key.subarray(1, Math.min(end, 256))),
+    key: key.subarray(end + 1),
+  };
+  if (value === null) return { ...place, row: null };
+  const [json, cells] = unpack(value) as [string, Cell[] | null];
+  return { ...place, row: cells === null ? { json } : { json, cells } };
+}
+
+/** Makes the name lead to the app. Throws Fault `view_name_taken` while it leads to another that has a changelog. */
+export async function claimView(
+  client: Client,
+  { view, app }: { view: string; app: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const topic = topicOfView(view);
+  await topicOrNew(client, topic, {
+    partitions: 1,
+    configs: { "cleanup.policy": "compact" },
+    signal,
+  });
+  const page = await client.read(topic, { from: { last: 1 }, signal });
+  const owner = page.records[0]?.json<{ app?: string } | null>()?.app;
+  if (owner === app) return;
+  if (owner !== undefined && (await exists(client, namesOf(owner).changelog, signal)))
+    throw new Fault(
+      "view_name_taken",
+      `Cannot make the view ${view}: the app ${owner} has one of that name`,
+    );
+  const expectedOffset = page.partitions[0].nextOffset;
+  await client.send(
+    topic,
+    { key: "app", value: { app } },
+    { partition: 0, expectedOffset, signal },
+  );
+}
+
+async function exists(client: Client, topic: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    await client.admin.describeTopic(topic, { signal });
+    return true;
+  } catch (error) {
+    return !hasCode(error, "unknown_topic_or_partition");
+  }
+}

@@ -1,0 +1,64 @@
+// Waits that a signal ends, on the World's timers.
+
+import { RivuletError } from "../../../edge/client/client.ts";
+import type { World } from "../../world.ts";
+
+/** Resolves after `ms`, or when the signal aborts. */
+export function pause(world: World, ms: number, signal: AbortSignal): Promise<void> {
+  return new Bell(world).wait(ms, signal);
+}
+
+/** Aborts the signal of `work` after `ms`. */
+export async function withDeadline<T>(
+  world: World,
+  { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted();
+  const own = new AbortController();
+  const passOn = (): void => own.abort(signal.reason);
+  const timer = world.setTimer(ms, () => own.abort(timedOut(ms)));
+  signal.addEventListener("abort", passOn);
+  try {
+    return await work(own.signal);
+  } finally {
+    timer.cancel();
+    signal.removeEventListener("abort", passOn);
+  }
+}
+
+const timedOut = (ms: number): RivuletError =>
+  new RivuletError(`No answer came within ${ms} ms`, {
+    code: "attempt_timed_out",
+    retryable: true,
+  });
+
+/** Wakes those who wait now; a ring that nobody hears is forgotten. */
+export class Bell {
+  readonly #world: World;
+  readonly #waiters = new Set<() => void>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Resolves at the next ring, after `ms`, or when the signal aborts. */
+  wait(ms: number, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return Promise.resolve();
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        signal.removeEventListener("abort", wake);
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const timer = this.#world.setTimer(ms, wake);
+      signal.addEventListener("abort", wake);
+      this.#waiters.add(wake);
+    });
+  }
+
+  ring(): void {
+    for (const wake of this.#waiters) wake();
+  }
+}

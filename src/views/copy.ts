@@ -1,0 +1,196 @@
+// A node's copy of the views of one app: their tables, and how far each partition of the changelog is in them.
+//
+// Promise: rows and offsets are written in one transaction, so after a crash it goes on where it was. Left to others:
+// reading the changelog, and keeping readers from half an epoch (follower.ts).
+
+import type { Connection } from "../journal/sqlite.ts";
+import {
+  tags,
+  textOf,
+  type ChangelogRecord,
+  type EpochEnd,
+} from "../streams/runtime/changelog-format.ts";
+import { readViewRecord, type ViewDefinition } from "../streams/runtime/view-row.ts";
+import { ViewRows, type RowsState } from "./rows.ts";
+import type { AsOf } from "./table.ts";
+
+export interface LoggedRecord extends ChangelogRecord {
+  readonly offset: number;
+}
+
+interface ShardState {
+  /** Of the first record that is not applied. */
+  offset: number;
+  /** No row has come since the last end of an epoch. */
+  isWhole: boolean;
+  end: Pick<EpochEnd, "time" | "inputs"> | null;
+}
+
+interface CopyState {
+  shards: ShardState[];
+  /** The definitions in force, and where they stand in partition 0. */
+  defined: { readonly text: string; readonly offset: number };
+  /** When it last reached the changelog's end, or was empty; ms since the Unix epoch. */
+  endSeenAt: number;
+  views: readonly RowsState[];
+}
+
+/** Deleted keys are remembered for so many offsets. */
+export const goneOffsets = 200_000;
+const viewsMax = 100;
+
+export class Copy {
+  readonly topicId: string;
+  readonly #db: Connection;
+  #state!: CopyState;
+  #views = new Map<string, ViewRows>();
+
+  constructor(db: Connection, topicId: string) {
+    this.#db = db;
+    this.topicId = topicId;
+    this.#load();
+  }
+
+  static prepare(db: Connection): void {
+    db.exec(
+      `CREATE TABLE IF NOT EXISTS copies (topic_id TEXT PRIMARY KEY, state TEXT) WITHOUT ROWID`,
+    );
+  }
+
+  /** The ids of the changelogs that have a copy in the file. */
+  static listed(db: Connection): string[] {
+    return db.all("SELECT topic_id FROM copies").map(([id]) => String(id));
+  }
+
+  /** By name in lower case. */
+  get views(): ReadonlyMap<string, ViewRows> {
+    return this.#views;
+  }
+
+  get offsets(): readonly number[] {
+    return this.#state.shards.map(({ offset }) => offset);
+  }
+
+  get isWhole(): boolean {
+    return this.#state.shards.every(({ isWhole }) => isWhole);
+  }
+
+  get endSeenAt(): number {
+    return this.#state.endSeenAt;
+  }
+
+  /** Written with the next rows. */
+  set endSeenAt(time: number) {
+    this.#state.endSeenAt = time;
+  }
+
+  get asOf(): AsOf {
+    const ends = this.#state.shards.flatMap(({ end }) => end ?? []);
+    const offsets = new Map<string, number[]>();
+    for (const [topic, position] of ends.flatMap(({ inputs }) => Object.entries(inputs))) {
+      const highest = offsets.get(topic) ?? [];
+      for (const [at, offset] of position.offsets.entries())
+        highest[at] = Math.max(highest[at] ?? 0, offset);
+      offsets.set(topic, highest);
+    }
+    const time = ends.length === 0 ? null : Math.max(...ends.map((end) => end.time));
+    return { time, offsets: Object.fromEntries(offsets) };
+  }
+
+  /** Empty, and at the start of each of so many partitions. */
+  begin({ shards, now }: { readonly shards: number; readonly now: number }): void {
+    this.#write(() => {
+      this.#define({ text: "[]", offset: -1 });
+      this.#state.shards = Array.from({ length: shards }, atStart);
+      this.#state.endSeenAt = now;
+    });
+  }
+
+  /** False: other definitions came after rows, which were laid out by the old ones. It is at the start again. */
+  apply(shard: number, records: readonly LoggedRecord[], nextOffset: number): boolean {
+    return this.#write(() => {
+      const state = this.#state.shards[shard];
+      for (const record of records) {
+        if (record.key[0] === tags.view) this.#applyRow(shard, record);
+        else if (record.key[0] === tags.end) [state.isWhole, state.end] = [true, endOf(record)];
+        else if (record.key[0] === tags.views && shard === 0 && this.#redefines(record)) {
+          this.#state.shards = this.#state.shards.map(atStart);
+          return false;
+        }
+      }
+      if (Math.floor(nextOffset / 10_000) > Math.floor(state.offset / 10_000))
+        for (const rows of this.#views.values()) rows.forgetGone(shard, nextOffset - goneOffsets);
+      state.offset = nextOffset;
+      return true;
+    });
+  }
+
+  drop(): void {
+    this.#write(() => this.#define({ text: "[]", offset: -1 }));
+    this.#db.run("DELETE FROM copies WHERE topic_id = ?", [this.topicId]);
+  }
+
+  #applyRow(shard: number, record: LoggedRecord): void {
+    const { view, key, row } = readViewRecord(record);
+    this.#state.shards[shard].isWhole = false;
+    this.#views.get(view)?.apply({ key, row, shard, offset: record.offset });
+  }
+
+  #redefines({ value, offset }: LoggedRecord): boolean {
+    const { defined } = this.#state;
+    if (value === null || offset <= defined.offset || textOf(value) === defined.text) return false;
+    this.#define({ text: textOf(value), offset });
+    return true;
+  }
+
+  #define(defined: CopyState["defined"]): void {
+    for (const rows of this.#views.values()) rows.drop();
+    this.#state.defined = defined;
+    const definitions = (JSON.parse(defined.text) as ViewDefinition[]).slice(0, viewsMax);
+    const prefix = `v${this.topicId.replaceAll("-", "")}_${defined.offset}`;
+    this.#views = new Map(
+      definitions.map((one, at) => [
+        one.name.toLowerCase(),
+        ViewRows.create(this.#db, `${prefix}_${at}`, one),
+      ]),
+    );
+  }
+
+  #write<T>(change: () => T): T {
+    this.#db.exec("BEGIN");
+    try {
+      const result = change();
+      this.#state.views = [...this.#views.values()].map(({ state }) => state);
+      this.#db.run("INSERT OR REPLACE INTO copies VALUES (?, ?)", [
+        this.topicId,
+        JSON.stringify(this.#state),
+      ]);
+      this.#db.exec("COMMIT");
+      return result;
+    } catch (error) {
+      this.#db.rollBack();
+      this.#load();
+      throw error;
+    }
+  }
+
+  #load(): void {
+    const text = this.#db.scalar("SELECT state FROM copies WHERE topic_id = ?", [this.topicId]);
+    const empty = { shards: [], defined: { text: "[]", offset: -1 }, endSeenAt: 0, views: [] };
+    this.#state = text === null ? empty : (JSON.parse(String(text)) as CopyState);
+    this.#views = new Map(
+      this.#state.views.map((state) => [
+        state.definition.name.toLowerCase(),
+        new ViewRows(this.#db, state),
+      ]),
+    );
+  }
+}
+
+const atStart = (): ShardState => ({ offset: 0, isWhole: true, end: null });
+
+function endOf({ value }: ChangelogRecord): ShardState["end"] {
+  if (value === null) return null;
+  const { time, inputs } = JSON.parse(textOf(value)) as EpochEnd;
+  return { time, inputs };
+}

@@ -1,0 +1,185 @@
+// Keeps one copy behind its changelog, and lets readers in between epochs.
+//
+//   page -> slices of at most 1,000 records, cut at an epoch's end where there is one -> one transaction each
+//
+// Promise: a reader sees whole epochs only. One that fits a slice is one transaction; a larger one waits for the readers
+// who are in, and new ones wait for its end. The node serves others between two slices. It stops when nobody has asked
+// for ten minutes; the copy stays.
+
+import type { Broker } from "../broker/broker.ts";
+import { Fault } from "../errors.ts";
+import { tags } from "../streams/runtime/changelog-format.ts";
+import { Bell, pause } from "../streams/runtime/waiting.ts";
+import { nextTurn, type World } from "../world.ts";
+import type { Copy, LoggedRecord } from "./copy.ts";
+import { readPages, type LogPage } from "./log-pages.ts";
+
+export interface FollowerParts {
+  readonly broker: Broker;
+  readonly world: World;
+  readonly closing: AbortSignal;
+  readonly copy: Copy;
+  readonly topic: string;
+  readonly shards: number;
+  /** See trustMsOf(). */
+  readonly trustMs: number;
+}
+
+const sliceRecords = 1_000;
+const unusedMsMax = 600_000;
+const readerWaitMsMax = 10_000;
+const againMs = 250;
+
+export class Follower {
+  readonly copy: Copy;
+  readonly trustMs: number;
+  /** Rings after each slice. */
+  readonly applied: Bell;
+  readonly #parts: FollowerParts;
+  readonly #readerLeft: Bell;
+  #readers = 0;
+  /** It waits for the readers to leave. */
+  #isClosed = false;
+  #askedAt = 0;
+  #isFollowing = false;
+  #trouble: unknown = null;
+
+  constructor(parts: FollowerParts) {
+    this.#parts = parts;
+    this.copy = parts.copy;
+    this.trustMs = parts.trustMs;
+    this.applied = new Bell(parts.world);
+    this.#readerLeft = new Bell(parts.world);
+  }
+
+  get isUnused(): boolean {
+    return !this.#isFollowing && this.#readers === 0;
+  }
+
+  /** Resolves when the copy reaches `ends`, and is whole; it stays whole until leave(). Throws Fault `view_unavailable`. */
+  async enter(ends: readonly number[]): Promise<void> {
+    const { world, closing } = this.#parts;
+    const until = world.monotonic() + readerWaitMsMax;
+    this.#askedAt = world.monotonic();
+    if (!this.#isFollowing) void this.#follow();
+    while (!this.#admits(ends)) {
+      if (closing.aborted || world.monotonic() >= until || this.#isDeleted)
+        throw this.#unavailable(ends);
+      await this.applied.wait(againMs, closing);
+    }
+    this.#readers += 1;
+  }
+
+  leave(): void {
+    this.#readers -= 1;
+    this.#readerLeft.ring();
+  }
+
+  get #isDeleted(): boolean {
+    return this.#parts.broker.topics.withId(this.copy.topicId) === null;
+  }
+
+  get #isTrusted(): boolean {
+    const { world, shards } = this.#parts;
+    return this.copy.offsets.length === shards && world.now() - this.copy.endSeenAt < this.trustMs;
+  }
+
+  #admits(ends: readonly number[]): boolean {
+    const { offsets, isWhole } = this.copy;
+    return (
+      !this.#isClosed &&
+      isWhole &&
+      this.#isTrusted &&
+      offsets.every((offset, at) => offset >= ends[at])
+    );
+  }
+
+  #unavailable(ends: readonly number[]): Fault {
+    const { offsets } = this.copy;
+    const behind = ends.reduce((sum, end, at) => sum + Math.max(0, end - (offsets[at] ?? 0)), 0);
+    const why =
+      this.#trouble instanceof Fault
+        ? this.#trouble.message
+        : this.#trouble === null
+          ? ""
+          : "A record of it is damaged";
+    const state = behind > 0 ? `is ${behind} records behind` : "waits for the end of an epoch in";
+    return new Fault(
+      "view_unavailable",
+      `This node's copy ${state} the app's changelog. ${why}`.trim(),
+      { cause: this.#trouble },
+    );
+  }
+
+  async #follow(): Promise<void> {
+    const { world, closing } = this.#parts;
+    this.#isFollowing = true;
+    while (
+      !closing.aborted &&
+      !this.#isDeleted &&
+      world.monotonic() - this.#askedAt < unusedMsMax
+    ) {
+      try {
+        await this.#readOn();
+        this.#trouble = null;
+      } catch (error) {
+        this.#trouble = error;
+        // The log is shorter than the copy: records were lost.
+        if (error instanceof Fault && error.code === "offset_out_of_range") this.copy.endSeenAt = 0;
+        await pause(world, 4 * againMs, closing);
+      }
+    }
+    this.#isFollowing = false;
+  }
+
+  async #readOn(): Promise<void> {
+    const { broker, world, closing, topic, shards } = this.#parts;
+    if (!this.#isTrusted) await this.#alone(() => this.copy.begin({ shards, now: world.now() }));
+    this.applied.ring();
+    const pages = await readPages(broker, topic, {
+      offsets: this.copy.offsets,
+      waitMs: 20_000,
+      signal: closing,
+    });
+    if (this.#isDeleted || !this.#isTrusted) return;
+    for (const page of pages) if (!(await this.#apply(page))) return;
+    if (pages.every(({ nextOffset, endOffset }) => nextOffset >= endOffset))
+      this.copy.endSeenAt = world.now();
+  }
+
+  /** False: the copy is elsewhere now. */
+  async #apply({ partition, records, nextOffset }: LogPage): Promise<boolean> {
+    const { world, closing } = this.#parts;
+    for (let at = 0; this.copy.offsets[partition] < nextOffset;) {
+      const slice = sliceOf(records, at);
+      at += slice.length;
+      const apply = (): boolean =>
+        !closing.aborted && this.copy.apply(partition, slice, records[at]?.offset ?? nextOffset);
+      if (!(isHarmless(slice) ? apply() : await this.#alone(apply))) return false;
+      this.applied.ring();
+      await nextTurn(world);
+    }
+    return true;
+  }
+
+  async #alone<T>(change: () => T): Promise<T> {
+    const { closing } = this.#parts;
+    this.#isClosed = true;
+    while (this.#readers > 0 && !closing.aborted) await this.#readerLeft.wait(againMs, closing);
+    this.#isClosed = false;
+    closing.throwIfAborted();
+    return change();
+  }
+}
+
+function sliceOf(records: readonly LoggedRecord[], start: number): readonly LoggedRecord[] {
+  const most = records.slice(start, start + sliceRecords);
+  const lastEnd = most.findLastIndex(({ key }) => key[0] === tags.end);
+  return lastEnd < 0 ? most : most.slice(0, lastEnd + 1);
+}
+
+/** To readers who are in: it ends with an epoch, and drops no table. */
+function isHarmless(slice: readonly LoggedRecord[]): boolean {
+  const isWhole = slice.length === 0 || slice.at(-1)!.key[0] === tags.end;
+  return isWhole && slice.every(({ key }) => key[0] !== tags.views);
+}

@@ -1,0 +1,89 @@
+// Committed records of a topic, as a node reads them for itself. Every function throws Fault where the broker refuses.
+
+import type { Broker, TopicView } from "../broker/broker.ts";
+import { granted } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { isControlAt } from "../records/control-batch.ts";
+import { openRecords } from "../records/record-iterator.ts";
+import type { LoggedRecord } from "./copy.ts";
+
+export interface LogPage {
+  readonly partition: number;
+  /** Owned by the caller. */
+  readonly records: readonly LoggedRecord[];
+  readonly nextOffset: number;
+  /** Of what is committed. */
+  readonly endOffset: number;
+}
+
+export interface PagesWanted {
+  /** By partition. */
+  readonly offsets: readonly number[];
+  readonly waitMs: number;
+  readonly signal?: AbortSignal;
+}
+
+const pageBytes = 512 * 1024;
+
+/** A page for each partition. */
+export async function readPages(
+  broker: Broker,
+  topic: string,
+  { offsets, waitMs, signal }: PagesWanted,
+): Promise<LogPage[]> {
+  const response = granted(
+    await broker.records.fetch({
+      positions: offsets.map((offset, partition) => ({
+        topic,
+        partition,
+        offset,
+        maxBytes: pageBytes,
+      })),
+      maxBytes: pageBytes,
+      minBytes: 1,
+      maxWaitMs: waitMs,
+      plain: true,
+      ...(signal && { signal }),
+    }),
+  );
+  try {
+    return response.partitions.map((part, partition) => {
+      const { batches, lastStableOffset } = granted(part);
+      return { partition, ...recordsIn(batches, offsets[partition]), endOffset: lastStableOffset };
+    });
+  } finally {
+    response.release();
+  }
+}
+
+/** By partition, behind all that was committed before the call. */
+export async function endsOf(broker: Broker, topic: string): Promise<number[]> {
+  const bounds = granted(await broker.records.currentBounds(topic, [], "linearizable"));
+  return bounds.map(({ lastStableOffset }) => lastStableOffset);
+}
+
+/** Also one that another node has made a moment ago. */
+export async function topicNamed(broker: Broker, name: string): Promise<TopicView | null> {
+  if (broker.topics.named(name) === null) granted(await broker.cluster.catchUp());
+  return broker.topics.named(name);
+}
+
+function recordsIn(
+  batches: readonly Uint8Array[],
+  fromOffset: number,
+): Pick<LogPage, "records" | "nextOffset"> {
+  const records: LoggedRecord[] = [];
+  let nextOffset = fromOffset;
+  for (const borrowed of batches) {
+    const bytes = new Uint8Array(borrowed);
+    const cursor = granted(
+      openRecords(bytes, 0, { decodedBytesMax: limits.decodedBytesMax, fromOffset }),
+    );
+    nextOffset = cursor.batch.baseOffset + cursor.batch.lastOffsetDelta + 1;
+    if (isControlAt(bytes, 0)) continue;
+    while (cursor.next())
+      if (cursor.key !== null)
+        records.push({ key: cursor.key, value: cursor.value, offset: cursor.offset });
+  }
+  return { records, nextOffset };
+}

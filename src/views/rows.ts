@@ -1,0 +1,167 @@
+// The table of one view: its columns, declared or inferred, its indexes, and its rows. Beside it lies a second one, of the
+// keys that were deleted lately, from which live tails learn of them.
+//
+// Promise: whatever a changelog holds, nothing but numbers of our own reaches SQL text. The caller has begun a transaction.
+
+import type { Connection } from "../journal/sqlite.ts";
+import type { Cell, ViewDefinition, StoredRow } from "../streams/runtime/view-row.ts";
+import type { CellType, ViewColumn, ViewTable } from "./table.ts";
+
+/** What is kept of it beside its table. */
+export interface RowsState {
+  readonly definition: ViewDefinition;
+  /** The table's name. */
+  readonly table: string;
+  readonly columns: ViewColumn[];
+}
+
+export interface RowChange {
+  readonly key: Uint8Array;
+  readonly row: StoredRow | null;
+  readonly shard: number;
+  readonly offset: number;
+}
+
+/** Further members of inferred rows are in their JSON alone. */
+const columnsMax = 500;
+const indexesMax = 16;
+const inferredKeys = new Set(["key", "windowStart", "windowEnd"]);
+
+const affinities: Readonly<Record<CellType, string>> = {
+  boolean: "INTEGER",
+  integer: "INTEGER",
+  real: "REAL",
+  text: "TEXT",
+  json: "TEXT",
+  blob: "BLOB",
+};
+
+export class ViewRows {
+  readonly state: RowsState;
+  readonly #db: Connection;
+  #insert: string;
+  readonly #names: Set<string>;
+
+  constructor(db: Connection, state: RowsState) {
+    this.#db = db;
+    this.state = state;
+    this.#names = new Set(state.columns.map(({ name }) => name));
+    this.#insert = this.#insertText();
+  }
+
+  static create(db: Connection, table: string, definition: ViewDefinition): ViewRows {
+    db.exec(`CREATE TABLE ${table} (_key BLOB PRIMARY KEY, _shard INTEGER, _offset INTEGER, _row TEXT);
+      CREATE INDEX ${table}_changes ON ${table} (_shard, _offset);
+      CREATE TABLE ${table}_gone (_shard INTEGER, _offset INTEGER, _key BLOB, PRIMARY KEY (_shard, _offset)) WITHOUT ROWID`);
+    const rows = new ViewRows(db, { definition, table, columns: [] });
+    rows.#add(definition.columns ?? []);
+    return rows;
+  }
+
+  get shape(): Pick<ViewTable, "name" | "table" | "columns" | "indexes"> {
+    const { definition, table, columns } = this.state;
+    return {
+      name: definition.name,
+      table,
+      columns: columns.map((column, at) => ({ ...column, column: `c${at}` })),
+      indexes: this.#indexes.filter((names) => names.every((name) => this.#names.has(name))),
+    };
+  }
+
+  apply({ key, row, shard, offset }: RowChange): void {
+    const { table, columns, definition } = this.state;
+    if (row === null) {
+      this.#db.run(`DELETE FROM ${table} WHERE _key = ?`, [key]);
+      this.#db.run(`INSERT OR REPLACE INTO ${table}_gone VALUES (?, ?, ?)`, [shard, offset, key]);
+      return;
+    }
+    const cells =
+      definition.columns === undefined
+        ? this.#inferred(row.json)
+        : columns.map((_, at) => row.cells?.[at] ?? null);
+    this.#db.run(this.#insert, [key, shard, offset, row.json, ...cells]);
+  }
+
+  forgetGone(shard: number, before: number): void {
+    this.#db.run(`DELETE FROM ${this.state.table}_gone WHERE _shard = ? AND _offset < ?`, [
+      shard,
+      before,
+    ]);
+  }
+
+  drop(): void {
+    this.#db.exec(`DROP TABLE ${this.state.table}; DROP TABLE ${this.state.table}_gone`);
+  }
+
+  get #indexes(): readonly (readonly string[])[] {
+    const keys = this.state.columns.filter(({ key }) => key).map(({ name }) => name);
+    return [keys, ...this.state.definition.indexes.slice(0, indexesMax)];
+  }
+
+  #inferred(json: string): Cell[] {
+    const row = parseExactly(json);
+    const { columns } = this.state;
+    if (columns.length < columnsMax && Object.keys(row).some((name) => !this.#names.has(name))) {
+      const fresh = Object.entries(row).filter(
+        ([name, value]) => value !== null && !this.#names.has(name),
+      );
+      this.#add(
+        fresh.map(([name, value]) => ({ name, type: typeOf(value), key: inferredKeys.has(name) })),
+      );
+    }
+    return columns.map(({ name }) => (Object.hasOwn(row, name) ? cellOf(row[name]) : null));
+  }
+
+  #add(fresh: readonly ViewColumn[]): void {
+    const { table, columns, definition } = this.state;
+    if (fresh.length === 0) return;
+    for (const column of fresh.slice(0, columnsMax - columns.length)) {
+      const affinity =
+        definition.columns === undefined
+          ? ""
+          : new Map(Object.entries(affinities)).get(column.type);
+      this.#db.exec(`ALTER TABLE ${table} ADD COLUMN c${columns.length} ${affinity ?? ""}`);
+      columns.push(column);
+      this.#names.add(column.name);
+    }
+    for (const names of this.#indexes) {
+      const places = names.map((name) => columns.findIndex((column) => column.name === name));
+      if (places.length === 0 || places.includes(-1)) continue;
+      const list = places.map((at) => `c${at}`);
+      this.#db.exec(
+        `CREATE INDEX IF NOT EXISTS ${table}_${list.join("")} ON ${table} (${list.join(", ")})`,
+      );
+    }
+    this.#insert = this.#insertText();
+  }
+
+  #insertText(): string {
+    return `INSERT OR REPLACE INTO ${this.state.table} VALUES (?, ?, ?, ?${", ?".repeat(this.state.columns.length)})`;
+  }
+}
+
+/** Members that are integers of 64 bits keep their digits. */
+function parseExactly(json: string): Readonly<Record<string, unknown>> {
+  return JSON.parse(json, /\d{16}/.test(json) ? exact : undefined) as Record<string, unknown>;
+}
+
+const exact = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>
+  typeof value === "number" &&
+  /^-?\d{16,19}$/.test(source) &&
+  BigInt.asIntN(64, BigInt(source)) === BigInt(source)
+    ? BigInt(source)
+    : value;
+
+function typeOf(value: unknown): CellType {
+  if (typeof value === "number" || typeof value === "bigint") return "real";
+  if (typeof value === "boolean") return "boolean";
+  return typeof value === "string" ? "text" : "json";
+}
+
+function cellOf(value: unknown): Cell {
+  if (typeof value === "boolean") return Number(value);
+  if (typeof value !== "object" || value === null) return value as Cell;
+  return JSON.stringify(value, (_, member: unknown) =>
+    typeof member === "bigint" ? Number(member) : member,
+  );
+}

@@ -1,0 +1,165 @@
+// The views of the whole cluster, at any node: it keeps a copy of those that it is asked for.
+//
+//   name -> topic view.NAME -> the app -> its changelog -> a follower -> tables in views.db
+//
+// Promise: the file is a cache, which may be deleted while the node is down. The copy of a changelog that was deleted
+// goes within a minute. Left to others: who may read (the door).
+
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import type { Broker } from "../broker/broker.ts";
+import { Fault, granted } from "../errors.ts";
+import { openSqlite, type Connection } from "../journal/sqlite.ts";
+import { namesOf, textOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
+import type { Timer, World } from "../world.ts";
+import { Copy } from "./copy.ts";
+import { Follower } from "./follower.ts";
+import { endsOf, readPages, topicNamed } from "./log-pages.ts";
+import { topicOfView, type ViewReader, type ViewTable } from "./table.ts";
+
+export interface ViewsParts {
+  readonly broker: Broker;
+  readonly world: World;
+  /** The node's data folder; null: it has none, and the file is a temporary one. */
+  readonly folder: string | null;
+}
+
+export interface HeldView extends ViewTable {
+  readonly follower: Follower;
+}
+
+const sweepMs = 60_000;
+
+export class Views implements ViewReader {
+  readonly #parts: ViewsParts;
+  readonly #db: Connection;
+  readonly #closing = new AbortController();
+  /** By the changelog's id. */
+  readonly #followers = new Map<string, Follower>();
+  #sweeper: Timer;
+
+  constructor(parts: ViewsParts) {
+    this.#parts = parts;
+    const folder =
+      parts.folder === null
+        ? mkdtempSync(join(tmpdir(), "rivulet-views-"))
+        : resolve(parts.folder, "views");
+    mkdirSync(folder, { recursive: true });
+    this.#db = openFile(join(folder, "views.db"));
+    this.#sweeper = parts.world.setTimer(sweepMs, () => this.#sweep());
+  }
+
+  async read<T>(
+    names: readonly string[],
+    read: (tables: readonly HeldView[]) => T | Promise<T>,
+  ): Promise<T> {
+    const found = await Promise.all(names.map((name) => this.#find(name)));
+    // In one order, or two readers could each hold the copy that the other waits for.
+    const wanted = [...new Map(found.map((one) => [one.follower, one.ends]))].sort(([a], [b]) =>
+      a.copy.topicId.localeCompare(b.copy.topicId),
+    );
+    const entered: Follower[] = [];
+    try {
+      for (const [follower, ends] of wanted) {
+        await follower.enter(ends);
+        entered.push(follower);
+      }
+      return await read(names.map((name, at) => this.#tableOf(name, found[at].follower)));
+    } finally {
+      for (const follower of entered) follower.leave();
+    }
+  }
+
+  /** The app that has claimed the name; null: none has. */
+  async appOf(name: string): Promise<string | null> {
+    const { broker } = this.#parts;
+    const topic = topicOfView(name);
+    if ((await topicNamed(broker, topic)) === null) return null;
+    const [end] = await endsOf(broker, topic);
+    const [{ records }] = await readPages(broker, topic, {
+      offsets: [Math.max(0, end - 1)],
+      waitMs: 0,
+    });
+    const claim = textOf(records.at(-1)?.value ?? new Uint8Array());
+    return /^\{"app":"([\w.-]+)"\}$/.exec(claim)?.[1] ?? null;
+  }
+
+  close(): void {
+    if (this.#closing.signal.aborted) return;
+    this.#closing.abort();
+    this.#sweeper.cancel();
+    this.#db.close();
+    if (this.#parts.folder === null)
+      rmSync(dirname(this.#db.path), { recursive: true, force: true });
+  }
+
+  async #find(name: string): Promise<{ follower: Follower; ends: readonly number[] }> {
+    const { broker, world } = this.#parts;
+    const app = await this.appOf(name);
+    const changelog = app === null ? null : await topicNamed(broker, namesOf(app).changelog);
+    if (changelog === null) throw notFound(name);
+    const { name: topic, topicId, partitions: shards } = changelog;
+    const ends = await endsOf(broker, topic);
+    const closing = this.#closing.signal;
+    if (closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+    if (!this.#followers.has(topicId)) {
+      const { configs } = granted(broker.topics.describe(topic));
+      const trustMs = trustMsOf(configs.find((one) => one.name === "delete.retention.ms")?.value);
+      const copy = new Copy(this.#db, topicId);
+      this.#followers.set(
+        topicId,
+        new Follower({ broker, world, closing, copy, topic, shards, trustMs }),
+      );
+    }
+    return { follower: this.#followers.get(topicId)!, ends };
+  }
+
+  #tableOf(name: string, follower: Follower): HeldView {
+    const rows = follower.copy.views.get(name.toLowerCase());
+    if (rows === undefined) throw notFound(name);
+    return { ...rows.shape, path: this.#db.path, asOf: follower.copy.asOf, follower };
+  }
+
+  #sweep(): void {
+    const { broker, world } = this.#parts;
+    this.#sweeper = world.setTimer(sweepMs, () => this.#sweep());
+    try {
+      for (const topicId of Copy.listed(this.#db)) {
+        if (
+          broker.topics.withId(topicId) !== null ||
+          this.#followers.get(topicId)?.isUnused === false
+        )
+          continue;
+        this.#followers.delete(topicId);
+        new Copy(this.#db, topicId).drop();
+      }
+    } catch (error) {
+      // The disk's trouble is told to those who read; the next sweep tries again.
+      if (!(error instanceof Fault)) throw error;
+    }
+  }
+}
+
+const notFound = (name: string): Fault =>
+  new Fault(
+    "view_not_found",
+    `No view has the name ${JSON.stringify(name.slice(0, 200))}; GET /v1/views lists all`,
+  );
+
+/** A damaged file is begun anew. */
+function openFile(path: string): Connection {
+  const open = (): Connection => {
+    const db = openSqlite(path, "rw");
+    db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA cache_size=-16000");
+    Copy.prepare(db);
+    return db;
+  };
+  try {
+    return open();
+  } catch (error) {
+    if (!(error instanceof Fault && error.code === "storage_damaged")) throw error;
+    for (const ending of ["", "-wal", "-shm"]) rmSync(path + ending, { force: true });
+    return open();
+  }
+}

@@ -1,0 +1,271 @@
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { aggregate } from "../../../src/dataflow/aggregate.ts";
+import { emit } from "../../../src/dataflow/emit.ts";
+import { Graph, type Flow } from "../../../src/dataflow/graph.ts";
+import { lookup } from "../../../src/dataflow/lookup.ts";
+import { map, mapValues } from "../../../src/dataflow/map.ts";
+import { view } from "../../../src/dataflow/ports.ts";
+import { toTable } from "../../../src/dataflow/to-table.ts";
+import { window } from "../../../src/dataflow/window.ts";
+import { jsonSink, jsonSource } from "./bank.ts";
+import { dealtWith, readAll, Rig, until, type Network } from "./rig.ts";
+
+const counter = { init: () => 0, add: (count: number) => count + 1 };
+
+/** A graph that reads `in`. */
+function graphOf<V>(build: (input: Flow<V>) => void): Graph {
+  const graph = new Graph();
+  build(jsonSource<V>(graph, "in"));
+  return graph;
+}
+
+const counts = graphOf((input) => view(emit(aggregate(input, counter)), { name: "counts" }));
+const keyed = (...keys: string[]) => keys.map((key) => ({ key, value: 1 }));
+const valuesOf = async (rig: Rig, topic: string) =>
+  (await readAll(rig.client, topic)).map((one) => one.json());
+
+test("a task goes on from its file, from the changelog without one, and when the file is damaged", async () => {
+  await using rig = await Rig.start();
+  const runOnce = async (folder: string): Promise<number> => {
+    await rig.broker.send("in", keyed("x", "y"));
+    const task = rig.run({ graph: counts, folder });
+    await dealtWith(task, 2);
+    await task.stop();
+    return task.reports[0].restored;
+  };
+  await runOnce("a");
+  expect(await runOnce("a")).toBe(0);
+  expect(await runOnce("b")).toBeGreaterThan(4);
+  await Bun.write(join(rig.folder, "c", "shard-0.db"), "no database".repeat(1_000));
+  await runOnce("c");
+  expect(await rig.rows("counts")).toEqual({ x: { value: 4 }, y: { value: 4 } });
+  expect(await rig.broker.lagOf("bank")).toBe(0);
+});
+
+test("an input that is made later is read from its start; of one that is there, latest is asked only once", async () => {
+  await using rig = await Rig.start();
+  const early = rig.run({ graph: counts, from: "latest" });
+  await dealtWith(early, 0);
+  expect(early.lines).toContain("Waiting for the topic in to be made");
+  await rig.broker.send("in", keyed("x"));
+  await dealtWith(early, 1);
+
+  const graph = graphOf((input) => jsonSink(input, "out"));
+  const late = rig.run({ graph, app: "late", folder: "b", from: "latest" });
+  await dealtWith(late, 0);
+  await late.crash();
+  await rig.broker.send("in", { value: 2 });
+  await dealtWith(rig.run({ graph, app: "late", folder: "c", from: "latest" }), 1);
+  expect(await valuesOf(rig, "out")).toEqual([2]);
+});
+
+test("state of other operators, another input topic and a view's name that is taken are refused in words", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("in", keyed("x"));
+  const task = rig.run({ graph: counts });
+  await dealtWith(task, 1);
+  await task.stop();
+  const failureOf = (start: Parameters<Rig["run"]>[0]) =>
+    rig.run(start).done.catch((error: unknown) => error);
+
+  expect(
+    await failureOf({ graph: graphOf((input) => view(toTable(input), { name: "counts" })) }),
+  ).toMatchObject({
+    code: "state_mismatch",
+    message: expect.stringMatching(
+      /was +aggregate-1.*\n.*is +toTable-1.*\n.*rivulet apps reset bank/,
+    ),
+  });
+  expect(await failureOf({ graph: counts, shards: 2 })).toMatchObject({ code: "state_mismatch" });
+  expect(await failureOf({ graph: counts, app: "other", folder: "b" })).toMatchObject({
+    code: "view_name_taken",
+  });
+  await rig.client.admin.deleteTopic("in");
+  await rig.broker.send("in", keyed("x", "y"));
+  expect(await failureOf({ graph: counts })).toMatchObject({ code: "input_changed" });
+});
+
+const failing = graphOf<number>((input) => {
+  const checked = mapValues(input, (value) => {
+    if (value === 3) throw new RangeError("three is bad luck");
+    return value === 6 ? "x".repeat(2_000_000) : value;
+  });
+  jsonSink(checked, "out");
+});
+const eight = [1, 2, 3, 4, 5, 6, 7, 8].map((value) => ({ value }));
+
+test("a record that fails stops the task behind those before it", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("in", eight);
+  expect(await rig.run({ graph: failing }).done.catch((error: unknown) => error)).toMatchObject({
+    code: "record_failed",
+    message: "Cannot process the record at offset 2 of in-0: three is bad luck",
+  });
+  expect(await valuesOf(rig, "out")).toEqual([1, 2]);
+});
+
+test("a record that throws, and one whose result the log refuses, become dead letters", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("in", eight);
+  rig.run({ graph: failing, onError: "dead-letter" });
+  await until("the rest", async () => (await valuesOf(rig, "out")).includes(8));
+  expect(await valuesOf(rig, "out")).toEqual([1, 2, 4, 5, 7, 8]);
+  const letters = await readAll(rig.client, "bank-dead-letters");
+  expect(letters.map((one) => [one.json(), Object.fromEntries(one.headers)])).toMatchObject([
+    [3, { "__streams.errors.message": "three is bad luck", "__streams.errors.offset": "2" }],
+    [6, { "__streams.errors.message": expect.stringContaining("message_too_large") }],
+  ]);
+});
+
+// Of 3 parts: 3 writes of them, their number, and 3 commits.
+for (const [step, lostAt] of [
+  ["among its parts", 2],
+  ["behind their number", 4],
+  ["among its commits", 5],
+] as const)
+  test(`an epoch too large for one commit comes out once, after a crash ${step}`, async () => {
+    await using rig = await Rig.start();
+    const graph = graphOf((input) => {
+      const many = map<unknown, string>(input, ({ time }, send) => {
+        for (let at = 0; at < 100; at++) send({ key: `k-${at}`, after: "x".repeat(100_000), time });
+      });
+      jsonSink(many, "out");
+      view(emit(aggregate(many, counter)), { name: "counts" });
+    });
+    let commits = -1;
+    const network: Network = async (kind, send) => {
+      const answer = await send();
+      if (kind === "commit" && ++commits === lostAt) void first.crash();
+      return answer;
+    };
+    await rig.broker.send("in", keyed("x"));
+    const first = rig.run({ graph, network });
+    await first.done;
+    rig.run({ graph, folder: "b" });
+    await until("the view", async () => (await rig.history("counts")).length >= 100);
+    await until("the outputs", async () => (await readAll(rig.client, "out")).length >= 100);
+    const keys = Array.from({ length: 100 }, (_, at) => `k-${at}`);
+    expect((await readAll(rig.client, "out")).map(({ key }) => key)).toEqual(keys);
+    expect(await rig.rows("counts")).toEqual(
+      Object.fromEntries(keys.map((key) => [key, { value: 1 }])),
+    );
+  }, 30_000);
+
+/** The answers to waits for `names` never come. */
+const deaf: Network = (_, send, url) =>
+  url.pathname.includes("/names/") && url.searchParams.has("waitMs")
+    ? new Promise(() => undefined)
+    : send();
+
+test("records are taken by their time over partitions, and a table's row is never overtaken by a later record", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.createTopic("in", { partitions: 3 });
+  await rig.broker.createTopic("names");
+  const graph = new Graph();
+  const names = toTable(jsonSource<string>(graph, "names"));
+  jsonSink(
+    lookup(jsonSource<number>(graph, "in"), names, {
+      type: "left",
+      join: (left, right) => right ?? left,
+    }),
+    "out",
+  );
+  const times = [5, 1, 3, 6, 2, 4];
+  await rig.broker.send(
+    "in",
+    times
+      .toSorted((a, b) => a - b)
+      .map((time) => ({
+        key: "k",
+        value: time,
+        timestamp: time,
+        partition: times.indexOf(time) % 3,
+      })),
+  );
+
+  const task = rig.run({ graph, network: deaf });
+  await dealtWith(task, 6);
+  await rig.broker.send("names", { key: "k", value: '"Kim"', timestamp: 7 });
+  await rig.broker.send("in", { key: "k", value: 8, timestamp: 8 });
+  await dealtWith(task, 8);
+  expect(await valuesOf(rig, "out")).toEqual([1, 2, 3, 4, 5, 6, "Kim"]);
+});
+
+const perSecond = graphOf((input) => {
+  const windows = window(input, { type: "tumbling", sizeMs: 1_000, graceMs: 0 }, counter);
+  jsonSink(emit(windows, { when: "final" }), "out");
+});
+
+const at = (partition: number, timestamp: number) => ({
+  key: "k",
+  value: 1,
+  partition,
+  timestamp,
+});
+
+test("a partition out of reach holds stream time up, an idle one does not, and a time far ahead does not count", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.createTopic("in", { partitions: 2 });
+
+  await rig.broker.send("in", [at(0, 100), at(0, 5_000), at(1, 200)]);
+  let isCut = true;
+  const network: Network = async (step, send) => {
+    const answer = await send();
+    const page =
+      step === "input" &&
+      ((await answer.clone().json()) as { partitions: { partition: number }[] });
+    if (isCut && page && page.partitions.some(({ partition }) => partition === 1))
+      throw new TypeError("The link is cut");
+    return answer;
+  };
+  const task = rig.run({ graph: perSecond, network });
+  await dealtWith(task, 2);
+  isCut = false;
+  expect(await rig.broker.waitFor("out", 1)).toMatchObject([{ value: "2" }]);
+
+  await rig.client.admin.alterConfigs("in", { "message.timestamp.after.max.ms": 1e12 });
+  await rig.client.admin.alterConfigs("out", { "message.timestamp.after.max.ms": 1e12 });
+  await rig.broker.send("in", [at(0, Date.now() + 1e9), at(1, Date.now() + 1e9), at(0, 5_001)]);
+  await dealtWith(task, 6);
+  expect(task.reports.at(-1)?.late).toBe(0);
+});
+
+test('with idle: "advance" the last window closes without more input', async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("in", { key: "k", value: 1, timestamp: 999 });
+  rig.run({ graph: perSecond, idle: "advance" });
+  expect(await rig.broker.waitFor("out", 1)).toMatchObject([{ value: "1" }]);
+});
+
+test("with shards, the records of one that starts late are not late at the others", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.createTopic("in", { partitions: 2 });
+  const graph = graphOf<string>((input) => {
+    const byValue = map<string, string>(
+      input,
+      (change, send) => send({ ...change, key: change.after }),
+      { rekeys: true },
+    );
+    jsonSink(
+      emit(window(byValue, { type: "tumbling", sizeMs: 1_000, graceMs: 0 }, counter), {
+        when: "final",
+      }),
+      "out",
+    );
+  });
+  const names = ["a", "b", "c", "d", "e", "f"];
+  for (const partition of [0, 1])
+    for (const timestamp of [100, 9_000])
+      await rig.broker.send(
+        "in",
+        names.map((name) => ({ value: `"${name}"`, partition, timestamp })),
+      );
+  const first = rig.run({ graph, shards: 2, shard: 0 });
+  await dealtWith(first, 14);
+  rig.run({ graph, shards: 2, shard: 1 });
+  const results = await rig.broker.waitFor("out", 6);
+  expect(results.map(({ key, value }) => `${key}=${value}`).sort()).toEqual(
+    names.map((name) => `${name}=2`),
+  );
+});
