@@ -1,0 +1,97 @@
+// Expressions as functions of a row, with ksqlDB's types and rules:
+//
+// - An operator or function of a null is null, but a comparison, BETWEEN and IN are false. AND, OR and NOT have three values.
+// - What fails for one row is null there and goes to the processing log; the other columns stand.
+// - What can be known to fail for every row is refused here, with an SqlError.
+
+import { coercionOf } from "./coerce.ts";
+import { fail, type SqlError } from "./errors.ts";
+import type { Functions } from "./functions/catalogue.ts";
+import type { Clock } from "./functions/definition.ts";
+import { Generator } from "./generate.ts";
+import { printExpression } from "./printer.ts";
+import type { NamedTypes } from "./resolve-type.ts";
+import type { Expression } from "./syntax.ts";
+import { typeText, type Row, type SqlType, type Value } from "./types.ts";
+
+/** A place in the row. */
+export interface Slot {
+  readonly index: number;
+  readonly type: SqlType;
+}
+
+/** What an expression may refer to. */
+export interface Scope {
+  /**
+   * Asked first for every node but a lambda's parameter: answers for columns, and for whatever else the row holds
+   * already, as an aggregate. May throw SqlError.
+   */
+  slotOf(node: Expression): Slot | undefined;
+  /** Default: those that are built in. */
+  readonly functions?: Functions;
+  readonly types?: NamedTypes;
+  /** The processing log. */
+  readonly log?: (error: SqlError) => void;
+  /** Default: the real one. */
+  readonly clock?: Clock;
+  /** What SET has set; `ksql.functions.collect_list.limit` and `.collect_set.limit` are read. */
+  readonly properties?: Readonly<Record<string, unknown>>;
+}
+
+export interface Compiled {
+  /** null: a bare NULL. */
+  readonly type: SqlType | null;
+  /** Never throws. */
+  readonly evaluate: (row: Row) => Value;
+}
+
+export function compile(node: Expression, scope: Scope): Compiled {
+  const generator = new Generator(scope);
+  const code = generator.code(node);
+  return { type: code.type, evaluate: generator.program.finish([code], "value") };
+}
+
+export const typeOf = (node: Expression, scope: Scope): SqlType | null =>
+  new Generator(scope).code(node).type;
+
+/** For WHERE, HAVING and ON: whether it is true. Refuses what is no BOOLEAN. */
+export function compileCondition(node: Expression, scope: Scope): (row: Row) => boolean {
+  const generator = new Generator(scope);
+  const evaluate = generator.program.finish([generator.condition(node, "A condition")], "value");
+  return (row) => evaluate(row) === true;
+}
+
+/** Several expressions as one function. Each result is a new array. */
+export function compileRow(
+  nodes: readonly Expression[],
+  scope: Scope,
+): { readonly types: readonly (SqlType | null)[]; readonly evaluate: (row: Row) => Value[] } {
+  const generator = new Generator(scope);
+  const codes = nodes.map((node) => generator.code(node));
+  const evaluate = generator.program.finish(codes, "array") as (row: Row) => Value[];
+  return { types: codes.map(({ type }) => type), evaluate };
+}
+
+/** For INSERT VALUES: an expression without columns as a value of the type. Nothing is rounded, and every error is thrown. */
+export function constantOf(
+  node: Expression,
+  type: SqlType,
+  scope: Omit<Scope, "slotOf"> = {},
+): Value {
+  const errors: SqlError[] = [];
+  const compiled = compile(node, {
+    ...scope,
+    slotOf: () => undefined,
+    log: (error) => errors.push(error),
+  });
+  const value = compiled.evaluate([]);
+  if (errors.length > 0) throw errors[0];
+  if (value === null) return null;
+  const convert =
+    coercionOf(compiled.type, type) ??
+    fail(
+      "type_mismatch",
+      `Expected type ${typeText(type)} but got ${typeText(compiled.type)} (${printExpression(node)})`,
+    );
+  return convert(value);
+}

@@ -1,0 +1,161 @@
+// Aggregates whose state is a few numbers. All but COUNT(*) pass over nulls.
+
+import { operationOf } from "../arithmetic.ts";
+import { Exact, rounded } from "../decimal.ts";
+import { BIGINT, DOUBLE, type SqlType, type Value } from "../types.ts";
+import type { List } from "../values.ts";
+import {
+  aggregate,
+  forTypes,
+  likeFirst,
+  orderOf,
+  type Fold,
+  type Recipe,
+  type Site,
+} from "./definition.ts";
+
+export const aggregates = [
+  aggregate(
+    "AVG",
+    "The mean; 0 of no values.",
+    forTypes("BIGINT DOUBLE", "x # -> DOUBLE", { make: average }),
+  ),
+  aggregate("CORRELATION", "Pearson's correlation of the pairs without a null.", {
+    "x DOUBLE, y DOUBLE -> DOUBLE": { make: correlation },
+  }),
+  aggregate("COUNT", "The number of rows, or of values that are not null.", {
+    "-> BIGINT": { make: count },
+    "value T -> BIGINT": { make: count },
+  }),
+  aggregate("MAX", "The greatest value.", extreme(1)),
+  aggregate("MIN", "The least value.", extreme(-1)),
+  aggregate("STDDEV_SAMP", "The sample's variance, as ksqlDB has it: STDDEV_SAMPLE is its root.", {
+    "x DOUBLE -> DOUBLE": { make: () => spread((variance) => variance) },
+  }),
+  aggregate("STDDEV_SAMPLE", "The sample's standard deviation.", {
+    "x DOUBLE -> DOUBLE": { make: () => spread(Math.sqrt) },
+  }),
+  aggregate(
+    "SUM",
+    "The sum, in the type of the values; 0 of none.",
+    forTypes("INTEGER BIGINT DECIMAL DOUBLE", "x # -> #", {
+      returns: likeFirst,
+      make: ({ result }: Site) => sum(result),
+    }),
+  ),
+  aggregate(
+    "SUM_LIST",
+    "The sum of the items of all arrays.",
+    forTypes("INTEGER BIGINT DOUBLE", "items ARRAY<#> -> #", { make: sumOfItems }),
+  ),
+];
+
+function count(): Fold<number> {
+  return {
+    init: () => 0,
+    add: (state, args) => (args[0] === null ? state : state + 1),
+    remove: (state, args) => (args[0] === null ? state : state - 1),
+    merge: (one, other) => one + other,
+    result: (state) => state,
+  };
+}
+
+function sum(type: SqlType): Required<Fold> {
+  const [plus, minus] = [operationOf("+", type), operationOf("-", type)];
+  const zero = type.kind === "DECIMAL" ? rounded(new Exact(0), type) : 0;
+  return {
+    init: () => zero,
+    add: (state, args) => (args[0] === null ? state : plus(state, args[0])),
+    remove: (state, args) => (args[0] === null ? state : minus(state, args[0])),
+    merge: plus,
+    result: (state) => state,
+  };
+}
+
+function sumOfItems({ result }: Site): Fold {
+  const fold = sum(result);
+  const total = (items: Value) =>
+    ((items ?? []) as List).reduce<Value>((state, item) => fold.add(state, [item]), 0);
+  return {
+    ...fold,
+    add: (state, [items]) => fold.add(state, [total(items)]),
+    remove: (state, [items]) => fold.remove(state, [total(items)]),
+  };
+}
+
+function average({ types }: Site): Fold<readonly [total: Value, count: number]> {
+  const fold = sum(types[0].kind === "DOUBLE" ? DOUBLE : BIGINT);
+  return {
+    init: () => [0, 0],
+    add: (state, args) => (args[0] === null ? state : [fold.add(state[0], args), state[1] + 1]),
+    remove: (state, args) =>
+      args[0] === null ? state : [fold.remove(state[0], args), state[1] - 1],
+    merge: (one, other) => [fold.merge(one[0], other[0]), one[1] + other[1]],
+    result: ([total, count]) => (count === 0 ? 0 : Number(total) / count),
+  };
+}
+
+function extreme(sign: 1 | -1): Record<string, Recipe<Fold>> {
+  const make = ({ result }: Site): Fold => {
+    const compare = orderOf(result);
+    const merge = (one: Value, other: Value) =>
+      other !== null && (one === null || sign * compare(other, one) > 0) ? other : one;
+    return {
+      init: () => null,
+      add: (state, args) => merge(state, args[0]),
+      merge,
+      result: (state) => state,
+    };
+  };
+  const types = "INTEGER BIGINT DECIMAL DOUBLE STRING BYTES DATE TIME TIMESTAMP";
+  return forTypes(types, "x # -> #", { returns: likeFirst, make });
+}
+
+/** Youngs and Cramer's updates of the summed squares of the distances from the mean. */
+function spread(
+  finish: (variance: number) => number,
+): Fold<readonly [count: number, total: number, squares: number]> {
+  return {
+    init: () => [0, 0, 0],
+    add(state, [value]) {
+      if (value === null) return state;
+      const [[count, total, squares], x] = [state, value as number];
+      const more = count === 0 ? 0 : (x * count - total) ** 2 / (count * (count + 1));
+      return [count + 1, total + x, squares + more];
+    },
+    remove(state, [value]) {
+      if (value === null) return state;
+      const [[count, total, squares], x] = [state, value as number];
+      if (count === 1) return [0, 0, 0];
+      return [
+        count - 1,
+        total - x,
+        Math.max(0, squares - (x * count - total) ** 2 / (count * (count - 1))),
+      ];
+    },
+    merge(one, other) {
+      if (one[0] === 0 || other[0] === 0) return one[0] === 0 ? other : one;
+      const count = one[0] + other[0];
+      const between = (one[0] * other[0] * (one[1] / one[0] - other[1] / other[0]) ** 2) / count;
+      return [count, one[1] + other[1], one[2] + other[2] + between];
+    },
+    result: ([count, , squares]) => (count < 2 ? 0 : finish(squares / (count - 1))),
+  };
+}
+
+/** The state: the sums of 1, x, y, xx, yy and xy. */
+function correlation(): Fold<readonly number[]> {
+  const step = (sign: 1 | -1) => (state: readonly number[], args: List) => {
+    if (args.includes(null)) return state;
+    const [x, y] = args as readonly number[];
+    return [1, x, y, x * x, y * y, x * y].map((term, at) => state[at] + sign * term);
+  };
+  return {
+    init: () => [0, 0, 0, 0, 0, 0],
+    add: step(1),
+    remove: step(-1),
+    merge: (one, other) => one.map((term, at) => term + other[at]),
+    result: ([n, x, y, xx, yy, xy]) =>
+      (n * xy - x * y) / Math.sqrt((n * xx - x * x) * (n * yy - y * y)),
+  };
+}

@@ -1,0 +1,212 @@
+// Reads dates and times by the patterns of time-pattern.ts, without regard to case. What a pattern does not tell is as on
+// 1970-01-01 at midnight.
+
+import { fail } from "./errors.ts";
+import { namesOf, numberOf, partOf, piecesOf, type Field, type Piece } from "./time-pattern.ts";
+import { dayMs, daysInMonth, daysOf, offsetIn, utc, zoneOf, type Zone } from "./time-text.ts";
+import { quoted } from "./values.ts";
+
+export interface Reading {
+  /** Since 1970 on the clock that the text was written by. */
+  readonly localMs: number;
+  /** Where the text names one. */
+  readonly zone: Zone | undefined;
+  /** Whether the text told anything of a date. */
+  readonly hasDate: boolean;
+}
+
+/** For TIMESTAMP_FORMAT: milliseconds since 1970. Both steps throw SqlError (invalid_value), the first for the pattern. */
+export function timestampParser(pattern: string): (text: string, zone?: Zone) => number {
+  piecesOf(pattern);
+  return (text, zone = utc) => {
+    const reading = readTime(text, { pattern });
+    return (reading.zone ?? zone).instantOf(reading.localMs);
+  };
+}
+
+/**
+ * Throws SqlError (invalid_value). `lenient` is Java's older way, which PARSE_DATE has: numbers have any count of
+ * digits, names any length, and text may follow.
+ */
+export function readTime(text: string, options: { pattern: string; lenient?: boolean }): Reading {
+  const reader = new Reader(text, options.lenient ?? false);
+  const isRead = reader.read(piecesOf(options.pattern));
+  const localMs = isRead && (options.lenient || reader.at === text.length) ? reader.resolve() : NaN;
+  if (Number.isNaN(localMs))
+    fail(
+      "invalid_value",
+      `Failed to parse ${quoted(text)} with the pattern ${quoted(options.pattern)}`,
+    );
+  const hasDate = Object.keys(reader.values).some((letter) => partOf(letter) === "date");
+  return { localMs, zone: reader.zone, hasDate };
+}
+
+/** Letters that tell the same as another. */
+const synonyms: Readonly<Record<string, string>> = {
+  u: "y",
+  Y: "y",
+  L: "M",
+  q: "Q",
+  e: "E",
+  c: "E",
+};
+
+const ranges: Readonly<Record<string, readonly [number, number]>> = {
+  M: [1, 12],
+  d: [1, 31],
+  D: [1, 366],
+  Q: [1, 4],
+  H: [0, 24],
+  k: [0, 24],
+  h: [0, 12],
+  K: [0, 11],
+  m: [0, 59],
+  s: [0, 59],
+  n: [0, 1e9 - 1],
+  A: [0, dayMs - 1],
+};
+
+/** The abbreviations that have one common meaning. As in Java they name a region, whose clocks decide. */
+const regions = Object.entries({
+  "America/Los_Angeles": "PST PDT PT",
+  "America/Denver": "MST MDT MT",
+  "America/Chicago": "CST CDT CT",
+  "America/New_York": "EST EDT ET",
+  "America/Anchorage": "AKST AKDT",
+  "America/Halifax": "AST ADT",
+  "America/Sao_Paulo": "BRT",
+  "Pacific/Honolulu": "HST",
+  "Pacific/Auckland": "NZST NZDT",
+  "Europe/London": "BST",
+  "Europe/Lisbon": "WET WEST",
+  "Europe/Paris": "CET CEST",
+  "Europe/Bucharest": "EET EEST",
+  "Europe/Moscow": "MSK",
+  "Africa/Johannesburg": "SAST",
+  "Asia/Kolkata": "IST",
+  "Asia/Singapore": "SGT",
+  "Asia/Hong_Kong": "HKT",
+  "Asia/Seoul": "KST",
+  "Asia/Tokyo": "JST",
+  "Australia/Sydney": "AEST AEDT",
+}).flatMap(([region, names]) => names.split(" ").map((name) => [name, region] as const));
+const regionOf = new Map(regions);
+
+class Reader {
+  at = 0;
+  /** By letter; S in milliseconds. */
+  values: Partial<Record<string, number>> = {};
+  zone: Zone | undefined;
+  readonly #text: string;
+  readonly #isLenient: boolean;
+
+  constructor(text: string, isLenient: boolean) {
+    this.#text = text;
+    this.#isLenient = isLenient;
+  }
+
+  read(pieces: readonly Piece[]): boolean {
+    return pieces.every((piece, index) => {
+      if (typeof piece === "string") return this.#take(piece);
+      if ("optional" in piece) return this.#optional(piece.optional);
+      if (partOf(piece.letter) === "zone") return this.#zone(piece);
+      return namesOf(piece) ? this.#name(piece) : this.#number(piece, digitsAt(pieces, index + 1));
+    });
+  }
+
+  /** NaN for values that no time has. A day that the month lacks is its last, as in Java. */
+  resolve(): number {
+    for (const [letter, value] of Object.entries(this.values))
+      if (value! < ranges[letter]?.[0] || value! > ranges[letter]?.[1]) return NaN;
+    const {
+      G,
+      y = 1970,
+      Q = 1,
+      M = Q * 3 - 2,
+      d = 1,
+      D,
+      E,
+      a = 1,
+      h = 0,
+      K = h % 12,
+    } = this.values;
+    const { k, H = k === undefined ? K + (a - 1) * 12 : k % 24, m = 0, s = 0 } = this.values;
+    const { n = 0, S = Math.floor(n / 1e6), N, A = N && Math.floor(N / 1e6) } = this.values;
+    const year = G === 1 ? 1 - y : y;
+    if (D === 366 && daysInMonth(year, 2) === 28) return NaN;
+    const day = this.#isLenient ? d : Math.min(d, daysInMonth(year, M));
+    const days = D === undefined ? daysOf(year, M, day) : daysOf(year, 1, D);
+    const time = A ?? ((H * 60 + m) * 60 + s) * 1000 + S;
+    const isWholeDate = "y" in this.values && ("d" in this.values || D !== undefined);
+    const isOtherDay = E !== undefined && E !== numberOf("E", new Date(days * dayMs));
+    return time > dayMs || (isWholeDate && isOtherDay) ? NaN : days * dayMs + time;
+  }
+
+  #take(word: string): boolean {
+    const found = this.#text.slice(this.at, this.at + word.length);
+    if (found !== word && found.toLowerCase() !== word.toLowerCase()) return false;
+    this.at += word.length;
+    return true;
+  }
+
+  #optional(pieces: readonly Piece[]): true {
+    const before = { at: this.at, values: { ...this.values }, zone: this.zone };
+    if (!this.read(pieces)) Object.assign(this, before);
+    return true;
+  }
+
+  #name(field: Field): boolean {
+    for (const count of this.#isLenient ? [4, 3] : [field.count]) {
+      const index = namesOf({ ...field, count })!.findIndex((name) => this.#take(name));
+      if (index < 0) continue;
+      this.values[synonyms[field.letter] ?? field.letter] = index + 1;
+      return true;
+    }
+    return false;
+  }
+
+  /** `reserved`: how many of the digits that stand here belong to the fields that follow. */
+  #number(field: Field, reserved: number): boolean {
+    const { letter, count } = field;
+    const run = /^\d*/.exec(this.#text.slice(this.at, this.at + 40))![0];
+    const isLoose = this.#isLenient && reserved === 0;
+    const digits = run.slice(
+      0,
+      isFixed(field) && !isLoose ? count : Math.max(0, run.length - reserved),
+    );
+    if (digits.length < (isLoose ? 1 : count) || digits.length > 15) return false;
+    this.at += digits.length;
+    const name = synonyms[letter] ?? letter;
+    let value = Number(letter === "S" ? digits.padEnd(3, "0").slice(0, 3) : digits);
+    if (name === "y" && count === 2 && digits.length === 2)
+      value += this.#isLenient && value >= 50 ? 1900 : 2000;
+    this.values[name] = value;
+    return true;
+  }
+
+  #zone({ letter }: Field): boolean {
+    const rest = this.#text.slice(this.at, this.at + 60);
+    const name = "Vz".includes(letter)
+      ? /^[a-z]+(?:\/[\w+-]+)+|^[a-z]{2,}(?![-+a-z])/i.exec(rest)
+      : null;
+    const offset =
+      /^(?:GMT|UTC?)[-+]\d\d?(?::\d\d)?|^(?:GMT|UTC?|Z)|^[-+]\d\d(?::?\d\d){0,2}/i.exec(rest);
+    const found = (name ?? offset)?.[0];
+    if (found === undefined) return false;
+    const upper = found.toUpperCase();
+    this.zone = zoneOf(offsetIn(upper) === undefined ? (regionOf.get(upper) ?? found) : upper);
+    this.at += found.length;
+    return true;
+  }
+}
+
+const isFixed = ({ letter, count }: Field): boolean =>
+  letter === "S" || count === 2 || (letter === "D" && count === 3);
+
+/** The digits of the fields that follow each other from `start` with nothing between them: "yyyyMMdd". */
+function digitsAt(pieces: readonly Piece[], start: number): number {
+  const piece = pieces[start];
+  if (typeof piece !== "object" || "optional" in piece) return 0;
+  if (partOf(piece.letter) === "zone" || namesOf(piece) !== undefined) return 0;
+  return piece.count + digitsAt(pieces, start + 1);
+}
