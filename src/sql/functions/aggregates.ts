@@ -145,17 +145,20 @@ function spread(
 
 /** The state: the sums of 1, x, y, xx, yy and xy. */
 function correlation(): Fold<readonly number[]> {
-  const step = (sign: 1 | -1) => (state: readonly number[], args: List) => {
-    if (args.includes(null)) return state;
-    const [x, y] = args as readonly number[];
-    return [1, x, y, x * x, y * y, x * y].map((term, at) => state[at] + sign * term);
-  };
   return {
     init: () => [0, 0, 0, 0, 0, 0],
-    add: step(1),
-    remove: step(-1),
+    add: pairStep(1),
+    remove: pairStep(-1),
     merge: (one, other) => one.map((term, at) => term + other[at]),
     result: ([n, x, y, xx, yy, xy]) =>
       (n * xy - x * y) / Math.sqrt((n * xx - x * x) * (n * yy - y * y)),
+  };
+}
+
+function pairStep(sign: 1 | -1) {
+  return (state: readonly number[], args: List) => {
+    if (args.includes(null)) return state;
+    const [x, y] = args as readonly number[];
+    return [1, x, y, x * x, y * y, x * y].map((term, at) => state[at] + sign * term);
   };
 }

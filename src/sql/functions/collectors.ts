@@ -155,12 +155,6 @@ function byOffset(end: "first" | "last"): Record<string, Recipe<Fold<Arrivals>>>
 
 /** The state: the rows of arguments, greatest first; of equal ones the earlier stays. */
 function top({ isDistinct }: { isDistinct: boolean }): Recipe<Fold<readonly List[]>> {
-  const returns = (types: readonly SqlType[]) => {
-    const fields = types
-      .slice(0, -1)
-      .map((type, at) => ({ name: at === 0 ? "sort_col" : `col${at - 1}`, type }));
-    return arrayOf(fields.length === 1 ? types[0] : structOf(fields));
-  };
   const make = ({ types, constants }: Site): Fold<readonly List[]> => {
     const [compare, count] = [orderOf(types[0]), countIn(constants[0])];
     const add = (rows: readonly List[], row: List) => {
@@ -177,5 +171,12 @@ function top({ isDistinct }: { isDistinct: boolean }): Recipe<Fold<readonly List
       result: (rows) => (types.length === 2 ? rows.map(([value]) => value) : rows),
     };
   };
-  return { returns, make };
+  return { returns: topType, make };
+}
+
+function topType(types: readonly SqlType[]) {
+  const fields = types
+    .slice(0, -1)
+    .map((type, at) => ({ name: at === 0 ? "sort_col" : `col${at - 1}`, type }));
+  return arrayOf(fields.length === 1 ? types[0] : structOf(fields));
 }

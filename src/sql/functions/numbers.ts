@@ -110,18 +110,19 @@ function toWhole(round: (x: number) => number, mode: Decimal.Rounding): Computat
 }
 
 function toPlaces(round: (x: number) => number, mode: Decimal.Rounding): Computations {
-  const whole = ([type]: readonly SqlType[]) => {
-    const { precision, scale } = type as DecimalType;
-    return decimal(Math.max(1, precision - scale), 0);
-  };
   return {
     "x BIGINT -> BIGINT": (x: Long) => x,
-    "x DECIMAL -> DECIMAL": { returns: whole, make: decimalRounding(mode) },
+    "x DECIMAL -> DECIMAL": { returns: wholeType, make: decimalRounding(mode) },
     "x DOUBLE -> BIGINT": (x: number) => truncated(round(x)),
     "x DECIMAL, places INTEGER -> DECIMAL": { returns: likeFirst, make: decimalRounding(mode) },
     "x DOUBLE, places INTEGER -> DOUBLE": (x: number, places: number) =>
       new Exact(x).toNearest(unitAt(places), mode).toNumber() + 0,
   };
+}
+
+function wholeType([type]: readonly SqlType[]) {
+  const { precision, scale } = type as DecimalType;
+  return decimal(Math.max(1, precision - scale), 0);
 }
 
 function decimalRounding(mode: Decimal.Rounding): (site: Site) => Computation {
@@ -145,14 +146,16 @@ function extreme(sign: 1 | -1): Computations {
     };
   };
   const recipe: Recipe<Computation> = { takesNulls: true, make };
-  const returns = (types: readonly SqlType[]) =>
-    types.filter((type) => type.kind === "DECIMAL").reduce(widest);
   const signature = "first #, others... # -> #";
   return {
     ...forTypes("INTEGER BIGINT", signature, recipe),
-    ...forTypes("DECIMAL", signature, { ...recipe, returns }),
+    ...forTypes("DECIMAL", signature, { ...recipe, returns: widestType }),
     ...forTypes("DOUBLE STRING BYTES DATE TIME TIMESTAMP", signature, recipe),
   };
+}
+
+function widestType(types: readonly SqlType[]) {
+  return types.filter((type) => type.kind === "DECIMAL").reduce(widest);
 }
 
 /** The haversine formula. */

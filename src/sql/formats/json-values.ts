@@ -1,0 +1,216 @@
+// Values as JSON and back, as ksqlDB has them: times as numbers, bytes in base64, no digit of a BIGINT or DECIMAL lost.
+//
+// Reading is lenient: a member matches a field whose name is its own in upper case, numbers may stand in strings, times
+// may be ISO 8601, and anything can be read as a STRING.
+
+import { digitsOf, isJsonObject, parseExact } from "../../registry/exact-json.ts";
+import { doubleText, parseBase64, parseDouble, parseInteger, textOf } from "../cast.ts";
+import { exactOf, fitted } from "../decimal.ts";
+import { fail, SqlError } from "../errors.ts";
+import { dayMs, parseDate, parseTime, parseTimestamp } from "../time-text.ts";
+import { typesIn, typeText, type SqlType, type StructType, type Value } from "../types.ts";
+import type { Entries, List } from "../values.ts";
+
+type Reader = (json: unknown) => Value;
+
+/** Set by a reader that met a number whose digits JSON.parse may have changed. */
+interface Doubt {
+  isRaised: boolean;
+}
+
+/** Of parsed JSON, with numbers as they are, as bigints, or as exact-json.ts has them. Throws SqlError (invalid_value). */
+export const fromJson = (json: unknown, type: SqlType): Value => jsonReader(type)(json);
+
+/** fromJson() for many values of one type. */
+export const jsonReader = (type: SqlType): Reader => readerOf(type, { isRaised: false });
+
+/**
+ * What reads a JSON text; `prepare` may rearrange it first. It throws SqlError (invalid_value), or SyntaxError.
+ * Keeping digits costs eight times a plain JSON.parse, so a text is parsed so only where a column needs it.
+ */
+export function jsonTextReader(
+  type: SqlType,
+  prepare?: (json: unknown) => unknown,
+): (text: string) => Value {
+  const doubt = { isRaised: false };
+  const plain = readerOf(type, doubt);
+  const read: Reader = prepare === undefined ? plain : (json) => plain(prepare(json));
+  const hasDecimal = typesIn(type).some(({ kind }) => kind === "DECIMAL");
+  return (text) => {
+    doubt.isRaised = hasDecimal && /[\d.]{16}/.test(text);
+    try {
+      const value = doubt.isRaised ? null : read(JSON.parse(text));
+      if (!doubt.isRaised) return value;
+    } catch (thrown) {
+      if (!doubt.isRaised) throw thrown;
+    }
+    return read(parseExact(text));
+  };
+}
+
+function readerOf(type: SqlType, doubt: Doubt): Reader {
+  const read = presentReader(type, doubt);
+  return (json) => {
+    if (json === null || json === undefined) return null;
+    return read(json) ?? fail("invalid_value", `Cannot read ${kindOf(json)} as ${typeText(type)}`);
+  };
+}
+
+/** Its result is undefined for JSON of the wrong kind. */
+function presentReader(type: SqlType, doubt: Doubt): (json: unknown) => Value | undefined {
+  switch (type.kind) {
+    case "BOOLEAN":
+      return (json) => (typeof json === "boolean" ? json : undefined);
+    case "INTEGER":
+      return (json) =>
+        typeof json === "number" && (json | 0) === json ? json | 0 : integer(json, 32);
+    case "BIGINT":
+      return (json) => {
+        if (Number.isSafeInteger(json)) return (json as number) + 0;
+        doubt.isRaised = true;
+        return integer(json, 64);
+      };
+    case "DOUBLE":
+      return (json) => (typeof json === "number" ? json : double(json));
+    case "DECIMAL":
+      return (json) => {
+        const digits = numeralOf(json);
+        return digits === undefined ? undefined : fitted(exactOf(digits), type);
+      };
+    case "STRING":
+      return (json) => {
+        if (typeof json === "string") return json;
+        doubt.isRaised = true;
+        return asText(json);
+      };
+    case "BYTES":
+      return (json) => (typeof json === "string" ? parseBase64(json) : undefined);
+    case "ARRAY": {
+      const item = readerOf(type.item, doubt);
+      return (json) => (Array.isArray(json) ? json.map((one) => item(one)) : undefined);
+    }
+    case "MAP": {
+      const [key, value] = [readerOf(type.key, doubt), readerOf(type.value, doubt)];
+      return (json) =>
+        isJsonObject(json)
+          ? Object.keys(json).map((name) => [key(name), value(json[name])])
+          : undefined;
+    }
+    case "STRUCT":
+      return structReader(type, doubt);
+    default:
+      return (json) => time(json, type.kind);
+  }
+}
+
+function structReader({ fields }: StructType, doubt: Doubt): (json: unknown) => Value | undefined {
+  const readers = fields.map(({ type }) => readerOf(type, doubt));
+  /** How each field was last spelled: records of a topic mostly agree. */
+  const spellings = fields.map(({ name }) => name);
+  return (json) => {
+    if (!isJsonObject(json)) return undefined;
+    let byUpperCase: Map<string, string> | undefined;
+    return fields.map(({ name }, at) => {
+      let member: string | undefined = Object.hasOwn(json, name) ? name : spellings[at];
+      if (!Object.hasOwn(json, member)) {
+        byUpperCase ??= new Map(Object.keys(json).map((key) => [key.toUpperCase(), key]));
+        member = byUpperCase.get(name);
+        if (member === undefined) return null;
+        spellings[at] = member;
+      }
+      try {
+        return readers[at](json[member]);
+      } catch (thrown) {
+        throw thrown instanceof SqlError
+          ? new SqlError(thrown.code, `${name}: ${thrown.message}`)
+          : thrown;
+      }
+    });
+  };
+}
+
+function numeralOf(json: unknown): string | undefined {
+  return typeof json === "string" || typeof json === "bigint"
+    ? String(json)
+    : (digitsOf(json) ?? undefined);
+}
+
+/** A number's fraction is cut off; a string's is refused. */
+function integer(json: unknown, bits: 32 | 64): number | bigint | undefined {
+  const digits = numeralOf(json);
+  if (digits === undefined) return undefined;
+  if (typeof json === "string" || Math.abs(Number(digits)) > 2 ** 64)
+    return parseInteger(digits, bits);
+  return parseInteger(exactOf(digits).trunc().toFixed(), bits);
+}
+
+function double(json: unknown): number | undefined {
+  const digits = numeralOf(json);
+  if (digits === undefined) return undefined;
+  return /^(?:NaN|-?Infinity)$/.test(digits) ? Number(digits) : parseDouble(digits.trim());
+}
+
+function time(json: unknown, kind: SqlType["kind"]): number | undefined {
+  if (typeof json === "string" && !/^[-+]?\d+$/.test(json))
+    return (kind === "DATE" ? parseDate : kind === "TIME" ? parseTime : parseTimestamp)(json);
+  const count = Number.isSafeInteger(json) ? (json as number) : integer(json, 64);
+  if (count === undefined) return undefined;
+  const isInRange = kind === "TIME" ? count >= 0 && count <= dayMs : typeof count === "number";
+  return isInRange
+    ? Number(count)
+    : fail("invalid_value", `${count} is out of the range of a ${kind}`);
+}
+
+function asText(json: unknown): string {
+  if (typeof json === "string" || typeof json === "bigint") return String(json);
+  return Array.isArray(json) ? `[${json.map(asText).join(", ")}]` : JSON.stringify(json);
+}
+
+/** The value itself is not told: the processing log may be read by others. */
+function kindOf(json: unknown): string {
+  if (Array.isArray(json)) return "an array";
+  if (isJsonObject(json)) return "an object";
+  return typeof json === "object" || typeof json === "bigint" ? "a number" : `a ${typeof json}`;
+}
+
+export const toJsonText = (value: Value, type: SqlType): string => jsonTextWriter(type)(value);
+
+/** What writes values of a type as JSON text. NaN and the infinities are strings. */
+export function jsonTextWriter(type: SqlType): (value: Value) => string {
+  const write = presentWriter(type) as (value: Value) => string;
+  return (value) => (value === null ? "null" : write(value));
+}
+
+function presentWriter(type: SqlType): (value: never) => string {
+  switch (type.kind) {
+    case "STRING":
+      return (text: string) => JSON.stringify(text);
+    case "BYTES":
+      return (bytes: Uint8Array) => `"${bytes.toBase64()}"`;
+    case "DOUBLE":
+      return (value: number) => (Number.isFinite(value) ? doubleText(value) : `"${value}"`);
+    case "ARRAY": {
+      const item = jsonTextWriter(type.item);
+      return (items: List) => `[${items.map(item).join()}]`;
+    }
+    case "MAP": {
+      const value = jsonTextWriter(type.value);
+      const entry = ([key, item]: Entries[number]) =>
+        `${JSON.stringify(textOf(key, type.key))}:${value(item)}`;
+      return (entries: Entries) => `{${entries.map(entry).join()}}`;
+    }
+    case "STRUCT": {
+      const heads = type.fields.map(
+        ({ name }, at) => `${at === 0 ? "" : ","}${JSON.stringify(name)}:`,
+      );
+      const writers = type.fields.map((field) => jsonTextWriter(field.type));
+      return (values: List) => {
+        let text = "{";
+        for (let at = 0; at < heads.length; at++) text += heads[at] + writers[at](values[at]);
+        return `${text}}`;
+      };
+    }
+    default:
+      return String;
+  }
+}
