@@ -273,7 +273,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "NAME=VALUE",
-    why: "A topic config, e.g. retention.ms=3600000; may be given more than once",
+    why: "A setting of the topic or connector, e.g. retention.ms=3600000; may be given more than once",
   },
   reset: {
     flag: "reset",

@@ -11,4 +11,8 @@ const dist = join(import.meta.dirname, "../../dist");
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 writeFileSync(join(dist, "client.js"), await bundle("readable"));
-await writeTypes(join(dist, "types"), ["edge/client/client.ts", "src/testing/index.ts"]);
+await writeTypes(join(dist, "types"), [
+  "edge/client/client.ts",
+  "src/connect/index.ts",
+  "src/testing/index.ts",
+]);

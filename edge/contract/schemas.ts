@@ -19,6 +19,7 @@ import { statsShapes } from "./stats-schemas.ts";
 import { tokenShapes, type TokenBodies } from "./token-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
 import { userShapes, type UserBodies } from "./user-schemas.ts";
+import { connectorShapes, type ConnectorBodies } from "./connector-schemas.ts";
 import { mirrorShapes, type MirrorBodies } from "./mirror-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
@@ -545,6 +546,7 @@ export const shapes = {
   Live: answer({ live: { type: "boolean" } }),
   ...userShapes,
   ...mirrorShapes,
+  ...connectorShapes,
   ...groupShapes,
   ...statsShapes,
   ...maintenanceShapes,
@@ -571,7 +573,14 @@ interface TopicFields {
 
 /** What a body is once its shape was checked. */
 export interface BodyTypes
-  extends AccessBodies, GroupBodies, MaintenanceBodies, MirrorBodies, TokenBodies, UserBodies {
+  extends
+    AccessBodies,
+    ConnectorBodies,
+    GroupBodies,
+    MaintenanceBodies,
+    MirrorBodies,
+    TokenBodies,
+    UserBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;
   readonly AddPartitions: { readonly partitions: number };

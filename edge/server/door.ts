@@ -32,6 +32,8 @@ import { Deadlines } from "./deadlines.ts";
 import { Encoders } from "./content-encoding.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import { clusterRoutes } from "./cluster.ts";
+import { connectPath } from "./connect/path.ts";
+import { connectorRoutes } from "./connect/routes.ts";
 import { answerConsole, isConsolePath } from "./console.ts";
 import { fenceRoutes } from "./fences.ts";
 import { redirectOf } from "./forwarding.ts";
@@ -105,6 +107,7 @@ export const routes: readonly Route[] = [
   ...userRoutes,
   ...quotaRoutes,
   ...mirrorRoutes,
+  ...connectorRoutes,
   ...issuerRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,
@@ -180,7 +183,8 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   if (refused !== null) return finish(services, context, { id: "gate", startedAt: 0 }, { refused });
   const route = routeOf(request.method, context.path);
   if (route !== undefined) return answerCaller(services, context, route);
-  if (context.path.startsWith(registryPath)) return answerRegistry(services, context);
+  const api = otherApis.find(({ path }) => context.path.startsWith(path));
+  if (api !== undefined) return answerOtherApi(services, context, api);
   if (!["GET", "HEAD"].includes(request.method) || !isConsolePath(context.path))
     return answerUnrouted(services, context);
   const started = { id: "console", startedAt: 0 };
@@ -190,14 +194,38 @@ function enter(services: Services, routeOf: RouteFinder, request: HttpRequest): 
   );
 }
 
-let registryApi: typeof import("./registry/api.ts") | undefined;
+type AnswerApi = (services: Services, context: RequestContext) => Promise<HttpAnswer>;
 
-async function answerRegistry(services: Services, context: RequestContext): Promise<HttpAnswer> {
-  const started = { id: "registry", startedAt: services.world.monotonic() };
+interface OtherApi {
+  readonly id: string;
+  readonly path: string;
+  readonly load: () => Promise<AnswerApi>;
+  loaded?: AnswerApi;
+}
+
+/** Other programs' APIs, each loaded at the first request for it. */
+const otherApis: readonly OtherApi[] = [
+  {
+    id: "registry",
+    path: registryPath,
+    load: async () => (await import("./registry/api.ts")).answerRegistry,
+  },
+  {
+    id: "connect",
+    path: connectPath,
+    load: async () => (await import("./connect/api.ts")).answerConnect,
+  },
+];
+
+async function answerOtherApi(
+  services: Services,
+  context: RequestContext,
+  api: OtherApi,
+): Promise<HttpAnswer> {
+  const started = { id: api.id, startedAt: services.world.monotonic() };
   try {
-    registryApi ??= await import("./registry/api.ts");
-    const response = await registryApi.answerRegistry(services, context);
-    return finish(services, context, started, { response });
+    api.loaded ??= await api.load();
+    return finish(services, context, started, { response: await api.loaded(services, context) });
   } catch (thrown) {
     return finish(services, context, started, { thrown });
   }

@@ -11,6 +11,7 @@ import { tokenCommands } from "./token-commands.ts";
 import { userCommands } from "./user-commands.ts";
 import { maintenanceCommands } from "./maintenance-commands.ts";
 import { schemaCommands } from "./schema-commands.ts";
+import { connectCommands } from "./connect-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
@@ -333,6 +334,7 @@ const rows: readonly Command[] = [
   ...tokenCommands,
   ...userCommands,
   ...mirrorCommands,
+  ...connectCommands,
   ...schemaCommands,
   {
     name: "verify",

@@ -65,12 +65,14 @@ export interface SinkPartition extends Origin {
   readonly topicId: string;
   /** Of the whole topic. When that changes, or the topics do, the task flushes, closes and opens again. */
   readonly partitionCount: number;
+  /** Its end when the task opened. */
+  readonly end: number;
 }
 
 export interface SinkContext<Config> extends ConnectorContext<Config> {
   /** Of this task alone, each with the next offset by the group, or else the log's start. */
   readonly partitions: readonly SinkPartition[];
-  /** How often somebody has changed or reset the connector's offsets. A sink that keeps positions in its target stores
+  /** How often somebody has changed or reset the offsets of a connector of this name. A sink that keeps positions in its target stores
    *  this beside them, and heeds only those of the present number. */
   readonly rewinds: number;
 }
@@ -160,4 +162,9 @@ export function pause(
     const timer = world.setTimer(ms, end);
     signal.addEventListener("abort", end);
   });
+}
+
+/** The same text for the same members, in whatever order. */
+export function positionKey(position: Position): string {
+  return JSON.stringify(position, Object.keys(position).toSorted());
 }

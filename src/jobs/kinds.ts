@@ -4,4 +4,6 @@ import type { TaskModule } from "./task.ts";
 
 export type JobKind = "connector" | "app" | "query";
 
-export const kinds: Partial<Record<JobKind, () => Promise<TaskModule>>> = {};
+export const kinds: Partial<Record<JobKind, () => Promise<TaskModule>>> = {
+  connector: () => import("../connect/runtime/connector-job.ts"),
+};

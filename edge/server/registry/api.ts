@@ -5,19 +5,17 @@
 // Its operations are not rows of the door's own table: their errors, media types and leniency are Confluent's.
 // Every path may also stand behind /contexts/{context}.
 
-import { Buffer } from "node:buffer";
-import { codes, Fault, granted } from "../../../src/errors.ts";
+import { codes, Fault } from "../../../src/errors.ts";
 import { fail, RegistryError } from "../../../src/registry/errors.ts";
 import { changesSomething } from "../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../http/message.ts";
-import { authenticate } from "../authenticate.ts";
+import { openCompatRoute } from "../compat-route.ts";
 import { answerOptions } from "../gate.ts";
 import type { RequestContext } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
-import { openRoute, type RouteContext } from "../route-context.ts";
+import type { RouteContext } from "../route-context.ts";
 import type { Method, Route } from "../route.ts";
 import type { Services } from "../services.ts";
-import { throttle } from "../throttling.ts";
 import { RegistryCall, type Operation } from "./call.ts";
 import { registryPath } from "./path.ts";
 import { schemaOperations } from "./schemas.ts";
@@ -70,9 +68,7 @@ export async function answerRegistry(
       (one) => one.route.method === method && one.pattern.test(context.path),
     )?.route;
     if (route === undefined) return answerUnrouted(context);
-    if (services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
-    if (services.security.mode !== "off") await logIn(services, context, route);
-    return await route.handle(granted(openRoute(services, context, route)));
+    return await route.handle(await openCompatRoute(services, context, route));
   } catch (thrown) {
     if (thrown instanceof RegistryError)
       return answerError(context, thrown.errorCode, thrown.message);
@@ -81,29 +77,12 @@ export async function answerRegistry(
   }
 }
 
-/** The password of Basic credentials is an API key or a token; the user name does not matter. */
-async function logIn(services: Services, context: RequestContext, route: Route): Promise<void> {
-  const headers = { ...context.headers };
-  if (/^basic /i.test(headers.authorization ?? "")) {
-    const pair = Buffer.from(headers.authorization.slice("basic ".length), "base64").toString();
-    headers.authorization = `Bearer ${pair.slice(pair.lastIndexOf(":") + 1)}`;
-  }
-  const asBearer = { ...context, headers };
-  granted((await authenticate(services, asBearer, route)) ?? {});
-  context.caller = asBearer.caller;
-}
-
 async function perform(
   http: RouteContext,
   [, action, on, handle]: Operation,
   pattern: RegExp,
 ): Promise<HttpAnswer> {
-  const { services, context, caller } = http;
-  const { quotas } = services.security;
-  if (!quotas.isEmpty && on !== "public") {
-    granted((await throttle(http, "request_percentage")) ?? {});
-    quotas.chargeRequest(caller, { bytes: 0, steps: 0 });
-  }
+  const { services, context } = http;
   const call = new RegistryCall(
     http,
     await services.broker.schemas(),

@@ -1,0 +1,94 @@
+// Kafka Connect's REST API below /compat/connect. Loaded at the first request for it.
+//
+// Like the registry's, its operations are not rows of the door's own table: their errors and their leniency are Connect's.
+
+import { codes, Fault, granted } from "../../../src/errors.ts";
+import type { HttpAnswer } from "../../http/message.ts";
+import { answerOptions } from "../gate.ts";
+import { openCompatRoute } from "../compat-route.ts";
+import type { RequestContext } from "../request-context.ts";
+import { respond } from "../response-headers.ts";
+import type { RouteContext } from "../route-context.ts";
+import type { Method, Route } from "../route.ts";
+import type { Services } from "../services.ts";
+import { withConnectors } from "./admin.ts";
+import { operations } from "./operations.ts";
+import { connectPath } from "./path.ts";
+import type { Reply } from "./request.ts";
+
+const table = operations.map(([line, right, handle]) => {
+  const [method, path] = line.split(" ") as [Method, string];
+  const template = path.replace(/\/$/, "").replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)");
+  const pattern = new RegExp(`^${connectPath}${template}/?$`);
+  const route: Route = {
+    id: "connect",
+    method,
+    path: connectPath,
+    summary: line,
+    action: right === "public" ? "describe" : right,
+    resource: right === "public" ? right : "cluster",
+    query: {},
+    takesAnyQuery: true,
+    headers: {},
+    bodies: { "application/json": null },
+    answers: {},
+    async handle(http) {
+      const { caller, context, services } = http;
+      const request = requestOf(http, pattern);
+      const reply = await withConnectors(http, (connectors) => handle({ ...request, connectors }));
+      if (right === "alter_configs")
+        services.security.audit.changed(caller, route.id, { method, path: context.path });
+      return answer(context, reply);
+    },
+  };
+  return { pattern, route };
+});
+
+/** Rejects only for a bug. */
+export async function answerConnect(
+  services: Services,
+  context: RequestContext,
+): Promise<HttpAnswer> {
+  try {
+    const routes = table
+      .filter(({ pattern }) => pattern.test(context.path))
+      .map((one) => one.route);
+    const method = context.request.method === "HEAD" ? "GET" : context.request.method;
+    const route = routes.find((one) => one.method === method);
+    if (route !== undefined)
+      return await route.handle(await openCompatRoute(services, context, route));
+    if (routes.length === 0) throw new Fault("not_found", "HTTP 404 Not Found");
+    const methods = routes.map((one) => one.method);
+    if (method === "OPTIONS") return answerOptions(context, methods);
+    context.ownHeaders["allow"] = methods.join(", ");
+    throw new Fault("method_not_allowed", "HTTP 405 Method Not Allowed");
+  } catch (thrown) {
+    if (!(thrown instanceof Fault)) throw thrown;
+    // Connect says 409 where one change has met another, and its clients then try again.
+    const status = thrown.code === "precondition_failed" ? 409 : codes[thrown.code].http;
+    if (status === 401) context.ownHeaders["www-authenticate"] = 'Bearer realm="rivulet"';
+    return answer(context, { status, json: { error_code: status, message: thrown.message } });
+  }
+}
+
+function requestOf(http: RouteContext, pattern: RegExp) {
+  const { path, search } = http.context;
+  const { name = "", task = "none" } = pattern.exec(path)?.groups ?? {};
+  try {
+    return {
+      http,
+      name: decodeURIComponent(name),
+      task: /^\d{1,9}$/.test(task) ? Number(task) : NaN,
+      query: new URLSearchParams(search),
+      body: async () => granted(await http.jsonBody("ConnectBody")).value,
+    };
+  } catch {
+    throw new Fault("invalid_request", "The path is not percent-encoded UTF-8");
+  }
+}
+
+function answer(context: RequestContext, { status, json, location }: Reply): HttpAnswer {
+  if (location !== undefined) context.ownHeaders["location"] = location;
+  if (json === undefined) return respond(context, { status, type: null }, null);
+  return respond(context, { status, type: "application/json" }, JSON.stringify(json));
+}

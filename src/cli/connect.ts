@@ -1,0 +1,175 @@
+// rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
+
+import { readFileSync } from "node:fs";
+import type { LogLine, TaskStatus } from "../jobs/job.ts";
+import { Client, isObject, segment, type Ask } from "./client.ts";
+import type { Invocation, Run } from "./commands.ts";
+import { Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { tableLines, timeText } from "./format.ts";
+import { nameValues } from "./name-value.ts";
+
+interface Connector {
+  readonly name: string;
+  readonly type: string;
+  readonly class: string;
+  readonly tasks: readonly TaskStatus[];
+}
+
+const worstFirst = ["failed", "restarting", "unassigned", "paused", "stopped", "running"] as const;
+
+export async function createConnector(call: Invocation): Promise<number> {
+  const [name, file] = call.positionals;
+  const body = { ...settingsOf(call, file), name };
+  const { status, json } = await askConnect(call, "/config", { method: "PUT", body });
+  const done = status === 201 ? "Created" : "Updated";
+  return await tell(call, json, `${done} ${name}. See: rivulet connect status ${name}`);
+}
+
+export async function previewConnector(call: Invocation): Promise<number> {
+  const body = { config: settingsOf(call, call.positionals[0]) };
+  const records = await itemsOf<object>(call, "/preview", { method: "POST", body });
+  if (records.length === 0) call.terminal.say("The settings are right, but no record has come");
+  return await print(call, records, (record) => JSON.stringify(record));
+}
+
+export async function listConnectors(call: Invocation): Promise<number> {
+  const all = await itemsOf<Connector>(call, "");
+  if (all.length === 0 && !call.options.json)
+    call.terminal.say("There are no connectors. See: rivulet connect create --help");
+  return await print(call, all, (one) => [one.name, one.type, one.class, stateOf(one)].join("\t"));
+}
+
+export async function showConnector(call: Invocation): Promise<number> {
+  const connector = (await new Client(call.options).ask(`/v1/connectors${pathOf(call)}`))
+    .json as Connector;
+  await print(call, [connector], (one) => statusLines(one).join("\n"));
+  return Number(connector.tasks.some(({ trace }) => trace !== null));
+}
+
+export async function showLogs(call: Invocation): Promise<number> {
+  const lines = await itemsOf<LogLine & { task: number }>(call, `${pathOf(call)}/logs`);
+  return await print(call, lines, ({ time, task, level, message }) =>
+    [timeText(time), `task ${task}`, level, message].join("  "),
+  );
+}
+
+export async function offsets(call: Invocation): Promise<number> {
+  const file = call.positionals.at(1);
+  if (file !== undefined) {
+    const { json } = await askConnect(call, "/offsets", { method: "PATCH", body: read(file) });
+    return await tell(call, json, `Set. Go on with: rivulet connect resume ${call.positionals[0]}`);
+  }
+  const json = (await askConnect(call, "/offsets", {})).json as { offsets: object[] };
+  if (call.options.json) return await tell(call, json, "");
+  if (json.offsets.length === 0) call.terminal.say("It has committed nothing yet");
+  return await print(call, json.offsets, (one) =>
+    Object.values(one)
+      .map((part) => JSON.stringify(part))
+      .join("\t"),
+  );
+}
+
+export async function retry(call: Invocation): Promise<number> {
+  const [name] = call.positionals;
+  await new Client(call.options).ask(`/v1/connectors${pathOf(call)}/retry`, { method: "POST" });
+  return await tell(call, { name }, `${name} reads its dead letters again`);
+}
+
+export function change(verb: "pause" | "stop" | "resume" | "delete"): Run {
+  return async (call) => {
+    const [name] = call.positionals;
+    if (verb === "delete") await askConnect(call, "", { method: "DELETE" });
+    else await askConnect(call, `/${verb}`, { method: "PUT" });
+    const done = { pause: "Paused", stop: "Stopped", resume: "Resumed", delete: "Deleted" }[verb];
+    return await tell(call, { name }, `${done} ${name}`);
+  };
+}
+
+function statusLines(connector: Connector): string[] {
+  const { name, type, tasks } = connector;
+  const rows = tasks.map(({ task, state, nodeId, report: { records = 0, skipped = 0 } }) =>
+    [task, state, nodeId ?? "-", records, skipped].map(String),
+  );
+  const troubles = tasks.flatMap(({ task, trace, warnings }) => {
+    const reasons = trace?.split("\n").filter((line) => !/^\s+at /.test(line)) ?? [];
+    return [...reasons, ...warnings].map((line) => `task ${task}: ${line}`);
+  });
+  return [
+    `${name}: ${type} ${connector.class}, ${stateOf(connector)}`,
+    "",
+    ...tableLines([["task", "state", "node", "records", "skipped"], ...rows]),
+    ...(troubles.length > 0 ? ["", ...troubles] : []),
+  ];
+}
+
+function stateOf({ tasks }: Connector): string {
+  return worstFirst.find((state) => tasks.some((task) => task.state === state)) ?? "running";
+}
+
+/** JSON as Connect takes it, with or without {name, config} around it, or a properties file; then --set. */
+function settingsOf({ options }: Invocation, file: string | undefined): object {
+  if (file === undefined && options.set.length === 0)
+    throw new WrongUsage("A file with the connector's settings is needed, or --set NAME=VALUE");
+  const text = file === undefined ? "" : read(file);
+  const given = text.trimStart().startsWith("{") ? parseJson(text, file!) : parseProperties(text);
+  const settings = isObject(given["config"]) ? given["config"] : given;
+  return { ...settings, ...nameValues(options.set, "--set") };
+}
+
+function parseJson(text: string, file: string): Record<string, unknown> {
+  try {
+    return JSON.parse(text) as Record<string, unknown>;
+  } catch (fault) {
+    throw new Failure(`${file} is no JSON: ${reasonOf(fault)}`);
+  }
+}
+
+/** As java.util.Properties reads them. */
+function parseProperties(text: string): Record<string, unknown> {
+  const joined = text.replaceAll(/(?<!\\)((?:\\\\)*)\\\r?\n[ \t]*/g, "$1");
+  const lines = joined.matchAll(/^[ \t]*([^\s=:#!][^\s=:]*)[ \t]*[=:]?[ \t]*(.*)$/gm);
+  const escapes: Record<string, string | undefined> = { n: "\n", r: "\r", t: "\t", f: "\f" };
+  const unescape = (value: string): string =>
+    value.replaceAll(
+      /\\(?:u([\da-fA-F]{4})|(.))/g,
+      (_, code: string | undefined, letter: string) =>
+        code === undefined ? (escapes[letter] ?? letter) : String.fromCodePoint(parseInt(code, 16)),
+    );
+  return Object.fromEntries(lines.map(([, name, value]) => [name, unescape(value)]));
+}
+
+function read(file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (fault) {
+    throw new Failure(`Cannot read ${file}: ${reasonOf(fault)}`);
+  }
+}
+
+const pathOf = ({ positionals: [name] }: Invocation): string => `/${segment(name)}`;
+
+async function askConnect(call: Invocation, below: string, ask: Ask) {
+  const path = `/compat/connect/connectors${pathOf(call)}${below}`;
+  const accept = [400, 401, 403, 404, 409, 413, 500, 503, 504];
+  const answer = await new Client(call.options).ask(path, { ...ask, accept });
+  if (answer.status < 300) return answer;
+  const { message, detail } = Object(answer.json) as Record<string, string | undefined>;
+  throw new Failure(message ?? detail ?? `The node answered with status ${answer.status}`);
+}
+
+async function itemsOf<Item>({ options }: Invocation, below: string, ask: Ask = {}) {
+  const { json } = await new Client(options).ask(`/v1/connectors${below}`, ask);
+  return (json as { readonly items: readonly Item[] }).items;
+}
+
+async function print<Item>(call: Invocation, items: readonly Item[], line: (item: Item) => string) {
+  for (const item of items)
+    await call.terminal.out(`${call.options.json ? JSON.stringify(item) : line(item)}\n`);
+  return 0;
+}
+
+async function tell({ options, terminal }: Invocation, json: unknown, words: string) {
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else terminal.say(words);
+  return 0;
+}

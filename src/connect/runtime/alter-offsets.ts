@@ -1,0 +1,74 @@
+// A connector's offsets in Connect's form, read and changed from outside (KIP-875).
+//
+// Promise: a task that has not heard of the stop yet cannot commit over a change, for all tasks are fenced first.
+
+import type { Client } from "../../../edge/client/client.ts";
+import { Fault } from "../../errors.ts";
+import type { ConnectorOffset, Questions } from "../connector-spec.ts";
+import { placeOf } from "./assignment.ts";
+import { askGroup, groupOffsets, StoredOffsets } from "./offsets.ts";
+
+type Alteration = Parameters<Questions["alterOffsets"]>[0];
+
+export async function offsetsOf(
+  client: Client,
+  { name, spec }: Omit<Alteration, "offsets">,
+): Promise<readonly ConnectorOffset[]> {
+  if (spec.type === "source") return (await new StoredOffsets(client, name).read()).all();
+  return (await groupOffsets(client, name)).map(({ topic, partition, offset }) => ({
+    partition: { kafka_topic: topic, kafka_partition: partition },
+    offset: { kafka_offset: offset },
+  }));
+}
+
+export async function alterOffsets(client: Client, asked: Alteration): Promise<void> {
+  const stored = new StoredOffsets(client, asked.name);
+  await stored.create();
+  await stored.fenceTasks(Math.max(asked.tasks, (await stored.read()).tasks.count));
+  await stored.read();
+  const all = await offsetsOf(client, asked);
+  const wanted = asked.offsets ?? all.map(({ partition }) => ({ partition, offset: null }));
+  if (asked.spec.type === "source") {
+    const records = wanted.map(({ partition, offset }) => stored.record(partition, offset));
+    if (records.length > 0) await client.atomically(records);
+    return;
+  }
+  await moveGroup(client, asked.name, wanted);
+  await client.atomically([stored.record("rewinds", stored.rewinds + 1)]);
+}
+
+/** The door forgets offsets a topic at a time, so those of its other partitions are committed again. */
+async function moveGroup(client: Client, name: string, wanted: readonly ConnectorOffset[]) {
+  const changes = wanted.map(placeIn);
+  const changed = new Set(changes.map(placeOf));
+  const kept = (await groupOffsets(client, name)).filter((one) => !changed.has(placeOf(one)));
+  const offsets = [...kept, ...changes].flatMap(({ topic, partition, offset }) =>
+    offset === null ? [] : { topic, partition, offset },
+  );
+  const commit = async (): Promise<void> => {
+    if (offsets.length > 0) await askGroup(client, name, { method: "POST", body: { offsets } });
+  };
+  // First, so that nothing is forgotten where an offset is refused.
+  await commit();
+  const emptied = new Set(
+    changes.filter(({ offset }) => offset === null).map(({ topic }) => topic),
+  );
+  for (const topic of emptied)
+    await askGroup(client, name, {
+      method: "DELETE",
+      query: `?topic=${encodeURIComponent(topic)}`,
+    });
+  if (emptied.size > 0) await commit();
+}
+
+function placeIn({ partition: place, offset: position }: ConnectorOffset) {
+  const topic = place["kafka_topic"];
+  const [partition, offset] = [place["kafka_partition"], position?.["kafka_offset"]].map((given) =>
+    /^\d{1,15}$/.test(String(given)) ? Number(given) : null,
+  );
+  if (typeof topic === "string" && partition !== null && (offset !== null || position === null))
+    return { topic, partition, offset };
+  const detail =
+    "A sink's partition must be {kafka_topic, kafka_partition}, and its offset {kafka_offset} or null";
+  throw new Fault("invalid_request", detail);
+}

@@ -1,0 +1,66 @@
+// Which partitions the task of a sink reads, and from where.
+//
+// A partition belongs to a task by its topic's name and its number alone. So tasks need not meet, a new topic moves no other,
+// and the one owner that src/jobs names for each task is the only reader.
+
+import type { Client, Topic } from "../../../edge/client/client.ts";
+import { murmur2 } from "../../bytes/murmur2.ts";
+import type { ConfigOf } from "../config.ts";
+import { wholeNames, type sinkSettings } from "../connector-spec.ts";
+import type { Origin } from "../data.ts";
+import type { ConnectorContext, SinkPartition } from "../plugin.ts";
+import { groupOffsets, unless } from "./offsets.ts";
+
+export type SinkSettings = ConfigOf<typeof sinkSettings>;
+
+export const placeOf = ({ topic, partition }: Omit<Origin, "offset">): string =>
+  `${topic}-${partition}`;
+
+/** Those that are there, by name. A pattern passes over names that begin with two underscores. */
+export async function topicsOf(client: Client, settings: SinkSettings): Promise<Topic[]> {
+  const pattern = settings["topics.regex"];
+  if (pattern === null) return await describe(client, settings.topics.toSorted());
+  const wanted = wholeNames(pattern);
+  const all = await Array.fromAsync(client.admin.listTopics());
+  return all.filter(({ name }) => wanted.test(name) && !name.startsWith("__"));
+}
+
+export async function describe(client: Client, names: readonly string[]): Promise<Topic[]> {
+  const found = Array.from(new Set(names), (name) =>
+    client.admin.describeTopic(name).catch(unless("unknown_topic_or_partition")),
+  );
+  return (await Promise.all(found)).filter((topic) => topic !== null);
+}
+
+/** Differs when a topic comes, goes, grows or is made anew. */
+export const shapeOf = (topics: readonly Topic[]): string =>
+  topics.map(({ topicId, partitions }) => `${topicId} ${partitions}`).join();
+
+export interface Assigned extends SinkPartition {
+  readonly logStartOffset: number;
+  /** By the group; null: nothing. */
+  readonly committed: number | null;
+}
+
+export async function assign(
+  client: Client,
+  { name, task }: Pick<ConnectorContext<unknown>, "name" | "task">,
+  of: { readonly topics: readonly Topic[]; readonly reset: "earliest" | "latest" },
+): Promise<Assigned[]> {
+  const stored = new Map(
+    (await groupOffsets(client, name)).map((one) => [placeOf(one), one.offset]),
+  );
+  const assigned: Assigned[] = [];
+  for (const { name: topic, topicId, partitions: partitionCount } of of.topics) {
+    const first = murmur2(new TextEncoder().encode(topic)) >>> 1;
+    for (const one of await client.admin.listPartitions(topic)) {
+      const { partition, logStartOffset, highWatermark } = one;
+      if (partition >= partitionCount || (first + partition) % task.count !== task.index) continue;
+      const committed = stored.get(placeOf({ topic, partition })) ?? null;
+      const offset = committed ?? (of.reset === "latest" ? highWatermark : logStartOffset);
+      const place = { topic, topicId, partition, partitionCount };
+      assigned.push({ ...place, offset, end: highWatermark, logStartOffset, committed });
+    }
+  }
+  return assigned;
+}

@@ -1,0 +1,92 @@
+// A source's batches on their way into the log: one commit is under way, and what comes meanwhile shares the next.
+//
+// Promise: batches are committed whole and in order; after a commit that failed, none.
+
+import type { AtomicRecord } from "../../../edge/client/client.ts";
+
+export interface EncodedBatch {
+  readonly records: readonly AtomicRecord[];
+  /** The record of its offset. */
+  readonly position: AtomicRecord | null;
+  readonly committed: (() => void) | undefined;
+}
+
+/** Batches share a commit up to these; with one more of the largest it is still within the node's limits. */
+const shared = { records: 9_000, chars: 3 * 1024 * 1024, topics: 20 } as const;
+
+class Commit {
+  readonly batches: EncodedBatch[] = [];
+  readonly #topics = new Set<string>();
+  #records = 0;
+  #chars = 0;
+
+  get isFull(): boolean {
+    const isLong = this.#records >= shared.records || this.batches.length >= shared.records;
+    return isLong || this.#chars >= shared.chars || this.#topics.size >= shared.topics;
+  }
+
+  add(batch: EncodedBatch): void {
+    this.batches.push(batch);
+    this.#records += batch.records.length;
+    for (const { topic, key, value } of batch.records) {
+      this.#topics.add(topic);
+      this.#chars += lengthOf(key) + lengthOf(value);
+    }
+  }
+
+  /** With the last offset of each part of the source. */
+  records(): AtomicRecord[] {
+    const positions = this.batches.flatMap(({ position }) => position ?? []);
+    const last = new Map(positions.map((position) => [position.key, position]));
+    return [...this.batches.flatMap(({ records }) => records), ...last.values()];
+  }
+}
+
+const lengthOf = (wire: unknown): number => (wire as string | null)?.length ?? 0;
+
+export class CommitQueue {
+  readonly #commit: (records: readonly AtomicRecord[]) => Promise<unknown>;
+  readonly #failed: () => void;
+  #next = new Commit();
+  /** Never rejects. */
+  #underWay: Promise<void> | null = null;
+  #failure: { readonly thrown: unknown } | null = null;
+
+  constructor(commit: (records: readonly AtomicRecord[]) => Promise<unknown>, failed: () => void) {
+    this.#commit = commit;
+    this.#failed = failed;
+  }
+
+  /** Resolves when there is room for another. Rejects as a commit did. */
+  async add(batch: EncodedBatch): Promise<void> {
+    this.#next.add(batch);
+    if (this.#underWay === null) this.#begin();
+    if (this.#next.isFull) await this.#underWay;
+    if (this.#failure !== null) throw this.#failure.thrown;
+  }
+
+  /** Resolves when all are committed. Rejects as a commit did. */
+  async drain(): Promise<void> {
+    while (this.#underWay !== null) await this.#underWay;
+    if (this.#failure !== null) throw this.#failure.thrown;
+  }
+
+  #begin(): void {
+    this.#underWay = null;
+    if (this.#failure !== null || this.#next.batches.length === 0) return;
+    const commit = this.#next;
+    this.#next = new Commit();
+    this.#underWay = this.#send(commit).then(() => this.#begin());
+  }
+
+  async #send(commit: Commit): Promise<void> {
+    try {
+      const records = commit.records();
+      if (records.length > 0) await this.#commit(records);
+      for (const { committed } of commit.batches) committed?.();
+    } catch (thrown) {
+      this.#failure = { thrown };
+      this.#failed();
+    }
+  }
+}

@@ -1,0 +1,66 @@
+// The kind of job "connector": its tasks, and the questions that need a connector's code, which never runs in the node itself.
+
+import { Fault } from "../../errors.ts";
+import type { Task, TaskContext } from "../../jobs/task.ts";
+import { parseConfig } from "../config.ts";
+import { sinkSettings, type ConnectorSpec, type Questions } from "../connector-spec.ts";
+import { alterOffsets, offsetsOf } from "./alter-offsets.ts";
+import { check } from "./check.ts";
+import { inSessions, instanceOf, redacted } from "./instance.ts";
+import { allConnectors, connectorNamed, infoOf } from "./plugins.ts";
+import { preview } from "./preview.ts";
+import { Progress } from "./progress.ts";
+import { reveal } from "./secrets.ts";
+import { SinkSession } from "./sink-task.ts";
+import { SourceSession } from "./source-task.ts";
+
+export async function run(task: Task<ConnectorSpec>): Promise<void> {
+  const { spec, index } = task;
+  const instance = await instanceOf(task, spec.config, { index, count: spec.tasks });
+  const { module } = instance;
+  const progress = new Progress(instance);
+  // The one question to a running task.
+  task.answer(async function* forgetTopics() {
+    yield progress.forgetTopics();
+  });
+  const session = () =>
+    module.type === "source"
+      ? new SourceSession(task, { ...instance, module }, progress)
+      : new SinkSession(task, { ...instance, module }, progress);
+  await inSessions(task, () => session().run()).catch((thrown: unknown) => {
+    throw redacted(thrown, instance.redact);
+  });
+}
+
+export async function* transient(question: unknown, host: TaskContext): AsyncGenerator {
+  const { verb, of } = question as { readonly verb: keyof Questions; readonly of: never };
+  yield await answers(host)[verb](of);
+}
+
+function answers(host: TaskContext): Questions {
+  const { client, folders } = host;
+  return {
+    plugins: async () => (await allConnectors(folders.plugins)).map(infoOf),
+    plugin: async (of) => infoOf(await connectorNamed(of.class, folders.plugins)),
+    check: ({ settings }) => check(settings, folders),
+    async preview({ settings }) {
+      const { spec } = await check(settings, folders);
+      const instance = await instanceOf({ ...host, warn: ignore, report: ignore }, spec);
+      return await preview(instance, host).catch((thrown: unknown) => {
+        const why = thrown instanceof Error ? thrown.message || thrown.name : String(thrown);
+        throw new Fault("invalid_config", `The preview has failed: ${instance.redact(why)}`);
+      });
+    },
+    offsets: (of) => offsetsOf(client, of),
+    alterOffsets: (of) => alterOffsets(client, of).then(() => null),
+    async deadLetterEnds({ name, spec }) {
+      const setting = "errors.deadletterqueue.topic.name";
+      const topic = parseConfig(sinkSettings, reveal(spec, folders.secrets).raw)[setting];
+      if (spec.type !== "sink" || topic === null)
+        throw new Fault("invalid_request", `Connector ${name} is no sink with ${setting}`);
+      return (await client.admin.listPartitions(topic)).map(({ highWatermark }) => highWatermark);
+    },
+  };
+}
+
+const ignore = (): void => undefined;

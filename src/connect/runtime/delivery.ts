@@ -1,0 +1,114 @@
+// Records on their way from the log into a sink's writer: converted, transformed, written; tried again while the target is
+// away; halved until the one that it refuses is found.
+//
+// Promise: a dead letter is in the log before anything behind it is written, for a target that keeps the positions would
+// else pass over it after a crash. So it may be there twice, and is never lost.
+
+import type { AtomicRecord } from "../../../edge/client/client.ts";
+import type { Origin, SinkRecord } from "../data.ts";
+import { pause, type SinkWriter } from "../plugin.ts";
+import { placeOf, type SinkSettings } from "./assignment.ts";
+import { deadLetterOf, type Letter } from "./dead-letters.ts";
+import type { Instance } from "./instance.ts";
+import { isDataError, type Stage } from "./pipeline.ts";
+import type { Progress } from "./progress.ts";
+
+export interface DeliveryParts {
+  readonly instance: Instance;
+  readonly settings: SinkSettings;
+  readonly progress: Progress;
+  readonly writer: SinkWriter;
+  readonly bury: (letters: readonly AtomicRecord[]) => Promise<unknown>;
+}
+
+type Pair = readonly [record: SinkRecord, letter: Letter];
+
+const retryMs = { first: 100, max: 30_000 } as const;
+/** A call that takes longer is told of in the status, ms. */
+const slowMs = 30_000;
+
+export class Delivery {
+  readonly #parts: DeliveryParts;
+  readonly #dead: AtomicRecord[] = [];
+
+  constructor(parts: DeliveryParts) {
+    this.#parts = parts;
+  }
+
+  async deliver(letters: readonly Letter[]): Promise<void> {
+    const { pipeline } = this.#parts.instance;
+    const pairs: Pair[] = [];
+    for (const letter of letters) {
+      try {
+        const decoded = pipeline.decode(letter, {
+          topic: letter.first.topic,
+          origin: letter.origin,
+        });
+        const record = pipeline.transform(decoded instanceof Promise ? await decoded : decoded);
+        if (record !== null) pairs.push([record, letter]);
+      } catch (thrown) {
+        this.#giveUp(letter, pipeline.stage, thrown);
+      }
+    }
+    await this.#bury();
+    await this.#write(pairs);
+  }
+
+  /** The first record of each partition that is not stored yet. */
+  async flush(closing: boolean): Promise<readonly Origin[]> {
+    return (await this.#persist(async () => await this.#parts.writer.flush?.({ closing }))) ?? [];
+  }
+
+  async #write(pairs: readonly Pair[]): Promise<void> {
+    if (pairs.length === 0) return;
+    const { writer, progress } = this.#parts;
+    const records = pairs.map(([record]) => record);
+    try {
+      await this.#persist(() => writer.write(records));
+      progress.done(records.length);
+    } catch (thrown) {
+      if (!isDataError(thrown)) throw thrown;
+      if (pairs.length === 1) {
+        this.#giveUp(pairs[0][1], "TASK_PUT", thrown);
+        return await this.#bury();
+      }
+      await this.#write(pairs.slice(0, pairs.length >> 1));
+      await this.#write(pairs.slice(pairs.length >> 1));
+    }
+  }
+
+  #giveUp(letter: Letter, stage: Stage, error: unknown): void {
+    const progress: Progress = this.#parts.progress;
+    progress.skip(error, `${placeOf(letter.first)} at offset ${letter.first.offset}`);
+    const dead = deadLetterOf(letter, { stage, error }, this.#parts);
+    if (dead !== null) this.#dead.push(dead);
+  }
+
+  /** Some at a time: their headers make them much larger than the page was. */
+  async #bury(): Promise<void> {
+    while (this.#dead.length > 0) await this.#parts.bury(this.#dead.splice(0, 500));
+  }
+
+  /** Until it is done, or the task ends. */
+  async #persist<T>(call: () => Promise<T>): Promise<T> {
+    const { context } = this.#parts.instance;
+    const tell = (warning: string | null): void => context.warn("target", warning);
+    for (let waitMs: number = retryMs.first; ; waitMs = Math.min(2 * waitMs, retryMs.max)) {
+      const slow = context.world.setTimer(slowMs, () =>
+        tell("The target has not answered for 30 s"),
+      );
+      try {
+        const result = await call().finally(() => slow.cancel());
+        tell(null);
+        return result;
+      } catch (thrown) {
+        const isRetriable = thrown instanceof Error && thrown.name === "RetriableError";
+        slow.cancel();
+        tell(isRetriable ? `Trying again until the target takes it: ${thrown.message}` : null);
+        if (!isRetriable || context.signal.aborted) throw thrown;
+        context.log("warn", `${thrown.message}. Next try in ${waitMs} ms`);
+        await pause(context, waitMs);
+      }
+    }
+  }
+}

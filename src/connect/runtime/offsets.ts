@@ -1,0 +1,139 @@
+// Where connectors are. A sink's offsets are its group's; a source's lie in a compacted topic of its own, written in the
+// same commit as its records. A topic for each connector: nobody else's open transaction holds up the reading of it.
+//
+//   key               value
+//   {"file":"a.log"}  {"position":120}          a part of the source, and its offset
+//   "tasks"           {"revision":7,"count":3}  all tasks of earlier revisions were fenced; so many there have been
+//   "rewinds"         2                         how often somebody changed a sink's offsets
+
+import { RivuletError, type AtomicRecord, type Client } from "../../../edge/client/client.ts";
+import type { Start } from "../../../edge/client/client.ts";
+import { codes, Fault, type Code } from "../../errors.ts";
+import { fenceIdOf } from "../../jobs/fence.ts";
+import { groupOf, offsetsTopicOf } from "../connector-spec.ts";
+import type { Origin } from "../data.ts";
+import { positionKey, type Position } from "../plugin.ts";
+
+export class StoredOffsets {
+  readonly #client: Client;
+  readonly #name: string;
+  readonly #topic: string;
+  readonly #values = new Map<string, unknown>();
+  #from: Start = "earliest";
+
+  constructor(client: Client, name: string) {
+    this.#client = client;
+    this.#name = name;
+    this.#topic = offsetsTopicOf(name);
+  }
+
+  get tasks(): { readonly revision: number; readonly count: number } {
+    return (this.#values.get('"tasks"') as StoredOffsets["tasks"]) ?? { revision: 0, count: 1 };
+  }
+
+  get rewinds(): number {
+    return (this.#values.get('"rewinds"') as number | undefined) ?? 0;
+  }
+
+  offsetOf(partition: Position = {}): Position | null {
+    return (this.#values.get(positionKey(partition)) as Position | undefined) ?? null;
+  }
+
+  all(): { readonly partition: Position; readonly offset: Position }[] {
+    return [...this.#values]
+      .filter(([key]) => key.startsWith("{"))
+      .map(([key, offset]) => ({
+        partition: JSON.parse(key) as Position,
+        offset: offset as Position,
+      }));
+  }
+
+  /** null forgets it. */
+  record(of: Position | "tasks" | "rewinds", value: object | number | null): AtomicRecord {
+    const key = typeof of === "string" ? JSON.stringify(of) : positionKey(of);
+    return { topic: this.#topic, key, value };
+  }
+
+  /** Before the first write. */
+  async create(): Promise<void> {
+    await createTopic(this.#client, this.#topic, {
+      partitions: 1,
+      configs: { "cleanup.policy": "compact" },
+    });
+  }
+
+  /** Reads on, to all that was committed before the call; a sibling's open commit is waited for. */
+  async read(): Promise<this> {
+    for (let end: number | null = null, next = -1; end === null || next < end;) {
+      const page = await this.#page(end === null ? 0 : 1_000);
+      if (page === null) break;
+      for (const record of page.records) {
+        if (record.toJSON().value === null) this.#values.delete(record.key as string);
+        else this.#values.set(record.key as string, record.json());
+      }
+      this.#from = { cursor: page.cursor };
+      end ??= page.partitions[0].highWatermark;
+      next = page.partitions[0].nextOffset;
+    }
+    return this;
+  }
+
+  /** Shuts out the tasks below `count` but `except`. */
+  async fenceTasks(count: number, except = -1): Promise<void> {
+    for (let task = 0; task < count; task += 1) {
+      const id = fenceIdOf({ kind: "connector", name: this.#name, task });
+      if (task !== except) await this.#client.raiseFence(id);
+    }
+  }
+
+  #page(waitMs: number) {
+    const how = {
+      from: this.#from,
+      maxRecords: 10_000,
+      consistency: "linearizable",
+      waitMs,
+    } as const;
+    return this.#client.read(this.#topic, how).catch(unless("unknown_topic_or_partition"));
+  }
+}
+
+/** What the group of a sink has committed. */
+export async function groupOffsets(client: Client, name: string): Promise<readonly Origin[]> {
+  return (await askGroup<{ readonly items: Origin[] }>(client, name, {})).items;
+}
+
+/** /v1/groups/GROUP/offsets, which the client has no methods for. Throws Fault. */
+export async function askGroup<Answer>(
+  client: Client,
+  name: string,
+  ask: { readonly method?: "POST" | "DELETE"; readonly query?: string; readonly body?: object },
+): Promise<Answer> {
+  const path = `/v1/groups/${encodeURIComponent(groupOf(name))}/offsets${ask.query ?? ""}`;
+  const response = await client.fetch(path, {
+    method: ask.method,
+    headers: ask.body === undefined ? {} : { "content-type": "application/json" },
+    body: ask.body && JSON.stringify(ask.body),
+  });
+  const json = (await response.json()) as { readonly code: Code; readonly detail: string };
+  if (response.ok) return json as Answer;
+  throw new Fault(json.code in codes ? json.code : "unknown_server_error", json.detail);
+}
+
+/** Unless it is there, however it is. So it needs the right to create only once. */
+export async function createTopic(
+  client: Client,
+  name: string,
+  options: Parameters<Client["admin"]["createTopic"]>[1],
+): Promise<void> {
+  const found = await client.admin.describeTopic(name).catch(unless("unknown_topic_or_partition"));
+  if (found === null)
+    await client.admin.createTopic(name, options).catch(unless("topic_already_exists"));
+}
+
+/** For catch(): null for that code. */
+export function unless(code: Code) {
+  return (thrown: unknown): null => {
+    if (thrown instanceof RivuletError && thrown.code === code) return null;
+    throw thrown;
+  };
+}

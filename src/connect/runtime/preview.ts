@@ -1,0 +1,72 @@
+// The first records that a connector would write, behind its transforms and as plain JSON. Nothing is written or committed.
+
+import type { TaskContext } from "../../jobs/task.ts";
+import { parseConfig } from "../config.ts";
+import { sinkSettings, type PreviewRecord } from "../connector-spec.ts";
+import type { Wire } from "../converters/converter.ts";
+import type { ConnectRecord } from "../data.ts";
+import type { Source } from "../plugin.ts";
+import { topicsOf } from "./assignment.ts";
+import type { Instance } from "./instance.ts";
+import { Pipeline, wireOf } from "./pipeline.ts";
+
+const recordsMax = 10;
+/** How long the first record is waited for, and each further one, ms. */
+const waitMs = { first: 10_000, further: 1_000 } as const;
+
+export async function preview(instance: Instance, host: TaskContext): Promise<PreviewRecord[]> {
+  const { module, pipeline } = instance;
+  const plain = await Pipeline.open({ "value.converter.decimal.format": "NUMERIC" }, host);
+  const over = new AbortController();
+  const shown: PreviewRecord[] = [];
+  const late = Promise.withResolvers<void>();
+  let timer = host.world.setTimer(waitMs.first, late.resolve);
+  const collect = async (): Promise<void> => {
+    const records =
+      module.type === "source"
+        ? ofSource({ ...instance, module }, over.signal)
+        : ofSink(instance, host);
+    for await (const given of records) {
+      const record = pipeline.transform(given);
+      if (record === null) continue;
+      if (shown.push(await show(plain, record)) === recordsMax) return over.abort();
+      timer.cancel();
+      timer = host.world.setTimer(waitMs.further, late.resolve);
+    }
+  };
+  await Promise.race([collect(), late.promise]).finally(() => over.abort());
+  return shown;
+}
+
+async function* ofSource({ module, context }: Instance<Source>, signal: AbortSignal) {
+  for await (const batch of module.read({ ...context, signal, preview: true, offset: () => null }))
+    yield* batch.records;
+}
+
+async function* ofSink({ raw, pipeline }: Instance, { client }: TaskContext) {
+  for (const { name: topic } of await topicsOf(client, parseConfig(sinkSettings, raw))) {
+    for (const read of (await client.read(topic, { maxRecords: 100 })).records) {
+      const origin = { topic, partition: read.partition, offset: read.offset };
+      yield pipeline.decode(wireOf(read), { topic, origin });
+    }
+  }
+}
+
+async function show(plain: Pipeline, record: ConnectRecord): Promise<PreviewRecord> {
+  const { topic, key, value, headers = [] } = await plain.encode(record);
+  return {
+    topic,
+    key: typeof record.key === "string" ? record.key : parse(key as Wire),
+    value: parse(value as Wire),
+    headers: (headers as [string, Wire][]).map(([name, wire]) => [name, textOf(wire)]),
+  };
+}
+
+const textOf = (wire: Wire) => (wire instanceof Uint8Array ? new TextDecoder().decode(wire) : wire);
+
+/** Whole numbers that would lose a digit become texts. */
+function parse(wire: Wire): unknown {
+  return JSON.parse(textOf(wire) ?? "null", (_, value: unknown, context?: { source?: string }) =>
+    Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value,
+  );
+}

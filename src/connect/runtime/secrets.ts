@@ -1,0 +1,138 @@
+// Secrets in a connector's settings, and the folders that a connector may reach.
+//
+//   ${env:RIVULET_SECRET_X}   a variable of the node; no other, or whoever may create a connector could send its keys out
+//   ${file:db.properties:K}   a line K=value of a file below --secrets
+//   ${sealed:...}             a password that was given in plain text: AES-GCM under seal.key in that folder
+//
+// Old versions of a spec live on in segments and backups, which is why passwords are sealed before they are stored.
+
+import { Buffer } from "node:buffer";
+import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
+import { existsSync, lstatSync, readFileSync, realpathSync } from "node:fs";
+import { basename, dirname, join, resolve, sep } from "node:path";
+import process from "node:process";
+import { ConfigError, type ConfigTable, type RawConfig } from "../config.ts";
+import { mask } from "../connector-spec.ts";
+
+const keyFile = "seal.key";
+const reference = /\$\{(env|file):([^}]*)\}/g;
+const sealedForm = /^\$\{sealed:([\w-]+)\}$/;
+/** For settings that no table has: pasted configurations hold all sorts. */
+const secretName = /(password|secret|token|(secret|access|api)\.key|user\.info|jaas\.config)$/i;
+const passwordInUrl = /:\/\/[^/@\s]*:[^/@\s]+@|[?&;](password|authToken)=/i;
+
+/** Settings whose values must not be shown. One that only names a secret may be. */
+export function hiddenIn(table: ConfigTable, settings: RawConfig): string[] {
+  const passwords = Object.entries(table).flatMap(([name, { type, aliases }]) =>
+    type === "PASSWORD" ? [name, ...aliases] : [],
+  );
+  return Object.keys(settings).filter((name) => {
+    const literal = settings[name].replaceAll(reference, "");
+    const isSecret = passwords.includes(name) || (!(name in table) && secretName.test(name));
+    return literal !== "" && (isSecret || passwordInUrl.test(literal) || sealedForm.test(literal));
+  });
+}
+
+export const isSealed = (value: string): boolean => sealedForm.test(value);
+
+/** The value as it is, where there is no key. Equal values give equal texts, so that an unchanged configuration is seen as such. */
+export function seal(value: string, folder: string | null): string {
+  const key = sealKey(folder);
+  if (key === null || isSealed(value)) return value;
+  const nonce = createHmac("sha256", key.forNonces).update(value).digest().subarray(0, 12);
+  const cipher = createCipheriv("aes-256-gcm", key.forTexts, nonce);
+  const text = Buffer.concat([cipher.update(value), cipher.final()]);
+  return `\${sealed:${Buffer.concat([nonce, cipher.getAuthTag(), text]).toString("base64url")}}`;
+}
+
+export interface Revealed {
+  readonly raw: RawConfig;
+  /** The text without any of the secrets. */
+  readonly redact: (text: string) => string;
+}
+
+/** The settings with all secrets filled in. Throws ConfigError. */
+export function reveal(
+  { settings, hidden }: { readonly settings: RawConfig; readonly hidden: readonly string[] },
+  folder: string | null,
+): Revealed {
+  const secrets: string[] = [];
+  const entries = Object.entries(settings).map(([name, stored]) => {
+    try {
+      const value = unseal(stored, folder).replaceAll(reference, (_, kind, where: string) => {
+        secrets.push(kind === "env" ? variable(where) : property(where, folder));
+        return secrets.at(-1)!;
+      });
+      if (hidden.includes(name)) secrets.push(value);
+      return [name, value] as const;
+    } catch (thrown) {
+      throw new ConfigError({ [name]: [`${name}: ${(thrown as Error).message}`] });
+    }
+  });
+  // Shorter ones would be found in every sentence.
+  const told = secrets.filter(({ length }) => length >= 4).toSorted((a, b) => b.length - a.length);
+  return {
+    raw: Object.fromEntries(entries),
+    redact: (text) => told.reduce((rest, secret) => rest.replaceAll(secret, mask), text),
+  };
+}
+
+/** The real path, of a file that need not be there yet. Throws unless it lies below the folder, links followed. */
+export function pathBelow(folder: string | null, path: string, flag: string): string {
+  if (folder === null)
+    throw new Error(`Cannot use the file ${path}: start the node with ${flag} DIR`);
+  const real = realOf(resolve(folder, path));
+  if ((real + sep).startsWith(join(realOf(folder), sep))) return real;
+  throw new Error(`Cannot use the file ${path}: it is not below the node's ${flag} folder`);
+}
+
+function realOf(path: string): string {
+  const isThere = lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  return isThere ? realpathSync(path) : join(realOf(dirname(path)), basename(path));
+}
+
+function variable(name: string): string {
+  if (!name.startsWith("RIVULET_SECRET_"))
+    throw new Error(`only variables that begin with RIVULET_SECRET_ may be named, got ${name}`);
+  const value = process.env[name];
+  if (value === undefined) throw new Error(`the node has no variable ${name}`);
+  return value;
+}
+
+/** "PATH:KEY" is a line of a properties file; "PATH" alone is all of the file, as container platforms mount secrets. */
+function property(where: string, folder: string | null): string {
+  const [path, name] = where.split(/:(?=[^:]*$)/) as [string, string?];
+  const file = pathBelow(folder, path, "--secrets");
+  if (!existsSync(file) || file === realOf(join(folder!, keyFile)))
+    throw new Error(`there is no file ${path} with secrets in the node's --secrets folder`);
+  const text = readFileSync(file, "utf8");
+  if (name === undefined) return text.replace(/\r?\n$/, "");
+  for (const [, key, value] of text.matchAll(/^[ \t]*([^\s=:#!]+)[ \t]*[=:][ \t]*(.*)$/gm))
+    if (key === name) return value;
+  throw new Error(`the file ${path} has no line ${name}=`);
+}
+
+function unseal(value: string, folder: string | null): string {
+  const sealed = sealedForm.exec(value);
+  if (sealed === null) return value;
+  const bytes = Buffer.from(sealed[1], "base64url");
+  try {
+    const decipher = createDecipheriv(
+      "aes-256-gcm",
+      sealKey(folder)!.forTexts,
+      bytes.subarray(0, 12),
+    );
+    decipher.setAuthTag(bytes.subarray(12, 28));
+    return Buffer.concat([decipher.update(bytes.subarray(28)), decipher.final()]).toString();
+  } catch {
+    throw new Error(`it was sealed with another ${keyFile} than this node has in --secrets`);
+  }
+}
+
+function sealKey(folder: string | null) {
+  if (folder === null || !existsSync(join(folder, keyFile))) return null;
+  const text = readFileSync(join(folder, keyFile), "latin1").trim();
+  if (text.length < 32) throw new Error(`${keyFile} must have at least 32 random characters`);
+  const derive = (use: string) => createHmac("sha256", text).update(use).digest();
+  return { forTexts: derive("texts"), forNonces: derive("nonces") };
+}

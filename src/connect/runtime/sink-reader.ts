@@ -1,0 +1,86 @@
+// Reads the partitions of a sink's task: one long poll a topic, each one page ahead of the sink.
+
+import type { Client, Page } from "../../../edge/client/client.ts";
+import { CursorWriter } from "../../records/cursor.ts";
+import type { Origin } from "../data.ts";
+import type { SinkPartition } from "../plugin.ts";
+import type { Letter } from "./dead-letters.ts";
+import { wireOf } from "./pipeline.ts";
+
+export interface Arrival {
+  readonly topic: string;
+  readonly letters: readonly Letter[];
+  /** The next offsets behind them. */
+  readonly next: readonly Origin[];
+}
+
+/** Of one topic. `until`: where reading stops; left out: nowhere. */
+export type Span = readonly (SinkPartition & { readonly until?: number })[];
+
+export class SinkReader {
+  readonly #client: Client;
+  readonly #maxRecords: number;
+  readonly #closed = new AbortController();
+  /** Each hands out its page and asks for the next, or throws. */
+  readonly #arrived: (() => Arrival)[] = [];
+  #wake: () => void = () => undefined;
+
+  constructor(client: Client, spans: Iterable<Span>, maxRecords: number) {
+    this.#client = client;
+    this.#maxRecords = maxRecords;
+    for (const span of spans) void this.#poll(span);
+  }
+
+  /** null: nothing came before wake(). Rejects as the read did. */
+  async next(): Promise<Arrival | null> {
+    if (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+    return this.#arrived.shift()?.() ?? null;
+  }
+
+  wake(): void {
+    this.#wake();
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  async #poll(span: Span): Promise<void> {
+    const open = span.filter(({ offset, until = Infinity }) => offset < until);
+    if (open.length === 0) return;
+    const [{ topic, topicId }] = open;
+    try {
+      const page = await this.#client.read(topic, {
+        from: { cursor: new CursorWriter(topicId, "some").write(open) },
+        maxRecords: this.#maxRecords,
+        waitMs: 25_000,
+        signal: this.#closed.signal,
+      });
+      this.#arrived.push(() => this.#take(open, page));
+    } catch (thrown) {
+      this.#arrived.push(() => {
+        throw thrown;
+      });
+    }
+    this.#wake();
+  }
+
+  #take(span: Span, page: Page): Arrival {
+    const [{ topic }] = span;
+    const reached = new Map(page.partitions.map((one) => [one.partition, one.nextOffset]));
+    const next = span.map((one) => ({
+      ...one,
+      offset: Math.min(reached.get(one.partition) ?? one.offset, one.until ?? Infinity),
+    }));
+    void this.#poll(next);
+    const ends = new Map(next.map(({ partition, offset }) => [partition, offset]));
+    const letters = page.records
+      .filter(({ partition, offset }) => offset < ends.get(partition)!)
+      .map((record): Letter => {
+        const origin = { topic, partition: record.partition, offset: record.offset };
+        const { key, value, headers, timestamp } = wireOf(record);
+        return { key, value, headers, timestamp, origin, first: origin };
+      });
+    return { topic, letters, next };
+  }
+}

@@ -1,0 +1,175 @@
+// The task of a sink.
+//
+//   raise the fence --> the group's offsets --> open(), which may know better --> deliver --> each second: flush(), commit
+//
+// Promise: an offset is committed only behind what the sink has stored, so every record arrives at least once. No fence reaches
+// the target: exactly once is the sink's own work, by `start` and by what its target refuses.
+
+import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
+import type { Task } from "../../jobs/task.ts";
+import { parseConfig } from "../config.ts";
+import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
+import type { Origin } from "../data.ts";
+import type { Sink, SinkWriter } from "../plugin.ts";
+import { assign, describe, placeOf, shapeOf, topicsOf } from "./assignment.ts";
+import type { Assigned, SinkSettings } from "./assignment.ts";
+import { revived } from "./dead-letters.ts";
+import { Delivery } from "./delivery.ts";
+import type { Instance } from "./instance.ts";
+import { createTopic, StoredOffsets } from "./offsets.ts";
+import type { Progress } from "./progress.ts";
+import { SinkReader, type Arrival } from "./sink-reader.ts";
+
+const flushMs = 1_000;
+/** How often it looks whether its topics have changed, ms: while one is missing, and else. */
+const lookMs = { waiting: 1_000, usual: 10_000 } as const;
+/** The sink's own signal comes so much later than the task's, so that it can still flush, ms. */
+const lastFlushMs = 4_000;
+
+type Place = Assigned & { readonly until?: number };
+
+export class SinkSession {
+  readonly #task: Task<ConnectorSpec>;
+  readonly #instance: Instance<Sink>;
+  readonly #progress: Progress;
+  readonly #settings: SinkSettings;
+  /** Behind what was handed to the sink, and as the group has them; by placeOf(). */
+  readonly #delivered = new Map<string, Origin>();
+  readonly #committed = new Map<string, number | null>();
+  #shape = "";
+  #lookAt = 0;
+
+  constructor(task: Task<ConnectorSpec>, instance: Instance<Sink>, progress: Progress) {
+    this.#task = task;
+    this.#instance = instance;
+    this.#progress = progress;
+    this.#settings = parseConfig(sinkSettings, instance.raw);
+  }
+
+  /** Until the task ends, or its topics change. */
+  async run(): Promise<void> {
+    const { client, spec, world, signal } = this.#task;
+    const { module, context } = this.#instance;
+    const fence = await this.#task.raiseFence();
+    const { rewinds } = await new StoredOffsets(client, spec.name).read();
+    const partitions = [...(await this.#assign()), ...(await this.#assignDeadLetters())];
+    const over = new AbortController();
+    const hurry = (): void => void world.setTimer(lastFlushMs, () => over.abort());
+    signal.addEventListener("abort", hurry);
+    let writer: SinkWriter | undefined;
+    try {
+      writer = await module.open({ ...context, signal: over.signal, partitions, rewinds });
+      await this.#deliverAll(writer, this.#starts(partitions, writer), fence);
+    } finally {
+      signal.removeEventListener("abort", hurry);
+      over.abort();
+      await writer?.close?.().catch((thrown: unknown) => context.log("warn", String(thrown)));
+    }
+  }
+
+  async #deliverAll(writer: SinkWriter, places: readonly Place[], fence: Fence): Promise<void> {
+    const { client, world, signal } = this.#task;
+    const [instance, settings, progress] = [this.#instance, this.#settings, this.#progress];
+    const bury = (letters: readonly AtomicRecord[]) => client.atomically(letters, { fence });
+    const delivery = new Delivery({ instance, settings, progress, writer, bury });
+    const spans = Map.groupBy(places, ({ topic }) => topic).values();
+    const reader = new SinkReader(client, spans, settings["consumer.override.max.poll.records"]);
+    const wake = (): void => reader.wake();
+    signal.addEventListener("abort", wake);
+    try {
+      do {
+        let isDue = false;
+        world.setTimer(flushMs, () => {
+          isDue = true;
+          wake();
+        });
+        const goesOn = (): boolean => !isDue && !signal.aborted;
+        while (goesOn()) await this.#deliver(delivery, await reader.next());
+        await this.#commit(await delivery.flush(false), fence);
+      } while (!signal.aborted && !(await this.#haveTopicsChanged()));
+      await this.#commit(await delivery.flush(true), fence);
+    } finally {
+      signal.removeEventListener("abort", wake);
+      reader.close();
+    }
+  }
+
+  async #deliver(delivery: Delivery, arrival: Arrival | null): Promise<void> {
+    if (arrival === null) return;
+    const { topic, letters, next } = arrival;
+    const areDead = topic === this.#settings["errors.deadletterqueue.topic.name"];
+    const { name } = this.#task.spec;
+    await delivery.deliver(areDead ? letters.flatMap((one) => revived(one, name) ?? []) : letters);
+    for (const place of next) this.#delivered.set(placeOf(place), place);
+    if (letters.length > 0) this.#progress.used(topic);
+  }
+
+  async #commit(unstored: readonly Origin[], fence: Fence): Promise<void> {
+    const held = new Map(unstored.map((one) => [placeOf(one), one.offset]));
+    const offsets = Array.from(this.#delivered, ([place, { topic, partition, offset }]) => {
+      return { topic, partition, offset: Math.min(offset, held.get(place) ?? Infinity) };
+    }).filter((one) => one.offset !== this.#committed.get(placeOf(one)));
+    if (offsets.length === 0) return;
+    const group = groupOf(this.#task.spec.name);
+    await this.#task.client.atomically([], { fence, offsets: { group, offsets } });
+    for (const one of offsets) this.#committed.set(placeOf(one), one.offset);
+  }
+
+  #starts(partitions: readonly Place[], { start = [] }: SinkWriter): Place[] {
+    const known = new Map(start.map((one) => [placeOf(one), one.offset]));
+    return partitions.map((one) => {
+      const place = placeOf(one);
+      const wanted = known.get(place) ?? one.offset;
+      if (wanted < one.logStartOffset) {
+        const gone = `${place}: offsets ${wanted} to ${one.logStartOffset - 1} were deleted before they were read`;
+        this.#task.warn(`gap ${place}`, gone);
+        this.#task.log("warn", gone);
+      }
+      const begun = { ...one, offset: Math.max(wanted, one.logStartOffset) };
+      this.#delivered.set(place, begun);
+      this.#committed.set(place, one.committed);
+      return begun;
+    });
+  }
+
+  async #assign(): Promise<Place[]> {
+    const topics = await this.#look();
+    this.#shape = shapeOf(topics);
+    const reset = this.#settings["consumer.override.auto.offset.reset"];
+    return await assign(this.#task.client, this.#instance.context, { topics, reset });
+  }
+
+  /** Makes their topic, and finds those that somebody wants tried again. */
+  async #assignDeadLetters(): Promise<Place[]> {
+    const { client, spec } = this.#task;
+    const name = this.#settings["errors.deadletterqueue.topic.name"];
+    if (name === null) return [];
+    const replicationFactor =
+      this.#settings["errors.deadletterqueue.topic.replication.factor"] ?? 0;
+    await createTopic(client, name, replicationFactor > 0 ? { replicationFactor } : {});
+    const { retryEnds } = spec.config;
+    if (retryEnds === undefined) return [];
+    const of = { topics: await describe(client, [name]), reset: "earliest" } as const;
+    return (await assign(client, this.#instance.context, of))
+      .map((one) => ({ ...one, until: retryEnds[one.partition] ?? 0 }))
+      .filter(({ offset, until }) => offset < until);
+  }
+
+  async #haveTopicsChanged(): Promise<boolean> {
+    if (this.#task.world.monotonic() < this.#lookAt) return false;
+    return shapeOf(await this.#look()) !== this.#shape;
+  }
+
+  async #look() {
+    const { client, world } = this.#task;
+    const topics = await topicsOf(client, this.#settings);
+    const missing = this.#settings.topics.filter(
+      (name) => !topics.some((one) => one.name === name),
+    );
+    const isWaiting = missing.length > 0 || topics.length === 0;
+    const awaited = missing.join(", ") || this.#settings["topics.regex"];
+    this.#task.warn("topics", isWaiting ? `Waiting for a topic: ${awaited}` : null);
+    this.#lookAt = world.monotonic() + (isWaiting ? lookMs.waiting : lookMs.usual);
+    return topics;
+  }
+}

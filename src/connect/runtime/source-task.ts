@@ -1,0 +1,130 @@
+// The task of a source, exactly once: records and their offset are one atomic commit under the task's fence.
+//
+//   raise the fence --> read the offsets --> read() --> transforms --> converters --> commit --> committed()
+//
+// The order matters: once the fence is raised no former owner can commit, so the offsets that are read then are final.
+
+import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
+import type { Task } from "../../jobs/task.ts";
+import { nextTurn, sleep } from "../../world.ts";
+import { pause, type Source, type SourceBatch } from "../plugin.ts";
+import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
+import type { Instance } from "./instance.ts";
+import { createTopic, StoredOffsets } from "./offsets.ts";
+import type { Progress } from "./progress.ts";
+import { creationOf } from "./topic-creation.ts";
+
+const turnMs = 50;
+
+export class SourceSession {
+  readonly #task: Task;
+  readonly #instance: Instance<Source>;
+  readonly #progress: Progress;
+  readonly #offsets: StoredOffsets;
+  readonly #knownTopics = new Set<string>();
+
+  constructor(task: Task, instance: Instance<Source>, progress: Progress) {
+    this.#task = task;
+    this.#instance = instance;
+    this.#progress = progress;
+    this.#offsets = new StoredOffsets(task.client, task.spec.name);
+  }
+
+  /** Until the task ends. */
+  async run(): Promise<void> {
+    const task = this.#task;
+    const fence = await this.#takeOver();
+    const over = new AbortController();
+    const signal = AbortSignal.any([task.signal, over.signal]);
+    const commit = (records: readonly AtomicRecord[]) => task.client.atomically(records, { fence });
+    const queue = new CommitQueue(commit, () => over.abort());
+    const reading = this.#read(queue, signal).catch((thrown: unknown) => {
+      if (!signal.aborted) throw thrown;
+    });
+    // A connector that does not heed its signal must not hold up the last commit, or the next session.
+    const givenUp = aborted(signal).then(() => sleep(task.world, 2_000));
+    try {
+      await Promise.race([reading, givenUp]);
+    } finally {
+      await queue.drain().finally(() => over.abort());
+    }
+    if (!task.signal.aborted) task.log("info", "The source has ended");
+    await aborted(task.signal);
+  }
+
+  /** Where a new revision shares the parts of the source out anew, a part's former owner may be any task of the old one: the
+   *  first new task to come fences all others. Those of its own revision just raise theirs again. */
+  async #takeOver(): Promise<Fence> {
+    const { client, spec, index } = this.#task;
+    const offsets = this.#offsets;
+    await offsets.create();
+    const fence = await this.#task.raiseFence();
+    const { tasks } = await offsets.read();
+    const count = Math.max(tasks.count, spec.tasks);
+    if (count === 1 || tasks.revision === spec.revision) return fence;
+    // So that they do not all fence each other.
+    await pause(this.#task, Math.min(index, 1) * (500 + 500 * this.#task.world.random()));
+    if ((await offsets.read()).tasks.revision === spec.revision) return fence;
+    await offsets.fenceTasks(count, index);
+    await client.atomically([offsets.record("tasks", { revision: spec.revision, count })], {
+      fence,
+    });
+    return await this.#takeOver();
+  }
+
+  async #read(queue: CommitQueue, signal: AbortSignal): Promise<void> {
+    const { module, context } = this.#instance;
+    const { world } = context;
+    const offset = this.#offsets.offsetOf.bind(this.#offsets);
+    let turnEnd = 0;
+    for await (const batch of module.read({ ...context, signal, offset, preview: false })) {
+      if (signal.aborted) return;
+      await queue.add(await this.#encode(batch));
+      // A source that never waits would keep the answer of the commit, and the wish to stop, from being heard.
+      if (world.monotonic() < turnEnd) continue;
+      await nextTurn(world);
+      turnEnd = world.monotonic() + turnMs;
+    }
+  }
+
+  async #encode(batch: SourceBatch): Promise<EncodedBatch> {
+    const { pipeline } = this.#instance;
+    const progress: Progress = this.#progress;
+    const records: AtomicRecord[] = [];
+    for (const given of batch.records) {
+      try {
+        const record = pipeline.transform(given);
+        if (record === null) continue;
+        if (!this.#knownTopics.has(record.topic)) await this.#meet(record.topic);
+        const encoded = pipeline.encode(record);
+        records.push(encoded instanceof Promise ? await encoded : encoded);
+        progress.used(record.topic);
+      } catch (thrown) {
+        progress.skip(thrown, `for ${given.topic}`);
+      }
+    }
+    const { partition = {}, offset } = batch;
+    const committed = (): void => {
+      progress.done(records.length);
+      batch.committed?.();
+    };
+    return {
+      records,
+      position: offset ? this.#offsets.record(partition, offset) : null,
+      committed,
+    };
+  }
+
+  async #meet(topic: string): Promise<void> {
+    const options = creationOf(this.#instance.raw, topic);
+    if (options !== null) await createTopic(this.#task.client, topic, options);
+    this.#knownTopics.add(topic);
+  }
+}
+
+export function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener("abort", () => resolve(), { once: true });
+  });
+}

@@ -1,0 +1,255 @@
+// Connect's REST API and the tasks behind it, on one node with real child processes and Workers.
+
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { appendFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { startBroker } from "../../src/testing/index.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import { connectAt, eventually, plugins, scratchFolder } from "./rest.ts";
+
+setDefaultTimeout(90_000);
+const [files, secrets] = [scratchFolder(), scratchFolder()];
+writeFileSync(join(secrets.path, "seal.key"), "k".repeat(40));
+writeFileSync(join(secrets.path, "db.properties"), "# pins\nother=1\npin = from-file\n");
+const broker = await startBroker({ jobs: { plugins, files: files.path, secrets: secrets.path } });
+afterAll(async () => {
+  await broker[Symbol.asyncDispose]();
+  for (const folder of [files, secrets]) folder[Symbol.dispose]();
+});
+const { ask, put, task } = connectAt(broker.url);
+const counter = (topic: string, more = {}) => ({ "connector.class": "counter", topic, ...more });
+const picky = (topics: string, more = {}) => ({
+  "connector.class": "picky",
+  topics,
+  file: topics,
+  ...more,
+});
+const numbered = (...numbers: number[]) => numbers.map((n) => ({ value: { n } }));
+const valuesOf = async (topic: string, count: number) =>
+  (await broker.waitFor(topic, count, { timeoutMs: 45_000 })).map((record) => record.json());
+const at = (next: number) => ({ offsets: [{ partition: { part: 0 }, offset: { next } }] });
+const rivulet = (line: string) => runLine(`connect ${line} --url ${broker.url}`);
+
+test("a node without connectors has no topic for them", async () => {
+  expect((await ask("GET /connectors")).json).toEqual([] as never);
+  expect((await ask("GET /v1/topics/__jobs")).status).toBe(404);
+});
+
+test.concurrent("a source is created, stopped, rewound, resumed and deleted", async () => {
+  const config = { ...counter("life"), name: "life" };
+  const info = { name: "life", config, tasks: [{ connector: "life", task: 0 }], type: "source" };
+  const both = await Promise.all(
+    [1, 2].map(() => ask("POST /connectors", { name: "life", config })),
+  );
+  expect(both.map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([201, 409]);
+  expect((await ask("GET /connectors/life")).json).toEqual(info);
+  await valuesOf("life", 3);
+  const state = { state: "RUNNING", worker_id: new URL(broker.url).host };
+  const status = { name: "life", connector: state, tasks: [{ id: 0, ...state }], type: "source" };
+  expect((await ask("GET /connectors?expand=status&expand=info")).json["life"]).toEqual({
+    info,
+    status,
+  });
+  expect((await ask("GET /connectors/life/offsets")).json).toEqual(at(3));
+  await task("life", ({ report }) => report["records"] === 3);
+  expect((await ask("GET /connectors/life/topics")).json).toEqual({ life: { topics: ["life"] } });
+  expect((await ask("PUT /connectors/life/topics/reset")).status).toBe(202);
+  await task("life", ({ report }) => String(report["topics"]) === "");
+
+  expect((await ask("PATCH /connectors/life/offsets", at(1))).status).toBe(400);
+  expect((await ask("PUT /connectors/life/stop")).status).toBe(204);
+  expect((await ask("PATCH /connectors/life/offsets", at(1))).status).toBe(200);
+  expect((await ask("GET /connectors/life/status")).json).toMatchObject({ tasks: [] });
+  expect((await ask("PUT /connectors/life/resume")).status).toBe(202);
+  expect(await valuesOf("life", 5)).toEqual([0, 1, 2, 1, 2].map((n) => ({ part: 0, n })));
+  expect((await ask("POST /connectors/life/restart?includeTasks=true")).status).toBe(202);
+  expect((await ask("PATCH /connectors/life/config", { until: 4 })).status).toBe(200);
+  expect((await valuesOf("life", 6)).at(-1)).toEqual({ part: 0, n: 3 });
+  expect((await ask("DELETE /connectors/life")).status).toBe(204);
+  expect((await ask("GET /connectors/life")).json).toEqual({
+    error_code: 404,
+    message: "Connector life not found",
+  });
+});
+
+test.concurrent("all that is wrong with a configuration is told at once", async () => {
+  const config = { name: "x", "connector.class": "counter", until: "many", transforms: "a" };
+  const { json } = await ask("POST /connectors", { name: "x", config });
+  expect(String(json["message"]).split("\n")).toEqual([
+    "Connector configuration is invalid and contains the following 3 error(s):",
+    "topic is required",
+    'until must be a whole number, got "many"',
+    "transforms.a.type is required",
+  ]);
+  const validated = await ask("PUT /connector-plugins/counter/config/validate", config);
+  expect(validated.json).toMatchObject({ name: "counter", error_count: 3 });
+  expect((await ask("PUT /connectors/x/config", { "connector.class": "Nope" })).text).toContain(
+    "datagen",
+  );
+  expect((await ask("GET /connector-plugins/FileStreamSink/config")).text).toContain(
+    "topics.regex",
+  );
+  expect((await ask("GET /connector-plugins")).text).toContain("FileStreamSourceConnector");
+});
+
+test.concurrent(
+  "a password is sealed, never shown, and kept when its mask comes back",
+  async () => {
+    await put("pin", counter("pin", { pin: "s3cret-pin", trouble: "throw" }));
+    const failed = await task("pin", ({ trace }) => trace !== null);
+    expect(failed.trace).toStartWith("Error: Wrong pin ********");
+    const { json: shown } = await ask("GET /connectors/pin/config");
+    expect(shown["pin"]).toBe("********");
+    await put("pin", { ...shown, trouble: null });
+    await valuesOf("pin", 3);
+    expect((await rivulet("logs pin")).out).toContain("pin ******** of 10");
+    expect(JSON.stringify(await broker.read("__jobs"))).not.toContain("s3cret");
+    await put("pin", counter("pin", { pin: "${file:db.properties:pin}" }));
+    await eventually(
+      () => rivulet("logs pin"),
+      ({ out }) => out.includes("pin ******** of 9"),
+    );
+  },
+);
+
+test.concurrent("secrets and files are found only where the operator allows", async () => {
+  symlinkSync(tmpRoot(), join(files.path, "way-out"));
+  for (const pin of ["${env:PATH}", "${file:../x:y}", "${file:seal.key}", "${sealed:abcd}"])
+    expect((await ask("PUT /connectors/thief/config", counter("t", { pin }))).status).toBe(400);
+  const config = { "connector.class": "file-source", topic: "t", file: "way-out/x" };
+  expect((await ask("POST /v1/connectors/preview", { config })).text).toContain("not below");
+});
+
+const tmpRoot = (): string => join(files.path, "..");
+
+test.concurrent("a preview shows records behind their transforms, and writes nothing", async () => {
+  const transform = "--set transforms=t --set transforms.t.type=times --set transforms.t.factor=10";
+  const { out } = await rivulet(
+    `preview --set connector.class=counter --set topic=seen --set until=99 ${transform}`,
+  );
+  const records = out.trim().split("\n");
+  expect(records).toHaveLength(10);
+  expect(JSON.parse(records[2])).toEqual({ topic: "seen", key: "0", value: 20, headers: [] });
+  expect((await ask("GET /v1/topics/seen")).status).toBe(404);
+});
+
+test.concurrent(
+  "a poison record stops a sink, or becomes a dead letter that can be retried",
+  async () => {
+    await broker.send("poison", [...numbered(1, 13, 2), { value: "{no json" }, ...numbered(3)]);
+    await put("poison", picky("poison", { refuses: 13 }));
+    expect((await task("poison", ({ trace }) => trace !== null)).trace).toContain(
+      "poison-0 at offset 3",
+    );
+    expect(await rivulet("status poison")).toMatchObject({
+      out: expect.stringContaining("poison: sink picky"),
+    });
+    const tolerant = { "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "dead" };
+    await put("poison", picky("poison", { refuses: 13, ...tolerant }));
+    expect(await files.lines("poison", 3)).toEqual(["poison 1 0", "poison 2 0", "poison 3 0"]);
+    const told = (await broker.read("dead")).map(({ value, headers }) => {
+      const header = (name: string) => new Map(headers).get(`__connect.errors.${name}`);
+      return [value, header("offset"), header("stage")];
+    });
+    expect(told).toEqual([
+      ["{no json", "3", "VALUE_CONVERTER"],
+      ['{"n":13}', "1", "TASK_PUT"],
+    ]);
+
+    await put("poison", picky("poison", tolerant));
+    expect((await rivulet("retry poison")).code).toBe(0);
+    expect((await files.lines("poison", 4)).slice(3)).toEqual(["poison 13 0"]);
+    expect((await broker.waitFor("dead", 3)).map(({ value }) => value)).toEqual([
+      "{no json",
+      '{"n":13}',
+      "{no json",
+    ]);
+  },
+);
+
+test.concurrent("a sink waits for its topic and its target, and can be rewound", async () => {
+  writeFileSync(join(files.path, "late.away"), "");
+  await put("late", picky("late"));
+  await task("late", ({ warnings }) => warnings.includes("Waiting for a topic: late"));
+  await broker.send("late", numbered(1, 2));
+  await task("late", ({ warnings }) => String(warnings).includes("The target is away"));
+  rmSync(join(files.path, "late.away"));
+  await broker.waitForLag("connect-late", 0, { timeoutMs: 45_000 });
+  await files.lines("late", 2);
+  await ask("PUT /connectors/late/stop");
+  const offsets = [
+    { partition: { kafka_topic: "late", kafka_partition: 0 }, offset: { kafka_offset: 1 } },
+  ];
+  expect((await ask("PATCH /connectors/late/offsets", { offsets })).status).toBe(200);
+  expect((await ask("GET /connectors/late/offsets")).json).toEqual({ offsets });
+  await ask("PUT /connectors/late/resume");
+  expect(await files.lines("late", 3)).toEqual(["late 1 0", "late 2 0", "late 2 1"]);
+  await ask("PUT /connectors/late/stop");
+  await ask("DELETE /connectors/late/offsets");
+  expect((await ask("GET /connectors/late/offsets")).json).toEqual({ offsets: [] });
+});
+
+test.concurrent("Kafka's FileStream configurations copy a file that is rotated", async () => {
+  const log = join(files.path, "in.log");
+  writeFileSync(log, "one\r\ntwo\nthr");
+  const properties = join(files.path, "source.properties");
+  const strings = "value.converter=org.apache.kafka.connect.storage.StringConverter";
+  writeFileSync(
+    properties,
+    `# old\nconnector.class=FileStreamSource\nfile = in.log\ntopic=lines\n${strings}\n`,
+  );
+  expect((await rivulet(`create in ${properties}`)).code).toBe(0);
+  await rivulet(
+    `create out --set connector.class=file-sink --set topics=lines --set file=out.log --set ${strings}`,
+  );
+  await files.lines("out.log", 2);
+  appendFileSync(log, "ee\n");
+  await files.lines("out.log", 3);
+  renameSync(log, `${log}.1`);
+  writeFileSync(log, "four, and longer than before\n");
+  expect(await files.lines("out.log", 4)).toEqual([
+    "one",
+    "two",
+    "three",
+    "four, and longer than before",
+  ]);
+});
+
+test.concurrent(
+  "parts that change tasks are counted once, into a topic made as wanted",
+  async () => {
+    const config = counter("shared", {
+      parts: 3,
+      until: 150,
+      "pause.ms": 20,
+      "topic.creation.default.partitions": 2,
+    });
+    let seen = 0;
+    for (const tasks of [3, 1, 2]) {
+      await put("shared", { ...config, "tasks.max": tasks });
+      seen = (await valuesOf("shared", Math.min(seen + 20, 450))).length;
+    }
+    const all = (await valuesOf("shared", 450)) as { part: number; n: number }[];
+    for (const own of Map.groupBy(all, ({ part }) => part).values())
+      expect(own.map(({ n }) => n)).toEqual(Array.from({ length: 150 }, (_, n) => n));
+    expect((await ask("GET /v1/topics/shared")).json["partitions"]).toBe(2);
+  },
+);
+
+test.concurrent("datagen writes Avro through the node's own registry", async () => {
+  const avro = "io.confluent.connect.avro.AvroConverter";
+  await put("a b/c", {
+    "connector.class": "datagen",
+    topic: "avro",
+    iterations: 2,
+    "max.interval": 0,
+    "value.converter": avro,
+  });
+  await put("avro", {
+    "connector.class": "file-sink",
+    topics: "avro",
+    file: "avro",
+    "value.converter": avro,
+  });
+  expect(JSON.parse((await files.lines("avro", 2))[1])).toMatchObject({ orderid: 1 });
+});
