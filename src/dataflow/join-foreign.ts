@@ -51,8 +51,9 @@ export function joinForeign<L, R, V>(
         const is = to === undefined ? undefined : rights.get(to);
         const before = joined(spec, [change.before, was?.[0]], change);
         const after = joined(spec, [change.after, is?.[0]], change);
-        if (change.before === undefined && after === undefined) return;
-        const partner = change.after === undefined ? was : is;
+        const hasMoved = change.before !== undefined && from !== to;
+        if (before === undefined && after === undefined && !hasMoved) return;
+        const partner = change.after === undefined && spec.type === "inner" ? was : is;
         send({
           key,
           before,

@@ -67,13 +67,16 @@ class RunningJoin<V> {
   readonly #sides: Readonly<Record<SideName, Side>>;
   readonly #lone: Deadlines<Lone>;
   readonly #clock: Clock;
-  /** Kafka Streams gives a record that comes behind its window no grace to find a partner; with its time goes that rule. */
+  /** How long a record that comes behind its window may still wait for a partner. */
   readonly #lateGraceMs: number;
 
   constructor(spec: StreamJoin<unknown, unknown, V>, context: Context, send: Receiver<V>) {
     const { beforeMs, afterMs, graceMs } = spec;
+    // With Kafka's time go its edges: it forgets a record 1 ms before the last partner may come, and gives a late one no grace.
+    const isKafkas = context.time === "highest";
+    const keptMs = beforeMs + afterMs + graceMs + (isKafkas ? 0 : 1);
     const side = (name: SideName, backMs: number, aheadMs: number): Side => {
-      const records = new Timeline(context, name, beforeMs + afterMs + graceMs + 1);
+      const records = new Timeline(context, name, keptMs);
       const clock = context.clock((now) => records.expire(now), `${name}-time`);
       return { records, clock, backMs, aheadMs };
     };
@@ -85,18 +88,18 @@ class RunningJoin<V> {
     };
     this.#lone = new Deadlines(context.rows("lone"));
     this.#clock = context.clock((now) => this.#giveUp(now));
-    this.#lateGraceMs = context.time === "highest" ? 0 : graceMs;
+    this.#lateGraceMs = isKafkas ? 0 : graceMs;
   }
 
   receive(side: SideName, change: Change): void {
     const { key, window, after: value, time } = change;
+    const now = this.#clock.observe(time);
     if (value === undefined) return;
     const record = { side, key, window, value, time };
     const isWanted = standsAlone(this.#spec.type, side);
     if (!hasKey(change)) return isWanted ? this.#sendPair(record, undefined, time) : undefined;
 
     const mine = this.#sides[side];
-    const now = this.#clock.observe(time);
     const id = mine.records.add(rowBytes(change), time, value);
     mine.records.expire(mine.clock.observe(time));
     if (this.#sendMatches(record) || !isWanted) return;
@@ -129,7 +132,8 @@ class RunningJoin<V> {
 
   #giveUp(now: number): void {
     const records = this.#lone.takeDue(now).map(([, record]) => record);
-    for (const record of records.sort((a, b) => a.time - b.time))
+    // Kafka's order: by time, and the right side first.
+    for (const record of records.sort((a, b) => a.time - b.time || b.side.localeCompare(a.side)))
       this.#sendPair(record, undefined, record.time);
   }
 

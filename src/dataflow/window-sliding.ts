@@ -49,7 +49,7 @@ export function slidingWindows<V, T>(
       const { time } = record;
       const value = record.after!;
       const id = keyBytes(record.key);
-      if (closing.at(from(time + 1)) <= now) return false;
+      if (closing.at(from(time)) <= now) return false;
       records.add(id, time, value);
 
       const known = totals.between(id, time - sizeMs, time + 1);

@@ -20,9 +20,9 @@ export interface WriteOptions<K, V> extends Named {
   /** Default `json()`. */
   readonly value?: Serde<NonNullable<V>>;
   /** Default: by the key's hash, as Kafka's producer. */
-  readonly partition?: (value: V, key: K) => number;
+  partition?(value: V, key: K): number;
   /** Default: those of the input record, unless the result comes from several. */
-  readonly headers?: (value: V, key: K) => readonly Header[];
+  headers?(value: V, key: K): readonly Header[];
 }
 
 export interface Serdes {
