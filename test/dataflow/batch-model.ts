@@ -85,9 +85,6 @@ function rowsOf(step: Step, inputs: readonly Input[]): Map<string, string> {
   const [a, b] = step.inputs;
   const [type, mayBeNull] = step.numbers;
   const rows = (of: Step): [string, string][] => [...rowsOf(of, inputs)];
-  const latest = (facts: Fact[]): [Text, Text][] => [
-    ...new Map(facts.map(({ key, value }) => [key, value])),
-  ];
   const valuesOf = (of: Step): [Text, Text][] =>
     factsOf(of, inputs).map(({ key, value }) => [key, value]);
   const both = (left: Text = null, right: Text = null): Text =>
@@ -120,6 +117,10 @@ function rowsOf(step: Step, inputs: readonly Input[]): Map<string, string> {
   };
   return new Map(whole(ops[step.op]()));
 }
+
+const latest = (facts: Fact[]): [Text, Text][] => [
+  ...new Map(facts.map(({ key, value }) => [key, value])),
+];
 
 const whole = (pairs: [Text, Text][]): [string, string][] =>
   pairs.filter((pair): pair is [string, string] => !pair.includes(null));

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyBytes, timeBytes, timeIn } from "../../src/dataflow/key-bytes.ts";
 
 test("the bytes of keys never change: they lie in changelogs", () => {
@@ -36,9 +36,10 @@ test("no key's bytes begin with those of another", () => {
       fc.array(again("key"), { maxLength: 2 }),
     ),
   }));
-  const holds = (a: unknown, b: unknown): boolean =>
-    keyBytes(a).startsWith(keyBytes(b)) === Bun.deepEquals(a, b);
-  fc.assert(fc.property(key, key, holds), { numRuns: 3_000 });
+  fc.assert(
+    fc.property(key, key, (a, b) => keyBytes(a).startsWith(keyBytes(b)) === Bun.deepEquals(a, b)),
+    { numRuns: 3_000 },
+  );
 });
 
 test("times sort as numbers, and can be read again", () => {

@@ -130,9 +130,8 @@ describe("random topologies give what a batch over the same records gives", () =
         ({ op }) => op === "lookup" || op === "toTable" || op === "lookupGlobal",
       );
       if (graph.needsOneShard.length > 0 || dependsOnOrder) continue;
-      const repartitionTopic = (name: string): string => name;
       const shards = [0, 1, 2].map(
-        () => new Topology(graph, new MemoryStore(), { repartitionTopic }),
+        () => new Topology(graph, new MemoryStore(), { repartitionTopic: (name) => name }),
       );
       const outputs: OutputRecord[] = [];
       const queues = new Map<string, { shard: number; records: InputRecord[] }>();

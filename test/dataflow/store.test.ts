@@ -56,7 +56,7 @@ for (const [name, open] of Object.entries(stores))
         const which = draw(8) === 0 ? "ab" : "a";
         const [rows, model, at] = [store.rows<number>(which), models[which], key()];
         const deletes = draw(10) < (step < 4_000 ? 1 : 9);
-        expect(rows.get(at)).toBe(model.get(at)!);
+        expect(rows.get(at)).toBe(model.get(at));
         rows.set(at, deletes ? undefined : step);
         if (deletes) model.delete(at);
         else model.set(at, step);
