@@ -65,7 +65,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/records",
     ".",
   ],
-  "src/sql": ["src/registry", "src/bytes", "."],
+  "src/sql": ["src/dataflow", "src/views", "src/registry", "src/records", "src/bytes", "."],
   "src/jobs": [
     "src/connect",
     "src/streams",

@@ -1,0 +1,86 @@
+// IF NOT EXISTS and OR REPLACE: when a name may be used again. What has been written and stored must stay readable.
+
+import { isDeepStrictEqual } from "node:util";
+import type { Catalogue, Source } from "../catalogue.ts";
+import { fail } from "../errors.ts";
+import type { ChangePlan } from "../plan.ts";
+import { printName } from "../printer.ts";
+import type { CreateAs, CreateSource } from "../syntax.ts";
+import { change } from "./change.ts";
+import { describeStep } from "./describe-steps.ts";
+import { inputsOf, stepsOf, type Step } from "./steps.ts";
+
+/** A plan to do nothing, where IF NOT EXISTS finds the name taken. Throws SqlError where that is an error. */
+export function checkName(
+  statement: CreateSource | CreateAs,
+  { sources }: Catalogue,
+): ChangePlan | undefined {
+  const { name, orReplace, ifNotExists } = statement;
+  const existing = sources.get(name);
+  if (
+    orReplace &&
+    (existing?.readOnly || (statement.kind === "createSource" && statement.readOnly))
+  )
+    fail(
+      "invalid_statement",
+      "A SOURCE STREAM or SOURCE TABLE cannot replace or be replaced: drop it, and create it again",
+    );
+  if (existing === undefined || orReplace) return undefined;
+  const message = `A ${existing.kind} called ${printName(name)} exists already`;
+  return ifNotExists ? change(message) : fail("already_exists", message);
+}
+
+/** Throws SqlError unless the source is new, or differs from the one that it replaces by columns at its end alone. */
+export function checkUpgrade(source: Source, { sources }: Catalogue): void {
+  const lower = source.name.toLowerCase();
+  const twin =
+    source.view &&
+    sources
+      .values()
+      .find(({ name, view }) => view && name !== source.name && name.toLowerCase() === lower);
+  if (twin)
+    fail(
+      "already_exists",
+      `${printName(twin.name)} exists already, and the names of views must differ in more than case`,
+    );
+  const old = sources.get(source.name);
+  if (old === undefined) return;
+  const aspects: Record<string, (of: Source) => unknown> = {
+    kind: (of) => of.kind,
+    "key columns": (of) => of.keys,
+    "header columns": (of) => of.headers,
+    "value columns, to which it may only add at the end": (of) =>
+      of.values.slice(0, old.values.length),
+    window: (of) => of.window,
+    topic: (of) => of.topic?.name,
+    "key format": (of) => ({ ...of.topic?.keyFormat, schema: null }),
+    "value format": (of) => ({ ...of.topic?.valueFormat, schema: null }),
+    "TIMESTAMP column": (of) => of.topic?.timestamp,
+  };
+  for (const [aspect, of] of Object.entries(aspects))
+    if (!isDeepStrictEqual(of(old), of(source)))
+      fail(
+        "invalid_statement",
+        `What replaces ${printName(old.name)} must keep its ${aspect}. To change that, drop it first`,
+      );
+}
+
+/** Throws SqlError unless the new steps can go on from the state that the old ones have left. */
+export function checkSameState(steps: { readonly old: Step; readonly next: Step }): void {
+  if (!isDeepStrictEqual(stateOf(steps.old), stateOf(steps.next)))
+    fail(
+      "invalid_statement",
+      "A query can be replaced only by one with the same sources, joins, keys, windows and aggregates. To change those, drop it first",
+    );
+}
+
+function stateOf(top: Step): unknown[] {
+  return stepsOf(top).flatMap((step): unknown[] => {
+    if (step.kind === "read") return [step.source.name];
+    if (step.kind !== "join" && step.kind !== "aggregate" && step.kind !== "rekey") return [];
+    // A join stores its inputs' rows, and an aggregate of a table must take back exactly what it once added.
+    const isBound = step.kind === "join" || step.input.yields === "table";
+    const inputs = isBound ? inputsOf(step).flatMap(stepsOf).map(describeStep) : [];
+    return [describeStep(step), step.kind === "rekey" ? [] : step.slots, inputs];
+  });
+}

@@ -1,0 +1,114 @@
+// The schema registry as SQL needs it, over its REST API: schemas with all that they refer to, and their ids.
+
+import type { InputRecord, Registry } from "../../dataflow/ports.ts";
+import type { SchemaSource } from "../../registry/format.ts";
+import { fail } from "../errors.ts";
+import { schemaIdOf } from "../formats/format.ts";
+
+export interface SchemaBody {
+  readonly schema: string;
+  readonly schemaType?: SchemaSource["type"];
+  readonly references?: readonly {
+    readonly name: string;
+    readonly subject: string;
+    readonly version: number;
+  }[];
+}
+
+/** To be registered: `body` is that of POST /subjects/{subject}/versions. */
+export interface NewSchema {
+  readonly subject: string;
+  readonly body: SchemaBody;
+}
+
+export interface FetchedSchema {
+  /** Only where it was asked for by subject. */
+  readonly id: number | undefined;
+  readonly source: SchemaSource;
+  readonly body: SchemaBody;
+}
+
+const referencesMax = 256;
+
+export const subjectOf = (topic: string, part: "KEY" | "VALUE"): string =>
+  `${topic}-${part.toLowerCase()}`;
+
+/** Of a schema that refers to no other. */
+export const newSchema = (subject: string, { text, type }: SchemaSource): NewSchema => ({
+  subject,
+  body: { schema: text, schemaType: type },
+});
+
+/** Gives its id. */
+export async function register(registry: Registry, { subject, body }: NewSchema): Promise<number> {
+  const answer = (await registry(`/subjects/${encodeURIComponent(subject)}/versions`, body)) as {
+    id: number;
+  };
+  return answer.id;
+}
+
+/** undefined: the registry has none at that path. */
+export async function fetchSchema(
+  registry: Registry,
+  path: string,
+): Promise<FetchedSchema | undefined> {
+  const found = (await registry(path).catch(unlessAbsent)) as
+    (SchemaBody & { id?: number }) | undefined;
+  if (found === undefined) return undefined;
+  const references: { name: string; text: string }[] = [];
+  const seen = new Set<string>();
+  const gather = async (body: SchemaBody): Promise<void> => {
+    for (const { name, subject, version } of body.references ?? []) {
+      if (seen.has(name)) continue;
+      if (seen.add(name).size > referencesMax)
+        fail("limit_exceeded", `A schema may refer to ${referencesMax} others`);
+      const other = (await registry(
+        `/subjects/${encodeURIComponent(subject)}/versions/${version}`,
+      )) as SchemaBody;
+      await gather(other);
+      references.push({ name, text: other.schema });
+    }
+  };
+  await gather(found);
+  const { id, schema, schemaType = "AVRO" } = found;
+  return {
+    id,
+    source: { type: schemaType, text: schema, references },
+    body: { schema, schemaType, references: found.references ?? [] },
+  };
+}
+
+function unlessAbsent(error: unknown): undefined {
+  if ((error as { status?: unknown } | null)?.status === 404) return undefined;
+  throw error;
+}
+
+/** So many schemas of records are remembered; beyond that all are forgotten between two pages. */
+const rememberedMax = 1_000;
+
+/** What a format asks for without waiting, fetched beforehand. One for each part of a topic. */
+export class SchemaCache {
+  readonly #sources = new Map<number, SchemaSource | undefined>();
+  #writtenId: number | undefined;
+
+  readonly sourceOf = (id: number): SchemaSource | undefined => this.#sources.get(id);
+
+  readonly idOf = (): number =>
+    this.#writtenId ?? fail("invalid_format", "The schema to write with has not been registered");
+
+  /** An id that the registry does not know spoils its records, not the query. */
+  async learn(payloads: readonly InputRecord["value"][], registry: Registry): Promise<void> {
+    if (this.#sources.size > rememberedMax) this.#sources.clear();
+    const asked = new Set<number>();
+    for (const payload of payloads) {
+      const id = payload instanceof Uint8Array ? schemaIdOf(payload) : undefined;
+      if (id === undefined || this.#sources.get(id) !== undefined || asked.has(id)) continue;
+      asked.add(id);
+      this.#sources.set(id, (await fetchSchema(registry, `/schemas/ids/${id}`))?.source);
+    }
+  }
+
+  async register(schema: NewSchema, registry: Registry): Promise<void> {
+    this.#writtenId = await register(registry, schema);
+  }
+}

@@ -1,0 +1,224 @@
+// How a source lies in its topic: formats, schemas, timestamp and the topic itself. Shared by CREATE with and without AS.
+
+import { columnsOf, type RecordFormat, type Source, type SourceTopic } from "../catalogue.ts";
+import { fail, SqlError } from "../errors.ts";
+import {
+  checkFormat,
+  formatTraits,
+  inferColumns,
+  schemaToRegister,
+  type FormatSpec,
+} from "../formats/format.ts";
+import { parseExpression } from "../parser.ts";
+import type { NewTopic, Planning, TopicFacts } from "../plan.ts";
+import { printName } from "../printer.ts";
+import { timestampParser } from "../time-reader.ts";
+import { typeText, type Column } from "../types.ts";
+import { invalid, setting, type With } from "./properties.ts";
+import {
+  fetchSchema,
+  newSchema,
+  subjectOf,
+  type FetchedSchema,
+  type NewSchema,
+} from "./schemas.ts";
+
+export type Part = "KEY" | "VALUE";
+export const parts: readonly Part[] = ["KEY", "VALUE"];
+
+/** A source that is no view. */
+export type Stored = Source & { readonly topic: SourceTopic };
+
+export function specOf({ keys, values, topic }: Stored, part: Part): FormatSpec {
+  return part === "KEY"
+    ? { ...topic.keyFormat, columns: keys, isKey: true }
+    : { ...topic.valueFormat, columns: values, isKey: false };
+}
+
+/** What WITH says of one part's format. `fallback`: the format where it names none, whose delimiter and wrapping of nulls are kept. */
+export function formatOf(
+  part: Part,
+  given: With,
+  about: { source: string; fallback: RecordFormat | undefined },
+): RecordFormat {
+  const name =
+    given.FORMAT ??
+    given[`${part}_FORMAT`] ??
+    about.fallback?.name ??
+    fail(
+      "invalid_property",
+      `Say how the records are written: WITH (${part}_FORMAT='JSON'), or another format`,
+    );
+  const inherited = name === about.fallback?.name ? about.fallback : undefined;
+  const named =
+    part === "KEY"
+      ? given.KEY_SCHEMA_FULL_NAME
+      : (given.VALUE_SCHEMA_FULL_NAME ?? given.VALUE_AVRO_SCHEMA_FULL_NAME);
+  const format = {
+    name,
+    delimiter: given[`${part}_DELIMITER`] ?? inherited?.delimiter,
+    nullableRepresentation:
+      given[`${part}_PROTOBUF_NULLABLE_REPRESENTATION`] ?? inherited?.nullableRepresentation,
+    fullSchemaName:
+      named ?? (part === "KEY" && name === "AVRO" ? avroKeyName(about.source) : undefined),
+    wrap: part === "VALUE" ? given.WRAP_SINGLE_VALUE : undefined,
+  };
+  return {
+    ...Object.fromEntries(Object.entries(format).filter(([, value]) => value !== undefined)),
+    name,
+  };
+}
+
+/** As ksqlDB names it: PAGE_VIEWS has keys of io.confluent.ksql.avro_schemas.PageViewsKey. */
+function avroKeyName(source: string): string {
+  const camel = source
+    .toLowerCase()
+    .replaceAll(/(?:^|[_-]+)([a-z0-9]?)/g, (_, first: string) => first.toUpperCase());
+  return `io.confluent.ksql.avro_schemas.${camel.replace(/^\d/, "_$&")}Key`;
+}
+
+/** A single value column is wrapped as the settings say, where WITH is silent and the format has the choice. */
+export function withDefaultWrapping(
+  format: RecordFormat,
+  columns: readonly Column[],
+  { settings }: Planning,
+): RecordFormat {
+  const wrap = setting(settings, "ksql.persistence.wrap.single.values");
+  if (format.wrap !== undefined || wrap === undefined || columns.length !== 1) return format;
+  return formatTraits[format.name][wrap ? "wraps" : "unwraps"] ? { ...format, wrap } : format;
+}
+
+export interface SchemaUse {
+  readonly format: RecordFormat;
+  readonly columns: readonly Column[];
+  readonly schema: FetchedSchema;
+}
+
+/** What KEY_SCHEMA_ID or VALUE_SCHEMA_ID asks for. Its names keep their case. */
+export async function schemaById(
+  part: Part,
+  { format, id }: { format: RecordFormat; id: number },
+  { registry }: Planning,
+): Promise<SchemaUse> {
+  if (!formatTraits[format.name].infers)
+    fail(
+      "invalid_property",
+      `${part}_SCHEMA_ID needs a format with schemas in the registry, found ${format.name}`,
+    );
+  const schema =
+    (await fetchSchema(registry, `/schemas/ids/${id}`)) ??
+    fail("invalid_property", `${part}_SCHEMA_ID: the registry has no schema ${id}`);
+  const columns = inferColumns(schema.source, {
+    ...format,
+    isKey: part === "KEY",
+    keepsCase: true,
+  });
+  return { format: { ...format, schema: { id, source: schema.source } }, columns, schema };
+}
+
+export const latestSchema = (
+  topic: string,
+  part: Part,
+  { registry }: Pick<Planning, "registry">,
+): Promise<FetchedSchema | undefined> =>
+  fetchSchema(registry, `/subjects/${encodeURIComponent(subjectOf(topic, part))}/versions/latest`);
+
+/** What a source's part is to have in the registry, if anything. */
+export function schemasOf(source: Stored, part: Part, byId: SchemaUse | undefined): NewSchema[] {
+  const subject = subjectOf(source.topic.name, part);
+  if (byId !== undefined) return [{ subject, body: byId.schema.body }];
+  const made = schemaToRegister(specOf(source, part));
+  return made === undefined ? [] : [newSchema(subject, made)];
+}
+
+/** Throws SqlError where the columns cannot lie in the topic as it says. */
+export function checkStorage(source: Stored): void {
+  if (source.window !== undefined && source.keys.length === 0)
+    fail("invalid_statement", "A windowed source needs a key column");
+  for (const part of parts) checkFormat(specOf(source, part));
+  const { timestamp } = source.topic;
+  if (timestamp === undefined) return;
+  const { column, pattern } = timestamp;
+  const { type } =
+    columnsOf(source).find(({ name }) => name === column) ??
+    fail(
+      "invalid_property",
+      `TIMESTAMP names ${printName(column)}, which is not among the columns`,
+    );
+  if (!["BIGINT", "TIMESTAMP", "STRING"].includes(type.kind))
+    fail(
+      "invalid_property",
+      `The TIMESTAMP column must be a BIGINT, a TIMESTAMP or a STRING, found ${typeText(type)}`,
+    );
+  if ((type.kind === "STRING") !== (pattern !== undefined))
+    fail(
+      "invalid_property",
+      "TIMESTAMP_FORMAT must be given if the TIMESTAMP column is a STRING, and only then",
+    );
+}
+
+export function timestampOf({
+  TIMESTAMP: written,
+  TIMESTAMP_FORMAT: pattern,
+}: With): Pick<SourceTopic, "timestamp"> {
+  if (pattern !== undefined) timestampParser(pattern);
+  if (written === undefined) return {};
+  return {
+    timestamp: { column: columnNamedBy(written), ...(pattern !== undefined && { pattern }) },
+  };
+}
+
+function columnNamedBy(written: string): string {
+  try {
+    const found = parseExpression(written);
+    if (found.kind === "column") return found.name;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+  }
+  return invalid("TIMESTAMP", "name a column", written);
+}
+
+/** The topic to make for a source; none if it is there, and agrees with WITH. `like`: what WITH leaves open. */
+export async function topicsFor(
+  source: Stored,
+  { given, like }: { given: With; like?: TopicFacts | undefined },
+  context: Planning,
+): Promise<NewTopic[]> {
+  const { name } = source.topic;
+  if (!/^[\w.-]{1,249}$/.test(name) || /^\.\.?$/.test(name))
+    invalid("KAFKA_TOPIC", "be up to 249 letters, digits, '.', '_' and '-'", name);
+  const policy = source.kind === "stream" ? "delete" : source.window ? "compact,delete" : "compact";
+  if (policy === "compact" && given.RETENTION_MS !== undefined)
+    fail(
+      "invalid_property",
+      "RETENTION_MS is not for a table without windows: its rows stay until they are deleted",
+    );
+  const replicas = given.REPLICAS === -1 ? undefined : given.REPLICAS;
+  const existing = await context.describeTopic(name);
+  if (existing !== undefined) {
+    if ((given.PARTITIONS ?? existing.partitions) !== existing.partitions)
+      fail(
+        "invalid_property",
+        `The topic ${name} exists with ${existing.partitions} partitions, not ${given.PARTITIONS}`,
+      );
+    if (replicas !== undefined && replicas > (existing.replicas ?? replicas))
+      fail(
+        "invalid_property",
+        `The topic ${name} exists with ${existing.replicas} replicas, not ${replicas}`,
+      );
+    return [];
+  }
+  const partitions =
+    given.PARTITIONS ??
+    like?.partitions ??
+    fail(
+      "invalid_property",
+      `The topic ${name} does not exist: to have it made, add PARTITIONS=1 to WITH`,
+    );
+  const retentionMs = policy === "compact" ? undefined : (given.RETENTION_MS ?? like?.retentionMs);
+  const configs = {
+    "cleanup.policy": policy,
+    ...(retentionMs !== undefined && { "retention.ms": String(retentionMs) }),
+  };
+  return [{ name, partitions, ...(replicas !== undefined && { replicas }), configs }];
+}

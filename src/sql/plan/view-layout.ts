@@ -1,0 +1,38 @@
+// How a table's rows lie in its view:   keys | WINDOWSTART, WINDOWEND | ROWTIME | values
+//
+// The values come last, for a query that is replaced may add some.
+
+import type { ViewRow } from "../../dataflow/ports.ts";
+import type { ViewColumn } from "../../views/table.ts";
+import { windowBounds, type Source } from "../catalogue.ts";
+import { jsonTextWriter } from "../formats/json-values.ts";
+import { BIGINT, type Row } from "../types.ts";
+import type { Result } from "./result.ts";
+
+export interface Layout {
+  readonly columns: readonly ViewColumn[];
+  /** `json`: an object by column, without ROWTIME. */
+  rowOf(row: ViewRow): { json: string; cells: string[] };
+}
+
+export function layoutOf(source: Source, result: Result): Layout {
+  const bounds = source.window ? windowBounds.map((name) => ({ name, type: BIGINT })) : [];
+  const naming = [...result.keys, ...bounds];
+  const all = [...naming, { name: "ROWTIME", type: BIGINT }, ...result.values];
+  const cells = all.map(({ type }) => jsonTextWriter(type));
+  const json = jsonTextWriter({ kind: "STRUCT", fields: [...naming, ...result.values] });
+  return {
+    columns: all.map(({ name }, at) => ({ name, type: "json", key: at < naming.length })),
+    rowOf({ key, window, time, value }) {
+      const head = [
+        ...(key as Row).slice(0, result.keys.length),
+        ...(window ? [window.start, window.end] : []),
+      ];
+      const values = value as Row;
+      return {
+        json: json([...head, ...values]),
+        cells: [...head, time, ...values].map((each, at) => cells[at](each)),
+      };
+    },
+  };
+}
