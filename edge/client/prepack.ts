@@ -1,4 +1,5 @@
-// Makes what `rivulet/client` and `rivulet/test` are in the package that npm packs: dist/client.js, and declarations of both.
+// Makes what `rivulet/client`, `rivulet/streams` and `rivulet/test` are in the package that npm packs: dist/client.js,
+// dist/streams, and declarations of all exports.
 //
 // Promise: a checkout needs none of it: there Bun takes the sources, by the condition "bun" in package.json.
 // Why: Node and Deno run no TypeScript that lies in node_modules, and a strict compiler would check all of ours.
@@ -11,8 +12,17 @@ const dist = join(import.meta.dirname, "../../dist");
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 writeFileSync(join(dist, "client.js"), await bundle("readable"));
+// In pieces, so that SQLite and the registry's codecs are loaded only by who runs an app, or uses them.
+await Bun.build({
+  entrypoints: [join(dist, "../src/streams/index.ts")],
+  outdir: join(dist, "streams"),
+  target: "node",
+  packages: "external",
+  splitting: true,
+});
 await writeTypes(join(dist, "types"), [
   "edge/client/client.ts",
   "src/connect/index.ts",
+  "src/streams/index.ts",
   "src/testing/index.ts",
 ]);

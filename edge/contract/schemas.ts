@@ -5,22 +5,19 @@
 
 import { codes } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import { accessShapes, type AccessBodies } from "./access-schemas.ts";
+import { accessShapes } from "./access-schemas.ts";
 import { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
-import { groupShapes, type GroupBodies } from "./group-schemas.ts";
+import { groupShapes } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
-import {
-  maintenanceFields,
-  maintenanceShapes,
-  type MaintenanceBodies,
-} from "./maintenance-schemas.ts";
+import { maintenanceFields, maintenanceShapes } from "./maintenance-schemas.ts";
 import { placementShapes } from "./placement-schemas.ts";
 import { statsShapes } from "./stats-schemas.ts";
-import { tokenShapes, type TokenBodies } from "./token-schemas.ts";
+import { tokenShapes } from "./token-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
-import { userShapes, type UserBodies } from "./user-schemas.ts";
-import { connectorShapes, type ConnectorBodies } from "./connector-schemas.ts";
-import { mirrorShapes, type MirrorBodies } from "./mirror-schemas.ts";
+import { userShapes } from "./user-schemas.ts";
+import { connectorShapes } from "./connector-schemas.ts";
+import { appShapes } from "./app-schemas.ts";
+import { mirrorShapes } from "./mirror-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
 
@@ -547,6 +544,7 @@ export const shapes = {
   ...userShapes,
   ...mirrorShapes,
   ...connectorShapes,
+  ...appShapes,
   ...groupShapes,
   ...statsShapes,
   ...maintenanceShapes,
@@ -562,39 +560,4 @@ export const shapes = {
 } as const satisfies Record<string, Schema>;
 
 export type ShapeName = keyof typeof shapes;
-
-type ConfigValue = string | number | boolean;
-
-interface TopicFields {
-  readonly partitions?: number;
-  readonly replicationFactor?: number;
-  readonly configs?: Readonly<Record<string, ConfigValue>>;
-}
-
-/** What a body is once its shape was checked. */
-export interface BodyTypes
-  extends
-    AccessBodies,
-    ConnectorBodies,
-    GroupBodies,
-    MaintenanceBodies,
-    MirrorBodies,
-    TokenBodies,
-    UserBodies {
-  readonly NewTopic: TopicFields & { readonly name: string };
-  readonly EnsureTopic: TopicFields;
-  readonly AddPartitions: { readonly partitions: number };
-  readonly SetFence: { readonly token: string; readonly expected?: string | null };
-  readonly TransferLeadership: {
-    readonly controller?: boolean;
-    readonly topic?: string;
-    readonly partition?: number;
-    readonly to: number;
-  };
-  readonly ChangeLevel: {
-    readonly action: "finish" | "hold";
-    readonly without?: readonly number[];
-  };
-  readonly RecoverCluster: { readonly clusterId: string };
-  readonly AlterConfigs: Readonly<Record<string, ConfigValue | null>>;
-}
+export type { BodyTypes } from "./body-types.ts";

@@ -24,6 +24,7 @@ import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
 import { TurnBudget } from "../http/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
+import { appRoutes } from "./apps.ts";
 import { authenticate } from "./authenticate.ts";
 import { blockRoute } from "./blocks.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
@@ -108,6 +109,7 @@ export const routes: readonly Route[] = [
   ...quotaRoutes,
   ...mirrorRoutes,
   ...connectorRoutes,
+  ...appRoutes,
   ...issuerRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,

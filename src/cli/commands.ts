@@ -12,6 +12,7 @@ import { userCommands } from "./user-commands.ts";
 import { maintenanceCommands } from "./maintenance-commands.ts";
 import { schemaCommands } from "./schema-commands.ts";
 import { connectCommands } from "./connect-commands.ts";
+import { appCommands } from "./app-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
@@ -335,6 +336,7 @@ const rows: readonly Command[] = [
   ...userCommands,
   ...mirrorCommands,
   ...connectCommands,
+  ...appCommands,
   ...schemaCommands,
   {
     name: "verify",

@@ -6,4 +6,5 @@ export type JobKind = "connector" | "app" | "query";
 
 export const kinds: Partial<Record<JobKind, () => Promise<TaskModule>>> = {
   connector: () => import("../connect/runtime/connector-job.ts"),
+  app: () => import("../streams/runtime/job.ts"),
 };

@@ -69,6 +69,15 @@ export class Connection {
     return this.#execute("all", sql, values) as SqlRow[];
   }
 
+  /** As all(), but integers come as bigint. The same text must not go to both. */
+  allExact(sql: string, values: readonly SqlValue[]): SqlRow[] {
+    if (!this.#statements.has(sql)) {
+      const all = guarded(`read ${this.path}`, () => this.#db.prepare(sql).safeIntegers(true));
+      this.#statements.set(sql, { all });
+    }
+    return this.all(sql, values);
+  }
+
   /** First column of the first row; null where there is none. */
   scalar(sql: string, values: readonly SqlValue[] = []): SqlValue {
     return this.get(sql, values)?.[0] ?? null;

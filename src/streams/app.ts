@@ -9,6 +9,7 @@
 import type { Graph } from "../dataflow/graph.ts";
 import { filter } from "../dataflow/map.ts";
 import { toTable } from "../dataflow/to-table.ts";
+import type { RunOptions } from "./runtime/run-options.ts";
 import { Stream } from "./stream.ts";
 import { Table } from "./table.ts";
 import { Topics, type ReadOptions } from "./topics.ts";
@@ -16,6 +17,13 @@ import { Topics, type ReadOptions } from "./topics.ts";
 /** `name`: 1 to 100 letters, digits, `.`, `_` and `-`. The app's state and positions are kept under it. Throws TypeError. */
 export function app(name: string): App {
   return new App(name);
+}
+
+let taker: ((app: App, options: RunOptions) => void) | null = null;
+
+/** @internal For who loads a deployed app: the next `run()` only calls back. */
+export function takeNextRun(take: NonNullable<typeof taker>): void {
+  taker = take;
 }
 
 export class App {
@@ -61,6 +69,20 @@ export class App {
   /** A line for each step: its name, what it does, whether it keeps state, and where its input comes from. */
   describe(): string {
     return this.graph.describe();
+  }
+
+  /**
+   * Runs the app against a cluster, exactly once, until `signal` or SIGINT stops it. Further processes with the same app stand by,
+   * or share its shards. It waits out a cluster that is away. Rejects with TypeError for wrong options, or with an error whose
+   * `code` is record_failed, state_mismatch, input_changed, view_name_taken, or a refusal of the cluster that will not pass.
+   */
+  async run(options: RunOptions = {}): Promise<void> {
+    if (taker === null) return await (await import("./runtime/run-app.ts")).runApp(this, options);
+    taker(this, options);
+    taker = () => {
+      throw new TypeError("Cannot run a second app: a deployed file runs one");
+    };
+    await new Promise(() => undefined);
   }
 
   #table<K, V>(topic: string, options: ReadOptions<K, V> & { global?: boolean }): Table<K, V> {

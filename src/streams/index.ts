@@ -29,3 +29,4 @@ export {
 export type { JoinWindow, Stream } from "./stream.ts";
 export { subject } from "./subject.ts";
 export type { Table } from "./table.ts";
+export type { RunOptions, TaskReport } from "./runtime/run-options.ts";

@@ -63,7 +63,7 @@ export class Follower {
     this.#askedAt = world.monotonic();
     if (!this.#isFollowing) void this.#follow();
     while (!this.#admits(ends)) {
-      if (closing.aborted || world.monotonic() >= until || this.#isDeleted)
+      if (closing.aborted || world.monotonic() >= until || this.isDeleted)
         throw this.#unavailable(ends);
       await this.applied.wait(againMs, closing);
     }
@@ -75,7 +75,7 @@ export class Follower {
     this.#readerLeft.ring();
   }
 
-  get #isDeleted(): boolean {
+  get isDeleted(): boolean {
     return this.#parts.broker.topics.withId(this.copy.topicId) === null;
   }
 
@@ -90,7 +90,7 @@ export class Follower {
       !this.#isClosed &&
       isWhole &&
       this.#isTrusted &&
-      offsets.every((offset, at) => offset >= ends[at])
+      offsets.every((offset, at) => offset >= (ends[at] ?? 0))
     );
   }
 
@@ -114,11 +114,7 @@ export class Follower {
   async #follow(): Promise<void> {
     const { world, closing } = this.#parts;
     this.#isFollowing = true;
-    while (
-      !closing.aborted &&
-      !this.#isDeleted &&
-      world.monotonic() - this.#askedAt < unusedMsMax
-    ) {
+    while (!closing.aborted && !this.isDeleted && world.monotonic() - this.#askedAt < unusedMsMax) {
       try {
         await this.#readOn();
         this.#trouble = null;
@@ -126,10 +122,11 @@ export class Follower {
         this.#trouble = error;
         // The log is shorter than the copy: records were lost.
         if (error instanceof Fault && error.code === "offset_out_of_range") this.copy.endSeenAt = 0;
-        await pause(world, 4 * againMs, closing);
+        if (!this.isDeleted) await pause(world, 4 * againMs, closing);
       }
     }
     this.#isFollowing = false;
+    this.applied.ring();
   }
 
   async #readOn(): Promise<void> {
@@ -141,7 +138,7 @@ export class Follower {
       waitMs: 20_000,
       signal: closing,
     });
-    if (this.#isDeleted || !this.#isTrusted) return;
+    if (this.isDeleted || !this.#isTrusted) return;
     for (const page of pages) if (!(await this.#apply(page))) return;
     if (pages.every(({ nextOffset, endOffset }) => nextOffset >= endOffset))
       this.copy.endSeenAt = world.now();

@@ -9,10 +9,13 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Broker } from "../broker/broker.ts";
+import { pause } from "../streams/runtime/waiting.ts";
+import type { Tail, TailEvent } from "./tail.ts";
 import { Fault, granted } from "../errors.ts";
 import { openSqlite, type Connection } from "../journal/sqlite.ts";
-import { namesOf, textOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
-import type { Timer, World } from "../world.ts";
+import { namesOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
+import { appIn } from "../streams/runtime/view-row.ts";
+import { nextTurn, type Timer, type World } from "../world.ts";
 import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
 import { endsOf, readPages, topicNamed } from "./log-pages.ts";
@@ -27,9 +30,13 @@ export interface ViewsParts {
 
 export interface HeldView extends ViewTable {
   readonly follower: Follower;
+  readonly db: Connection;
 }
 
 const sweepMs = 60_000;
+/** A tail waits so long for a view that is gone, as it is for a moment after a reset. */
+const absenceMsMax = 30_000;
+const quietMs = 5_000;
 
 export class Views implements ViewReader {
   readonly #parts: ViewsParts;
@@ -38,6 +45,7 @@ export class Views implements ViewReader {
   /** By the changelog's id. */
   readonly #followers = new Map<string, Follower>();
   #sweeper: Timer;
+  #tails = 0;
 
   constructor(parts: ViewsParts) {
     this.#parts = parts;
@@ -71,6 +79,40 @@ export class Views implements ViewReader {
     }
   }
 
+  /** The tail's events as they are taken, until the signal aborts; null every few seconds while there is none. The first
+   *  comes at once. Throws as read() does, and what the tail throws. */
+  async *follow(
+    name: string,
+    tail: Tail,
+    given: AbortSignal,
+  ): AsyncGenerator<TailEvent | null, void> {
+    const { world } = this.#parts;
+    const signal = AbortSignal.any([given, this.#closing.signal]);
+    let follower: Follower | null = null;
+    let [offsets, tookMs] = ["", 0];
+    const look = async (view: HeldView): Promise<TailEvent | null> => {
+      const began = world.monotonic();
+      [follower, offsets] = [view.follower, view.follower.copy.offsets.join()];
+      return await Promise.resolve(tail.next(view)).finally(
+        () => (tookMs = world.monotonic() - began),
+      );
+    };
+    this.#tails += 1;
+    try {
+      yield await this.read([name], ([view]) => look(view));
+      while (!signal.aborted) {
+        // Together, tails leave the node most of its time.
+        const restMs = tail.hasMore ? 0 : Math.min(1_000, 2 * tookMs * this.#tails);
+        await (restMs < 1 ? nextTurn(world) : pause(world, restMs, signal));
+        if (!tail.hasMore && follower!.copy.offsets.join() === offsets)
+          await follower!.applied.wait(quietMs, signal);
+        if (!signal.aborted) yield await this.#again({ name, follower: follower!, signal }, look);
+      }
+    } finally {
+      this.#tails -= 1;
+    }
+  }
+
   /** The app that has claimed the name; null: none has. */
   async appOf(name: string): Promise<string | null> {
     const { broker } = this.#parts;
@@ -81,8 +123,7 @@ export class Views implements ViewReader {
       offsets: [Math.max(0, end - 1)],
       waitMs: 0,
     });
-    const claim = textOf(records.at(-1)?.value ?? new Uint8Array());
-    return /^\{"app":"([\w.-]+)"\}$/.exec(claim)?.[1] ?? null;
+    return appIn(records.at(-1)?.value ?? null);
   }
 
   close(): void {
@@ -92,6 +133,29 @@ export class Views implements ViewReader {
     this.#db.close();
     if (this.#parts.folder === null)
       rmSync(dirname(this.#db.path), { recursive: true, force: true });
+  }
+
+  /** Asks no leader while the changelog is the same. */
+  async #again<T>(
+    { name, follower, signal }: { name: string; follower: Follower; signal: AbortSignal },
+    look: (view: HeldView) => Promise<T>,
+  ): Promise<T> {
+    const { world } = this.#parts;
+    for (const until = world.monotonic() + absenceMsMax; ; await pause(world, 250, signal)) {
+      try {
+        if (follower.isDeleted) return await this.read([name], ([view]) => look(view));
+        await follower.enter([]);
+        try {
+          return await look(this.#tableOf(name, follower));
+        } finally {
+          follower.leave();
+        }
+      } catch (error) {
+        const mayPass =
+          error instanceof Fault && (error.retryable || /^(view_|unknown_topic)/.test(error.code));
+        if (!mayPass || signal.aborted || world.monotonic() > until) throw error;
+      }
+    }
   }
 
   async #find(name: string): Promise<{ follower: Follower; ends: readonly number[] }> {
@@ -118,7 +182,7 @@ export class Views implements ViewReader {
   #tableOf(name: string, follower: Follower): HeldView {
     const rows = follower.copy.views.get(name.toLowerCase());
     if (rows === undefined) throw notFound(name);
-    return { ...rows.shape, path: this.#db.path, asOf: follower.copy.asOf, follower };
+    return { ...rows.shape, path: this.#db.path, asOf: follower.copy.asOf, follower, db: this.#db };
   }
 
   #sweep(): void {

@@ -12,6 +12,7 @@ import { statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lockFolder } from "../../src/journal/folder-lock.ts";
+import { startBroker } from "../../src/testing/index.ts";
 import { freshBundle } from "../../src/launcher/fresh-bundle.ts";
 
 const root = join(import.meta.dir, "..", "..");
@@ -130,6 +131,30 @@ test.skipIf(!posix)("rivulet/client loads in Node, Bun and Deno", async () => {
     expect(await output([...runtime, file], app)).toBe("function\n");
 });
 
+test.skipIf(!posix)(
+  "rivulet/streams runs an app in Bun, Deno and Node 22",
+  async () => {
+    await using broker = await startBroker();
+    await broker.send("in", { key: "k", value: 1 });
+    const code = `
+    import { app } from "rivulet/streams";
+    const [url, name] = process.argv.slice(2);
+    const counter = app(name);
+    counter.stream("in").groupByKey().count().to("out");
+    const done = new AbortController();
+    await counter.run({ url, signal: done.signal, report: ({ records }) => records > 0 && done.abort() });`;
+    writeFileSync(join(app, "streams.mjs"), code);
+    const deno = ["node", "node_modules/deno/bin.cjs", "run", "-A"];
+    const hasNode = (await output(["node", "-p", "typeof Iterator"], app)) === "function\n";
+    if (!hasNode) console.warn("skipped: rivulet/streams under Node, which is older than 22");
+    const runtimes = [[process.execPath], deno, ...(hasNode ? [["node"]] : [])];
+    for (const [at, runtime] of runtimes.entries())
+      await output([...runtime, "streams.mjs", broker.url, `app-${at}`], app);
+    expect(await broker.read("out")).toMatchObject(runtimes.map(() => ({ value: "1" })));
+  },
+  60_000,
+);
+
 test.skipIf(!posix)("rivulet/test says under Node that it needs Bun", async () => {
   const file = join(app, "test.mjs");
   writeFileSync(file, 'import { startBroker } from "rivulet/test"; await startBroker();');
@@ -138,7 +163,12 @@ test.skipIf(!posix)("rivulet/test says under Node that it needs Bun", async () =
 
 const typed = `
 import { connect, type NewRecord, type Receipt } from "rivulet/client";
+import { app, count, json, sum } from "rivulet/streams";
 import { startBroker, startCluster } from "rivulet/test";
+const shop = app("shop");
+const orders = shop.stream("orders", { value: json<{ total: number }>() }).groupByKey();
+orders.aggregate({ total: sum((order) => order.total), orders: count() }).view("totals");
+export const ran = (): Promise<void> => shop.run({ onError: "skip" });
 const record: NewRecord = { key: "k", value: { total: 1 }, headers: { a: "1" } };
 export const sent = (): Promise<Receipt> => connect("http://node").send("t", record);
 export async function tested(): Promise<readonly number[]> {

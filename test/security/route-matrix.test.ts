@@ -16,10 +16,11 @@ const decisions: Readonly<Record<string, string>> = {
   public:
     "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
   "describe cluster":
-    "getMetrics getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror",
+    "getMetrics getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror listApps describeApp",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
     addAcls removeAcls setAuthMode createInvitation setUser removeUser
+    deployApp setAppTarget deleteApp getAppLog
     createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement setMaintenance alterRebalance`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats",
   "read topic each": "readForMirror",

@@ -109,6 +109,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
+    "src/streams",
     "src/views",
     "src/jobs",
     "src/connect",
@@ -160,6 +161,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
     "src/jobs",
+    "src/streams",
     "src/tier",
     "src/registry",
     "src/security",

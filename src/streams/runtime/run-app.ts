@@ -31,6 +31,8 @@ export async function runApp(
   { name: app, graph }: { name: string; graph: Graph },
   options: RunOptions,
 ): Promise<void> {
+  if (typeof Iterator === "undefined")
+    throw new TypeError(`Cannot run ${app}: it needs Bun, Deno, or Node 22`);
   const shards = checkRunnable({ name: app, graph }, options);
   const {
     log = (level, message) =>

@@ -61,7 +61,7 @@ const choices = {
   from: ["earliest", "latest"],
 } as const;
 
-export const isAppName = (name: string): boolean => /^[a-zA-Z0-9][\w.-]{0,99}$/.test(name);
+export const isAppName = (name: string): boolean => /^(?!\.\.?$)[\w.-]{1,100}$/.test(name);
 
 /** Gives the number of shards. Throws TypeError. */
 export function checkRunnable(
@@ -72,10 +72,7 @@ export function checkRunnable(
   const refuse = (why: string): never => {
     throw new TypeError(`Cannot run ${name}: ${why}`);
   };
-  if (!isAppName(name))
-    refuse(
-      'its name must be up to 100 letters, digits, ".", "_" and "-", and begin with a letter or digit',
-    );
+  if (!isAppName(name)) refuse('its name must be up to 100 letters, digits, ".", "_" and "-"');
   if (graph.sources.length === 0) refuse("it reads no topic");
   for (const [option, values] of Object.entries<readonly unknown[]>(choices)) {
     const value = settings[option as keyof typeof choices];

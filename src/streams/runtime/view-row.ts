@@ -12,7 +12,7 @@ import type { View, ViewRow } from "../../dataflow/ports.ts";
 import type { ViewChange } from "../../dataflow/topology.ts";
 import { Fault } from "../../errors.ts";
 import { topicOfView, type ViewColumn } from "../../views/table.ts";
-import { namesOf, tags, type ChangelogRecord } from "./changelog-format.ts";
+import { namesOf, tags, textOf, type ChangelogRecord } from "./changelog-format.ts";
 import { topicOrNew } from "./changelog.ts";
 import { hasCode } from "./input-topic.ts";
 
@@ -115,21 +115,36 @@ export async function claimView(
     configs: { "cleanup.policy": "compact" },
     signal,
   });
-  const page = await client.read(topic, { from: { last: 1 }, signal });
-  const owner = page.records[0]?.json<{ app?: string } | null>()?.app;
+  const { app: owner, nextOffset: expectedOffset } = await claimOf(client, topic, signal);
   if (owner === app) return;
-  if (owner !== undefined && (await exists(client, namesOf(owner).changelog, signal)))
+  if (owner !== null && (await exists(client, namesOf(owner).changelog, signal)))
     throw new Fault(
       "view_name_taken",
       `Cannot make the view ${view}: the app ${owner} has one of that name`,
     );
-  const expectedOffset = page.partitions[0].nextOffset;
   await client.send(
     topic,
     { key: "app", value: { app } },
     { partition: 0, expectedOffset, signal },
   );
 }
+
+/** What the topic of a view says. */
+export async function claimOf(
+  client: Client,
+  topic: string,
+  signal?: AbortSignal,
+): Promise<{ app: string | null; nextOffset: number }> {
+  const { records, partitions } = await client.read(topic, {
+    from: { last: 1 },
+    ...(signal && { signal }),
+  });
+  return { app: appIn(records[0]?.value ?? null), nextOffset: partitions[0].nextOffset };
+}
+
+/** null: the record is no claim. */
+export const appIn = (value: Uint8Array | null): string | null =>
+  value && (/^\{"app":"([\w.-]+)"\}$/.exec(textOf(value))?.[1] ?? null);
 
 async function exists(client: Client, topic: string, signal: AbortSignal): Promise<boolean> {
   try {

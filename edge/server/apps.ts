@@ -1,0 +1,149 @@
+// /v1/apps: Streams apps that the nodes run. Left to others: placing and restarting their tasks (src/jobs).
+
+import { Fault, granted, refuse } from "../../src/errors.ts";
+import type { JobName, Jobs, JobSpec, NewJob } from "../../src/jobs/job.ts";
+import { isAppName } from "../../src/streams/runtime/run-options.ts";
+import { respond } from "./response-headers.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+const ofCluster = { resource: "cluster", query: {}, headers: {} } as const;
+const path = "/v1/apps/{name}";
+
+export const appRoutes: readonly Route[] = [
+  route({
+    ...ofCluster,
+    id: "listApps",
+    method: "GET",
+    path: "/v1/apps",
+    summary: "The Streams apps that were deployed to the nodes",
+    action: "describe",
+    answers: { 200: { description: "All, by name", shape: "AppList" } },
+    async handle(call) {
+      const { specs } = granted(await (await jobsOf(call)).list("app"));
+      return call.json(200, { items: specs.map(shown) });
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "deployApp",
+    method: "PUT",
+    path,
+    summary:
+      "Have the nodes run an app, or a new version of it, with the caller's rights. Needs --allow-deploy",
+    action: "alter",
+    bodies: { "application/json": "NewApp" },
+    answers: { 200: { description: "Stored; its status tells when it runs", shape: "App" } },
+    async handle(call) {
+      const body = await call.jsonBody("NewApp");
+      if (!body.ok) return call.refuse(body);
+      if (call.services.options.allowDeploy !== true)
+        return call.refuse(
+          refuse("policy_violation", "Cannot deploy: this node was started without --allow-deploy"),
+        );
+      if (!isAppName(call.name))
+        return call.refuse(
+          refuse(
+            "invalid_request",
+            'The name of an app is up to 100 letters, digits, ".", "_" and "-"',
+          ),
+        );
+      const { principal, narrowed } = call.caller;
+      const { code, shards: tasks } = body.value;
+      const jobs = await jobsOf(call);
+      const before = await jobs.get(nameOf(call));
+      const ifRevision =
+        !before.ok && before.code === "job_not_found" ? null : granted(before).spec.revision;
+      const job: NewJob = {
+        ...nameOf(call),
+        config: { code },
+        tasks,
+        target: "running",
+        principal,
+        narrowed,
+      };
+      return call.json(200, shown(granted(await jobs.put(job, { ifRevision })).spec));
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "describeApp",
+    method: "GET",
+    path,
+    summary: "Where an app's shards run, and how they do",
+    action: "describe",
+    answers: { 200: { description: "As their nodes tell now", shape: "AppStatus" } },
+    async handle(call) {
+      const jobs = await jobsOf(call);
+      const { spec } = granted(await jobs.get(nameOf(call)));
+      return call.json(200, { ...shown(spec), tasks: granted(await jobs.status(spec)).tasks });
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "setAppTarget",
+    method: "PATCH",
+    path,
+    summary: "Stop an app, or start it again",
+    action: "alter",
+    bodies: { "application/json": "AppTarget" },
+    answers: { 200: { description: "Stored; its status tells when it is so", shape: "App" } },
+    async handle(call) {
+      const body = await call.jsonBody("AppTarget");
+      if (!body.ok) return call.refuse(body);
+      const jobs = await jobsOf(call);
+      const { spec } = granted(await jobs.get(nameOf(call)));
+      const changed = await jobs.put({ ...spec, ...body.value }, { ifRevision: spec.revision });
+      return call.json(200, shown(granted(changed).spec));
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "deleteApp",
+    method: "DELETE",
+    path,
+    summary: "Stop an app and forget its code; its state and views stay in the log",
+    action: "alter",
+    answers: { 204: { description: "Deleted", shape: null } },
+    async handle(call) {
+      granted(await (await jobsOf(call)).delete(nameOf(call)));
+      return respond(call.context, { status: 204, type: null }, null);
+    },
+  }),
+  route({
+    ...ofCluster,
+    id: "getAppLog",
+    method: "GET",
+    path: `${path}/log`,
+    summary: "The last 200 lines of each of an app's shards, which may show its records",
+    action: "alter",
+    auditsItself: true,
+    answers: { 200: { description: "Oldest first", shape: "AppLog" } },
+    async handle(call) {
+      const jobs = await jobsOf(call);
+      const { spec } = granted(await jobs.get(nameOf(call)));
+      const logs = await Promise.all(
+        Array.from({ length: spec.tasks }, (_, task) => jobs.logs({ ...nameOf(call), task })),
+      );
+      const items = logs.flatMap((log, shard) =>
+        log.ok ? log.lines.map((line) => ({ shard, ...line })) : [],
+      );
+      return call.json(200, { items: items.sort((a, b) => a.time - b.time) });
+    },
+  }),
+];
+
+function jobsOf({ services: { options } }: Pick<RouteContext, "services">): Promise<Jobs> {
+  if (options.jobs === undefined) throw new Fault("not_found", "A door without a node has no apps");
+  return options.jobs();
+}
+
+const nameOf = ({ name }: Pick<RouteContext, "name">): JobName => ({ kind: "app", name });
+
+const shown = ({ name, tasks, target, revision, principal }: JobSpec) => ({
+  name,
+  shards: tasks,
+  target,
+  revision,
+  principal,
+});

@@ -1,0 +1,182 @@
+// rivulet apps: deploy, list, status, logs, reset, delete.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
+import { namesOf } from "../streams/runtime/changelog-format.ts";
+import { checkRunnable, isAppName, type TaskReport } from "../streams/runtime/run-options.ts";
+import { keepProcessAlive, systemWorld } from "../world.ts";
+import { Client, segment, urlsOf } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { plural, tableLines, timeText } from "./format.ts";
+
+interface App {
+  readonly name: string;
+  readonly shards: number;
+  readonly target: string;
+  readonly revision: number;
+  readonly principal: string;
+}
+
+interface Status extends App {
+  readonly tasks: readonly {
+    readonly task: number;
+    readonly state: string;
+    readonly nodeId: number | null;
+    readonly trace: string | null;
+    readonly warnings: readonly string[];
+    readonly report: Partial<TaskReport & Pick<App, "revision">>;
+  }[];
+}
+
+const lookMs = 100;
+/** Half a minute at least. */
+const looksMax = 300;
+
+export async function deployApp(call: Invocation): Promise<number> {
+  const { name, ...body } = await packed(call.positionals[0]);
+  const { json } = await new Client(call.options).ask(pathOf(name), { method: "PUT", body });
+  const status = await statusOnce(call, name, ({ state, trace, report }) =>
+    state === "running"
+      ? report.revision === (json as App).revision
+      : state !== "unassigned" && trace !== null,
+  );
+  return await show(call, status);
+}
+
+export async function listApps({ options, terminal }: Invocation): Promise<number> {
+  const { items } = (await new Client(options).ask("/v1/apps")).json as { items: App[] };
+  if (items.length === 0 && !options.json)
+    terminal.say("No app is deployed. See: rivulet apps deploy --help");
+  for (const one of items) {
+    const cells = [one.name, one.target, plural(one.shards, "shard"), one.principal];
+    await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
+  }
+  return 0;
+}
+
+export async function showApp(call: Invocation): Promise<number> {
+  return await show(call, await statusOnce(call, call.positionals[0], () => true));
+}
+
+export async function showAppLog({
+  options,
+  terminal,
+  positionals: [name],
+}: Invocation): Promise<number> {
+  const { json } = await new Client(options).ask(`${pathOf(name)}/log`);
+  for (const line of (
+    json as { items: { shard: number; time: number; level: string; message: string }[] }
+  ).items) {
+    const text = `${timeText(line.time)} ${line.level} shard ${line.shard}: ${line.message}`;
+    await terminal.out(`${options.json ? JSON.stringify(line) : text}\n`);
+  }
+  return 0;
+}
+
+export async function resetApp(call: Invocation): Promise<number> {
+  const {
+    options,
+    positionals: [name],
+  } = call;
+  if (!isAppName(name)) throw new WrongUsage(`${JSON.stringify(name)} is no name of an app`);
+  const client = new Client(options);
+  const owners = await client.ask(`/v1/groups/${namesOf(name).owners}`, { accept: [404] });
+  if (((owners.json as { members?: unknown[] }).members?.length ?? 0) > 0)
+    throw new Failure(
+      `Cannot reset ${name}: a process runs it. Stop that first; one that was killed counts for 6 s more`,
+    );
+  // Who may not see deployed apps may still reset one of their own processes.
+  const deployed = await client.ask(pathOf(name), { accept: [403, 404] });
+  const wasRunning = deployed.status === 200 && (deployed.json as App).target === "running";
+  if (wasRunning) {
+    await client.ask(pathOf(name), { method: "PATCH", body: { target: "stopped" } });
+    await statusOnce(call, name, ({ state }) => state === "stopped");
+  }
+  const sdk = connect(urlsOf(options.url), { token: options.token, fetch: options.fetch });
+  const deleted = await (
+    await import("../streams/runtime/reset.ts")
+  )
+    .resetApp(sdk, name)
+    .catch((thrown: unknown) => {
+      throw new Failure(
+        `Cannot reset ${name}: ${reasonOf(thrown)}${wasRunning ? "\nIt stays stopped until it is deployed again" : ""}`,
+      );
+    });
+  if (wasRunning) await client.ask(pathOf(name), { method: "PATCH", body: { target: "running" } });
+  const words = deleted.length === 0 ? `${name} has no state.` : `Deleted ${deleted.join(", ")}.`;
+  return await tell(call, { name, deleted }, `${words}${wasRunning ? " It begins anew." : ""}`);
+}
+
+export async function deleteApp(call: Invocation): Promise<number> {
+  const [name] = call.positionals;
+  await new Client(call.options).ask(pathOf(name), { method: "DELETE" });
+  return await tell(
+    call,
+    { name },
+    `Deleted the app ${name}. Its state and views stay until: rivulet apps reset ${name}`,
+  );
+}
+
+async function packed(file: string): Promise<{ name: string; code: string; shards: number }> {
+  if (!("Bun" in globalThis))
+    throw new Failure("Packing an app needs Bun; the nodes that run it do not");
+  const { loadApp, packApp } = await import("../streams/runtime/deployed.ts");
+  const folder = mkdtempSync(join(tmpdir(), "rivulet-app-"));
+  const letExit = keepProcessAlive();
+  try {
+    const config = await packApp(file);
+    const { app, settings } = await loadApp(config, {
+      path: join(folder, "app.mjs"),
+      world: systemWorld,
+    });
+    return { ...config, name: app.name, shards: checkRunnable(app, settings) };
+  } catch (thrown) {
+    const reasons =
+      thrown instanceof AggregateError ? thrown.errors.map(String) : [reasonOf(thrown)];
+    throw new Failure(`Cannot deploy ${file}: ${reasons.join("\n")}`);
+  } finally {
+    letExit();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** When every shard is as wanted, or after half a minute. */
+async function statusOnce(
+  call: Invocation,
+  name: string,
+  isSo: (task: Status["tasks"][number]) => boolean,
+): Promise<Status> {
+  for (let looks = 1; ; looks++) {
+    const status = (await new Client(call.options).ask(pathOf(name))).json as Status;
+    if (status.tasks.every(isSo) || looks === looksMax) return status;
+    await call.terminal.pause(lookMs);
+  }
+}
+
+async function show({ options, terminal }: Invocation, status: Status): Promise<number> {
+  const counts = ["lag", "records", "late", "failed"] as const;
+  const rows = status.tasks.map(({ task, state, nodeId, report }) =>
+    [task, state, nodeId, ...counts.map((name) => report[name])].map((cell) => String(cell ?? "-")),
+  );
+  const notes = status.tasks.flatMap(({ task, trace, warnings }) =>
+    [trace ?? [], warnings].flat().map((note) => `Shard ${task}: ${note}`),
+  );
+  const lines = [
+    `${status.name}, as ${status.principal}`,
+    ...tableLines([["shard", "state", "node", ...counts], ...rows]),
+    ...notes,
+  ];
+  await terminal.out(`${options.json ? JSON.stringify(status) : lines.join("\n")}\n`);
+  return status.tasks.some(({ trace }) => trace !== null) ? 1 : 0;
+}
+
+async function tell({ options, terminal }: Invocation, json: unknown, words: string): Promise<0> {
+  if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);
+  else terminal.say(words);
+  return 0;
+}
+
+const pathOf = (name: string): string => `/v1/apps/${segment(name)}`;

@@ -1,0 +1,40 @@
+// The job of a deployed app: a task a shard, in a Worker of the node where src/jobs has placed it.
+
+import { join } from "node:path";
+import { Fault } from "../../errors.ts";
+import type { Task } from "../../jobs/task.ts";
+import { loadApp, type AppConfig } from "./deployed.ts";
+import { checkRunnable } from "./run-options.ts";
+import { runTask } from "./task.ts";
+
+export async function run(task: Task): Promise<void> {
+  const { spec, client, world, stateFolder, signal } = task;
+  if (!task.allowDeploy)
+    throw new Fault(
+      "policy_violation",
+      `Cannot run ${spec.name} here: this node was started without --allow-deploy`,
+    );
+  const { app, settings } = await loadApp(spec.config as AppConfig, {
+    path: join(stateFolder, "app.mjs"),
+    world,
+  });
+  const shards = checkRunnable(app, settings);
+  if (app.name !== spec.name || shards !== spec.tasks) {
+    const detail = `The code was deployed as ${spec.name} with ${spec.tasks} shards, but here it runs ${app.name} with ${shards}`;
+    throw new Fault("invalid_request", detail);
+  }
+  await runTask({
+    ...settings,
+    app: app.name,
+    graph: app.graph,
+    shard: task.index,
+    client,
+    world,
+    stateFolder,
+    signal,
+    owns: () => task.owns(),
+    log: (level, message) => task.log(level, message),
+    warn: (name, message) => task.warn(name, message),
+    report: (report) => task.report({ ...report, revision: spec.revision }),
+  });
+}

@@ -1,0 +1,42 @@
+// Deletes all that an app keeps in the log for itself, so that it begins anew. Its inputs, outputs and dead letters stay.
+//
+// Promise: the changelog goes last, so a reset that was broken off can be run again. Left to others: stopping the app first.
+
+import type { Client, RivuletError } from "../../../edge/client/client.ts";
+import { viewTopicPrefix } from "../../views/table.ts";
+import { namesOf } from "./changelog-format.ts";
+import { hasCode } from "./input-topic.ts";
+import { claimOf } from "./view-row.ts";
+
+/** Resolves with the topics that were deleted. Rejects with RivuletError. */
+export async function resetApp(client: Client, app: string): Promise<string[]> {
+  const names = namesOf(app);
+  const changelog = await client.admin
+    .describeTopic(names.changelog)
+    .catch(unless("unknown_topic_or_partition"));
+  // Ends a transaction that its last owner left open.
+  for (let shard = 0; shard < (changelog?.partitions ?? 0); shard++)
+    await client.raiseFence(names.fence(shard));
+  const topics: string[] = [];
+  for await (const { name } of client.admin.listTopics({ prefix: viewTopicPrefix })) {
+    const claim = await claimOf(client, name).catch(unless("topic_authorization_failed"));
+    if (claim?.app === app) topics.push(name);
+  }
+  for await (const { name } of client.admin.listTopics({ prefix: names.repartition("") }))
+    topics.push(name);
+  if (changelog !== null) topics.push(changelog.name);
+  for (const group of [names.lagGroup, names.owners]) {
+    // Nothing depends on them.
+    const answer = await client.fetch(`/v1/groups/${group}`, { method: "DELETE" });
+    await answer.arrayBuffer();
+  }
+  for (const topic of topics) await client.admin.deleteTopic(topic);
+  return topics;
+}
+
+const unless =
+  (code: string) =>
+  (error: RivuletError): null => {
+    if (hasCode(error, code)) return null;
+    throw error;
+  };
