@@ -377,7 +377,8 @@ export function printExpression(e: Expression): string {
         e.escape && `ESCAPE ${string(e.escape)}`,
       );
     case "subscript":
-      return `${atLeast(tightest, e.base)}[${printExpression(e.index)}]`;
+      // ARRAY[1] would make an array.
+      return `${atLeast(tightest, e.base).replace(/^ARRAY$/, "`ARRAY`")}[${printExpression(e.index)}]`;
     case "field":
       return `${atLeast(tightest, e.base)}->${printName(e.name)}`;
     case "call":

@@ -57,6 +57,9 @@ for (const test of casesIn(folder)) {
 }
 
 console.log("\nThe rest-*.json cases need a server, and are not judged here.");
+console.log(
+  "Not compared: ksqlDB's internal topics, the text of registered schemas, the words of a refusal.",
+);
 for (const { name, aim, passed, all } of [positives, refusals]) {
   const percent = all === 0 ? 100 : (100 * passed) / all;
   console.log(`${passed} of ${all} ${name}: ${percent.toFixed(1)}% (aim: over ${aim}%)`);

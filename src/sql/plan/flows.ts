@@ -258,7 +258,8 @@ function joinSide(join: Joining, side: "left" | "right", wiring: Wiring): Flow<R
 
   return map<Row, Row>(flow, (change, send) => {
     const key =
-      unlessNull(change.key as Row | null) ?? (isTable ? [...(change.key as Row), null] : null);
+      unlessNull(change.key as Row | null) ??
+      (isTable ? [...(change.key as Row), flow.name] : null);
     send(key === change.key ? change : { ...change, key });
   });
 }

@@ -60,10 +60,10 @@ function joinOne(sides: { left: Step; right: Input }, join: Join, context: JoinC
     fail("unsupported", "Only a pull query can join without ON");
   const { left } = sides;
   const right = sides.right.step;
-  checkKinds({ left, right }, join);
-  checkWindows(left, right);
   const on = context.names.resolve(join.on);
   const found = conjunctsOf(on).map((equality) => pairOf(equality, sides, context.environment));
+  checkKinds({ left, right }, join);
+  checkWindows(left, right);
   const pairs = right.yields === "table" ? inOrderOfKey(found, sides.right) : found;
   const slots = [...left.slots, ...right.slots];
   const { yields, window } = left;
@@ -196,7 +196,7 @@ function inOrderOfKey(pairs: readonly Pair[], { alias, step }: Input): Pair[] {
   );
 }
 
-export function isKeyedBy({ key }: Shape, expressions: readonly Expression[]): boolean {
+function isKeyedBy({ key }: Shape, expressions: readonly Expression[]): boolean {
   return (
     key.length === expressions.length &&
     key.every((part, at) => isAmong(part.spellings, expressions[at]))

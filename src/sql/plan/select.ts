@@ -104,7 +104,7 @@ function select(query: Query, outer: Context): Selection {
   let step = filtered(joined, query.where && clause("WHERE", query.where), environment);
   const partitionBy = query.partitionBy.map((each) => clause("PARTITION BY", each));
   if (partitionBy.length > 0) step = partitioned(step, partitionBy, environment);
-  const items = itemsOf(query, { names, step, keyColumns, made, environment });
+  const items = itemsOf(query, { names, step, keyColumns, made, environment, standard });
   const expressions = items.map(({ expression }) => expression);
   const having = query.having && clause("HAVING", query.having);
   const by = query.groupBy.map((each) => clause("GROUP BY", each));
@@ -294,7 +294,9 @@ function filtered(input: Step, condition: Expression | undefined, environment: E
 function partitioned(input: Step, by: readonly Expression[], environment: Environment): Step {
   const isNull = by.length === 1 && by[0].kind === "null";
   const key = isNull ? [] : keyOf(by, input, environment);
-  // Where the key stays, its other spellings must still give way to the one that was asked for.
+  // Behind an outer join, a column that passes for the key may be NULL: so a stream gets its key anew in any case.
+  if (input.yields === "stream" && input.window === undefined)
+    return { ...shapeOf(input), kind: "rekey", input, by: isNull ? [] : by, key };
   return { ...rekeyed(input, key), key };
 }
 
@@ -321,13 +323,26 @@ interface ListContext {
   /** Those that a join has made. */
   readonly keyColumns: readonly ColumnReference[];
   readonly made: readonly string[];
+  readonly standard: boolean;
   readonly environment: Environment;
 }
 
 /** The SELECT list with a name for each column, and without stars. */
 function itemsOf(query: Query, context: ListContext): Item[] {
   const { names, step, made, environment } = context;
-  const nameOf = names.namer();
+  const asKsql = names.namer();
+  const bare = query.select.flatMap((item) =>
+    item.kind === "expression"
+      ? (item.alias ?? ("name" in item.expression ? item.expression.name : []))
+      : [],
+  );
+  // In standard SQL `a.id` is called ID, whatever other sources have: here, unless the list has another.
+  const nameOf = (expression: Expression): string =>
+    context.standard &&
+    expression.kind === "column" &&
+    bare.indexOf(expression.name) === bare.lastIndexOf(expression.name)
+      ? expression.name
+      : asKsql(expression);
   const expand = (item: SelectItem): Item[] => {
     if (item.kind === "all")
       return query.partitionBy.length > 0

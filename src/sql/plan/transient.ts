@@ -30,7 +30,8 @@ function namesRead(part: unknown, given: ReadonlySet<string>): string[] {
   if (typeof part !== "object" || part === null) return [];
   const relation = part as Relation;
   if (relation.kind === "source") return given.has(relation.name) ? [] : [relation.name];
-  if (!("with" in part)) return Object.values(part).flatMap((each) => namesRead(each, given));
+  if (!Object.hasOwn(part, "with"))
+    return Object.values(part).flatMap((each) => namesRead(each, given));
   const { with: named, ...rest } = part as Query;
   const known = new Set(given);
   const inside = named.flatMap(({ name, query }) => {

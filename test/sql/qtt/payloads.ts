@@ -15,7 +15,7 @@ import { jsonTextReader, toJsonText } from "../../../src/sql/formats/json-values
 import { fetchSchema } from "../../../src/sql/plan/schemas.ts";
 import { latestSchema, specOf, type Part, type Stored } from "../../../src/sql/plan/storage.ts";
 import type { Sandbox } from "../../../src/sql/sandbox.ts";
-import type { Row, SqlType } from "../../../src/sql/types.ts";
+import type { Row, SqlType, Value } from "../../../src/sql/types.ts";
 import { Numeral, parseJson, type Json } from "./cases.ts";
 
 export interface Place {
@@ -47,7 +47,7 @@ export async function bytesOf(
     return Buffer.concat([head, Buffer.from(text)]);
   }
   const { own, type, isBare } = bySchema(spec, schema);
-  const value = jsonTextReader(type)(text);
+  const value = jsonTextReader(type)(JSON.stringify(inCaseOf(type, json)));
   return createFormat(own).encode(isBare ? [value] : (value as Row));
 }
 
@@ -67,7 +67,34 @@ export async function jsonOf(
     id === undefined ? undefined : await fetchSchema(sandbox.registry, `/schemas/ids/${id}`);
   const { own, type, isBare } = bySchema(spec, found && { id: id!, source: found.source });
   const row = createFormat(own, { sourceOf: () => found?.source, idOf: () => id! }).decode(bytes);
-  return parseJson(toJsonText(isBare ? (row?.[0] ?? null) : row, type));
+  const value = isBare ? (row?.[0] ?? null) : row;
+  return parseJson(
+    toJsonText(
+      type.kind === "STRUCT" && value !== null ? (value as Row).map(unlessEmpty) : value,
+      type,
+    ),
+  );
+}
+
+/** ksqlDB's runner shows a column of no bytes as null. */
+const unlessEmpty = (value: Value): Value =>
+  value instanceof Uint8Array && value.length === 0 ? null : value;
+
+/** ksqlDB's runner finds the fields of a schema whatever their case. */
+function inCaseOf(type: SqlType, json: Json): Json {
+  if (type.kind === "ARRAY" && Array.isArray(json))
+    return json.map((item) => inCaseOf(type.item, item));
+  if (json === null || typeof json !== "object" || json instanceof Numeral || Array.isArray(json))
+    return json;
+  const entries = Object.entries(json).map(([name, value]) => {
+    if (type.kind !== "STRUCT")
+      return [name, type.kind === "MAP" ? inCaseOf(type.value, value) : value];
+    const field =
+      type.fields.find((each) => each.name === name) ??
+      type.fields.find((each) => each.name.toUpperCase() === name.toUpperCase());
+    return field === undefined ? [name, value] : [field.name, inCaseOf(field.type, value)];
+  });
+  return Object.fromEntries(entries) as Json;
 }
 
 /** A format for all that the schema holds, whatever the source has made of it. */
