@@ -3,7 +3,7 @@
 //   from sources   src/program-files.ts     src/journal/write-worker.ts     drizzle/
 //   as a bundle    dist/node/command.js     dist/node/write-worker.js       drizzle/      (launcher/bundle.ts)
 
-/** Entries of Workers and of the process for jobs, from here. */
+/** Entries of Workers and of child processes, from here. */
 export const workerFiles = {
   "write-worker": "./journal/write-worker.ts",
   "compactor-worker": "./journal/compactor-worker.ts",
@@ -14,6 +14,7 @@ export const workerFiles = {
   "read-model-worker": "./cluster/read-model-worker.ts",
   "job-process": "./jobs/job-process.ts",
   "task-worker": "./jobs/task-worker.ts",
+  "pull-process": "./sql/pull/pull-process.ts",
 } as const;
 
 export type WorkerName = keyof typeof workerFiles;

@@ -1,5 +1,6 @@
 // The calls that are no function of one row: aggregates, and table functions. Both refuse with an SqlError when they are
-// compiled, and never throw afterwards: a row that fails changes nothing, or gives no rows, and goes to the processing log.
+// compiled. A table function that fails gives no rows and goes to the processing log. An aggregate that fails, as a DECIMAL
+// sum that overflows, throws an SqlError: to pass over the row would make every later result wrong.
 
 import type { Scope } from "./compile.ts";
 import { fail } from "./errors.ts";
@@ -32,24 +33,23 @@ export function compileAggregate(call: Call, scope: Scope): Aggregate {
     fail("invalid_statement", `${definition.name} is no aggregate function`);
   const { made: fold, args, result: type } = generator.application<Fold>(call, definition);
   const argsOf = generator.program.finish(args, "array") as (row: Row) => List;
-  const guarded =
-    <Other>(step: (state: Value, other: Other) => Value) =>
-    (state: Value, other: Other): Value => {
-      try {
-        return step(state, other);
-      } catch (thrown) {
-        scope.log?.(rowError(thrown));
-        return state;
-      }
-    };
-  const result = guarded((_none, state: Value) => fold.result(state));
   return {
     type,
     init: () => fold.init(),
-    add: guarded((state, row: Row) => fold.add(state, argsOf(row))),
-    ...(fold.remove && { remove: guarded((state, row: Row) => fold.remove!(state, argsOf(row))) }),
-    merge: guarded((one, other: Value) => fold.merge(one, other)),
-    result: (state) => result(null, state),
+    add: failing((state, row: Row) => fold.add(state, argsOf(row))),
+    ...(fold.remove && { remove: failing((state, row: Row) => fold.remove!(state, argsOf(row))) }),
+    merge: failing((one, other: Value) => fold.merge(one, other)),
+    result: failing((state) => fold.result(state)),
+  };
+}
+
+function failing<Other = void>(step: (state: Value, other: Other) => Value) {
+  return (state: Value, other: Other): Value => {
+    try {
+      return step(state, other);
+    } catch (thrown) {
+      throw rowError(thrown);
+    }
   };
 }
 

@@ -186,6 +186,8 @@ export function doubleText(value: number): string {
   if (value === 0) return Object.is(value, -0) ? "-0.0" : "0.0";
   const size = Math.abs(value);
   if (size >= 1e-3 && size < 1e7) return Number.isInteger(value) ? `${value}.0` : String(value);
-  const [mantissa, exponent] = value.toExponential().split("e");
-  return `${mantissa}${mantissa.includes(".") ? "" : ".0"}E${Number(exponent)}`;
+  const [mantissa, exponent] = value
+    .toExponential(/^-?\de/.test(value.toExponential()) ? 1 : undefined)
+    .split("e");
+  return `${mantissa}E${Number(exponent)}`;
 }

@@ -14,11 +14,10 @@ import type { NamedTypes } from "./resolve-type.ts";
 import type { Expression } from "./syntax.ts";
 import { typeText, type Row, type SqlType, type Value } from "./types.ts";
 
-/** A place in the row. */
-export interface Slot {
-  readonly index: number;
-  readonly type: SqlType;
-}
+/** A place in the row, or what gives the value when it is needed. */
+export type Slot = { readonly type: SqlType } & (
+  { readonly index: number } | { readonly read: () => Value }
+);
 
 /** What an expression may refer to. */
 export interface Scope {

@@ -3,20 +3,19 @@
 import { systemWorld } from "../world.ts";
 import { arithmeticType, operationOf } from "./arithmetic.ts";
 import { castOf, parseDouble, unchanged, type Conversion } from "./cast.ts";
-import { commonType, comparedType, typeOfInteger, widened } from "./coerce.ts";
+import { commonType, typeOfInteger, widened } from "./coerce.ts";
 import type { Scope } from "./compile.ts";
 import { exactOf, rounded, typeOfNumeral } from "./decimal.ts";
 import { fail } from "./errors.ts";
 import { builtIn } from "./functions/catalogue.ts";
 import type { Definition, Overload, Site } from "./functions/definition.ts";
 import { chooseOverload, type Argument } from "./functions/overload.ts";
-import { likeMatcher } from "./like.ts";
+import { comparison, like, logical, membership } from "./predicates.ts";
 import { printExpression } from "./printer.ts";
-import { Program, type Code } from "./program.ts";
+import { derived, Program, type Code } from "./program.ts";
 import { unitMs } from "./query-grammar.ts";
 import { resolveType } from "./resolve-type.ts";
-import type { Call, ComparisonOperator, Expression, Literal } from "./syntax.ts";
-import { parseTimestamp } from "./time-text.ts";
+import type { Call, Expression, Literal } from "./syntax.ts";
 import {
   arrayOf,
   BIGINT,
@@ -33,16 +32,16 @@ import {
 } from "./types.ts";
 import {
   checkLength,
-  comparatorOf,
   distinctEntries,
   identityOf,
   long,
-  remembering,
   type Entries,
   type List,
 } from "./values.ts";
 
 type Of<Kind> = Extract<Expression, { kind: Kind }>;
+
+const codeLengthMax = 2_000_000;
 
 /** A call whose signature is chosen. `args` are without the `const` ones. */
 export interface Application<Made> {
@@ -72,6 +71,8 @@ export class Generator {
     let code = this.#known.get(node);
     if (code === undefined)
       this.#known.set(node, (code = this.#reference(node) ?? this.#computed(node)));
+    // BETWEEN and CASE repeat their operand, which may be another of them.
+    if (code.text.length > codeLengthMax) fail("limit_exceeded", "The expression is too large");
     return code;
   }
 
@@ -104,7 +105,7 @@ export class Generator {
     });
     const { overload, parameters, types, result } = chooseOverload<Made>(definition, shapes);
     const args = codes.map((code, at) =>
-      this.program.guarded(types[at] ? this.#cast(code, types[at]) : code),
+      this.program.guarded(types[at] ? this.cast(code, types[at]) : code),
     );
     const constants = args.flatMap(({ constant }, at) => {
       if (!parameters[at].isConstant) return [];
@@ -152,7 +153,10 @@ export class Generator {
       node.kind === "column" && node.source === undefined && this.#parameters.get(node.name);
     if (parameter) return parameter;
     const slot = this.#scope.slotOf(node);
-    return slot && { text: `row[${Math.trunc(slot.index)}]`, type: slot.type, mayThrow: false };
+    if (slot === undefined) return undefined;
+    if ("read" in slot)
+      return { text: `${this.program.bind(slot.read)}()`, type: slot.type, mayThrow: true };
+    return { text: `row[${Math.trunc(slot.index)}]`, type: slot.type, mayThrow: false };
   }
 
   #computed(node: Expression): Code {
@@ -164,14 +168,15 @@ export class Generator {
       case "arithmetic":
         return this.#arithmetic(node);
       case "comparison":
-        return this.#comparison(node.operator, [node.left, node.right]);
+        return comparison(this, node.operator, [node.left, node.right]);
       case "between":
-        return this.#logical("AND", [
-          this.#comparison(">=", [node.operand, node.low]),
-          this.#comparison("<=", [node.operand, node.high]),
+        return logical(this, "AND", [
+          comparison(this, ">=", [node.operand, node.low]),
+          comparison(this, "<=", [node.operand, node.high]),
         ]);
       case "logical":
-        return this.#logical(
+        return logical(
+          this,
           node.operator,
           [node.left, node.right].map((side) => this.condition(side, node.operator)),
         );
@@ -184,14 +189,14 @@ export class Generator {
         ]);
       }
       case "in":
-        return this.#in(node);
+        return membership(this, node);
       case "like":
-        return this.#like(node);
+        return like(this, node);
       case "case":
         return this.#case(node);
       case "cast":
         return this.program.guarded(
-          this.#cast(this.#part(node.operand), resolveType(node.type, this.#scope.types)),
+          this.cast(this.#part(node.operand), resolveType(node.type, this.#scope.types)),
         );
       case "array":
       case "map":
@@ -237,7 +242,7 @@ export class Generator {
   }
 
   /** Null if an operand is null, else what a function of ours makes of them. */
-  #applied(operands: readonly Code[], type: SqlType, compute: (...values: never[]) => Value): Code {
+  applied(operands: readonly Code[], type: SqlType, compute: (...values: never[]) => Value): Code {
     return this.#strict(
       operands,
       type,
@@ -245,11 +250,11 @@ export class Generator {
     );
   }
 
-  #cast(code: Code, type: SqlType): Code {
-    return this.#converted(code, { type, convert: castOf(code.type, type) });
+  cast(code: Code, type: SqlType): Code {
+    return this.converted(code, { type, convert: castOf(code.type, type) });
   }
 
-  #converted(code: Code, { type, convert }: { type: SqlType; convert: Conversion }): Code {
+  converted(code: Code, { type, convert }: { type: SqlType; convert: Conversion }): Code {
     if (convert === unchanged) return { ...code, type };
     try {
       if (code.constant !== undefined)
@@ -309,7 +314,7 @@ export class Generator {
     const negate = (value: Value) => times(value, -1);
     const value = code.constant?.value ?? null;
     return value === null
-      ? this.#applied([code], code.type, negate)
+      ? this.applied([code], code.type, negate)
       : this.program.constant(negate(value), code.type);
   }
 
@@ -332,109 +337,12 @@ export class Generator {
     };
   }
 
-  #comparison(operator: ComparisonOperator, nodes: readonly [Expression, Expression]): Code {
-    const sides = nodes.map((node, at) => this.#timeText(node, nodes[1 - at]) ?? this.code(node));
-    const [left, right] = sides.map(({ type }) => type);
-    if (left === null || right === null)
-      fail(
-        "type_mismatch",
-        `Comparison with NULL not supported: ${typeText(left)} ${operator} ${typeText(right)}. Use 'IS NULL' or 'IS NOT NULL' instead.`,
-      );
-    const type = comparedType(left, right);
-    const isOrdering = /^[<>]=?$/.test(operator);
-    if (
-      type === undefined ||
-      (isOrdering && (type.kind === "BOOLEAN" || comparatorOf(type) === undefined))
-    )
-      fail(
-        "type_mismatch",
-        `Cannot compare ${printExpression(nodes[0])} (${typeText(left)}) to ${printExpression(nodes[1])} (${typeText(right)}) with ${operator}`,
-      );
-    const operands = sides.map((side) => this.#comparable(side, type));
-    const test = (one: string, other: string) => {
-      if (!isOrdering)
-        return `${one} ${operator === "=" || operator === "IS NOT DISTINCT FROM" ? "===" : "!=="} ${other}`;
-      const isPlain = type.kind !== "DECIMAL" && type.kind !== "BYTES";
-      return isPlain
-        ? `${one} ${operator} ${other}`
-        : `${this.program.bind(comparatorOf(type))}(${one}, ${other}) ${operator} 0`;
-    };
-    const compared = isOrdering ? operands : operands.map((operand) => this.#identity(operand));
-    const text = operator.startsWith("IS")
-      ? `(${test(compared[0].text, compared[1].text)})`
-      : this.program.unlessNull(compared, test, "false");
-    return derived(text, BOOLEAN, compared);
-  }
-
-  /** ROWTIME > '2020-01-01': beside a column of the system that counts milliseconds, a text is a time. */
-  #timeText(node: Expression, other: Expression): Code | undefined {
-    const isTime =
-      other.kind === "column" && /(?:^|[._])(?:ROWTIME|WINDOWSTART|WINDOWEND)$/.test(other.name);
-    if (node.kind !== "string" || !isTime || this.code(other).type?.kind !== "BIGINT")
-      return undefined;
-    return this.program.constant(parseTimestamp(node.value), BIGINT);
-  }
-
-  /** Collections are compared in a type that holds both; where there is none, they differ. */
-  #comparable(side: Code, type: SqlType): Code {
-    return comparatorOf(type) === undefined ? side : this.#cast(side, type);
-  }
-
-  /** What `===` can compare. */
-  #identity(code: Code): Code {
-    const type = code.type!;
-    if (comparatorOf(type) !== undefined && type.kind !== "BYTES") return code;
-    return this.#converted(code, { type: STRING, convert: identityOf(type) });
-  }
-
-  #logical(operator: "AND" | "OR", sides: readonly Code[]): Code {
-    const [left, right, decisive] = [
-      this.program.variable(),
-      this.program.variable(),
-      operator === "OR",
-    ];
-    const decides = `(${left} = ${sides[0].text}) === ${decisive} || (${right} = ${sides[1].text}) === ${decisive}`;
-    return derived(
-      `(${decides} ? ${decisive} : ${left} === null ? null : ${right})`,
-      BOOLEAN,
-      sides,
-    );
-  }
-
-  #in({ operand, list }: Of<"in">): Code {
-    const members = list.filter(({ kind }) => kind !== "null");
-    const times = members.map((member) => this.#timeText(member, operand));
-    const all = times.every((time) => time !== undefined)
-      ? [this.code(operand), ...times]
-      : this.#list([operand, ...members]);
-    if (all[0].type === null) return this.program.constant(false, BOOLEAN);
-    const [value, ...others] = all.map((code) => this.#identity(code));
-    const constants = new Set(others.flatMap(({ constant }) => (constant ? [constant.value] : [])));
-    const test = (name: string) =>
-      [
-        `${this.program.bind(constants)}.has(${name})`,
-        ...others.filter(({ constant }) => !constant).map(({ text }) => `${name} === ${text}`),
-      ].join(" || ");
-    return derived(this.program.unlessNull([value], test, "false"), BOOLEAN, [value, ...others]);
-  }
-
-  #like({ operand, pattern, escape }: Of<"like">): Code {
-    const operands = [this.code(operand), this.code(pattern)];
-    for (const { type } of operands)
-      if (type !== null && type.kind !== "STRING")
-        fail("type_mismatch", `LIKE needs a STRING, got ${typeText(type)}`);
-    const matcherOf = remembering((text) => likeMatcher(text, escape));
-    const matches = (text: string, wanted: string) => matcherOf(wanted)(text);
-    const charged = operands.map((code) => this.program.charged(code, "length"));
-    return { ...this.#applied(charged, BOOLEAN, matches), mayThrow: true };
-  }
-
   #case({ operand, branches, otherwise = { kind: "null" } }: Of<"case">): Code {
     const conditions = branches.map(({ when }) =>
-      operand === undefined ? this.condition(when, "WHEN") : this.#comparison("=", [operand, when]),
+      operand === undefined ? this.condition(when, "WHEN") : comparison(this, "=", [operand, when]),
     );
-    const results = [...branches.map(({ result }) => result), otherwise].map((node) =>
-      this.code(node),
+    const results = this.#alike(
+      [...branches.map(({ result }) => result), otherwise].map((node) => this.code(node)),
     );
     const types = results.flatMap(({ type }) => type ?? []);
     if (types.length === 0)
@@ -452,12 +360,26 @@ export class Generator {
     ]);
   }
 
+  /** THEN total ELSE 0: literal numbers become the wider type of another result. */
+  #alike(results: readonly Code[]): readonly Code[] {
+    const typed = results.filter(({ type }) => type !== null);
+    const computed = typed.filter(({ constant }) => constant === undefined);
+    let type = (computed[0] ?? typed[0])?.type ?? undefined;
+    if (
+      !typed.every((code) => isNumeric(code.type!)) ||
+      !computed.every((code) => sameType(code.type, type!))
+    )
+      return results;
+    for (const code of typed) type &&= widened(code.type!, type);
+    return type === undefined ? results : results.map((code) => this.cast(code, type));
+  }
+
   /** The members in their common type. */
-  #list(members: readonly Expression[]): Code[] {
+  list(members: readonly Expression[]): Code[] {
     const type = commonType(members, (member) => this.#part(member).type);
     return members.map((member) => {
       const code = this.#part(member);
-      return type === null ? code : this.program.guarded(this.#cast(code, type));
+      return type === null ? code : this.program.guarded(this.cast(code, type));
     });
   }
 
@@ -474,7 +396,7 @@ export class Generator {
       );
     };
     if (node.kind === "array") {
-      const items = this.#list(node.items);
+      const items = this.list(node.items);
       return derived(
         listed(items),
         arrayOf(typeOf(items, "an array with all NULL elements")),
@@ -489,8 +411,8 @@ export class Generator {
       }));
       return derived(listed(values), structOf(fields), values);
     }
-    const keys = this.#list(node.entries.map(({ key }) => key));
-    const values = this.#list(node.entries.map(({ value }) => value));
+    const keys = this.list(node.entries.map(({ key }) => key));
+    const values = this.list(node.entries.map(({ value }) => value));
     const type = mapOf(
       typeOf(keys, "a map with all NULL keys"),
       typeOf(values, "a map with all NULL values"),
@@ -507,7 +429,7 @@ export class Generator {
     const [base, index] = [this.code(node.base), this.code(node.index)];
     const { type } = base;
     if (type?.kind === "ARRAY" && (index.type === null || isNumeric(index.type)))
-      return this.#applied([base, this.#cast(index, BIGINT)], type.item, itemAt);
+      return this.applied([base, this.cast(index, BIGINT)], type.item, itemAt);
     if (type?.kind !== "MAP") {
       const hint = type?.kind === "STRUCT" ? ": write -> for a field" : "";
       fail(
@@ -529,8 +451,8 @@ export class Generator {
       const wanted = identity(key);
       return entries.find((entry) => identity(convert(entry[0])) === wanted)?.[1] ?? null;
     };
-    return this.#applied(
-      [this.program.charged(base, "length"), this.#cast(index, keyType)],
+    return this.applied(
+      [this.program.charged(base, "length"), this.cast(index, keyType)],
       type.value,
       valueAt,
     );
@@ -549,12 +471,6 @@ export class Generator {
     return this.#strict([code], code.type.fields[at].type, (struct) => `${struct}[${at}]`);
   }
 }
-
-const derived = (text: string, type: SqlType, parts: readonly Code[]): Code => ({
-  text,
-  type,
-  mayThrow: parts.some(({ mayThrow }) => mayThrow),
-});
 
 const listed = (codes: readonly Code[]) => `[${codes.map(({ text }) => text).join()}]`;
 

@@ -126,3 +126,10 @@ export function rowError(thrown: unknown): SqlError {
   if (thrown instanceof SqlError) return thrown;
   return new SqlError("invalid_value", thrown instanceof Error ? thrown.message : String(thrown));
 }
+
+/** Code that throws only where a part of it does. */
+export const derived = (text: string, type: SqlType, parts: readonly Code[]): Code => ({
+  text,
+  type,
+  mayThrow: parts.some(({ mayThrow }) => mayThrow),
+});

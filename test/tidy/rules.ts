@@ -65,7 +65,15 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/records",
     ".",
   ],
-  "src/sql": ["src/dataflow", "src/views", "src/registry", "src/records", "src/bytes", "."],
+  "src/sql": [
+    "src/dataflow",
+    "src/views",
+    "src/journal",
+    "src/registry",
+    "src/records",
+    "src/bytes",
+    ".",
+  ],
   "src/jobs": [
     "src/connect",
     "src/streams",

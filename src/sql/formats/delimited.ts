@@ -33,7 +33,10 @@ export function delimited(columns: readonly Column[], written = ","): RowCodec {
     encode(row) {
       const fields = columns.map(({ type }, at) => {
         const text = fieldText(row[at], type);
-        const isBare = text === "" ? at > 0 || row[at] === null : !needsQuotes(text, delimiter);
+        const isBare =
+          text === ""
+            ? at > 0 || row[at] === null
+            : !needsQuotes(text, delimiter) && (at > 0 || /^[a-z\d]/i.test(text));
         return isBare ? text : `"${text.replaceAll('"', '""')}"`;
       });
       return bytesOfText(fields.join(delimiter));
@@ -56,7 +59,7 @@ function fieldText(value: Value, type: SqlType): string {
   return isTemporal(type) ? (value as number).toString() : textOf(value, type);
 }
 
-/** As Apache Commons CSV decides: equal keys must be equal bytes, whoever wrote them. */
+/** As Commons CSV 1.4 decides, which also quotes a line that begins with no letter or digit: equal keys must be equal bytes, whoever wrote them. */
 const needsQuotes = (text: string, delimiter: string): boolean =>
   text[0] <= "#" || text.at(-1)! <= " " || text.includes(delimiter) || /["\r\n]/.test(text);
 

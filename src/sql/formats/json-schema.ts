@@ -148,7 +148,7 @@ class Shaper {
     const logicalName = typeof title === "string" && title.startsWith(connect) ? title : undefined;
     const names = [
       logicalName,
-      schema["connect.type"],
+      type === "string" && schema["connect.type"] !== "bytes" ? type : schema["connect.type"],
       type ?? ("enum" in schema || "const" in schema ? "string" : undefined),
     ];
     return {

@@ -5,6 +5,7 @@ import { ScalarType, type DescField, type DescMessage, type DescOneof } from "@b
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { digitsOf } from "../../registry/exact-json.ts";
+import type { SchemaSource } from "../../registry/format.ts";
 import { protobufCodec } from "../../registry/protobuf/codec.ts";
 import { link } from "../../registry/protobuf/link.ts";
 import { exactOf, fitted, unscaledOf } from "../decimal.ts";
@@ -62,7 +63,9 @@ export const protobuf: Language = {
     ].join("\n");
   },
   shapeOf(source, name) {
-    const messages = [...nestedTypes(link(source).file)].filter((type) => type.kind === "message");
+    const messages = [...nestedTypes(link(withMeta(source)).file)].filter(
+      (type) => type.kind === "message",
+    );
     const isDefault = name === undefined || name.startsWith("ConnectDefault");
     const meant =
       messages.find(({ typeName }) => isDefault || typeName === name) ??
@@ -87,6 +90,13 @@ export const protobuf: Language = {
     };
   },
 };
+
+/** A decimal's precision stands in an option, whose import people leave out. */
+function withMeta(source: SchemaSource): SchemaSource {
+  const lacks =
+    source.text.includes("confluent.field_meta") && !source.text.includes("confluent/meta.proto");
+  return lacks ? { ...source, text: `${source.text}\nimport "confluent/meta.proto";` } : source;
+}
 
 type Members = Record<string, unknown>;
 

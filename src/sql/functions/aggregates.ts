@@ -120,7 +120,7 @@ function spread(
     add(state, [value]) {
       if (value === null) return state;
       const [[count, total, squares], x] = [state, value as number];
-      const more = count === 0 ? 0 : (x * count - total) ** 2 / (count * (count + 1));
+      const more = count === 0 ? 0 : (x * (count + 1) - (total + x)) ** 2 / (count * (count + 1));
       return [count + 1, total + x, squares + more];
     },
     remove(state, [value]) {

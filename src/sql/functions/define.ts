@@ -42,7 +42,7 @@ export interface UserAggregate<State> {
   result(state: State): unknown;
 }
 
-/** All get nulls too. What they throw makes the result null and goes to the processing log. */
+/** All get nulls too. What `call` or `rows` throws goes to the processing log; what an aggregate throws fails the record. */
 export type UserFunction<State = unknown> = Head &
   (
     | { readonly call: (...args: never[]) => unknown }

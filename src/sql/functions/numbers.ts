@@ -128,7 +128,7 @@ function wholeType([type]: readonly SqlType[]) {
 function decimalRounding(mode: Decimal.Rounding): (site: Site) => Computation {
   return ({ result }) =>
     (x: string, places = 0) =>
-      rounded(new Exact(x).toNearest(unitAt(places), mode), result as DecimalType);
+      new Exact(x).toNearest(unitAt(places), mode).toFixed((result as DecimalType).scale);
 }
 
 const unitAt = (places: number): string =>

@@ -46,7 +46,11 @@ export function chooseOverload<Made>(
       (overload) => candidateOf(overload, args, fit) ?? [],
     );
   const exact = candidates("exact");
-  if (exact.length > 1 && args.every((arg) => arg.is === "value" && arg.type === null))
+  if (
+    exact.length > 1 &&
+    args.length > 0 &&
+    args.every((arg) => arg.is === "value" && arg.type === null)
+  )
     refuse("cannot be resolved without a CAST due to ambiguous method parameters");
   const chosen = exact[0] ?? candidates("widened")[0] ?? refuse("does not accept parameters");
   const { overload, parameters, bindings } = chosen;

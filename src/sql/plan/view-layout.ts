@@ -5,6 +5,7 @@
 import type { ViewRow } from "../../dataflow/ports.ts";
 import type { ViewColumn } from "../../views/table.ts";
 import { windowBounds, type Source } from "../catalogue.ts";
+import { cellOf, viewColumnOf } from "../cells.ts";
 import { jsonTextWriter } from "../formats/json-values.ts";
 import { BIGINT, type Row } from "../types.ts";
 import type { Result } from "./result.ts";
@@ -12,17 +13,17 @@ import type { Result } from "./result.ts";
 export interface Layout {
   readonly columns: readonly ViewColumn[];
   /** `json`: an object by column, without ROWTIME. */
-  rowOf(row: ViewRow): { json: string; cells: string[] };
+  rowOf(row: ViewRow): { json: string; cells: ReturnType<ReturnType<typeof cellOf>>[] };
 }
 
 export function layoutOf(source: Source, result: Result): Layout {
   const bounds = source.window ? windowBounds.map((name) => ({ name, type: BIGINT })) : [];
   const naming = [...result.keys, ...bounds];
   const all = [...naming, { name: "ROWTIME", type: BIGINT }, ...result.values];
-  const cells = all.map(({ type }) => jsonTextWriter(type));
+  const cells = all.map(({ type }) => cellOf(type));
   const json = jsonTextWriter({ kind: "STRUCT", fields: [...naming, ...result.values] });
   return {
-    columns: all.map(({ name }, at) => ({ name, type: "json", key: at < naming.length })),
+    columns: all.map(({ name, type }, at) => viewColumnOf({ name, type }, at < naming.length)),
     rowOf({ key, window, time, value }) {
       const head = [
         ...(key as Row).slice(0, result.keys.length),

@@ -1,0 +1,228 @@
+// Pull queries: any SELECT over views, from strangers.
+//
+//   a query without functions that reads a few hundred small rows in a few ms  ->  on the node's thread
+//   all others, and those that turn out to need more                           ->  a child process, killed at its limits
+//
+// Promise: no text of a query reaches SQLite, which only scans (scan.ts); expressions, joins and aggregates are ours, so
+// they mean what they mean in a query that runs on. Left to others: who may read a view, and holding it still meanwhile.
+
+import { Fault } from "../errors.ts";
+import type { ViewTable } from "../views/table.ts";
+import type { Timer, World } from "../world.ts";
+import { typeOfColumn, valueOfCell, type Cell } from "./cells.ts";
+import { compileCondition } from "./compile.ts";
+import { fail } from "./errors.ts";
+import { builtIn } from "./functions/catalogue.ts";
+import { parseExpression, parseOrderings } from "./parser.ts";
+import { answer, type Answer, type Question } from "./pull/answer.ts";
+import { Child, tooSlow } from "./pull/child.ts";
+import { Frame, jsonColumn } from "./pull/frame.ts";
+import { glanceRowsMax, Scanner, TooMuch } from "./pull/scan.ts";
+import type { Expression, Query } from "./syntax.ts";
+
+export interface PullsOptions {
+  readonly world: Pick<World, "setTimer" | "monotonic">;
+  /** Absolute paths of modules that export functions made by defineFunction(). */
+  readonly plugins?: readonly string[];
+  /** What one query may take. Default 256. */
+  readonly memoryMbMax?: number;
+}
+
+export interface Limits {
+  /** An abort ends the query, which then throws the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** With the wait for a process. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
+const childrenMax = 2;
+const waitingMax = 100;
+const idleMs = 30_000;
+const glanceMsMax = 10;
+
+/** It starts no process before a query needs one, and keeps none that is idle for long. */
+export class Pulls {
+  readonly #options: PullsOptions;
+  readonly #scanner = new Scanner();
+  readonly #idle = new Map<Child, Timer>();
+  readonly #busy = new Set<Child>();
+  readonly #waiting = new Set<PromiseWithResolvers<Child>>();
+  #isClosed = false;
+
+  constructor(options: PullsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * `query` has its parameters put in, and can read `tables` alone. An answer has at most 32 MB.
+   * Throws SqlError (limit_exceeded among others) and Fault (overloaded, shutting_down, those of the storage).
+   */
+  async run(query: Query, tables: readonly ViewTable[], limits: Limits = {}): Promise<Answer> {
+    if (this.#isClosed) throw stopping();
+    limits.signal?.throwIfAborted();
+    // What a reader of views hands out may hold more than can be sent.
+    const plain = tables.map(({ name, path, table, columns, indexes, asOf }) => ({
+      name,
+      path,
+      table,
+      columns,
+      indexes,
+      asOf,
+    }));
+    const question = { query, tables: plain };
+    return this.#glance(question) ?? (await this.#inChild(question, limits));
+  }
+
+  /** The JSON texts of a view's rows. `where` and `order` are what follows WHERE and ORDER BY. Throws as run(). */
+  async rows(
+    table: ViewTable,
+    asked: {
+      readonly where?: string | undefined;
+      readonly order?: string | undefined;
+      readonly limit: number;
+      readonly offset?: number | undefined;
+    } & Limits,
+  ): Promise<string[]> {
+    const query: Query = {
+      with: [],
+      distinct: false,
+      select: [{ kind: "expression", expression: jsonColumn }],
+      from: { kind: "source", name: table.name, alias: table.name.toUpperCase() },
+      joins: [],
+      ...(asked.where !== undefined && { where: parseExpression(asked.where) }),
+      groupBy: [],
+      partitionBy: [],
+      orderBy: asked.order === undefined ? [] : parseOrderings(asked.order),
+      limit: { kind: "integer", text: String(asked.limit) },
+      offset: { kind: "integer", text: String(asked.offset ?? 0) },
+    };
+    // An app's view has no columns before its first row.
+    if (table.columns.length === 0) return [];
+    const { rows } = await this.run(query, [table], asked);
+    return rows.map(([json]) => json as string);
+  }
+
+  /** Queries that run or wait throw Fault (shutting_down). Idempotent. */
+  close(): void {
+    this.#isClosed = true;
+    for (const turn of this.#waiting) turn.reject(stopping());
+    for (const timer of this.#idle.values()) timer.cancel();
+    for (const child of [...this.#idle.keys(), ...this.#busy]) child.kill(stopping());
+    this.#scanner.close();
+  }
+
+  #glance(question: Question): Answer | undefined {
+    if (!isLight(question.query)) return undefined;
+    const { world } = this.#options;
+    let [count, deadline] = [0, Infinity];
+    const tick = () => {
+      if (count === 0) deadline = world.monotonic() + glanceMsMax;
+      if (++count > 4 * glanceRowsMax || world.monotonic() > deadline) throw new TooMuch();
+    };
+    try {
+      return answer(question, {
+        functions: builtIn,
+        tick,
+        scan: (scan) => this.#scanner.glance(scan),
+      });
+    } catch (thrown) {
+      if (thrown instanceof TooMuch) return undefined;
+      throw thrown;
+    }
+  }
+
+  async #inChild(question: Question, { signal, timeoutMs = 10_000 }: Limits): Promise<Answer> {
+    const { world, memoryMbMax = 256 } = this.#options;
+    if (this.#waiting.size >= waitingMax)
+      throw new Fault("overloaded", `${waitingMax} pull queries are waiting already`);
+    const turn = Promise.withResolvers<Child>();
+    let child: Child | undefined;
+    const end = (reason: unknown) =>
+      this.#waiting.delete(turn) ? turn.reject(reason) : child?.kill(reason);
+    const abort = () => end(signal!.reason);
+    const timer = world.setTimer(timeoutMs, () => end(tooSlow(timeoutMs)));
+    signal?.addEventListener("abort", abort);
+    this.#waiting.add(turn);
+    this.#handOut();
+    try {
+      child = await turn.promise;
+      signal?.throwIfAborted();
+      if (this.#isClosed) throw stopping();
+      return await child.ask({ ...question, timeMs: timeoutMs, memoryMb: memoryMbMax });
+    } finally {
+      timer.cancel();
+      signal?.removeEventListener("abort", abort);
+      if (child !== undefined) this.#takeBack(child);
+    }
+  }
+
+  #handOut(): void {
+    for (const turn of this.#waiting) {
+      if (this.#busy.size >= childrenMax || this.#isClosed) return;
+      const child =
+        this.#idle.keys().find(({ isDead }) => !isDead) ?? new Child(this.#options.plugins ?? []);
+      this.#idle.get(child)?.cancel();
+      this.#idle.delete(child);
+      this.#busy.add(child);
+      this.#waiting.delete(turn);
+      turn.resolve(child);
+    }
+  }
+
+  #takeBack(child: Child): void {
+    const retire = () => (this.#idle.delete(child), child.kill(null));
+    this.#busy.delete(child);
+    if (!child.isDead) this.#idle.set(child, this.#options.world.setTimer(idleMs, retire));
+    this.#handOut();
+  }
+}
+
+/**
+ * For a live tail: whether a row, given as the cells of all columns, passes a WHERE. It runs on the caller's thread, so it
+ * is short and has no functions or subqueries. Throws SqlError.
+ */
+export function rowFilter(
+  table: Pick<ViewTable, "name" | "columns">,
+  where: string,
+): (cells: readonly Cell[]) => boolean {
+  const condition = parseExpression(where);
+  if (!isLight(condition))
+    fail(
+      "unsupported",
+      "The condition of a tail must be short and without functions: a push query takes any",
+    );
+  const frame = new Frame(undefined);
+  const columns = table.columns.map((column) => ({
+    name: column.name,
+    type: typeOfColumn(column),
+    isKey: column.key,
+  }));
+  frame.add({ alias: table.name.toUpperCase(), columns, origin: { table: table as ViewTable } });
+  const passes = compileCondition(condition, {
+    slotOf: (node) => (node.kind === "column" ? frame.slotOf(node) : undefined),
+  });
+  const reads = [...frame.inputs[0].slots].map(([at, slot]) => ({
+    at,
+    slot,
+    value: valueOfCell(table.columns[at]),
+  }));
+  return (cells) => {
+    for (const { at, slot, value } of reads) frame.row[slot] = value(cells[at] ?? null);
+    return passes(frame.row);
+  };
+}
+
+/** Whether planning it and one row of it are sure to cost little. */
+function isLight(tree: Query | Expression): boolean {
+  let cost = 0;
+  JSON.stringify(tree, (name, value: unknown) => {
+    if (name === "query" || (name === "kind" && value === "call")) cost = Infinity;
+    if (name === "kind") cost += value === "cast" ? 20 : 1;
+    if (name === "pattern")
+      cost += (value as Expression & { value?: string }).value?.length ?? Infinity;
+    return value;
+  });
+  return cost <= 300;
+}
+
+const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

@@ -1,0 +1,68 @@
+// Runs a pull query to its end, in the node or in its child.
+
+import type { SqlRow } from "../../journal/sqlite.ts";
+import type { ViewTable } from "../../views/table.ts";
+import { fail } from "../errors.ts";
+import type { Functions } from "../functions/catalogue.ts";
+import type { Query } from "../syntax.ts";
+import type { Row } from "../types.ts";
+import { sizeOf } from "../values.ts";
+import type { ResultColumn } from "./frame.ts";
+import type { Scan } from "./scan.ts";
+import { select } from "./select.ts";
+
+export interface Question {
+  /** With its parameters and the catalogue's types put in. */
+  readonly query: Query;
+  /** The views that it may read. */
+  readonly tables: readonly ViewTable[];
+}
+
+export interface Answer {
+  readonly columns: readonly ResultColumn[];
+  readonly rows: readonly Row[];
+  /** For the processing log: why values are null that could not be computed; the first few. */
+  readonly errors: readonly string[];
+}
+
+/** Of an answer, roughly as it is written. */
+export const answerBytesMax = 32 * 1_048_576;
+const errorsMax = 10;
+
+export interface Means {
+  readonly functions: Functions;
+  readonly scan: (scan: Scan) => IteratorObject<SqlRow>;
+  /** Called for each row that is read or joined. */
+  readonly tick?: () => void;
+}
+
+/** Throws SqlError, and what the means throw. */
+export function answer({ query, tables }: Question, { functions, scan, tick }: Means): Answer {
+  const errors = new Set<string>();
+  const ends: unknown[] = [];
+  const check = () => {
+    if (ends.length > 0) throw ends[0];
+    tick?.();
+  };
+  const selection = select(query, {
+    tables,
+    named: new Map(),
+    functions,
+    log: ({ message }) => void (errors.size < errorsMax && errors.add(message)),
+    scan,
+    tick: check,
+    end: (thrown) => void (ends[0] ??= thrown),
+  });
+  const rows: Row[] = [];
+  let bytes = 0;
+  for (const row of selection.rows()) {
+    if ((bytes += sizeOf(row)) > answerBytesMax)
+      fail(
+        "limit_exceeded",
+        `An answer may have ${answerBytesMax / 1_048_576} MB: ask for fewer rows with LIMIT`,
+      );
+    rows.push(row);
+  }
+  if (ends.length > 0) throw ends[0];
+  return { columns: selection.columns, rows, errors: [...errors] };
+}

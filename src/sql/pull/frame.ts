@@ -1,0 +1,109 @@
+// The names of one SELECT of a pull query, and the one row in which all its values pass by.
+//
+// A column gets a slot of the row when an expression first names it, so only such columns are read.
+
+import type { ViewTable } from "../../views/table.ts";
+import type { Slot } from "../compile.ts";
+import { fail } from "../errors.ts";
+import { printExpression, printName } from "../printer.ts";
+import type { ColumnReference } from "../syntax.ts";
+import type { Column, Row, Value } from "../types.ts";
+
+export interface ResultColumn extends Column {
+  /** It is a key column of its view, or a bound of its window, as it stands. */
+  readonly isKey: boolean;
+}
+
+/** A SELECT that is ready to run. */
+export interface Selection {
+  readonly columns: readonly ResultColumn[];
+  /** Each row is owned. */
+  rows(): Iterable<Row>;
+}
+
+/** A view or a subquery in FROM. */
+export interface Input {
+  readonly alias: string;
+  readonly columns: readonly ResultColumn[];
+  readonly origin: { readonly table: ViewTable } | { readonly selection: Selection };
+  /** The slots of the columns that are named, by their places. */
+  readonly slots: Map<number, number>;
+}
+
+export interface Found {
+  readonly input: Input;
+  readonly at: number;
+}
+
+/** Stands for the JSON of a view's row. No statement can spell it. */
+export const jsonColumn: ColumnReference = { kind: "column", name: "" };
+
+export class Frame {
+  readonly row: Value[] = [];
+  readonly inputs: Input[] = [];
+  /** Whether it names a column of a SELECT around it. */
+  isCorrelated = false;
+  readonly #outer: ((node: ColumnReference) => Slot) | undefined;
+
+  /** `outer` gives the columns of the SELECTs around this one. */
+  constructor(outer: ((node: ColumnReference) => Slot) | undefined) {
+    this.#outer = outer;
+  }
+
+  /** Throws SqlError (invalid_statement). */
+  add(input: Omit<Input, "slots">): void {
+    if (this.inputs.some(({ alias }) => alias === input.alias))
+      fail(
+        "invalid_statement",
+        `${printName(input.alias)} stands twice in FROM: give each a name of its own with AS`,
+      );
+    this.inputs.push({ ...input, slots: new Map() });
+  }
+
+  newSlot(): number {
+    return this.row.push(null) - 1;
+  }
+
+  /** An app's columns keep their case, so TOTAL finds `total` too. Throws SqlError (unknown_column) where several fit. */
+  find({ source, name }: ColumnReference): Found | undefined {
+    if (name === jsonColumn.name) return { input: this.inputs[0], at: -1 };
+    const found = this.inputs.flatMap((input) => {
+      if (source !== undefined && source !== input.alias) return [];
+      const exact = input.columns.findIndex((column) => column.name === name);
+      const at =
+        exact >= 0
+          ? exact
+          : input.columns.findIndex((column) => column.name.toUpperCase() === name);
+      return at < 0 ? [] : [{ input, at }];
+    });
+    if (found.length < 2) return found[0];
+    const choices = found.map(({ input }) =>
+      printExpression({ kind: "column", source: input.alias, name }),
+    );
+    return fail(
+      "unknown_column",
+      `Column ${printName(name)} is ambiguous: write ${choices.join(" or ")}`,
+    );
+  }
+
+  /** Throws SqlError (unknown_column). */
+  slotOf(node: ColumnReference): Slot {
+    const found = this.find(node);
+    if (found === undefined && this.#outer !== undefined) {
+      this.isCorrelated = true;
+      return this.#outer(node);
+    }
+    if (found === undefined) {
+      const there = this.inputs.flatMap(({ columns }) =>
+        columns.map(({ name }) => printName(name)),
+      );
+      fail(
+        "unknown_column",
+        `Column ${printExpression(node)} cannot be resolved: there are ${there.slice(0, 30).join(", ") || "none yet"}`,
+      );
+    }
+    const { input, at } = found;
+    if (!input.slots.has(at)) input.slots.set(at, this.newSlot());
+    return { index: input.slots.get(at)!, type: input.columns[at]?.type ?? { kind: "STRING" } };
+  }
+}

@@ -1,0 +1,213 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { fileURLToPath } from "node:url";
+import { SqlError } from "../../src/sql/errors.ts";
+import { parseStatement } from "../../src/sql/parser.ts";
+import { Pulls, rowFilter, type Limits } from "../../src/sql/pull.ts";
+import type { Query } from "../../src/sql/syntax.ts";
+import { typeText } from "../../src/sql/types.ts";
+import { systemWorld } from "../../src/world.ts";
+import { ViewFile } from "./pull-views.ts";
+
+const file = new ViewFile();
+const orders = file.add("ORDERS", {
+  columns:
+    "ID BIGINT, ROWTIME BIGINT, CUSTOMER STRING, TOTAL DECIMAL(6, 2), TAGS ARRAY<STRUCT<N BIGINT, B BYTES, D DOUBLE>>",
+  indexes: [["TOTAL"]],
+  rows: [
+    [1, 1_000, "ann", "10.00", []],
+    [2, 2_000, "Ann", "9.00", null],
+    [3, 86_400_000, null, null, null],
+    [
+      9007199254740993n,
+      4_000,
+      "bob",
+      "-0.50",
+      [[9007199254740993n, new Uint8Array([1]), Infinity]],
+    ],
+  ],
+});
+file.add("MANY", {
+  columns: "ID INT, NAME STRING",
+  rows: Array.from({ length: 6_000 }, (_none, id) => [id, `name ${id}`]),
+});
+file.add("WIDE", { columns: "ID INT, TEXT STRING", rows: [[1, "x".repeat(100_000)]] });
+const scores = file.addInferred("scores", [
+  { key: "a", total: 5, meta: { level: 2 } },
+  { key: "b", total: 7.5, isNew: true },
+  { key: "c", total: "none" },
+]);
+
+const plugins = [fileURLToPath(new URL("plugin.ts", import.meta.url))];
+const pulls = new Pulls({ world: systemWorld, plugins });
+afterAll(() => {
+  pulls.close();
+  file.close();
+});
+
+const queryOf = (sql: string) => (parseStatement(`${sql};`) as { query: Query }).query;
+const ask = (sql: string, limits?: Limits) =>
+  pulls.run(queryOf(sql), file.tables, { timeoutMs: 60_000, ...limits });
+const rowsOf = async (sql: string): Promise<unknown> => (await ask(sql)).rows;
+const failure = (answer: Promise<unknown>) =>
+  answer.then(
+    () => "answered",
+    (thrown: SqlError) => `${thrown.code}: ${thrown.message}`,
+  );
+
+const headOf = async (sql: string) =>
+  (await ask(sql)).columns.map(
+    ({ name, type, isKey }) => `${name} ${typeText(type)}${isKey ? " KEY" : ""}`,
+  );
+
+const endless = "SELECT COUNT(*) FROM many a, many b, many c WHERE a.id + b.id < c.id";
+
+describe("a pull query", () => {
+  test.each([
+    ["SELECT customer FROM orders WHERE id = 9007199254740993", [["bob"]]],
+    ["SELECT customer FROM orders WHERE id = 9007199254740992", []],
+    [
+      "SELECT id, tags FROM orders WHERE total < 0",
+      [[9007199254740993n, [[9007199254740993n, new Uint8Array([1]), Infinity]]]],
+    ],
+    ["SELECT total FROM orders ORDER BY total DESC", [["10.00"], ["9.00"], ["-0.50"], [null]]],
+    ["SELECT id FROM orders WHERE total > 9.001", [[1]]],
+    ["SELECT id FROM orders WHERE total = 9", [[2]]],
+    ["SELECT id FROM orders WHERE customer LIKE 'a%'", [[1]]],
+    ["SELECT id FROM orders WHERE NOT customer = 'ann' AND id < 9", [[2], [3]]],
+    ["SELECT id FROM orders WHERE ROWTIME >= '1970-01-02'", [[3]]],
+    [
+      "SELECT UCASE(customer) c, SUM(total) s FROM orders GROUP BY c HAVING s > 0",
+      [["ANN", "19.00"]],
+    ],
+    [
+      "SELECT COUNT(DISTINCT LCASE(customer)), TOPK(total, 1), SHOUT('hi') FROM orders",
+      [[2, ["10.00"], "HI!"]],
+    ],
+    ["SELECT COUNT(*), MAX(id) FROM many WHERE name <> ''", [[6_000, 5_999]]],
+    ["SELECT id FROM many ORDER BY id DESC LIMIT 2 OFFSET 4500", [[1_499], [1_498]]],
+    ["SELECT id FROM many ORDER BY -id LIMIT 2 OFFSET 4500", [[1_499], [1_498]]],
+    ["SELECT COUNT(*) FROM many a JOIN many b ON b.id = a.id + 1", [[5_999]]],
+    ["SELECT id FROM wide WHERE text <> ''", [[1]]],
+    ["SELECT key, total FROM scores WHERE total > 6 OR isNew", [["b", 7.5]]],
+    [
+      "SELECT EXTRACTJSONFIELD(meta, '$.level'), total FROM scores WHERE key <> 'b'",
+      [
+        ["2", 5],
+        [null, null],
+      ],
+    ],
+  ])(
+    "%s",
+    async (sql, rows) => {
+      expect(await rowsOf(sql)).toEqual(rows);
+    },
+    60_000,
+  );
+
+  test("names its columns as ksqlDB does, and * leaves ROWTIME out", async () => {
+    expect((await headOf("SELECT * FROM orders")).slice(0, 3)).toEqual([
+      "ID BIGINT KEY",
+      "CUSTOMER STRING",
+      "TOTAL DECIMAL(6, 2)",
+    ]);
+    expect(
+      await headOf("SELECT o.id, name, total * 2, m.id k FROM orders o JOIN many m ON o.id = m.id"),
+    ).toEqual(["O_ID BIGINT", "NAME STRING", "KSQL_COL_0 DECIMAL(17, 2)", "K INTEGER"]);
+  });
+
+  test("tells why a value is null", async () => {
+    expect(await ask("SELECT 1 / (id - 1) FROM orders WHERE id = 1")).toMatchObject({
+      rows: [[null]],
+      errors: ["Division by zero"],
+    });
+  });
+
+  test.each([
+    ["SELECT * FROM sqlite_master", "unknown_source"],
+    ["SELECT `_row` FROM orders", "unknown_column"],
+    ["SELECT load_extension('x') FROM orders", "unknown_function"],
+    ["SELECT id FROM orders, many", "unknown_column"],
+    ["SELECT 1 FROM orders a JOIN many b ON b.id = c.id JOIN many c ON true", "unknown_column"],
+    ["SELECT customer, COUNT(*) FROM orders", "invalid_statement"],
+    ["SELECT (SELECT id FROM many) FROM orders", "invalid_value"],
+    ["SELECT id FROM orders ORDER BY tags", "type_mismatch"],
+    ["SELECT COUNT(*) FROM orders WINDOW TUMBLING (SIZE 1 HOUR)", "unsupported"],
+    ["SELECT text FROM many, wide", "limit_exceeded"],
+  ])(
+    "%s is refused with %s",
+    async (sql, code) => {
+      expect(await failure(ask(sql))).toStartWith(code);
+    },
+    60_000,
+  );
+});
+
+describe("limits", () => {
+  test("an endless query is ended in time, and meanwhile others are answered", async () => {
+    const slow = failure(ask(endless, { timeoutMs: 500 }));
+    expect(await rowsOf("SELECT name FROM many WHERE id = 7")).toEqual([["name 7"]]);
+    expect(await slow).toContain("not done in 500 ms");
+    expect(await rowsOf("SELECT COUNT(*) FROM orders")).toEqual([[4]]);
+  }, 60_000);
+
+  test("a query that hoards memory is ended", async () => {
+    const small = new Pulls({ world: systemWorld, memoryMbMax: 32 });
+    const hoard = queryOf("SELECT COUNT(*) FROM many a, many b GROUP BY a.id, b.id");
+    expect(await failure(small.run(hoard, file.tables, { timeoutMs: 60_000 }))).toContain(
+      "more than 32 MB",
+    );
+    small.close();
+  }, 60_000);
+
+  test("an abort ends those that run and those that wait", async () => {
+    const stop = new AbortController();
+    const answers = [1, 2, 3].map(() => failure(ask(endless, { signal: stop.signal })));
+    await rowsOf("SELECT id FROM orders");
+    stop.abort(new SqlError("unsupported", "gone"));
+    expect(await Promise.all(answers)).toEqual(
+      Array.from({ length: 3 }, () => "unsupported: gone"),
+    );
+  });
+
+  test("a look-up by key or index needs no process", async () => {
+    const world = {
+      monotonic: () => 0,
+      setTimer(): never {
+        throw new Error("It went to a child");
+      },
+    };
+    const near = new Pulls({ world });
+    const run = (sql: string) =>
+      near.run(queryOf(sql), file.tables).then(({ rows }) => rows.length, String);
+    expect(await run("SELECT * FROM many WHERE id IN (1, 5000) OR id = 3")).toBe(3);
+    expect(await run("SELECT * FROM many WHERE id > 100 ORDER BY id DESC LIMIT 20")).toBe(20);
+    expect(await run("SELECT * FROM orders WHERE total > 0 ORDER BY customer")).toBe(2);
+    expect(await run("SELECT * FROM many WHERE name = 'name 5000'")).toContain("child");
+    expect(await run("SELECT * FROM many ORDER BY name LIMIT 1")).toContain("child");
+    expect(await run("SELECT * FROM wide")).toContain("child");
+    near.close();
+  });
+});
+
+describe("a view's rows", () => {
+  test("come as their JSON, by where and order", async () => {
+    expect(await pulls.rows(scores, { where: "total > 1", order: "total desc", limit: 1 })).toEqual(
+      ['{"key":"b","total":7.5,"isNew":true}'],
+    );
+  });
+
+  test("cannot reach another view", async () => {
+    expect(
+      await failure(pulls.rows(orders, { where: "EXISTS (SELECT id FROM many)", limit: 1 })),
+    ).toStartWith("unknown_source");
+  }, 60_000);
+
+  test("pass a tail's filter by their cells", () => {
+    const passes = rowFilter(orders, "total > 9.5 AND id = 1");
+    expect([passes([1n, 0n, "a", 1_000n, null]), passes([1n, 0n, "a", 900n, null])]).toEqual([
+      true,
+      false,
+    ]);
+    expect(() => rowFilter(orders, "LEN(customer) > 1")).toThrow(SqlError);
+  });
+});
