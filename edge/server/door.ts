@@ -66,6 +66,7 @@ import { transactionRoutes } from "./transactions.ts";
 import { endTurn, openRequest, traceparentOf, type RequestContext } from "./request-context.ts";
 import { handleThrottled } from "./throttling.ts";
 import { userRoutes } from "./users.ts";
+import { viewRoutes } from "./views.ts";
 import { writeRoutes } from "./write.ts";
 import { mirrorRoutes } from "./mirrors.ts";
 
@@ -110,6 +111,7 @@ export const routes: readonly Route[] = [
   ...mirrorRoutes,
   ...connectorRoutes,
   ...appRoutes,
+  ...viewRoutes,
   ...issuerRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,

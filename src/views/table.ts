@@ -42,6 +42,9 @@ export const topicOfView = (name: string): string => `${viewTopicPrefix}${name.t
 
 export const viewTopicPrefix = "view.";
 
+/** Of an answer for which no limit was given. */
+export const usualRowsMax = 1_000;
+
 export interface ViewReader {
   /** Calls `read` with a table for each name, in that order. They hold all that was committed before the call, and only
    *  whole epochs until `read` settles. The caller has asked authorize() for read on topicOfView(). Throws Fault:

@@ -8,7 +8,7 @@ import { Buffer } from "node:buffer";
 import type { SqlValue } from "../journal/sqlite.ts";
 import { changesIn, hasChanged, type Changed } from "./changes.ts";
 import { goneOffsets } from "./copy.ts";
-import type { AsOf } from "./table.ts";
+import type { AsOf, ViewTable } from "./table.ts";
 import type { HeldView } from "./views.ts";
 
 export interface TailEvent {
@@ -29,7 +29,7 @@ export interface Tail {
   next(view: HeldView): TailEvent | null | Promise<TailEvent | null>;
 }
 
-export type Filter = (view: HeldView) => (cells: readonly SqlValue[]) => boolean;
+export type Filter = (view: ViewTable) => (cells: readonly SqlValue[]) => boolean;
 
 /** Up to so many rows that a filter let through are remembered, to say nothing of all others. */
 const shownMax = 10_000;

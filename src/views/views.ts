@@ -16,12 +16,14 @@ import { openSqlite, type Connection } from "../journal/sqlite.ts";
 import { namesOf, trustMsOf } from "../streams/runtime/changelog-format.ts";
 import { appIn } from "../streams/runtime/view-row.ts";
 import { nextTurn, type Timer, type World } from "../world.ts";
+import { Pulls, type PullsOptions } from "../sql/pull.ts";
 import { Copy } from "./copy.ts";
 import { Follower } from "./follower.ts";
 import { endsOf, readPages, topicNamed } from "./log-pages.ts";
+import { rowsOf, tailOf, type TailChoice } from "./queries.ts";
 import { topicOfView, type ViewReader, type ViewTable } from "./table.ts";
 
-export interface ViewsParts {
+export interface ViewsParts extends Pick<PullsOptions, "plugins"> {
   readonly broker: Broker;
   readonly world: World;
   /** The node's data folder; null: it has none, and the file is a temporary one. */
@@ -39,6 +41,8 @@ const absenceMsMax = 30_000;
 const quietMs = 5_000;
 
 export class Views implements ViewReader {
+  /** The node's one runner of pull queries. */
+  readonly pulls: Pulls;
   readonly #parts: ViewsParts;
   readonly #db: Connection;
   readonly #closing = new AbortController();
@@ -49,6 +53,7 @@ export class Views implements ViewReader {
 
   constructor(parts: ViewsParts) {
     this.#parts = parts;
+    this.pulls = new Pulls(parts);
     const folder =
       parts.folder === null
         ? mkdtempSync(join(tmpdir(), "rivulet-views-"))
@@ -77,6 +82,22 @@ export class Views implements ViewReader {
     } finally {
       for (const follower of entered) follower.leave();
     }
+  }
+
+  /** As read(), for some of one view's rows as JSON texts. */
+  rows(
+    name: string,
+    asked: Parameters<typeof rowsOf>[2],
+  ): Promise<{ view: ViewTable; rows: string[] }> {
+    return this.read([name], async ([view]) => ({
+      view,
+      rows: await rowsOf(this.pulls, view, asked),
+    }));
+  }
+
+  /** For follow(). Throws as read() does, and Fault `invalid_request`. */
+  tail(name: string, choice: TailChoice): Promise<Tail> {
+    return this.read([name], ([view]) => tailOf(this.pulls, view, choice));
   }
 
   /** The tail's events as they are taken, until the signal aborts; null every few seconds while there is none. The first
@@ -130,6 +151,7 @@ export class Views implements ViewReader {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     this.#sweeper.cancel();
+    this.pulls.close();
     this.#db.close();
     if (this.#parts.folder === null)
       rmSync(dirname(this.#db.path), { recursive: true, force: true });

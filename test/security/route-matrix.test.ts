@@ -22,10 +22,11 @@ const decisions: Readonly<Record<string, string>> = {
     addAcls removeAcls setAuthMode createInvitation setUser removeUser
     deployApp setAppTarget deleteApp getAppLog
     createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement setMaintenance alterRebalance`,
-  "describe topic each": "listTopics listClusterPartitions getStats followStats",
+  "describe topic each": "listTopics listClusterPartitions getStats followStats listViews",
   "read topic each": "readForMirror",
   "describe topic": "describeTopic listPartitions listOffsets getHistogram",
-  "read topic": "readRecords readPartitionRecords readBlock tailTopic createTicket",
+  "read topic":
+    "readRecords readPartitionRecords readBlock tailTopic createTicket readView tailView",
   "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",
   "create topic": "createTopic ensureTopic",
   "alter topic": "addPartitions setFence clearFence",
@@ -68,6 +69,7 @@ async function usersOf(id: string, action: Action, type: ResourceType) {
     aclOf(`only-${id}`, action, type, name),
     // The topic of the query when a group's offsets are deleted.
     aclOf(`only-${id}`, "read", "topic", "0"),
+    ...(id.endsWith("View") ? [aclOf(`only-${id}`, action, type, "view.t")] : []),
     ...resourceTypes.map((one) =>
       aclOf(`but-${id}`, "all", one, one === "cluster" ? undefined : "*"),
     ),

@@ -148,7 +148,7 @@ export async function openChangelog(
     throw new Fault("state_mismatch", detail);
   }
   if (topic.configs["cleanup.policy"] !== "compact") {
-    const detail = `Cannot keep the state of ${of.app} in ${name}: its cleanup.policy must be compact. Reset the app`;
+    const detail = `Cannot keep the state of ${of.app} in ${name}: its cleanup.policy must be compact, and the app needs describe_configs to see that`;
     throw new Fault("state_mismatch", detail);
   }
   return new Changelog(client, of, topic);

@@ -1,0 +1,70 @@
+// The events of a view's tail, written to one reader as fast as it takes them.
+//
+// Promise: one event at most waits for a slow reader, and the next is made only after it has gone out.
+
+import { encodeUtf8 } from "../../src/bytes/unicode.ts";
+import { refusalOf } from "../../src/errors.ts";
+import type { TailEvent } from "../../src/views/tail.ts";
+import { tailTimes } from "../contract/names.ts";
+import type { LiveBody } from "../http/message.ts";
+import { pause } from "./group-requests.ts";
+import { problemOf } from "./problem.ts";
+import type { RouteContext } from "./route-context.ts";
+
+type Follow = (signal: AbortSignal) => AsyncIterable<TailEvent | null>;
+
+export function viewEvents(call: RouteContext, follow: Follow): LiveBody {
+  const { waiters, world, closing } = call.services;
+  return (line) => {
+    const over = new AbortController();
+    const { signal } = over;
+    let drained = Promise.withResolvers<void>();
+    const left = (): void => {
+      over.abort();
+      drained.resolve();
+      waiters.leave(member);
+      closing.removeEventListener("abort", drop);
+    };
+    const drop = (): void => {
+      if (signal.aborted) return;
+      left();
+      line.end();
+    };
+    const member = { address: call.context.request.address, drop };
+    const write = async (text: string): Promise<void> => {
+      if (signal.aborted) return;
+      drained = Promise.withResolvers();
+      const debtMs = call.charge("consumer_byte_rate", text.length);
+      if (!line.write(encodeUtf8(text))) await drained.promise;
+      if (debtMs > 0) await pause(world, debtMs, signal);
+    };
+    const run = async (): Promise<void> => {
+      await write(`retry: ${tailTimes.retryMs}\n\n`);
+      let writtenAt = world.monotonic();
+      for await (const event of follow(signal)) {
+        if (event === null && world.monotonic() - writtenAt < tailTimes.commentMs) continue;
+        await write(event === null ? ":\n\n" : textOf(event));
+        writtenAt = world.monotonic();
+      }
+    };
+    const tell = async (thrown: unknown): Promise<void> => {
+      if (signal.aborted) return;
+      const problem = problemOf(refusalOf(thrown), call.context.requestId);
+      await write(`event: problem\ndata: ${JSON.stringify(problem)}\n\n`);
+    };
+    closing.addEventListener("abort", drop);
+    waiters.take(member);
+    void run().catch(tell).finally(drop);
+    return { drained: () => drained.resolve(), left };
+  };
+}
+
+function textOf({ kind, rows, more, asOf, cursor }: TailEvent): string {
+  // JSON has line breaks only where a space does as well; here one would end the event.
+  const list = rows
+    .map(({ id, json }) => `{"id":"${id}","row":${json}}`)
+    .join(",")
+    .replaceAll(/[\r\n]/g, " ");
+  const data = `{"rows":[${list}],"more":${more},"asOf":${JSON.stringify(asOf)}}`;
+  return `event: ${kind}\n${cursor === undefined ? "" : `id: ${cursor}\n`}data: ${data}\n\n`;
+}

@@ -1,0 +1,54 @@
+// `where`, `order` and `limit` of a view: they mean what they mean in a pull query (src/sql/pull.ts).
+// Every method, and every tail that it makes, throws Fault `invalid_request` for what SQL refuses.
+
+import { Fault } from "../errors.ts";
+import { SqlError } from "../sql/errors.ts";
+import { rowFilter, type Pulls } from "../sql/pull.ts";
+import { usualRowsMax, type ViewTable } from "./table.ts";
+import { ResultTail, RowTail, type Filter, type Tail } from "./tail.ts";
+
+type Asked = Parameters<Pulls["rows"]>[1];
+
+/** With `order` or `limit` a tail sends whole results, else single rows. */
+export interface TailChoice extends Pick<Asked, "where" | "order"> {
+  readonly limit?: number | undefined;
+  readonly cursor?: string | undefined;
+}
+
+/** The rows' JSON texts. */
+export function rowsOf(pulls: Pulls, view: ViewTable, asked: Asked): Promise<string[]> {
+  return pulls.rows(view, asked).catch(refused);
+}
+
+/** Checks the choice against the view's columns so far. */
+export async function tailOf(pulls: Pulls, view: ViewTable, choice: TailChoice): Promise<Tail> {
+  const { where, order, limit, cursor } = choice;
+  if (order !== undefined || limit !== undefined) {
+    await rowsOf(pulls, view, { where, order, limit: 0 });
+    return new ResultTail((now) =>
+      rowsOf(pulls, now, { where, order, limit: limit ?? usualRowsMax }),
+    );
+  }
+  const filter = where === undefined ? null : filterOf(where);
+  // An app's view has no columns before its first row.
+  if (view.columns.length > 0) filter?.(view);
+  return new RowTail({ filter, cursor });
+}
+
+function filterOf(where: string): Filter {
+  let made: { readonly shape: string; readonly passes: ReturnType<Filter> } | undefined;
+  return (view) => {
+    const shape = `${view.table} ${view.columns.length}`;
+    try {
+      if (made?.shape !== shape) made = { shape, passes: rowFilter(view, where) };
+      return made.passes;
+    } catch (thrown) {
+      return refused(thrown);
+    }
+  };
+}
+
+function refused(thrown: unknown): never {
+  if (!(thrown instanceof SqlError)) throw thrown;
+  throw new Fault("invalid_request", thrown.message, { members: { sqlCode: thrown.code } });
+}

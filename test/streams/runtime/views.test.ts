@@ -1,0 +1,225 @@
+// /v1/views, against apps that really run.
+
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { chromium } from "playwright-core";
+import { connect } from "../../../edge/client/client.ts";
+import { app, type App } from "../../../src/streams/index.ts";
+import { resetApp } from "../../../src/streams/runtime/reset.ts";
+import { startCluster } from "../../../src/testing/index.ts";
+import { chromiumPath } from "../../console/browser/visit.ts";
+import { startSecureNode } from "../../security/secure-node.ts";
+import { Stream } from "../../world/random.ts";
+import { bank, transferOf, type Account } from "./bank.ts";
+import { LiveView } from "./live-view.ts";
+import { dealtWith, Rig, until } from "./rig.ts";
+
+interface Product {
+  readonly key: string;
+  readonly price: number;
+}
+
+function shop(): App {
+  const made = app("bank");
+  made.table<string, Omit<Product, "key">>("products").view("Products", { index: ["price"] });
+  return made;
+}
+
+const priced = (prices: Record<string, number | null>) =>
+  Object.entries(prices).map(([key, price]) => ({ key, value: price === null ? null : { price } }));
+const pricesIn = (rows: readonly Product[]) =>
+  Object.fromEntries(rows.map(({ key, price }) => [key, price]));
+const shows = (live: LiveView<Product>, prices: Record<string, number>): Promise<void> =>
+  until(
+    JSON.stringify(prices),
+    () => live.events.length > 0 && Bun.deepEquals(pricesIn(live.rows), prices),
+  );
+
+async function get(url: string, path: string): Promise<unknown> {
+  return await (await fetch(`${url}/v1/views${path}`)).json();
+}
+
+test("a view is listed and read, by a condition and in an order, from before its first row on", async () => {
+  await using rig = await Rig.start();
+  const { url } = rig.broker;
+  await rig.broker.createTopic("products");
+  const task = rig.run({ graph: shop().graph });
+  await dealtWith(task, 0);
+  expect(await get(url, "")).toEqual({ items: [{ name: "products", app: "bank" }], next: null });
+  expect(await get(url, "/products?order=price")).toMatchObject({ rows: [], more: false });
+
+  await rig.broker.send("products", priced({ kettle: 30, mug: 5, pan: 20, pot: 25 }));
+  await rig.broker.send("products", [
+    ...priced({ pot: null }),
+    { key: "bag", value: { price: 1, tags: ["new"] } },
+  ]);
+  await dealtWith(task, 6);
+  expect(await get(url, "/PRODUCTS?where=price>2&order=price desc&limit=2")).toEqual({
+    name: "Products",
+    rows: [
+      { key: "kettle", price: 30 },
+      { key: "pan", price: 20 },
+    ],
+    columns: [
+      { name: "key", type: "text", key: true },
+      { name: "price", type: "real", key: false },
+      { name: "tags", type: "json", key: false },
+    ],
+    more: true,
+    asOf: { time: expect.any(Number), offsets: { products: [6] } },
+  });
+  expect(await get(url, "/products?where=key='bag'")).toMatchObject({
+    rows: [{ key: "bag", tags: ["new"] }],
+  });
+  expect(await get(url, "/products?order=price&offset=3")).toMatchObject({
+    rows: [{ key: "kettle" }],
+  });
+  for (const path of [
+    "?where=1;drop table x",
+    "?where=prize>1",
+    "/tail?where=prize>1",
+    "/tail?order=)",
+  ])
+    expect(await get(url, `/products${path}`)).toMatchObject({ status: 400 });
+  expect(await get(url, "/nothing")).toMatchObject({ status: 404, code: "view_not_found" });
+}, 30_000);
+
+test("a tail sends the rows, then changes; with a condition what leaves it; with a limit each new result", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("products", priced({ kettle: 30, mug: 5, pan: 20 }));
+  await dealtWith(rig.run({ graph: shop().graph }), 3);
+  const tail = (query: string) =>
+    new LiveView<Product>({ url: () => `${rig.broker.url}/v1/views/products/tail?${query}` });
+  await using all = tail("");
+  await using dear = tail("where=price>10");
+  await using first = tail("order=price desc&limit=1");
+  await Promise.all([
+    shows(all, { kettle: 30, mug: 5, pan: 20 }),
+    shows(dear, { kettle: 30, pan: 20 }),
+    shows(first, { kettle: 30 }),
+  ]);
+
+  await rig.broker.send("products", priced({ kettle: 8, mug: null }));
+  await Promise.all([
+    shows(all, { kettle: 8, pan: 20 }),
+    shows(dear, { pan: 20 }),
+    shows(first, { pan: 20 }),
+  ]);
+  expect(all.events.map(({ kind, rows }) => [kind, rows.length])).toEqual([
+    ["rows", 3],
+    ["changes", 2],
+  ]);
+  expect(dear.events[1].rows).toMatchObject([{ row: null }]);
+}, 30_000);
+
+test("a tail goes on at another node with what it has missed, and after a reset with all rows", async () => {
+  await using cluster = await startCluster({ nodes: 2 });
+  await using rig = await Rig.start();
+  const client = connect(cluster.urls);
+  await cluster.send("products", priced({ kettle: 30, mug: 5, pan: 20 }));
+  const task = rig.run({ graph: shop().graph, client });
+  let node = 0;
+  await using live = new LiveView<Product>({
+    url: () => `${cluster.urls[node]}/v1/views/products/tail`,
+  });
+  await shows(live, { kettle: 30, mug: 5, pan: 20 });
+  await live.disconnect();
+  await cluster.send("products", priced({ mug: null, pan: 21 }));
+  await dealtWith(task, 5);
+  node = 1;
+  live.connect();
+  await shows(live, { kettle: 30, pan: 21 });
+  expect(live.events.at(-1)).toMatchObject({ kind: "changes", rows: { length: 2 } });
+
+  await task.stop();
+  await resetApp(client, "bank");
+  await dealtWith(rig.run({ graph: shop().graph, client, from: "latest" }), 0);
+  await cluster.send("products", priced({ bag: 1 }));
+  await shows(live, { bag: 1 });
+  expect(live.problems).toEqual([]);
+}, 30_000);
+
+test("whatever is read while large epochs come in sums to 0, also after the node's restart", async () => {
+  await using rig = await Rig.start({ storage: "disk" });
+  const random = new Stream(1);
+  const url = (): string => `${rig.broker.url}/v1/views/balances`;
+  const sums = new Set<number>();
+  const onWhole = (rows: readonly Account[]): void =>
+    void sums.add(rows.reduce((all, { sum }) => all + sum, 0));
+  await rig.broker.createTopic("transfers");
+  await dealtWith(rig.run({ graph: bank({ hasOutputs: false }) }), 0);
+  await using live = new LiveView<Account>({ url: () => `${url()}/tail`, onWhole });
+  for (let round = 1; round <= 4; round++) {
+    if (round === 4) await rig.broker.restart();
+    const transfers = Array.from({ length: 2_000 }, (_, id) => ({
+      value: transferOf(id, () => random.next(), 3_000),
+    }));
+    await rig.client.send("transfers", transfers);
+    await until(
+      "the tail",
+      () => live.rows.reduce((all, { count }) => all + count, 0) === 4_000 * round,
+    );
+  }
+  onWhole(((await (await fetch(`${url()}?limit=10000`)).json()) as { rows: Account[] }).rows);
+  expect([...sums]).toEqual([0]);
+}, 30_000);
+
+test("an app needs no more rights than the manual names, and a ticket for a view opens nothing else", async () => {
+  await using node = await startSecureNode();
+  await using rig = await Rig.start();
+  for (const operation of ["create", "alter", "describe_configs", "read", "write"] as const)
+    await node.allow("shop", operation, "topic", "bank-*");
+  for (const operation of ["create", "read", "write"] as const)
+    await node.allow("shop", operation, "topic", "view.products");
+  await node.allow("shop", "read", "topic", "products");
+  await node.allow("shop", "read", "group", "bank*");
+  await node.allow("shop", "write", "transactional_id", "bank-*");
+  await connect(node.url, { token: node.admin }).send("products", priced({ mug: 5 }));
+  const task = rig.run({
+    graph: shop().graph,
+    client: connect(node.url, { token: await node.keyOf("shop") }),
+  });
+  await dealtWith(task, 1);
+
+  const made = await node.send(node.admin, "POST /v1/tickets", { topic: "view.products" });
+  const { ticket } = (await made.json()) as { ticket: string };
+  await using live = new LiveView<Product>({
+    url: () => `${node.url}/v1/views/products/tail?ticket=${ticket}`,
+  });
+  await shows(live, { mug: 5 });
+  for (const path of ["views/other", "topics/bank-changelog"])
+    expect((await node.send(null, `GET /v1/${path}/tail?ticket=${ticket}`)).status).toBe(403);
+  await task.stop();
+  expect(task.lines).toEqual([expect.stringMatching(/^Running/)]);
+}, 30_000);
+
+if (chromiumPath === null) console.warn("SKIPPED: the live view's page needs chromium");
+
+test.skipIf(chromiumPath === null)(
+  "the example page shows a view, and its changes",
+  async () => {
+    await using rig = await Rig.start();
+    await rig.broker.send("products", priced({ kettle: 30, mug: 5 }));
+    await dealtWith(rig.run({ graph: shop().graph }), 2);
+    await using browser = await chromium.launch({
+      executablePath: chromiumPath!,
+      args: ["--disable-gpu"],
+    });
+    const page = await browser.newPage();
+    const path = join(import.meta.dir, "../../../edge/client/examples/view.html");
+    await page.route("**/view.html?*", (route) => route.fulfill({ path }));
+    await page.goto(`${rig.broker.url}/view.html?view=products&order=price desc`);
+    await page.getByText("live, 2 rows").waitFor();
+    await rig.broker.send("products", priced({ pan: 20 }));
+    await page.getByText("live, 3 rows").waitFor();
+    expect(await page.locator("td").allTextContents()).toEqual([
+      "kettle",
+      "30",
+      "pan",
+      "20",
+      "mug",
+      "5",
+    ]);
+  },
+  60_000,
+);
