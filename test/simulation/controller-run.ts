@@ -1,4 +1,4 @@
-// bun test/simulation/controller-run.ts --seeds N [--from SEED] [--episodes a,b] [--regions] [--twice] [--trace]
+// bun test/simulation/controller-run.ts --seeds N [--from SEED] [--episodes a,b] [--regions] [--second-voter] [--twice] [--trace]
 //
 // Runs seeds of whole nodes with their controller (controller/simulation.ts); ends with 1 when one has failed.
 
@@ -12,6 +12,8 @@ const { values } = parseArgs({
     from: { type: "string", default: "1" },
     episodes: { type: "string" },
     regions: { type: "boolean", default: false },
+    /** Regions, and the asking node as second voter under every seed. */
+    "second-voter": { type: "boolean", default: false },
     /** Every seed runs twice, and must give the same trace. */
     twice: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
@@ -19,7 +21,8 @@ const { values } = parseArgs({
 });
 
 const episodes = values.episodes?.split(",") as Episode[] | undefined;
-const { regions } = values;
+const secondVoter = values["second-voter"];
+const how = { episodes, regions: values.regions || secondVoter, secondVoter };
 const onTrace = values.trace ? console.log : undefined;
 const [first, count] = [Number(values.from), Number(values.seeds)];
 const failed = new Set<number>();
@@ -34,16 +37,10 @@ function fail(error: unknown): void {
 process.on("unhandledRejection", fail);
 for (; seed < first + count; seed += 1) {
   try {
-    const { hash, acknowledged, excused } = simulateController({
-      seed,
-      episodes,
-      regions,
-      onTrace,
-    });
+    const { hash, acknowledged, excused } = simulateController({ seed, ...how, onTrace });
     sums.acknowledged += acknowledged;
     sums.excused += excused;
-    if (values.twice && simulateController({ seed, episodes, regions }).hash !== hash)
-      fail("two runs differ");
+    if (values.twice && simulateController({ seed, ...how }).hash !== hash) fail("two runs differ");
   } catch (error) {
     fail(error);
   }

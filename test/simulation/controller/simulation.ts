@@ -39,6 +39,8 @@ export interface ControllerOptions {
   readonly episodes?: readonly Episode[] | undefined;
   /** Three to seven nodes in three regions; under odd seeds an asking node is the second voter. */
   readonly regions?: boolean;
+  /** With regions: under every seed. */
+  readonly secondVoter?: boolean;
   readonly onTrace?: ((line: string) => void) | undefined;
 }
 
@@ -51,7 +53,9 @@ export function simulateController(options: ControllerOptions) {
     site.network.roundTripMs = roundTripsOf(seed);
   }
   const settings = {
-    "replica.second.voter.enable": String(regions && seed % 2 === 1),
+    "replica.second.voter.enable": String(
+      regions && (options.secondVoter === true || seed % 2 === 1),
+    ),
     ...(drawn.includes("absence") ? impatience : {}),
   };
   site.configure = (node) => ({ ...node, settings });

@@ -1,6 +1,6 @@
 // Transactions on whole brokers in virtual time, while coordinators, leaders and clients die.
 //
-//   bun test/simulation/transactions/simulation.ts [SEEDS [FIRST]]
+//   bun test/simulation/transactions/simulation.ts [SEEDS [FIRST [second-voter]]]
 //
 //   [ clients and faults ] -> [ every client dies, perhaps every node too ] -> [ nobody asks anything ] -> [ judged ]
 //
@@ -28,13 +28,17 @@ const compacting = {
   "log.cleaner.max.compaction.lag.ms": "100",
 };
 
-/** Runs one seed. Throws with the seed in the message when something does not hold. */
-export async function simulateTransactions(seed: number) {
+/** Runs one seed; every sixth has regions with second voters anyway. Throws with the seed in the message when something does not hold. */
+export async function simulateTransactions(seed: number, { secondVoter = seed % 6 === 2 } = {}) {
   try {
-    const cluster = await BrokerCluster.of([3, 3, 4, 1][seed % 4], {
+    const settings = {
+      ...(seed % 3 === 1 && compacting),
+      ...(secondVoter && secondVoters.settings),
+    };
+    const cluster = await BrokerCluster.of([3, 3, 4, secondVoter ? 3 : 1][seed % 4], {
       seed,
-      settings: seed % 3 === 1 ? compacting : {},
-      ...(seed % 6 === 2 && secondVoters),
+      ...(secondVoter && secondVoters),
+      settings,
     });
     return await cluster.until(new Simulation(cluster).run(), 600_000);
   } catch (error) {
@@ -195,10 +199,11 @@ class Simulation {
 }
 
 if (import.meta.main) {
-  const [seeds = 100, first = 1] = process.argv.slice(2).map(Number);
+  const [seeds = 100, first = 1] = process.argv.slice(2, 4).map(Number);
+  const how = process.argv[4] === "second-voter" ? { secondVoter: true } : {};
   let [attempts, committed] = [0, 0];
   for (let seed = first; seed < first + seeds; seed += 1) {
-    const result = await simulateTransactions(seed);
+    const result = await simulateTransactions(seed, how);
     attempts += result.attempts;
     committed += result.committed;
   }
