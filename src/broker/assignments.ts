@@ -77,8 +77,7 @@ export class Assignments {
 
   /** A committed record says that this node's replica of that incarnation is out of the log for good. */
   isGone(logId: string, incarnation: number): boolean {
-    const isGivenUp = isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation });
-    return isGivenUp && this.#quarantine?.keeps(logId) !== true;
+    return isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation });
   }
 
   /** Without its zone; "" when it told none. */

@@ -204,8 +204,9 @@ async function openMetadata(
     serveCopies(starting, host);
   }
   const { listen, controller } = await openController({ ...starting, host, access, options });
-  const order = () => access?.survivor?.order ?? null;
-  const quarantine = access && (await Quarantine.open({ ...starting, host, controller, order }));
+  const isRecovering = () => access?.survivor?.isRecovering === true;
+  const guarded = { ...starting, host, controller, isRecovering };
+  const quarantine = access && (await Quarantine.open(guarded));
   const assignments = new Assignments(() => controller.state, nodeId, quarantine);
   return { listen, controller, assignments, quarantine };
 }
@@ -388,7 +389,7 @@ function moversOf(
   if (quarantine === null) return [rise, reads];
   const { nodeId } = options;
   const damaged = damagedPartitions(journal);
-  const isRecovering = () => (needs.access?.survivor?.order ?? null) !== null;
+  const isRecovering = () => needs.access?.survivor?.isRecovering === true;
   const reconciled = { world, controller, host, logs, nodeId, damaged, isRecovering };
   const planner = new Planner({
     world,

@@ -85,6 +85,8 @@ export class PartitionLog {
   #stopHearing: (() => void) | null = null;
   /** What a leader elsewhere told last. */
   #leaderBounds: PartitionBounds | null = null;
+  /** The most that has() has promised. A move may put an empty replica in the place of the one that had it. */
+  #shownEnd = 0;
   /** The question for the leader's bounds that leaves at the end of this turn. */
   #nextBounds: Promise<PartitionBounds | Refusal> | null = null;
 
@@ -188,7 +190,8 @@ export class PartitionLog {
     const told = this.#leaderBounds;
     const own = here?.bounds() ?? this.neighbour?.bounds ?? null;
     if (own === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
-    if (told === null || consistency === "local" || this.isLedHere) return own;
+    const isLocal = consistency === "local" && own.highWatermark >= this.#shownEnd;
+    if (told === null || isLocal || this.isLedHere) return own;
     const isAhead =
       told.highWatermark > own.highWatermark || told.lastStableOffset > own.lastStableOffset;
     return isAhead ? told : own;
@@ -262,7 +265,10 @@ export class PartitionLog {
 
   /** A local read shows everything below the offset. */
   has(offset: number): boolean {
-    return ((this.here?.replica ?? this.neighbour?.bounds)?.highWatermark ?? -1) >= offset;
+    if (((this.here?.replica ?? this.neighbour?.bounds)?.highWatermark ?? -1) < offset)
+      return false;
+    this.#shownEnd = Math.max(this.#shownEnd, offset);
+    return true;
   }
 
   /** has(), after waiting for it for at most `ms`. */
@@ -371,7 +377,8 @@ export class PartitionLog {
     const { here } = this;
     if (here === null)
       return from.consistency === "local" ? this.#fetchNear(from) : this.#fetchLed(from);
-    if (from.consistency === "local") return this.#fetchLocal(here, from);
+    if (from.consistency === "local" && here.replica.highWatermark >= this.#shownEnd)
+      return this.#fetchLocal(here, from);
     if (here.isConfirmedLeader)
       return from.consistency === "linearizable"
         ? this.#fetchLinearizable(here, from)
@@ -405,7 +412,9 @@ export class PartitionLog {
 
   async #fetchNear(from: LogFetch): Promise<Read> {
     const read = await this.neighbour?.ask(verbs.fetch, from);
-    if (!read) return await this.#fetchLed(from);
+    const isBehind = read?.ok === true && read.bounds.highWatermark < this.#shownEnd;
+    if (isBehind) read.release();
+    if (!read || isBehind) return await this.#fetchLed(from);
     const isBeyond = read.ok && from.offset > read.bounds.logEndOffset;
     return (isBeyond ? await this.#refuseBeyond(from) : null) ?? read;
   }

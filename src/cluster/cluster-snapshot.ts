@@ -73,6 +73,7 @@ interface PackedMove {
   readonly grown: boolean;
   readonly readers?: readonly number[];
   readonly sole?: readonly number[];
+  readonly unharmed?: readonly number[];
 }
 
 interface Rows {
@@ -128,6 +129,7 @@ const columns: {
     grown: 2,
     readers: 2,
     sole: 2,
+    unharmed: 2,
   },
   deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
 };
@@ -284,9 +286,9 @@ export function topicRow(topic: TopicState, at = everything): Packed {
 }
 
 function moveRow([partition, move]: readonly [number, Reassignment], at: At): Packed {
-  const lists = [move.initial, move.removing, move.readers, move.sole];
-  const [initial, removing, readers, sole] = lists.map(flatAssignment);
-  return pack("move", { ...move, partition, initial, removing, readers, sole }, at);
+  const lists = [move.initial, move.removing, move.readers, move.sole, move.unharmed];
+  const [initial, removing, readers, sole, unharmed] = lists.map(flatAssignment);
+  return pack("move", { ...move, partition, initial, removing, readers, sole, unharmed }, at);
 }
 
 function unpackTopic(packed: Packed): TopicState {
@@ -310,9 +312,11 @@ function unpackTopic(packed: Packed): TopicState {
 
 function unpackMove(packed: Packed): [number, Reassignment] {
   const { partition, ...move } = unpack("move", packed);
-  const lists = [move.initial, move.removing, move.readers ?? [], move.sole ?? []];
-  const [initial, removing, readers, sole] = lists.map(assignmentOf);
-  return [partition, { ...move, initial, removing, readers, sole }];
+  const lists = [move.initial, move.removing, move.readers, move.sole, move.unharmed];
+  const [initial, removing, readers, sole, unharmed] = lists.map((flat) =>
+    assignmentOf(flat ?? []),
+  );
+  return [partition, { ...move, initial, removing, readers, sole, unharmed }];
 }
 
 function unpackCounts(flat: readonly number[]): TopicState["earlierCounts"] {

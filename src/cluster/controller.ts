@@ -21,14 +21,13 @@ import { entryKinds, type LogEntry, type LogStart } from "../journal/journal.ts"
 import { misfit, type Levels } from "../levels.ts";
 import { logIndex, type LogIndex, type Term } from "../quantities.ts";
 import type { Peer } from "../transport/transport.ts";
-import type { World } from "../world.ts";
+import { sleep, type World } from "../world.ts";
 import { changesBetween } from "./changes-between.ts";
 import { decodeState, encodeState } from "./cluster-snapshot.ts";
 import { ClusterState, type Applied, type Change } from "./cluster-state.ts";
 import { decodeCommand, encodeCommand, levelRefusal, type Command } from "./commands.ts";
 import {
   ControllerRoute,
-  isElection,
   type ClusterAccess,
   type Outcome,
   type CommandResult,
@@ -49,6 +48,7 @@ const outcomesMax = 1_000;
 const followMsMax = 3_000;
 /** A node that has joined waits so long until the cluster's metadata has reached it. */
 const joinMsMax = 60_000;
+const againMs = 50;
 
 /** Hears of every committed change, in order. Called while entries are applied: it must not await or throw. */
 export type ChangeListener = (change: Change) => void;
@@ -409,8 +409,9 @@ export class Controller implements StateMachine {
         command = { ...command, incarnation };
         continue;
       }
-      // Each try waits for a leader by itself.
-      if (!replaced.ok && isElection(replaced) && access.world.monotonic() < deadline) continue;
+      // A node that is starting refuses too. Giving up costs all replicas here: the node begins anew.
+      await sleep(access.world, againMs);
+      if (!replaced.ok && access.world.monotonic() < deadline) continue;
       const why = replaced.ok ? "the answer names no node" : replaced.detail;
       const detail = `The cluster's metadata is damaged on this node, and no other node could replace it: ${why}`;
       throw new Fault("storage_damaged", detail);

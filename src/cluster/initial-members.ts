@@ -46,11 +46,13 @@ export function initialMembersOf(
     .sort((a, b) => b.incarnation - a.incarnation);
   if (here.length === 0) return null;
   const initial = move?.initial ?? topic.assignments[partition];
-  // The newest of them: an older one was damaged, or is about to go.
-  const { incarnation } = here[0];
+  // The newest of them: an older one was damaged, or is about to go. But a first voter that was moved away and back may be
+  // needed for the log's first election.
+  const own = here.find((replica) => includes(move?.unharmed ?? [], replica)) ?? here[0];
+  const { incarnation } = own;
   // A sole voter has let the others in itself. Created again, in a folder from an older copy, it would lead beside them.
   const hasGrown = move?.grown === true;
-  const voters = includes(initial, here[0]) && !hasGrown ? initial : [];
+  const voters = includes(initial, own) && !hasGrown ? initial : [];
   return { incarnation, voters };
 }
 

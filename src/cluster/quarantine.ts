@@ -12,9 +12,9 @@
 // was committed with this node's help is on a node that is asked. A stored voter among three or more was marked damaged by
 // the warning itself. It is kept here only if the log may have shrunk to two voters, which cannot replace it without its vote.
 //
-// A warning may never come. So after every start a sole voter, which needs nobody to acknowledge, also waits for current
-// metadata, and one or two voters are compared if that names further replicas. Left to others: the comparison
-// (replica-verdict.ts), removing what was replaced (reconciler.ts).
+// Until the peers have answered, such replicas stay closed too. And a warning may never come. So after every start a sole
+// voter, which needs nobody to acknowledge, also waits for current metadata, and one or two voters are compared if that names
+// further replicas. Left to others: the comparison (replica-verdict.ts), removing what was replaced (reconciler.ts).
 
 import {
   encodeConfiguration,
@@ -31,7 +31,6 @@ import type { Controller } from "./controller.ts";
 import { initialMembersOf, isGone, logIdOf, placeOf } from "./initial-members.ts";
 import type { StartingNode } from "./older-metadata.ts";
 import { askForCopies, copyOf, type PeerCopy } from "./peer-copies.ts";
-import type { RecoveryOrder } from "./recovery-order.ts";
 import { verdictOn, votersOf, type LogCopy, type Verdict } from "./replica-verdict.ts";
 import { includes, replicasOf } from "./topic-state.ts";
 
@@ -44,8 +43,8 @@ const verdictsAtOnce = 100;
 export interface QuarantineParts extends StartingNode {
   readonly host: ReplicaHost;
   readonly controller: Controller;
-  /** The order of a recovery that has not ended here; left out or null: there is none. */
-  readonly order?: () => RecoveryOrder | null;
+  /** A recovery of the cluster has not ended here. */
+  readonly isRecovering?: () => boolean;
 }
 
 /** The replica of a log that this node would open or create, and what the metadata says of that log. */
@@ -96,19 +95,17 @@ export class Quarantine {
 
   /** Whether the log's replica must be neither opened nor created now. Cost as a rule: O(1). */
   holds(logId: string): boolean {
+    const { host, isRecovering } = this.#parts;
     // With another that is created as a voter it would elect a leader beside the copy that the recovery has chosen.
-    if (this.#parts.order?.() && this.#parts.host.incarnationOf(logId) === null) return true;
+    if (isRecovering?.() === true && host.incarnationOf(logId) === null) return true;
+    const isUnsure = host.recollection?.isWaiting === true || (!this.#isChosen && this.#hasLost);
+    if (isUnsure && this.#mayHaveBecomeVoter(logId)) return true;
     if (this.#isChosen && !this.#held.has(logId)) return false;
     const candidate = this.#candidate(logId);
     if (candidate === null) return false;
     if (this.#isChosen) return this.#held.get(logId) === candidate.own.raftId;
     const isSole = votersOf(candidate.own.configuration.state).length === 1;
     return isSole || (this.#hasLost && this.#isInDoubt(candidate));
-  }
-
-  /** Whether a recovery has chosen the replica here, and the metadata may not know so yet. Cost during one: O(partitions). */
-  keeps(logId: string): boolean {
-    return this.#parts.order?.()?.alone.some(([chosen]) => chosen === logId) === true;
   }
 
   /** Whether a replica that is created here must wait to be told who the voters are. */
@@ -129,6 +126,17 @@ export class Quarantine {
   get #hasLost(): boolean {
     const { controller, nodeId } = this.#parts;
     return controller.isBeingReplaced || controller.state.nodes.get(nodeId)?.quarantined === true;
+  }
+
+  /** Stored voters among three or more wait for the warning, and are stopped by it (consensus/recollection.ts). Any other replica
+   *  may have become one of those since its folder was copied, which only current metadata tells. */
+  #mayHaveBecomeVoter(logId: string): boolean {
+    const candidate = this.#candidate(logId);
+    if (candidate === null) return false;
+    const { own, stored, others } = candidate;
+    const voters = votersOf(own.configuration.state);
+    if (!voters.includes(own.raftId)) return true;
+    return voters.length > 1 ? stored === null || voters.length === 2 : others.length > 0;
   }
 
   #schedule(): void {

@@ -4,7 +4,7 @@
 //             partitions are recovered), before anybody opens them
 //   leads     whoever has the controller replaces all other replicas: none that was left behind ever counts again
 //
-// Until a survivor has heard of that, it creates no replica and deletes none that was chosen (quarantine.ts).
+// Until a survivor has heard of that, it creates no replica (quarantine.ts).
 //
 // Promise: each half may be done again after a crash. Left to others: remembering the order (node/recovering.ts).
 
@@ -16,7 +16,7 @@ import type { World } from "../world.ts";
 import { logIdOf, type LogPlace } from "./initial-members.ts";
 import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { includes, isSame, replicasOf } from "./topic-state.ts";
+import { isSame, replicasOf } from "./topic-state.ts";
 
 /** Their commands share flushes. */
 const partitionsAtOnce = 100;
@@ -99,9 +99,12 @@ export async function replaceBeside(
     if (kept === undefined || !isSame(kept, replica))
       await commit(controller, { kind: "replaceReplica", ...place, replica, lost: true });
   const revision = move()?.revision;
-  if (kept === undefined || revision === undefined || includes(known, kept)) return;
-  // Its node had not heard that it was given up, and would delete it now.
-  const members = { voters: [kept], learners: [] };
+  if (kept === undefined || revision === undefined) return;
+  // The metadata learns that this copy is the only one, even if it had given it up. As learners the others keep their data.
+  const members = {
+    voters: [kept],
+    learners: move()!.removing.filter((one) => !isSame(one, kept)),
+  };
   await commit(controller, { kind: "confirmReplicas", ...place, revision, ...members });
 }
 

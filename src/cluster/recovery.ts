@@ -70,8 +70,8 @@ type Told = ReadonlyMap<number, Copies>;
 
 /** What a recovery asks of the node as a whole. */
 export interface Survivor {
-  /** The order by which this node has started, until the recovery has ended here; null: there is none. */
-  readonly order: RecoveryOrder | null;
+  /** It has started by an order, whose second half is not done yet. */
+  readonly isRecovering: boolean;
   /** For a while its replicas say nothing to those of other nodes, so that they commit nothing. */
   halt(): void;
   /** Writes the order down, to be obeyed when a node calls that has obeyed its own. */

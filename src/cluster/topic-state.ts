@@ -61,6 +61,8 @@ export interface Reassignment {
   /** Those that may be the log's only voter: the one that its leader last told of, and each that was assigned alone since
    *  and is no longer. */
   readonly sole: Assignment;
+  /** Those of `initial` that were never damaged or lost: one that is not on its disk was not created yet. */
+  readonly unharmed: Assignment;
 }
 
 /** The partition's wanted learners. */
@@ -119,7 +121,8 @@ export function replace(
       ),
   );
   const assignments = topic.assignments.with(partition, voters);
-  const moves = new Map(topic.moves).set(partition, moved(topic, partition, { voters, readers }));
+  const move = harmed(moved(topic, partition, { voters, readers }), replica.nodeId);
+  const moves = new Map(topic.moves).set(partition, move);
   return { ...topic, assignments, moves: inOrder(moves) };
 }
 
@@ -132,10 +135,15 @@ function replaceLeaving(
 ): TopicState | null {
   const move = topic.moves.get(partition);
   if (move === undefined || !includes(move.removing, replica)) return null;
+  const marked = harmed(move, replica.nodeId);
   if ([...replicasOf(topic, partition), ...move.removing].some((one) => succeeds(one, replica)))
-    return null;
+    return sameSet(marked.unharmed, move.unharmed) ? null : withMove(topic, partition, marked);
   const removing = [...move.removing, { nodeId: replica.nodeId, incarnation: fresh() }];
-  return withMove(topic, partition, { ...move, removing });
+  return withMove(topic, partition, { ...marked, removing });
+}
+
+function harmed(move: Reassignment, nodeId: number): Reassignment {
+  return { ...move, unharmed: move.unharmed.filter((replica) => replica.nodeId !== nodeId) };
 }
 
 const succeeds = (newer: ReplicaIdentity, older: ReplicaIdentity): boolean =>
@@ -223,6 +231,7 @@ function moved(
   const wasSole = before.length === 1 && !sameSet(before, voters) && !includes(sole, before[0]);
   return {
     initial: move?.initial ?? before,
+    unharmed: move?.unharmed ?? before,
     removing: [...(move?.removing ?? []), ...dropped],
     revision: (move?.revision ?? 0) + 1,
     // Another order alone moves nothing.

@@ -114,12 +114,12 @@ export class Applier {
 
   async #load(): Promise<void> {
     for (;;) {
+      if (this.#stopped !== null) throw this.#stopped;
       // Once more where the log began anew meanwhile.
       while (!this.#restored) await this.#restore();
       if (this.loaded) return;
       await this.#replayPage();
       await nextTurn(this.#parts.world);
-      if (this.#stopped !== null) throw this.#stopped;
     }
   }
 
@@ -168,6 +168,8 @@ export class Applier {
   }
 
   async #replayPage(): Promise<void> {
+    // A replica that was removed while its state was restored is no longer in the journal.
+    if (this.#stopped !== null) throw this.#stopped;
     const generation = this.#generation;
     const page = await this.#read();
     if (page === null) return;

@@ -177,7 +177,7 @@ export class ElectionTrigger {
       this.#parts.changed();
       return;
     }
-    if (!isLeaderless(node)) return;
+    if (!isLeaderless(node) || this.#hasLostElection(node)) return;
     const { world } = context;
     const now = world.monotonic();
     if (now - this.#campaignedAt < pauseMs || (this.#paced ?? 0) > 0) return;
@@ -201,6 +201,12 @@ export class ElectionTrigger {
     if (mayNot && !configurations.isAlone(raftId)) return;
     driver.guarded(() => node.campaign());
     changed();
+  }
+
+  /** Only the core's random timeout tries again: two far voters that were used at a steady pace split their votes for minutes. */
+  #hasLostElection({ core }: RawNode<unknown>): boolean {
+    const stood = core.term !== this.#overTerm && core.vote === core.id;
+    return stood && core.log.lastTerm() < core.term;
   }
 
   /** Another replica reached this term a moment ago, and nobody has led in it yet. */

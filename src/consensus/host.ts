@@ -296,7 +296,7 @@ export class Host implements ReplicaHost {
   }
 
   /** To be told of callers that the transport does not know; null: the node is alone. */
-  get recollection(): Pick<Recollection, "onUnknown" | "onRemoved"> | null {
+  get recollection(): Pick<Recollection, "onUnknown" | "onRemoved" | "isWaiting"> | null {
     return this.#context.recollection;
   }
 

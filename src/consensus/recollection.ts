@@ -53,6 +53,11 @@ export class Recollection {
     });
   }
 
+  /** A warning may still come. */
+  get isWaiting(): boolean {
+    return this.#disks.waits;
+  }
+
   /** The replica may not vote or campaign yet. */
   waits(replica: LocalReplicaId): boolean {
     return this.#disks.waits && this.#found.has(replica) && this.#mayHarm(replica);

@@ -220,6 +220,8 @@ export interface ReplicaHost extends TripTimes {
   /** Why this node hands its leaderships over and takes none (a flush that hangs, appends that reach no majority), for
    *  a person; null: it may lead. */
   readonly unfit: string | null;
+  /** `isWaiting`: not all peers have told yet whether this disk has lost something. Left out or null: the node is alone. */
+  readonly recollection?: { readonly isWaiting: boolean } | null;
   /** The time by which entries are stamped and records expire. */
   readonly clock: Pick<AgreedClock, "now" | "fault" | "aheadMs" | "peerAheadMs">;
   /** Hears of each replica here, and of each member of a log that is led here, when it is found to be damaged, until

@@ -36,8 +36,8 @@ export class SurvivingNode implements Survivor {
     this.#order = readOrder(parts.dir);
   }
 
-  get order(): RecoveryOrder | null {
-    return this.#order;
+  get isRecovering(): boolean {
+    return this.#order !== null;
   }
 
   get isHalted(): boolean {

@@ -77,7 +77,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     const isBorn = host.logIds().includes("controller");
     const initialMembers = isBorn ? null : this.#initialMembers;
     const survivor = {
-      order,
+      isRecovering: order !== null,
       halt: () => undefined,
       expect: () => undefined,
       obey: (given: RecoveryOrder) => void (this.order = given),
@@ -101,7 +101,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
         openFormats: () => BrokerNode.formats!,
       },
     });
-    const ended = order && endOrder(order, broker.controller).then(() => (survivor.order = null));
+    const ended =
+      order && endOrder(order, broker.controller).then(() => (survivor.isRecovering = false));
     // The others' ends when they hear from the one with the metadata.
     if (order?.stay) await ended;
     this.order = null;

@@ -223,6 +223,7 @@ test("all replicas of a recovered partition know the same voters", async () => {
   must(await cluster.until(broker.cluster.recover(broker.controller.state.clusterId!)));
   await restart(cluster.nodes.filter(({ order }) => order !== null));
   const [voters] = broker.controller.state.topic("t")!.assignments;
+  expect(voters.filter(({ incarnation }) => incarnation === 1)).toHaveLength(1);
   for (const { host } of cluster.nodes.slice(1))
     expect(new Set(host.replica(logId)!.members.voters)).toEqual(new Set(voters));
 });

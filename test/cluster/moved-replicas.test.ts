@@ -63,8 +63,11 @@ test("a leader that looked before the assignment changed again is not believed",
   const changes = [{ partition: 0, nodes: [1, 2], expected: [1, 3] }];
   do_(state, { kind: "assignReplicas", topicId: id(1), changes });
   expect(state.apply(confirm(1, [two[0]]), 0)).toMatchObject({ code: "precondition_failed" });
-  expect(initialMembersOf(state, logId, 2)).toEqual({ incarnation: 5, voters: [] });
   expect(state.topic("a")?.moves.get(0)?.removing).toEqual([two[1], three]);
+  // The first election may still need the replica that is leaving, unless its disk was lost.
+  expect(initialMembersOf(state, logId, 2)).toEqual({ incarnation: 1, voters: two });
+  do_(state, { kind: "replaceReplica", topicId: id(1), partition: 0, replica: two[1], lost: true });
+  expect(initialMembersOf(state, logId, 2)).toEqual({ incarnation: 5, voters: [] });
 });
 
 test("a damaged replica comes back under a fresh incarnation, and only once", () => {

@@ -46,6 +46,21 @@ test.each([
   expect(read).toEqual([...wanted]);
 });
 
+test("a page that was read ahead counts only for the files that it was read from", () => {
+  let version = 1;
+  const ahead = new ReadAhead({
+    version: () => version,
+    read({ from }) {
+      const { index } = from as { index: number };
+      return { blocks: [blockAt(index, version)], damage: null, nextIndex: index + 1 };
+    },
+  });
+  for (const index of [1, 2]) ahead.read(readAt(index));
+  ahead.prepare();
+  version = 2;
+  expect(ahead.read(readAt(3)).blocks).toEqual([blockAt(3, 2)]);
+});
+
 test("a page that was replaced after it was read ahead is read again", async () => {
   const dir = mkdtempSync(join(tmpdir(), "rivulet-read-ahead-"));
   const segments = folderSegments(dir);

@@ -8,6 +8,7 @@ import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { DiskMemory } from "../../src/consensus/liveness/disk-memory.ts";
 import { refuse } from "../../src/errors.ts";
+import { SimulatedStore } from "../journal/simulated-store.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger } from "./controller/ledger.ts";
 import { heal } from "./controller/operator.ts";
@@ -256,4 +257,76 @@ test("a restored voter waits for each member that it does not know, not only for
   site.network.heal();
   site.run(500);
   expect(awaited.mock.calls.flat()).toEqual(nodeIds);
+}, 60_000);
+
+test("a restored voter of two that has become one of three since the copy waits for the warning too", () => {
+  using site = new Site(1);
+  const ledger = new Ledger(site);
+  const clients = new Clients(site, ledger);
+  const [first, second] = [site.add(), site.add()];
+  site.run(3_000);
+  site.await(first.broker!.topics.create({ name: "t", replicas: [[1, 2]] }));
+  site.run(500);
+  second.backUp();
+  const copy = second.copies.at(-1)!;
+  const third = site.add();
+  site.run(2_000);
+  const [place] = placesAt(first.broker!);
+  site.await(first.broker!.cluster.reassign([{ ...place, nodes: [1, 2, 3] }]));
+  site.run(3_000);
+  first.kill();
+  expect(site.await(clients.write(third.broker!, place))).toHaveProperty("offset");
+  site.run(500);
+  second.replaceFolder(copy);
+  second.start();
+  site.run(3_500);
+  // Node 3 has called, but node 2 cannot answer it before node 1 has told who that is.
+  for (const nodeId of [1, 2]) site.network.cut(nodeId, 3);
+  first.start();
+  site.run(3_100);
+  void clients.write(first.broker!, place);
+  site.run(2_000);
+  heal({ site, ledger, clients }, { mayRecover: false });
+}, 60_000);
+
+test("a member whose journal is gone returns under new names, also where nobody remembers it", () => {
+  using site = new Site(1);
+  const [first, second] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  const incarnation = () => first.broker!.controller.state.nodes.get(2)!.controllerIncarnation;
+  const before = incarnation();
+  second.backUp();
+  for (const machine of site.machines) machine.kill();
+  second.replaceFolder({
+    ...second.copies.at(-1)!,
+    store: new SimulatedStore({ random: () => 0 }),
+  });
+  for (const machine of site.machines) machine.start();
+  site.run(12_000);
+  expect(incarnation()).toBeGreaterThan(before);
+}, 60_000);
+
+test("two far voters that are used in step elect a leader", () => {
+  using site = new Site(1);
+  site.hasRegions = true;
+  site.network.roundTripMs = 300;
+  site.add();
+  site.add();
+  site.run(15_000);
+  // Not by topics.create(), which would wake the partition.
+  const topic = { name: "t", topicId: "00000000-0000-4000-8000-000000000001", configs: {} };
+  const assignments = [[1, 2].map((nodeId) => ({ nodeId, incarnation: 1 }))];
+  site.await(site.brokers[0].controller.submit({ kind: "createTopic", ...topic, assignments }));
+  site.run(1_000);
+  const logs = site.brokers.map(({ forMirrors }) => forMirrors.topics.byName("t")!.log(0)!);
+  for (const log of logs) void log.open();
+  site.run(0);
+  const use = (n: number) => void logs[n].here!.replica.leader(100).catch(() => 0);
+  for (let at = 400; at < 30_000; at += 1_000) {
+    site.time.after(at, () => use(0));
+    // As much earlier as the second candidate waits for the first.
+    site.time.after(at - 380, () => use(1));
+  }
+  site.run(30_000);
+  expect(logs[0].here!.replica.role.term).toBeWithin(1, 6);
 }, 60_000);

@@ -2,6 +2,7 @@
 
 import { expect, spyOn, test } from "bun:test";
 
+import { SurvivingNode } from "../../src/node/survivor.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger } from "./controller/ledger.ts";
 import type { Machine } from "./controller/machine.ts";
@@ -86,7 +87,11 @@ test("the notice of a recovery that broke off is not taken for that of a later o
   expect(site.await(recover(2))).toMatchObject({ survivors: [2, 6] });
   site.run(8_000);
   expect(site.await(write(2))).toHaveProperty("offset");
+  const orders = spyOn(SurvivingNode.prototype, "obey");
   check();
+  const { length } = orders.mock.calls;
+  orders.mockRestore();
+  expect(length).toBe(0);
 }, 60_000);
 
 test.each([
@@ -176,4 +181,36 @@ test("a survivor that a second recovery has left behind forgets the order of the
   check();
   site.run(5_000);
   expect(kept()).toBe(before);
+}, 60_000);
+
+test("a survivor whose metadata is replaced keeps its copies when it asks a node that is starting", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 5, [2, 3, 4]);
+  site.await(write(2));
+  lose([3, 4, 5]);
+  site.await(recover(1));
+  // Node 2 has been called by its successor's name when its three seconds without a leader are over.
+  demand(site, "both are down", () => site.brokers.length === 0);
+  demand(site, "node 1 serves", () => node(1).broker !== null);
+  site.run(1_200);
+  node(1).kill();
+  node(1).start();
+  site.run(5_000);
+  check();
+}, 60_000);
+
+test("a partition that is moved away from a first voter and back before its first election gets a leader", () => {
+  using site = new Site(1);
+  const { node, write, check } = formed(site, 3, [3, 2]);
+  // Neither hears of the first move before the second.
+  const { controller } = node(1).broker!;
+  const assign = (expected: number[], nodes: number[]) =>
+    controller.submit({
+      kind: "assignReplicas",
+      topicId,
+      changes: [{ partition: 0, expected, nodes }],
+    });
+  site.await(Promise.all([assign([3, 2], [1, 2]), assign([1, 2], [3, 1, 2])]));
+  check();
+  expect(site.await(write(1))).toHaveProperty("offset");
 }, 60_000);

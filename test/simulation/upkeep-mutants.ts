@@ -105,6 +105,20 @@ export const upkeepMutants: readonly Mutant[] = [
     test: whole,
   },
   {
+    id: "upkeep: a session is read at a replica that a move has just created",
+    file: "src/broker/partition-log.ts",
+    find: "Math.max(this.#shownEnd, offset)",
+    replace: "0",
+    test: whole,
+  },
+  {
+    id: "upkeep: a drained node and a leaving one pass the leadership back and forth",
+    file: "src/cluster/leaderships.ts",
+    find: "move?.removing ?? []",
+    replace: "[]",
+    test: whole,
+  },
+  {
     id: "upkeep: a pause is not heeded",
     file: "src/cluster/rebalancer.ts",
     find: "rebalancePaused || ",

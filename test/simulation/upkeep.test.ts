@@ -4,11 +4,12 @@ import { expect, spyOn, test } from "bun:test";
 
 import { idsOf } from "../../src/cluster/layout.ts";
 import { LoadReports } from "../../src/cluster/load-reports.ts";
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { batchOf } from "../broker/batches.ts";
 import { Stream } from "../world/random.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
-import { Ledger } from "./controller/ledger.ts";
+import { Ledger, type Receipt } from "./controller/ledger.ts";
 import { heal } from "./controller/operator.ts";
 import { Site } from "./controller/site.ts";
 import { demand, impatience, upkeep } from "./controller/upkeep.ts";
@@ -341,4 +342,48 @@ test("a sole replica is planned again before its arrival is reported", () => {
     detail: expect.stringContaining("nobody else has t-0"),
   });
   check();
+}, 60_000);
+
+test.each([
+  ["its own", 1],
+  ["its neighbour's", 7],
+])(
+  "a read in a session does not go back when a move empties %s replica",
+  (_, reader) => {
+    using site = new Site(1);
+    site.hasRegions = true;
+    const { scene, cluster, controller } = formed(site, 7, [[2, 1]]);
+    const { records } = site.brokers[reader - 1];
+    const [place] = placesAt(site.brokers[0]).filter(({ topic }) => topic === "t");
+    const positions = [{ ...place, offset: 0, maxBytes: 1_000 }];
+    const how = { maxBytes: 1_000, minBytes: 1, maxWaitMs: 0, consistency: "local" } as const;
+    const batches = () => {
+      const fetched = site.await(records.fetch({ positions, ...how }))!;
+      const [part] = "ok" in fetched ? [] : fetched.partitions;
+      return part.ok ? part.batches.length : -1;
+    };
+    const { offset } = site.await(scene.clients.write(site.brokers[0], place)) as Receipt;
+    site.run(500);
+    const before = batches();
+    expect(records.reach("t", [{ partition: 0, offset: offset + 1 }], "local")).toBe("local");
+    site.await(cluster.reassign([{ ...place, nodes: [2, 3] }]));
+    demand(site, "it has left", () => controller.state.unsettled === 0);
+    // The region's new replica is never filled.
+    const target = reader === 1 ? 1 : 4;
+    const { prototype } = HostedReplica;
+    using _stuck = spyOn(prototype, "changeMembers").mockResolvedValue(refuse("overloaded", "No"));
+    site.await(cluster.reassign([{ ...place, nodes: [2, 3, target] }]));
+    site.run(100);
+    expect(batches()).toBe(before);
+  },
+  60_000,
+);
+
+test("a node that is drained for a restart gives no leadership to a replica that is leaving", () => {
+  using site = new Site(1);
+  const { cluster } = formed(site, 3, [[2, 1]]);
+  site.network.cut(2, 3);
+  site.await(cluster.reassign([{ topic: "t", partition: 0, nodes: [2, 3] }]));
+  site.await(cluster.setMaintenance(2, "restart"));
+  expect(site.waitFor(() => cluster.leaderIdOf("t", 0) === 1, 7_000)).toBe(false);
 }, 60_000);
