@@ -12,6 +12,14 @@ export const reservedWords: ReadonlySet<string> = new Set(
 /** Brackets, calls and subqueries inside each other: each costs a dozen frames of the stack. */
 const nestingMax = 100;
 
+/** The grammar's own phrases: each expression asks for some forty. */
+const phrases = new Map<string, readonly string[]>();
+
+function wordsOf(phrase: string): readonly string[] {
+  if (!phrases.has(phrase)) phrases.set(phrase, phrase.toUpperCase().split(" "));
+  return phrases.get(phrase)!;
+}
+
 export class Cursor {
   readonly #tokens: readonly Token[];
   #index = 0;
@@ -39,19 +47,16 @@ export class Cursor {
 
   /** Whether these keywords or symbols, in any case and with spaces between them, come next. */
   sees(phrase: string, ahead = 0): boolean {
-    return phrase
-      .toUpperCase()
-      .split(" ")
-      .every((text, i) => {
-        const token = this.peek(ahead + i);
-        return token.text === text && (token.kind === "word" || token.kind === "symbol");
-      });
+    return wordsOf(phrase).every((text, i) => {
+      const token = this.peek(ahead + i);
+      return token.text === text && (token.kind === "word" || token.kind === "symbol");
+    });
   }
 
   /** Passes the phrase if it comes next. */
   take(phrase: string): boolean {
     if (!this.sees(phrase)) return false;
-    this.#index += phrase.split(" ").length;
+    this.#index += wordsOf(phrase).length;
     return true;
   }
 

@@ -24,6 +24,7 @@ export interface Token extends Position {
 
 /** Of one text, which may hold many statements. */
 export const textLengthMax = 1 << 20;
+const nameLengthMax = 1_000;
 
 /** The first that matches wins. A name may begin with a digit (`1ST`), so a number ends where no name goes on. */
 const patterns: readonly (readonly [Token["kind"] | "space", RegExp])[] = [
@@ -47,6 +48,8 @@ export function tokenize(text: string): Token[] {
   for (let offset = 0; ;) {
     const at = { line, column: offset - lineStart + 1 };
     const [kind, raw] = scan(text, offset, at);
+    if ((kind === "word" || kind === "quoted") && raw.length > nameLengthMax)
+      failAt(at, `a name may have ${nameLengthMax} characters`);
     if (kind !== "space") tokens.push({ kind, text: meaningOf(kind, raw), raw, offset, ...at });
     if (kind === "end") return tokens;
     for (let i = raw.indexOf("\n"); i >= 0; i = raw.indexOf("\n", i + 1)) {

@@ -403,6 +403,11 @@ describe("a statement is refused", () => {
       "may read 64 sources",
       `WITH w0 AS (SELECT * FROM customers), ${doubling.join(", ")} SELECT * FROM w20 EMIT CHANGES`,
     ],
+    [
+      "A type may have 5000 parts",
+      `SELECT * FROM ${"(SELECT STRUCT(x := id, y := id) AS id FROM ".repeat(40)}orders${")".repeat(40)} EMIT CHANGES`,
+    ],
+    ["5000 columns, operators and calls", `SELECT ARRAY[${"id, ".repeat(5_000)}id] FROM orders`],
     ["Did you mean ORDERS?", "DROP STREAM `orders`"],
     ["add PARTITIONS=1", "CREATE STREAM s (a INT) WITH (kafka_topic='new', value_format='JSON')"],
     ["has no property TOPIC", "CREATE STREAM s (a INT) WITH (topic='orders')"],
@@ -445,4 +450,16 @@ DROP STREAM s;`;
     },
     { name: "is refused", line: 9 },
   ]);
+});
+
+test("the samples of docs/sql-language.md run", async () => {
+  const page = await Bun.file(new URL("../../docs/sql-language.md", import.meta.url)).text();
+  const [first, view, script] = [...page.matchAll(/```sql\n(.*?)```/gs)].map(
+    ([, sample]) => sample,
+  );
+  const sandbox = new Sandbox();
+  await sandbox.run(first + view);
+  expect(rows(sandbox, "REVENUE")).toEqual(["[PT] [19.90]"]);
+  expect(sandbox.views.get("CUSTOMERS_BY_ORDERS")!.size).toBe(1);
+  expect(await runScript(script)).toEqual([{ name: "sums by customer", line: 1 }]);
 });

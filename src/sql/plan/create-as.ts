@@ -112,6 +112,8 @@ function queryOf(
   };
 }
 
+const indexesMax = 16;
+
 function viewOf(source: Source, { indexes }: CreateAs, step: Step): SourceView | undefined {
   if (source.kind === "stream")
     return indexes.length === 0
@@ -122,6 +124,8 @@ function viewOf(source: Source, { indexes }: CreateAs, step: Step): SourceView |
     ...(source.window ? windowBounds : []),
     "ROWTIME",
   ];
+  if (indexes.length > indexesMax || indexes.some(({ length }) => length > indexesMax))
+    fail("limit_exceeded", `A table may have ${indexesMax} indexes, each on as many columns`);
   const unknown = indexes.flat().find((name) => !names.includes(name));
   if (unknown !== undefined)
     fail("unknown_column", `INDEX names ${printName(unknown)}, which is not among the columns`);

@@ -43,6 +43,8 @@ export async function createSource(
 ): Promise<ChangePlan> {
   const { name, source: kind, readOnly, columns } = statement;
   const given = readProperties(statement.properties, "source");
+  if (columns.length > columnsMax)
+    fail("limit_exceeded", `A source may have ${columnsMax} columns`);
   const taken = checkName(statement, context.catalogue);
   if (taken !== undefined) return taken;
   const topic =

@@ -7,7 +7,7 @@ import { parseType } from "../parser.ts";
 import type { ChangePlan } from "../plan.ts";
 import { printName } from "../printer.ts";
 import type { Statement } from "../syntax.ts";
-import { typeText } from "../types.ts";
+import { typesIn, typeText, type SqlType } from "../types.ts";
 import { change } from "./change.ts";
 
 export function createType(
@@ -22,10 +22,18 @@ export function createType(
     const message = `The type ${printName(name)} exists already, as ${typeText(existing)}`;
     return statement.ifNotExists ? change(message) : fail("already_exists", message);
   }
-  const value = resolveType(statement.type);
+  const value = bounded(resolveType(statement.type));
   // Made of other types, it may be nested deeper than the parser, which reads it at each use, allows.
   parseType(typeText(value));
   return change(`Type ${printName(name)} created`, { changes: [{ of: "types", name, value }] });
+}
+
+const typePartsMax = 5_000;
+
+/** A type, or a subquery's column, may be made of two of the one before it, and so double with each. Throws SqlError. */
+export function bounded(type: SqlType): SqlType {
+  if (typesIn(type).drop(typePartsMax).next().done) return type;
+  return fail("limit_exceeded", `A type may have ${typePartsMax} parts`);
 }
 
 export function dropType(

@@ -18,11 +18,15 @@ export interface GivenRow {
   readonly time: number | undefined;
 }
 
+const rowsMax = 1_000;
+
 export function insertValues(
   { target, columns, rows }: InsertValues,
   context: Planning,
 ): InsertPlan {
   const source = writableSource(sourceNamed(context.catalogue.sources, target));
+  if (rows.length > rowsMax)
+    fail("limit_exceeded", `One INSERT may have ${rowsMax} rows, found ${rows.length}`);
   const given = rows.map((values) => givenRow(source, { columns, values }, context.environment));
   const topic = source.topic.name;
   const records: InsertPlan["records"] = async (now) => {

@@ -15,13 +15,29 @@ export interface Input {
   readonly star: readonly string[];
 }
 
+/** What is left for one statement. Planning runs in the node, and some of its work grows with the square of this. */
+export interface Budget {
+  terms: number;
+}
+
+/** Columns, operators and calls, where a WITH counts each time that it is used, and ten literals count as one. */
+export const termsMax = 5_000;
+
+export function spend(budget: Budget, terms: number): void {
+  budget.terms -= terms;
+  if (budget.terms < 0)
+    fail("limit_exceeded", `A query may have ${termsMax} columns, operators and calls in all`);
+}
+
 export class Names {
   readonly inputs: readonly Input[];
+  readonly #budget: Budget;
   /** For each name, the aliases of the inputs that have such a column. */
   readonly #owners = new Map<string, string[]>();
 
-  constructor(inputs: readonly Input[]) {
+  constructor(inputs: readonly Input[], budget: Budget) {
     this.inputs = inputs;
+    this.#budget = budget;
     for (const [at, { alias, step }] of inputs.entries()) {
       if (inputs.findIndex((other) => other.alias === alias) < at)
         fail(
@@ -48,6 +64,7 @@ export class Names {
     known: { made: readonly string[]; variables: readonly string[] },
   ): Expression {
     return rewrite(expression, (node) => {
+      spend(this.#budget, "text" in node || "value" in node ? 0.1 : 1);
       if (node.kind === "subquery" || node.kind === "exists" || node.kind === "inQuery")
         fail(
           "unsupported",

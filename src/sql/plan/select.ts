@@ -28,9 +28,10 @@ import type {
 } from "../syntax.ts";
 import { BIGINT, INTEGER, typeText, type Column } from "../types.ts";
 import { nodesOf } from "../walk.ts";
+import { bounded } from "./custom-types.ts";
 import { aggregated, callsIn, keyOf } from "./grouping.ts";
 import { joinAll, rekeyed } from "./joins.ts";
-import { Names, type Input } from "./names.ts";
+import { Names, spend, termsMax, type Budget, type Input } from "./names.ts";
 import {
   column,
   isAmong,
@@ -68,17 +69,22 @@ export interface Output extends Column {
 
 /** Of one statement, where a WITH counts each time that it is used. */
 const relationsMax = 64;
+const keyPartsMax = 100;
 export const columnsMax = 2_000;
 
 interface Context extends SelectContext {
   /** What WITH has named, each with the names that it may itself use. */
   readonly named: ReadonlyMap<string, { readonly query: Query; readonly named: Context["named"] }>;
-  readonly count: { relations: number };
+  readonly budget: Budget & { relations: number };
 }
 
 /** Throws SqlError. */
 export function analyse(query: Query, context: SelectContext): Selection {
-  return select(query, { ...context, named: new Map(), count: { relations: 0 } });
+  return select(query, {
+    ...context,
+    named: new Map(),
+    budget: { relations: relationsMax, terms: termsMax },
+  });
 }
 
 function select(query: Query, outer: Context): Selection {
@@ -86,7 +92,7 @@ function select(query: Query, outer: Context): Selection {
   const context = withNames(query, outer);
   const { environment } = context;
   const standard = context.dialect === "standard";
-  const names = new Names(inputsOf(query, context));
+  const names = new Names(inputsOf(query, context), context.budget);
   const joined = joinAll(query.joins, { names, environment, standard });
   const keyColumns = joined.slots
     .map(({ expression }) => expression as ColumnReference)
@@ -105,6 +111,10 @@ function select(query: Query, outer: Context): Selection {
   const partitionBy = query.partitionBy.map((each) => clause("PARTITION BY", each));
   if (partitionBy.length > 0) step = partitioned(step, partitionBy, environment);
   const items = itemsOf(query, { names, step, keyColumns, made, environment, standard });
+  spend(
+    context.budget,
+    items.filter(({ starred, expression }) => starred || expression.kind === "field").length,
+  );
   const expressions = items.map(({ expression }) => expression);
   const having = query.having && clause("HAVING", query.having);
   const by = query.groupBy.map((each) => clause("GROUP BY", each));
@@ -131,6 +141,10 @@ function select(query: Query, outer: Context): Selection {
 }
 
 function checkClauses(query: Query): void {
+  if (query.select.length > columnsMax)
+    fail("limit_exceeded", `A result may have ${columnsMax} columns`);
+  if (query.groupBy.length + query.partitionBy.length > keyPartsMax)
+    fail("limit_exceeded", `A key may have ${keyPartsMax} parts`);
   const clause =
     (query.orderBy.length > 0 && "ORDER BY") ||
     (query.offset && "OFFSET") ||
@@ -159,7 +173,7 @@ function inputsOf(query: Query, context: Context): Input[] {
 }
 
 function inputOf(relation: Relation, fallbackAlias: string, context: Context): Input {
-  if (++context.count.relations > relationsMax)
+  if (--context.budget.relations < 0)
     fail("limit_exceeded", `A query may read ${relationsMax} sources and subqueries`);
   if (relation.kind === "subquery")
     return subquery(relation.query, relation.alias ?? fallbackAlias, context);
@@ -441,6 +455,6 @@ function typed(items: readonly Item[], step: Step, environment: Environment): Ou
         "type_mismatch",
         `${printName(name)} is NULL, which has no type: write CAST(NULL AS STRING), or another type`,
       );
-    return { ...item, type };
+    return { ...item, type: bounded(type) };
   });
 }

@@ -108,6 +108,7 @@ export function column(name: string, source?: string): ColumnReference {
 export function sameExpression(one: Expression, other: Expression): boolean {
   if (one.kind === "column" && other.kind === "column")
     return one.name === other.name && one.source === other.source;
+
   return one.kind === other.kind && isDeepStrictEqual(one, other);
 }
 
@@ -125,7 +126,10 @@ export function scopeOf(slots: readonly Slot[], environment: Environment): Scope
     slotOf(expression) {
       // `GROUP BY 1` must not turn the 1 of TOPK(x, 1) into a column.
       if ("text" in expression || "value" in expression) return undefined;
-      const index = slots.findIndex((slot) => sameExpression(slot.expression, expression));
+      const index =
+        placesOf(slots)
+          .get(roughly(expression))
+          ?.find((at) => sameExpression(slots[at].expression, expression)) ?? -1;
       if (index >= 0) return { index, type: slots[index].type };
       if (expression.kind !== "column") return undefined;
       return fail(
@@ -134,6 +138,21 @@ export function scopeOf(slots: readonly Slot[], environment: Environment): Scope
       );
     },
   };
+}
+
+/** What equal expressions have in common, and is quickly had. */
+const roughly = (expression: Expression): string =>
+  "name" in expression ? `${expression.name}` : expression.kind;
+
+const places = new WeakMap<readonly Slot[], Map<string, number[]>>();
+
+function placesOf(slots: readonly Slot[]): Map<string, number[]> {
+  if (!places.has(slots))
+    places.set(
+      slots,
+      Map.groupBy(slots.keys(), (at) => roughly(slots[at].expression)),
+    );
+  return places.get(slots)!;
 }
 
 /** What a query is planned from: those that it reads, and the views between. */
