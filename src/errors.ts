@@ -117,6 +117,8 @@ export const codes = {
   state_too_large: row(-1, 422, false, "The query holds too much state"),
   input_changed: row(-1, 409, false, "An input topic is not the one that was read so far"),
   record_failed: row(-1, 422, false, "A record cannot be processed"),
+  invalid_sql: row(-1, 400, false, "The statement cannot be run"),
+  assertion_failed: row(-1, 417, false, "What ASSERT asks for is not so"),
   topic_is_mirrored: row(44, 409, false, "Another cluster owns the topic"),
   mirror_source_failed: row(-1, 409, false, "The other cluster does not answer, or refuses"),
   no_committed_offset: row(-1, 409, false, "The group has committed no offset"),

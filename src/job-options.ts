@@ -14,11 +14,20 @@ export const jobOptions = {
     unit: "HOST:PORT",
     why: "A port of its own for Kafka Connect's REST API, 8083 by habit; it is always at /compat/connect too",
   },
+  ksql: {
+    flag: "ksql",
+    env: "RIVULET_KSQL",
+    kind: "text",
+    default: "off",
+    form: "addressOrOff",
+    unit: "HOST:PORT",
+    why: "A port of its own for ksqlDB's REST API, 8088 by habit; it is always at /compat/ksql too",
+  },
   plugins: {
     ...folder,
     flag: "plugins",
     env: "RIVULET_PLUGINS",
-    why: "A folder with connectors and transforms of your own, the same on every node",
+    why: "A folder with connectors, transforms and (in functions/) SQL functions of your own, the same on every node",
   },
   secrets: {
     ...folder,

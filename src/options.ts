@@ -16,32 +16,11 @@ import { userOptions } from "./user-options.ts";
 import { registryOptions } from "./registry-options.ts";
 import { tlsOptions } from "./tls-options.ts";
 import { schemaOptions } from "./schema-options.ts";
+import type { Option } from "./option.ts";
+import { sqlOptions } from "./sql-options.ts";
 import { mirrorOptions } from "./mirror-options.ts";
 
-export interface Option {
-  /** Without the dashes. */
-  readonly flag: string;
-  /** null: there is no such variable, because the option is one command's, not the machine's. */
-  readonly env: string | null;
-  readonly kind: "text" | "integer" | "choice" | "flag" | "list" | "duration";
-  /** As --help shows it; null: none, and the option may be absent. */
-  readonly default: string | number | boolean | null;
-  /** Inclusive; of integers, and of durations in ms. */
-  readonly min?: number;
-  readonly max?: number;
-  /** Allowed values of a choice, and of a list's places. */
-  readonly choices?: readonly string[];
-  /** What a text, or each place of a list, must look like. */
-  readonly form?: "address" | "addressOrOff" | "url";
-  /** Never shown, and refused as a flag, which others can see. Its name with "-file" is an option too. */
-  readonly secret?: true;
-  /** A list whose places hold names: a nearer layer adds to the ones below instead of taking their place. */
-  readonly layered?: true;
-  /** What stands for the value in --help: DIR, HOST:PORT, MS. */
-  readonly unit: string;
-  /** One sentence for a person. */
-  readonly why: string;
-}
+export type { Option };
 
 /** Every option of every command, in the order of --help. */
 export const optionTable = {
@@ -322,6 +301,7 @@ export const optionTable = {
   ...userOptions,
   ...mirrorOptions,
   ...jobOptions,
+  ...sqlOptions,
   ...schemaOptions,
   ...groupOptions,
   ...consumeOptions,

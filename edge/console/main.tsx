@@ -12,6 +12,7 @@ import { GroupPage } from "./pages/group.tsx";
 import { GroupsPage } from "./pages/groups.tsx";
 import { LoginPage } from "./pages/login.tsx";
 import { SchemasPage, SubjectPage } from "./pages/schemas.tsx";
+import { SqlPage } from "./pages/sql.tsx";
 import { TopicPage } from "./pages/topic.tsx";
 import { TopicsPage } from "./pages/topics.tsx";
 import { Notice } from "./parts/action-dialog.tsx";
@@ -78,6 +79,7 @@ function Page({ section, name }: { readonly section: string; readonly name: stri
   if (section === "groups") return name === undefined ? <GroupsPage /> : <GroupPage name={name} />;
   if (section === "schemas")
     return name === undefined ? <SchemasPage /> : <SubjectPage name={name} />;
+  if (section === "sql") return <SqlPage />;
   if (section === "cluster") return <ClusterPage />;
   if (section === "access") return <AccessPage />;
   return <Missing title="No such page">The console has no page at this address.</Missing>;

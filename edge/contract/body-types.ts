@@ -3,6 +3,7 @@
 import type { AccessBodies } from "./access-schemas.ts";
 import type { GroupBodies } from "./group-schemas.ts";
 import type { MaintenanceBodies } from "./maintenance-schemas.ts";
+import type { SqlBodies } from "./sql-schemas.ts";
 import type { TokenBodies } from "./token-schemas.ts";
 import type { UserBodies } from "./user-schemas.ts";
 import type { ConnectorBodies } from "./connector-schemas.ts";
@@ -21,6 +22,7 @@ interface TopicFields {
 export interface BodyTypes
   extends
     AccessBodies,
+    SqlBodies,
     ConnectorBodies,
     AppBodies,
     GroupBodies,

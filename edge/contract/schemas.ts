@@ -17,6 +17,7 @@ import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
 import { userShapes } from "./user-schemas.ts";
 import { connectorShapes } from "./connector-schemas.ts";
 import { appShapes } from "./app-schemas.ts";
+import { sqlShapes } from "./sql-schemas.ts";
 import { mirrorShapes } from "./mirror-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
@@ -543,6 +544,7 @@ export const shapes = {
   Live: answer({ live: { type: "boolean" } }),
   ...userShapes,
   ...mirrorShapes,
+  ...sqlShapes,
   ...connectorShapes,
   ...appShapes,
   ...groupShapes,

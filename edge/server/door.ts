@@ -58,6 +58,8 @@ import type { DoorOptions, Services } from "./services.ts";
 import { tailRoutes } from "./tail.ts";
 import { LiveFeeds } from "./live-feed.ts";
 import { LiveStats } from "./live-stats.ts";
+import { ksqlPath } from "./ksql/path.ts";
+import { sqlRoutes } from "./sql/routes.ts";
 import { statsRoutes } from "./stats.ts";
 import { Steps } from "./steps.ts";
 import { Turns } from "./turns.ts";
@@ -112,6 +114,7 @@ export const routes: readonly Route[] = [
   ...connectorRoutes,
   ...appRoutes,
   ...viewRoutes,
+  ...sqlRoutes,
   ...issuerRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,
@@ -219,6 +222,7 @@ const otherApis: readonly OtherApi[] = [
     path: connectPath,
     load: async () => (await import("./connect/api.ts")).answerConnect,
   },
+  { id: "ksql", path: ksqlPath, load: async () => (await import("./ksql/api.ts")).answerKsql },
 ];
 
 async function answerOtherApi(

@@ -46,9 +46,11 @@ export function parseCommandLine(args: readonly string[], env: Env, file: FileLa
   if (first.startsWith("-"))
     return wrong(`The command comes first: rivulet COMMAND ${first} ...`, null);
   const family = commands.some((command) => command.name.startsWith(`${first} `));
-  if (family && (second === undefined || second === "--help" || second === "-h"))
+  // "sql" is a command, and the first word of others.
+  const isAlone = commands.some((one) => one.name === first) && (second ?? "-").startsWith("-");
+  if (family && !isAlone && (second === undefined || second === "--help" || second === "-h"))
     return { kind: "help", about: first };
-  const words = family ? 2 : 1;
+  const words = family && !isAlone ? 2 : 1;
   const name = args.slice(0, words).join(" ");
   const command = commands.find((one) => one.name === name);
   if (command === undefined) return unknownCommand(name, family ? first : null);
@@ -101,9 +103,9 @@ function parseRest(
 function split(command: Command, args: readonly string[]) {
   const types = command.options.map((name) => optionTable[name] as Option);
   const options = Object.fromEntries(
-    types.map(({ flag, kind }) => [
+    types.map(({ flag, kind, short }) => [
       flag,
-      { type: kind === "flag" ? "boolean" : "string" } as const,
+      { type: kind === "flag" ? "boolean" : "string", ...(short && { short }) } as const,
     ]),
   );
   const { tokens } = parseArgs({
@@ -119,7 +121,10 @@ function split(command: Command, args: readonly string[]) {
     if (token.kind === "positional") positionals.push(token.value);
     else if (token.kind === "option" && token.name === "help") help = true;
     else if (token.kind === "option")
-      flags.push({ flag: flagName(token.rawName), value: token.value ?? true });
+      flags.push({
+        flag: Object.hasOwn(options, token.name) ? token.name : flagName(token.rawName),
+        value: token.value ?? true,
+      });
   }
   return { flags, positionals, help };
 }

@@ -13,6 +13,7 @@ import { maintenanceCommands } from "./maintenance-commands.ts";
 import { schemaCommands } from "./schema-commands.ts";
 import { connectCommands } from "./connect-commands.ts";
 import { appCommands } from "./app-commands.ts";
+import { sqlCommands } from "./sql-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
@@ -335,6 +336,7 @@ const rows: readonly Command[] = [
   ...tokenCommands,
   ...userCommands,
   ...mirrorCommands,
+  ...sqlCommands,
   ...connectCommands,
   ...appCommands,
   ...schemaCommands,

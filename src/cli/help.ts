@@ -68,7 +68,7 @@ function optionHelp(name: OptionName): string {
     option.env === null ? "" : option.env,
   ].filter((fact) => fact !== "");
   const tail = facts.length === 0 ? "" : ` (${facts.join("; ")})`;
-  return `  ${flag}\n      ${option.why}${tail}`;
+  return `  ${option.short === undefined ? "" : `-${option.short}, `}${flag}\n      ${option.why}${tail}`;
 }
 
 /** Two columns, the first as wide as its widest cell. */

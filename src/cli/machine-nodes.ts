@@ -93,6 +93,7 @@ export class MachineNodes {
       kafka: this.#namesKafka ? countedUp(kafka, n) : null,
       registry: this.#namesRegistry ? countedUp(this.#options.registry, n) : null,
       connect: this.#options.connect === "off" ? null : countedUp(this.#options.connect, n),
+      ksql: this.#options.ksql === "off" ? null : countedUp(this.#options.ksql, n),
       "kafka-advertise": countedUp(kafkaAdvertise, n),
       "advertise-peer": countedUp(advertisePeer, n),
       "advertise-http": advertiseHttp && this.url(n),

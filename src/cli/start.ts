@@ -185,7 +185,11 @@ async function startOrExplain(
       durability,
       acceptLoss,
       tier: await tierOf(call, log),
-      jobs: { ...call.options, connect: parseAddress(call.options.connect) },
+      jobs: {
+        ...call.options,
+        connect: parseAddress(call.options.connect),
+        ksql: parseAddress(call.options.ksql),
+      },
       settings,
       log,
     };

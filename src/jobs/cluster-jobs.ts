@@ -12,7 +12,17 @@ import { decodeUtf8, encodeUtf8 } from "../bytes/unicode.ts";
 import { Fault, refusalOf, type Refusal } from "../errors.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
 import { sleep } from "../world.ts";
-import type { JobName, Jobs, JobSpec, LogLine, NewJob, TaskName, TaskStatus } from "./job.ts";
+import type {
+  JobName,
+  Jobs,
+  JobsChange,
+  JobSpec,
+  LogLine,
+  NewJob,
+  Specs,
+  TaskName,
+  TaskStatus,
+} from "./job.ts";
 import { JobsLog, specOf } from "./jobs-log.ts";
 import type { JobKind } from "./kinds.ts";
 import { Launcher, type LauncherParts } from "./launcher.ts";
@@ -72,11 +82,11 @@ export class ClusterJobs implements Jobs {
   }
 
   list<Config>(kind: JobKind) {
-    return done(async () => {
-      const all = [...(await this.#log.current()).specs.values()] as JobSpec<Config>[];
-      const specs = all.filter((spec) => spec.kind === kind);
-      return { specs: specs.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
-    });
+    return done(() => this.#log.list(kind) as Promise<Specs<Config>>);
+  }
+
+  change(kind: JobKind, change: JobsChange) {
+    return done(() => this.#log.change(kind, change));
   }
 
   get<Config>(job: JobName) {

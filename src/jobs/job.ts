@@ -66,12 +66,28 @@ export interface LogLine {
   readonly message: string;
 }
 
+/** All of one kind, by name. */
+export interface Specs<Config = unknown> {
+  readonly specs: readonly JobSpec<Config>[];
+  /** Where the log ended: it rises with each change. */
+  readonly offset: number;
+}
+
+/** Of several jobs of one kind. */
+export interface JobsChange {
+  /** What list() gave. */
+  readonly basis: readonly JobSpec[];
+  /** Created or replaced. */
+  readonly put: readonly NewJob[];
+  readonly remove: readonly string[];
+}
+
 type Done<Members = unknown> = ({ readonly ok: true } & Members) | Refusal;
 
 /** Nothing here rejects; the iteration of answers throws Fault. */
 export interface Jobs {
   /** By name, with all that was put before the call, at whichever node. */
-  list<Config>(kind: JobKind): Promise<Done<{ readonly specs: readonly JobSpec<Config>[] }>>;
+  list<Config>(kind: JobKind): Promise<Done<Specs<Config>>>;
   /** Refuses job_not_found. */
   get<Config>(job: JobName): Promise<Done<{ readonly spec: JobSpec<Config> }>>;
   /** `ifRevision`: null creates, else job_already_exists; a number replaces that revision, else precondition_failed or
@@ -80,6 +96,8 @@ export interface Jobs {
     job: NewJob<Config>,
     condition: { readonly ifRevision: number | null },
   ): Promise<Done<{ readonly spec: JobSpec<Config> }>>;
+  /** All or nothing. Refuses precondition_failed when any job of the kind has changed since the basis. */
+  change(kind: JobKind, change: JobsChange): Promise<Done<Specs>>;
   /** Its tasks are ended and their state folders removed. Refuses job_not_found. */
   delete(job: JobName): Promise<Done>;
   /** Calls back after this node has learnt of a change to any spec, until the answer is called. */

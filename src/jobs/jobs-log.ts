@@ -8,7 +8,8 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { jobsTopic } from "../cluster/topic-names.ts";
 import { Fault, granted } from "../errors.ts";
 import { sleep, type World } from "../world.ts";
-import type { JobName, JobSpec, NewJob } from "./job.ts";
+import type { JobName, JobsChange, JobSpec, NewJob, Specs } from "./job.ts";
+import type { JobKind } from "./kinds.ts";
 import { jobKey, JobTable, placesRecord, specRecord } from "./job-table.ts";
 import { plan, type PlannedNode } from "./placement.ts";
 
@@ -25,6 +26,8 @@ const planMs = 1_000;
 /** So that one batch holds them. */
 const plannedJobsMax = 100;
 const triesMax = 50;
+
+type Decide = (table: JobTable, offset: number) => readonly TextRecord[];
 
 export class JobsLog {
   readonly #world: World;
@@ -49,32 +52,46 @@ export class JobsLog {
     return (await this.#fold()).state;
   }
 
+  async list(kind: JobKind): Promise<Specs> {
+    const { state, offset } = await this.#fold();
+    return { specs: specsOf(state.specs.values(), kind), offset };
+  }
+
   async put(job: NewJob, ifRevision: number | null): Promise<JobSpec> {
-    checkJob(job);
-    if (this.#broker.topics.named(jobsTopic) === null)
-      granted(await this.#broker.forJobs.admin.internal(jobsTopic));
-    const { kind, name, config, tasks, target, principal, narrowed = null, region } = job;
-    const fields = { kind, name, config, tasks, target, principal, narrowed };
     let spec!: JobSpec;
-    await this.#change((table, offset) => {
+    await this.#store([job], (table, offset) => {
       const before = ifRevision === null ? undefined : specOf(table, job);
       if (before === undefined) checkRoom(table, job);
       else if (before.revision !== ifRevision)
-        throw new Fault("precondition_failed", `The ${kind} ${name} was changed meanwhile`);
-      const revisions = {
-        revision: offset + 1,
-        firstRevision: before?.firstRevision ?? offset + 1,
-      };
-      spec = { ...fields, ...(region !== undefined && { region }), ...revisions };
+        throw new Fault("precondition_failed", `The ${job.kind} ${job.name} was changed meanwhile`);
+      spec = revised(job, { before, offset });
       return [specRecord(spec, spec)];
     });
-    // Else the leader does it within a second.
-    if (this.#leads) await this.#place().catch(() => undefined);
     return spec;
   }
 
+  async change(kind: JobKind, { basis, put, remove }: JobsChange): Promise<Specs> {
+    let after!: Specs;
+    await this.#store(put, (table, offset) => {
+      const now = specsOf(table.specs.values(), kind);
+      if (versionOf(now) !== versionOf(basis))
+        throw new Fault("precondition_failed", `The jobs of kind ${kind} were changed meanwhile`);
+      const specs = put.map((job) => {
+        const before = table.specs.get(jobKey(job));
+        if (before === undefined) checkRoom(table, job);
+        return revised(job, { before, offset });
+      });
+      const names = new Set([...remove, ...put.map(({ name }) => name)]);
+      const kept = now.filter(({ name }) => !names.has(name));
+      after = { specs: specsOf([...kept, ...specs], kind), offset: offset + 1 };
+      const removals = remove.flatMap((name) => removalOf({ kind, name }));
+      return [...removals, ...specs.map((spec) => specRecord(spec, spec))];
+    });
+    return after;
+  }
+
   async delete(job: JobName): Promise<void> {
-    await this.#change((table) => [specRecord(specOf(table, job), null), placesRecord(job, null)]);
+    await this.#change((table) => removalOf(specOf(table, job)));
   }
 
   /** Reads what comes, and places tasks while this node leads. Never rejects. */
@@ -109,7 +126,16 @@ export class JobsLog {
     return fold;
   }
 
-  async #change(decide: (table: JobTable, offset: number) => readonly TextRecord[]): Promise<void> {
+  async #store(jobs: readonly NewJob[], decide: Decide): Promise<void> {
+    jobs.forEach(checkJob);
+    if (jobs.length > 0 && this.#broker.topics.named(jobsTopic) === null)
+      granted(await this.#broker.forJobs.admin.internal(jobsTopic));
+    await this.#change(decide);
+    // Else the leader does it within a second.
+    if (this.#leads) await this.#place().catch(() => undefined);
+  }
+
+  async #change(decide: Decide): Promise<void> {
     for (let tries = 0; tries < triesMax; tries += 1) {
       const { topicId, offset, state } = await this.#fold();
       const records = this.#log.encode(decide(state, offset));
@@ -158,6 +184,24 @@ export function specOf(table: JobTable, job: JobName): JobSpec {
   const spec = table.specs.get(jobKey(job));
   if (spec !== undefined) return spec;
   throw new Fault("job_not_found", `There is no ${job.kind} ${job.name.slice(0, 200)}`);
+}
+
+const specsOf = (all: Iterable<JobSpec>, kind: JobKind): JobSpec[] =>
+  [...all].filter((spec) => spec.kind === kind).sort((a, b) => (a.name < b.name ? -1 : 1));
+
+const versionOf = (specs: readonly JobSpec[]): string =>
+  specs.map(({ name, revision }) => `${name}\n${revision}`).join("\n");
+
+const removalOf = (job: JobName): TextRecord[] => [specRecord(job, null), placesRecord(job, null)];
+
+function revised(
+  job: NewJob,
+  { before, offset }: { before: JobSpec | undefined; offset: number },
+): JobSpec {
+  const { kind, name, config, tasks, target, principal, narrowed = null, region } = job;
+  const fields = { kind, name, config, tasks, target, principal, narrowed };
+  const revisions = { revision: offset + 1, firstRevision: before?.firstRevision ?? offset + 1 };
+  return { ...fields, ...(region !== undefined && { region }), ...revisions };
 }
 
 function checkJob({ kind, name, tasks, config }: NewJob): void {

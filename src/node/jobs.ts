@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { below } from "../../edge/http/below.ts";
 import type { Served, ServeOptions } from "../../edge/serve.ts";
 import { connectPath } from "../../edge/server/connect/path.ts";
+import { ksqlPath } from "../../edge/server/ksql/path.ts";
 import { addressText, type Address } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { jobsTopic } from "../cluster/topic-names.ts";
@@ -21,6 +22,7 @@ import type { Parts } from "./node.ts";
 /** As job-options.ts describes them. */
 export interface JobOptions {
   readonly connect?: Address | null;
+  readonly ksql?: Address | null;
   readonly plugins?: string | null;
   readonly secrets?: string | null;
   readonly files?: string | null;
@@ -45,12 +47,16 @@ export class NodeJobs {
     broker.forJobs.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
   }
 
-  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for --connect. */
+  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for --connect and --ksql. */
   async start<Ports extends Served>(door: ServeOptions["door"], ports: Ports) {
-    const own = await this.#openConnectPort(door).catch(async (fault: unknown) => {
-      await ports.stop({ graceMs: 0 });
+    const own: Served[] = [];
+    try {
+      for (const api of ["connect", "ksql"] as const)
+        own.push(...(await this.#openPort(api, door)));
+    } catch (fault) {
+      await Promise.all([ports, ...own].map((port) => port.stop({ graceMs: 0 })));
       throw fault;
-    });
+    }
     this.#door.resolve(door);
     const look = (): void => {
       if (this.#jobs === null && !this.#isStopping && this.#broker.topics.named(jobsTopic) !== null)
@@ -61,7 +67,7 @@ export class NodeJobs {
     const stop: Served["stop"] = async (how) => {
       this.#isStopping = true;
       if (this.#jobs !== null) await (await this.#jobs).close(how.graceMs);
-      await Promise.all([ports.stop(how), own?.stop(how)]);
+      await Promise.all([ports, ...own].map((port) => port.stop(how)));
     };
     return { ...ports, stop, jobs: () => this.open() };
   }
@@ -96,14 +102,19 @@ export class NodeJobs {
     });
   }
 
-  async #openConnectPort(door: ServeOptions["door"]): Promise<Served | null> {
-    const { jobs: { connect = null } = {}, tls, proxies } = this.#parts.options;
-    if (connect === null) return null;
-    const answer: Answer = (request) => door.answer(below(connectPath, request));
-    return await this.#serve({ ...connect, tls, proxies }, answer).catch((cause: unknown) => {
+  /** None unless the flag of that name asks for it. */
+  async #openPort(api: "connect" | "ksql", door: ServeOptions["door"]): Promise<Served[]> {
+    const { jobs, tls, proxies } = this.#parts.options;
+    const address = jobs?.[api] ?? null;
+    if (address === null) return [];
+    const path = api === "connect" ? connectPath : ksqlPath;
+    const answer: Answer = (request) => door.answer(below(path, request));
+    try {
+      return [await this.#serve({ ...address, tls, proxies }, answer)];
+    } catch (cause) {
       const why = (cause as { code?: string }).code ?? String(cause);
-      throw new Fault("invalid_config", `Cannot open --connect ${addressText(connect)}: ${why}`);
-    });
+      throw new Fault("invalid_config", `Cannot open --${api} ${addressText(address)}: ${why}`);
+    }
   }
 
   async #serve(place: Omit<ServeOptions, "door">, answer: Answer): Promise<Served> {

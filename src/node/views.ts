@@ -5,15 +5,18 @@ import { Fault } from "../errors.ts";
 import type { Views } from "../views/views.ts";
 import type { Parts } from "./node.ts";
 
-export function lazyViews({ world, opened }: Parts, broker: Broker) {
+export function lazyViews({ world, opened, options }: Parts, broker: Broker) {
   let views: Views | null = null;
   let isClosed = false;
   return {
     open: async (): Promise<Views> => {
       if (views !== null) return views;
       const { Views } = await import("../views/views.ts");
+      const plugins = (await import("../sql/server/function-files.ts")).functionFiles(
+        options.jobs?.plugins ?? null,
+      );
       if (isClosed) throw new Fault("shutting_down", "The node is stopping");
-      return (views ??= new Views({ broker, world, folder: opened.dir }));
+      return (views ??= new Views({ broker, world, folder: opened.dir, plugins }));
     },
     close(): void {
       isClosed = true;

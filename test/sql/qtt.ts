@@ -56,7 +56,7 @@ for (const test of casesIn(folder)) {
     );
 }
 
-console.log("\nThe rest-*.json cases need a server, and are not judged here.");
+console.log("\nThe rest-*.json cases need a node: test/sql/rest-cases.ts judges them.");
 console.log(
   "Not compared: ksqlDB's internal topics, the text of registered schemas, the words of a refusal.",
 );

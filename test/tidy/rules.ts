@@ -66,6 +66,11 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/sql": [
+    "src/jobs",
+    "src/streams",
+    "src/broker",
+    "edge/client",
+    "edge/contract",
     "src/dataflow",
     "src/views",
     "src/journal",
@@ -125,6 +130,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/http": ["src/bytes", "src/sockets", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
+    "src/sql",
     "src/streams",
     "src/views",
     "src/jobs",
@@ -144,6 +150,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/sql",
     "src/views",
     "src/jobs",
     "src/mirror",
@@ -176,6 +183,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
+    "src/sql",
     "src/jobs",
     "src/streams",
     "src/tier",

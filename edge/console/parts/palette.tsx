@@ -18,6 +18,7 @@ const allSections = [
   ["topics", "Topics"],
   ["groups", "Groups"],
   ["schemas", "Schemas"],
+  ["sql", "SQL"],
   ["cluster", "Cluster"],
   ["access", "Access"],
 ] as const;

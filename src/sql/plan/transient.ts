@@ -9,11 +9,15 @@ import { outputsOf } from "./result.ts";
 import { analyse } from "./select.ts";
 import { readsOf, stepsOf } from "./steps.ts";
 
-export function planSelect(query: Query, context: Planning): PushPlan | PullPlan {
-  if (query.emit !== undefined) return pushPlan(query, context);
+export const planSelect = (query: Query, context: Planning): PushPlan | PullPlan =>
+  planPull(query, context.catalogue) ?? pushPlan(query, context);
+
+/** null: it is not over views. Compiles nothing, so a node's own thread may call it. */
+export function planPull(query: Query, catalogue: Planning["catalogue"]): PullPlan | null {
+  if (query.emit !== undefined) return null;
   const views = [...new Set(namesRead(query, new Set()))];
-  const sources = views.flatMap((name) => context.catalogue.sources.get(name) ?? []);
-  if (sources.some(({ kind }) => kind === "stream")) return pushPlan(query, context);
+  const sources = views.flatMap((name) => catalogue.sources.get(name) ?? []);
+  if (sources.some(({ kind }) => kind === "stream")) return null;
   const bare = sources.find(({ view }) => view === undefined);
   if (bare !== undefined) {
     const name = printName(bare.name);

@@ -18,6 +18,7 @@ if (chromiumPath === null) {
   await import("./sparse.ts");
   await import("./actions.ts");
   await import("./schemas.ts");
+  await import("./sql.ts");
   await import("./access.ts");
   await import("./docs.ts");
   await import("./hostile.ts");

@@ -89,10 +89,10 @@ export interface Case {
   };
 }
 
-/** Each case once for each of its formats and configs. The REST cases, `rest-*.json`, need a server and are not among them. */
-export function casesIn(folder: string): Case[] {
+/** Each case once for each of its formats and configs. The REST cases, `rest-*.json`, are a set of their own: they need a node. */
+export function casesIn(folder: string, set: "plain" | "rest" = "plain"): Case[] {
   const files = readdirSync(folder).filter(
-    (file) => file.endsWith(".json") && !file.startsWith("rest-"),
+    (file) => file.endsWith(".json") && file.startsWith("rest-") === (set === "rest"),
   );
   return files.sort().flatMap((file) => {
     const { tests } = parseJson(

@@ -80,7 +80,7 @@ function sourceOver(topic: string, sandbox: Sandbox): Stored | undefined {
     Stored | undefined;
 }
 
-async function inputsOf(test: Case, sandbox: Sandbox): Promise<OutputRecord[]> {
+export async function inputsOf(test: Case, sandbox: Sandbox): Promise<OutputRecord[]> {
   const records: OutputRecord[] = [];
   for (const input of test.inputs ?? []) {
     const source = sourceOver(input.topic, sandbox);
@@ -120,7 +120,7 @@ async function recordOf(
 
 const isInternal = (topic: string): boolean => topic.startsWith("_confluent-ksql-");
 
-async function checkOutputs(test: Case, sandbox: Sandbox): Promise<void> {
+export async function checkOutputs(test: Case, sandbox: Sandbox): Promise<void> {
   for (const [topic, wanted] of Map.groupBy(test.outputs ?? [], (output) => output.topic)) {
     if (isInternal(topic)) continue;
     const source = sourceOver(topic, sandbox);
@@ -193,7 +193,7 @@ const typeOf = (columns: readonly Column[], isBare: boolean): SqlType =>
   isBare && columns.length === 1 ? columns[0].type : { kind: "STRUCT", fields: columns };
 
 /** A field may be expected in lower case. A DECIMAL must have the digits that are wanted; a DOUBLE may be off by a millionth. */
-function matches(wanted: Json, found: Json, type: SqlType | undefined): boolean {
+export function matches(wanted: Json, found: Json, type: SqlType | undefined): boolean {
   if (found instanceof Numeral) {
     if (!(wanted instanceof Numeral) && !(typeof wanted === "string" && type?.kind === "DECIMAL"))
       return false;

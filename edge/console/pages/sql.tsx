@@ -1,0 +1,172 @@
+// SQL: statements, their results, and push queries whose rows change in place.
+//
+// Promise: an address fills the editor at most (`sql`); nothing runs before the person says so.
+
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { cellText, ShownRows } from "../../client/sql-rows.ts";
+import { SqlSession } from "../../client/sql-session.ts";
+import type { HeadLine, SqlLine } from "../../contract/sql-lines.ts";
+import { param } from "../address.ts";
+import { counted } from "../format.ts";
+import { Icon } from "../parts/marks.tsx";
+import { pause } from "../polling.ts";
+
+const rowsMax = 500;
+const paintMs = 100;
+const firstSteps = ["SHOW TOPICS", "SHOW STREAMS", "SHOW TABLES", "SHOW QUERIES", "SHOW FUNCTIONS"];
+
+interface Result {
+  readonly head: HeadLine;
+  readonly shown: ShownRows;
+  /** What its last line said; null: it has not ended. */
+  outcome: string | null;
+  warning?: string;
+}
+
+export function SqlPage() {
+  const [text, setText] = useState(param("sql"));
+  const { results, problem, isRunning, run, stop } = useStatements();
+  const start = (sql: string): void => {
+    setText(sql);
+    if (sql.trim() !== "") void run(sql);
+  };
+  return (
+    <div class="page sql">
+      <header class="top">
+        <h1>SQL</h1>
+      </header>
+      <textarea
+        aria-label="Statements"
+        placeholder="SELECT customer, SUM(total) FROM orders GROUP BY customer EMIT CHANGES;"
+        rows={6}
+        spellcheck={false}
+        autocapitalize="off"
+        value={text}
+        onInput={(event) => setText(event.currentTarget.value)}
+        onKeyDown={({ key, ctrlKey, metaKey }) => {
+          if (key === "Enter" && (ctrlKey || metaKey)) start(text);
+        }}
+      />
+      <div class="buttons">
+        <button class="button primary" title="Ctrl+Enter" onClick={() => start(text)}>
+          <Icon name="play" /> Run
+        </button>
+        <button class="button" disabled={!isRunning} onClick={stop}>
+          <Icon name="pause" /> Stop
+        </button>
+        {firstSteps.map((sql) => (
+          <button key={sql} class="link" onClick={() => start(`${sql};`)}>
+            {sql.slice("SHOW ".length).toLowerCase()}
+          </button>
+        ))}
+      </div>
+      {results.map((result, i) => (
+        <ResultTable key={i} result={result} isLive={isRunning && result.outcome === null} />
+      ))}
+      {problem !== null && (
+        <p class="problem" role="alert">
+          {problem}
+        </p>
+      )}
+    </div>
+  );
+}
+
+function ResultTable(props: { readonly result: Result; readonly isLive: boolean }) {
+  const { head, shown, outcome, warning } = props.result;
+  const rows = head.live === "stream" ? shown.rows.reverse() : shown.rows;
+  const classes = head.columns.map(({ type }) =>
+    /^(?:INTEGER|BIGINT|DOUBLE|DECIMAL)/.test(type) ? "number" : undefined,
+  );
+  const from = head.from === "latest" ? "records from now on" : "from the first record on";
+  return (
+    <section class="result">
+      <p class="scope">
+        {outcome ?? (props.isLive && head.live !== undefined ? `Live, ${from}.` : "")}{" "}
+        {shown.isCut && `The last ${rowsMax} rows are shown.`} <span class="warn">{warning}</span>
+      </p>
+      {head.columns.length > 0 && (
+        <div class="rows" tabIndex={0}>
+          <table class="list" aria-label={head.statement}>
+            <thead>
+              <tr>
+                {head.columns.map(({ name, type }, i) => (
+                  <th key={i} class={classes[i]} title={type}>
+                    {name}
+                  </th>
+                ))}
+              </tr>
+            </thead>
+            <tbody>
+              {rows.map((row, place) => (
+                <tr key={place}>
+                  {row.map((cell, i) => (
+                    <td key={i} class={classes[i]}>
+                      {cell === null ? <i>null</i> : cellText(cell)}
+                    </td>
+                  ))}
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+    </section>
+  );
+}
+
+/** One script at a time; the next, or leaving the page, ends it. */
+function useStatements() {
+  const [results, setResults] = useState<readonly Result[]>([]);
+  const [problem, setProblem] = useState<string | null>(null);
+  const [isRunning, setRunning] = useState(false);
+  const running = useRef<AbortController | null>(null);
+  const session = useMemo(() => sessionOf(setProblem), []);
+  const stop = (): void => running.current?.abort();
+  useEffect(() => stop, []);
+  const run = async (sql: string): Promise<void> => {
+    stop();
+    const { signal } = (running.current = new AbortController());
+    const all: Result[] = [];
+    const paint = (): void => setResults([...all]);
+    const painter = setInterval(paint, paintMs);
+    setRunning(true);
+    setProblem(null);
+    for await (const line of session.run(sql, signal)) {
+      setProblem("error" in line ? line.error.detail : null);
+      take(all, line);
+    }
+    clearInterval(painter);
+    if (running.current.signal !== signal) return;
+    paint();
+    setRunning(false);
+  };
+  return { results, problem, isRunning, run, stop };
+}
+
+function take(results: Result[], line: SqlLine): void {
+  const last = results.at(-1);
+  if ("row" in line) last!.shown.take(line);
+  if ("cursor" in line) last!.warning = line.warning ?? last!.warning;
+  if ("done" in line) last!.outcome = line.message ?? `${counted(line.count, "row")}.`;
+  if (!("statement" in line) || line.from === "cursor") return;
+  // A table that begins anew after a break.
+  if (last?.outcome === null) results.pop();
+  results.push({ head: line, shown: new ShownRows(rowsMax), outcome: null });
+}
+
+function sessionOf(tell: (problem: string) => void): SqlSession {
+  return new SqlSession({
+    post: (request, signal) =>
+      fetch("/v1/sql", {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify(request),
+        signal,
+      }),
+    pause({ detail }) {
+      tell(`${detail}. Trying again.`);
+      return pause(1_000);
+    },
+  });
+}

@@ -1,0 +1,91 @@
+// ksqlDB's REST API below /compat/ksql. Loaded at the first request for it.
+//
+// Like the registry's, its operations are not rows of the door's own table: their errors and their leniency are ksqlDB's.
+// Each wants the right to describe some topic; what a statement needs beyond that stands in src/sql/server/rights.ts.
+
+import { Fault } from "../../../src/errors.ts";
+import type { HttpAnswer } from "../../http/message.ts";
+import { openCompatRoute } from "../compat-route.ts";
+import { answerOptions } from "../gate.ts";
+import type { RequestContext } from "../request-context.ts";
+import type { RouteContext } from "../route-context.ts";
+import type { Method, Route } from "../route.ts";
+import type { Services } from "../services.ts";
+import { refusalOfSql } from "../sql/script-call.ts";
+import { answerError, answerJson, errorOf } from "./exchange.ts";
+import { insertStream } from "./inserts.ts";
+import { ksqlPath } from "./path.ts";
+import { closeQuery, query, queryStream } from "./queries.ts";
+import { clusterStatus, commandStatus, health, info, isValidProperty, metadata } from "./server.ts";
+import { statements, terminate } from "./statements.ts";
+
+/** Gives an answer, or a JSON value for one with the status 200. */
+type Handler = (call: RouteContext) => unknown;
+
+export const operations: readonly (readonly [
+  line: `${Method} /${string}`,
+  handle: Handler,
+  streams?: true,
+])[] = [
+  ["GET /", info],
+  ["GET /info", info],
+  ["GET /healthcheck", health],
+  ["GET /clusterStatus", clusterStatus],
+  ["GET /v1/metadata", metadata],
+  ["GET /status/*", commandStatus],
+  ["GET /is_valid_property/*", isValidProperty],
+  ["POST /ksql", statements, true],
+  ["POST /ksql/terminate", terminate],
+  ["POST /query", query, true],
+  ["POST /query-stream", queryStream, true],
+  ["POST /close-query", closeQuery],
+  ["POST /inserts-stream", insertStream, true],
+];
+
+const table = operations.map(([line, handle, streams]) => {
+  const [method, path] = line.split(" ") as [Method, string];
+  const isPublic = handle === health;
+  const route: Route = {
+    id: "ksql",
+    method,
+    path: ksqlPath,
+    summary: line,
+    action: "describe",
+    ...(isPublic ? { resource: "public" } : { resource: "topic", of: "any" }),
+    query: {},
+    takesAnyQuery: true,
+    headers: {},
+    answers: {},
+    async handle(call) {
+      const value = await handle(call);
+      return streams ? (value as HttpAnswer) : answerJson(call.context, 200, value);
+    },
+  };
+  return {
+    pattern: new RegExp(`^${ksqlPath}${path.replace(/\/$/, "").replace("*", ".+")}/?$`),
+    route,
+  };
+});
+
+/** Never rejects. */
+export async function answerKsql(services: Services, context: RequestContext): Promise<HttpAnswer> {
+  try {
+    const routes = table
+      .filter(({ pattern }) => pattern.test(context.path))
+      .map((one) => one.route);
+    const method = context.request.method === "HEAD" ? "GET" : context.request.method;
+    const route = routes.find((one) => one.method === method);
+    if (route !== undefined)
+      return await route.handle(await openCompatRoute(services, context, route));
+    if (routes.length === 0)
+      throw new Fault(
+        "not_found",
+        "HTTP 404 Not Found. For a query, POST to /query-stream or /query: /ws/query is not supported",
+      );
+    if (method === "OPTIONS") return answerOptions(context, [routes[0].method]);
+    context.ownHeaders["allow"] = routes[0].method;
+    throw new Fault("method_not_allowed", "HTTP 405 Method Not Allowed");
+  } catch (thrown) {
+    return answerError(context, errorOf(refusalOfSql(thrown)));
+  }
+}

@@ -1,0 +1,122 @@
+// POST /inserts-stream: a line that names a stream or table, then a JSON object a line; each is acknowledged once it is committed.
+
+import { Fault, granted } from "../../../src/errors.ts";
+import { limits } from "../../../src/limits.ts";
+import { isJsonObject, parseExact } from "../../../src/registry/exact-json.ts";
+import { sourceNamed, type Source } from "../../../src/sql/catalogue.ts";
+import { fail } from "../../../src/sql/errors.ts";
+import { insertOf } from "../../../src/sql/server/json-rows.ts";
+import { Script, scriptCharsMax, type ScriptParts } from "../../../src/sql/server/script.ts";
+import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
+import type { InsertValues } from "../../../src/sql/syntax.ts";
+import type { HttpAnswer } from "../../http/message.ts";
+import type { RouteContext } from "../route-context.ts";
+import { ScriptCall } from "../sql/script-call.ts";
+import { errorOf } from "./exchange.ts";
+
+export async function insertStream(call: RouteContext): Promise<HttpAnswer> {
+  const scriptCall = new ScriptCall(call);
+  const parts = await scriptCall.parts();
+  let source: Source | undefined;
+  let seq = 0;
+  async function* acks(): AsyncGenerator<string> {
+    for await (const lines of linesOf(call)) {
+      granted(call.lapsed() ?? {});
+      source ??= await targetOf(parts, lines.shift()!);
+      const { inserts, refusal } = insertsOf(source, lines);
+      const statements = inserts.map((statement) => ({ statement, text: "" }));
+      if (statements.length > 0)
+        for await (const _ of new Script(parts, { sql: "" }, statements).run())
+          yield inserts
+            .shift()!
+            .rows.map(
+              () => `{"status":"ok","seq":${seq++}}
+`,
+            )
+            .join("");
+      if (refusal !== undefined) throw refusal;
+      // Clients wait for the head of the answer before they send a row.
+      if (seq === 0) yield "\n";
+    }
+  }
+  return await scriptCall.stream(acks(), {
+    type: "application/vnd.ksqlapi.delimited.v1",
+    idle: "\n",
+    broken: (why) => `${JSON.stringify({ status: "error", seq, ...errorOf(why) })}\n`,
+  });
+}
+
+/** Up to the first line that is refused. Neighbours with the same columns are one statement, and so one commit. */
+function insertsOf(source: Source, lines: readonly string[]) {
+  const inserts: InsertValues[] = [];
+  try {
+    for (const line of lines) {
+      const next = insertOf(source, jsonOf(line));
+      const last = String(inserts.at(-1)?.columns) === String(next.columns) ? inserts.pop()! : null;
+      inserts.push(last === null ? next : { ...last, rows: [...last.rows, ...next.rows] });
+    }
+    return { inserts };
+  } catch (refusal) {
+    return { inserts, refusal };
+  }
+}
+
+async function targetOf({ jobs, rights }: ScriptParts, line: string): Promise<Source> {
+  const json = jsonOf(line);
+  if (!isJsonObject(json) || typeof json.target !== "string")
+    throw new Fault("invalid_request", 'The first line must be {"target": "NAME"}');
+  const name = /^[`"](.*)[`"]$/s.exec(json.target)?.[1] ?? json.target.toUpperCase();
+  const source = sourceNamed((await StoredCatalogue.read(jobs)).catalogue.sources, name);
+  rights.demand(
+    "write",
+    source.topic?.name ?? fail("invalid_statement", "A view cannot be written to"),
+  );
+  return source;
+}
+
+function jsonOf(line: string): unknown {
+  try {
+    return parseExact(line);
+  } catch {
+    throw new Fault("invalid_request", "A line is not JSON");
+  }
+}
+
+/** The whole lines that have come, never none, about `scriptCharsMax` characters at a time. */
+async function* linesOf(call: RouteContext): AsyncGenerator<string[]> {
+  const { body } = call.context.request;
+  const decoder = new TextDecoder("utf-8", { fatal: true });
+  let rest = "";
+  for (let isLast = false; !isLast;) {
+    const silence = call.services.world.setTimer(limits.bodyMsMax, () => body?.cancel());
+    const chunk = await body
+      ?.read()
+      .finally(() => silence.cancel())
+      .catch(() => broken());
+    isLast = !chunk;
+    try {
+      rest += chunk ? decoder.decode(chunk, { stream: true }) : `${decoder.decode()}\n`;
+    } catch {
+      throw new Fault("invalid_request", "The body is not UTF-8");
+    }
+    for (
+      let end = rest.lastIndexOf("\n", scriptCharsMax);
+      end >= 0;
+      end = rest.lastIndexOf("\n", scriptCharsMax)
+    ) {
+      const lines = rest
+        .slice(0, end)
+        .split("\n")
+        .filter((line) => line.trim() !== "");
+      rest = rest.slice(end + 1);
+      await call.step();
+      if (lines.length > 0) yield lines;
+    }
+    if (rest.length > scriptCharsMax)
+      throw new Fault("body_too_large", `A row may have ${scriptCharsMax} characters`);
+  }
+}
+
+function broken(): never {
+  throw new Fault("invalid_request", "The body broke off");
+}

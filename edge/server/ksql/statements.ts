@@ -1,0 +1,54 @@
+// POST /ksql: statements that are no queries, and an entity for each. POST /ksql/terminate: an end to them all.
+
+import { Fault } from "../../../src/errors.ts";
+import { Script } from "../../../src/sql/server/script.ts";
+import type { HttpAnswer } from "../../http/message.ts";
+import type { RouteContext } from "../route-context.ts";
+import { refusalOfSql, ScriptCall } from "../sql/script-call.ts";
+import { entityOf } from "./entities.ts";
+import { answerError, answerJson, bodyOf, errorOf, requestOf } from "./exchange.ts";
+
+export async function statements(call: RouteContext): Promise<HttpAnswer> {
+  const request = await requestOf(call);
+  const entities: object[] = [];
+  let script: Script | undefined;
+  const failure = (statementText: string) => ({
+    "@type": "statement_error",
+    statementText,
+    entities,
+  });
+  try {
+    script = new Script(await new ScriptCall(call).parts(), request);
+    const query = script.statements.find(
+      ({ statement }) => statement.kind === "select" || statement.kind === "print",
+    );
+    if (query !== undefined) {
+      const message = "SELECT and PRINT go to the '/query' or '/query-stream' endpoint";
+      return answerError(call.context, { error_code: 40002, message, ...failure(query.text) });
+    }
+    for await (const event of script.run()) {
+      const entity = event.type === "done" ? entityOf(event) : null;
+      if (entity !== null) entities.push(entity);
+    }
+    if (call.services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+    return answerJson(call.context, 200, entities);
+  } catch (thrown) {
+    return answerError(call.context, {
+      ...errorOf(refusalOfSql(thrown)),
+      ...failure(script?.current ?? request.sql),
+    });
+  }
+}
+
+/** The nodes go on, for they are the log too. */
+export async function terminate(call: RouteContext): Promise<unknown> {
+  const { deleteTopicList = [] } = await bodyOf(call);
+  if (JSON.stringify(deleteTopicList) !== "[]")
+    throw new Fault(
+      "invalid_request",
+      "deleteTopicList is not supported: use DROP .. DELETE TOPIC",
+    );
+  const script = new Script(await new ScriptCall(call).parts(), { sql: "TERMINATE ALL;" });
+  const events = await Array.fromAsync(script.run());
+  return events.flatMap((event) => (event.type === "done" ? [entityOf(event)] : []));
+}

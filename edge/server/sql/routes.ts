@@ -1,0 +1,29 @@
+// POST /v1/sql. What answers it is loaded at the first call.
+
+import { mediaTypes } from "../../contract/names.ts";
+import { route, type Route } from "../route.ts";
+
+export const sqlRoutes: readonly Route[] = [
+  route({
+    id: "runSql",
+    method: "POST",
+    path: "/v1/sql",
+    summary: "Run SQL statements: define, insert, ask once, or follow with EMIT CHANGES",
+    action: "describe",
+    resource: "topic",
+    of: "any",
+    query: {},
+    headers: {},
+    bodies: { [mediaTypes.json]: "SqlRequest" },
+    answers: {
+      200: {
+        description:
+          "For each statement its head, its rows, and `done`; or an `error`, behind which nothing is run",
+        shape: "SqlLine",
+        mediaType: mediaTypes.lines,
+        also: { "text/event-stream": "SqlLine" },
+      },
+    },
+    handle: async (call) => await (await import("./lines.ts")).answerSql(call),
+  }),
+];

@@ -1,0 +1,111 @@
+// A request that runs SQL, at either of its two APIs: the caller's rights, its errors, and an answer that is made as it is read.
+
+import { encodeUtf8 } from "../../../src/bytes/unicode.ts";
+import { Fault, faultOf, granted, refusalOf, refuse, type Refusal } from "../../../src/errors.ts";
+import { SqlError } from "../../../src/sql/errors.ts";
+import type { ScriptParts } from "../../../src/sql/server/script.ts";
+import type { HttpAnswer } from "../../http/message.ts";
+import type { RouteContext } from "../route-context.ts";
+import { streamed } from "../streamed.ts";
+
+/** As a tail's: proxies close what is silent for longer. */
+const keepAliveMs = 15_000;
+
+export class ScriptCall {
+  readonly call: RouteContext;
+  readonly #ending = new AbortController();
+
+  constructor(call: RouteContext) {
+    this.call = call;
+  }
+
+  async parts(): Promise<ScriptParts> {
+    const { call } = this;
+    const { broker, world, options, closing } = call.services;
+    if (options.jobs === undefined || options.views === undefined)
+      throw new Fault("not_found", "A door without a node runs no SQL");
+    const { principal, narrowed } = call.caller;
+    return {
+      broker,
+      world,
+      jobs: await options.jobs(),
+      views: options.views,
+      owner: { principal, narrowed },
+      rights: {
+        may: (action, name) => call.may(action, { type: "topic", name }),
+        demand: (action, name) =>
+          void granted(call.forbidden(action, { type: "topic", name }) ?? {}),
+      },
+      step: () => call.step(),
+      signal: AbortSignal.any([this.#ending.signal, call.context.request.signal, closing]),
+    };
+  }
+
+  /** Ends what runs. With `why`, that is the answer's last word. */
+  end(why?: Refusal): void {
+    this.#ending.abort(why === undefined ? null : faultOf(why));
+  }
+
+  /**
+   * 200 with these texts, each made when the reader has taken the one before. What is thrown before the first is thrown here;
+   * what is thrown later becomes the last, by `broken`. `idle` is sent when there has been none for a while.
+   */
+  async stream(
+    texts: AsyncGenerator<string>,
+    form: { readonly type: string; readonly idle: string; broken(why: Refusal): string },
+  ): Promise<HttpAnswer> {
+    const { call } = this;
+    const all = this.#whileAllowed(texts);
+    let next: Promise<IteratorResult<string>> | null = Promise.resolve(await all.next());
+    const body = new ReadableStream<Uint8Array>(
+      {
+        pull: async (controller) => {
+          next ??= all
+            .next()
+            .catch((thrown: unknown) => ({ value: form.broken(refusalOfSql(thrown)) }));
+          const idle = Promise.withResolvers<null>();
+          const timer = call.services.world.setTimer(keepAliveMs, () => idle.resolve(null));
+          const result = await Promise.race([next, idle.promise]);
+          timer.cancel();
+          if (result !== null) next = null;
+          if (result?.done === true) return controller.close();
+          const bytes = encodeUtf8(result === null ? form.idle : result.value);
+          call.charge("consumer_byte_rate", bytes.length);
+          controller.enqueue(bytes);
+        },
+        cancel: () => {
+          this.end();
+          all.return(undefined).catch(() => undefined);
+        },
+      },
+      { highWaterMark: 0 },
+    );
+    call.setHeader("cache-control", "no-store");
+    return streamed(call, form.type, body);
+  }
+
+  async *#whileAllowed(texts: AsyncGenerator<string>): AsyncGenerator<string> {
+    const stop = this.call.watch((why) => this.end(why));
+    const check = (): void => {
+      if (this.#ending.signal.reason instanceof Fault) throw this.#ending.signal.reason;
+      if (this.call.services.closing.aborted)
+        throw new Fault("shutting_down", "The node is stopping");
+    };
+    try {
+      for await (const text of texts) {
+        check();
+        if (text !== "") yield text;
+      }
+    } finally {
+      stop();
+      check();
+    }
+  }
+}
+
+export function refusalOfSql(thrown: unknown): Refusal {
+  if (!(thrown instanceof SqlError)) return refusalOf(thrown);
+  return refuse("invalid_sql", thrown.message, {
+    members: { reason: thrown.code, ...thrown.position },
+  });
+}

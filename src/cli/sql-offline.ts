@@ -1,0 +1,17 @@
+// rivulet sql test and rivulet sql export: the two commands that need the language itself, and not only a node.
+
+import { dirname, resolve } from "node:path";
+import { runScript } from "../sql/script.ts";
+import type { Invocation } from "./commands.ts";
+import { readScript } from "./sql.ts";
+
+export async function testSql({ positionals: [file], terminal }: Invocation): Promise<number> {
+  const outcomes = await runScript(readScript(file), {
+    readScript: async (path) => readScript(resolve(dirname(file), path)),
+  });
+  const failed = outcomes.filter(({ failure }) => failure !== undefined);
+  for (const { name, line, failure } of failed)
+    await terminal.out(`${file}:${line}: ${name}\n  ${failure}\n`);
+  await terminal.out(`${outcomes.length - failed.length} passed, ${failed.length} failed\n`);
+  return failed.length === 0 ? 0 : 1;
+}

@@ -1,0 +1,94 @@
+// Results of SQL for a person: a table when they are whole, and one that is drawn anew in its place while they are live.
+
+import { cellText, ShownRows } from "../../edge/client/sql-rows.ts";
+import type { HeadLine, SqlLine } from "../../edge/contract/sql-lines.ts";
+import { plural, tableLines } from "./format.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** Rows of a finite result that share their columns' widths. */
+const pageRows = 1_000;
+const liveRowsMax = 10_000;
+/** Lines of the screen that a live table leaves to its head, its foot and the statement. */
+const spareLines = 6;
+
+export class SqlScreen {
+  readonly #terminal: Terminal;
+  #head: HeadLine = { statement: "", columns: [] };
+  #page: (readonly unknown[])[] = [];
+  #hasTitles = false;
+  /** Of a live result on a screen. */
+  #live: ShownRows | null = null;
+  #linesDrawn = 0;
+  #warning = "";
+
+  constructor(terminal: Terminal) {
+    this.#terminal = terminal;
+  }
+
+  async show(line: SqlLine): Promise<void> {
+    if ("statement" in line) return this.#begin(line);
+    if ("row" in line) {
+      if (this.#live !== null) return this.#live.take(line);
+      this.#page.push(line.deleted === true ? [...line.row, "(deleted)"] : line.row);
+      if (this.#page.length < pageRows) return;
+    }
+    if ("cursor" in line && line.warning !== undefined) this.#warn(printable(line.warning));
+    await (this.#live === null ? this.#flush() : this.#draw(this.#live));
+    if (!("done" in line)) return;
+    if (line.message !== undefined) this.#terminal.say(printable(line.message, "\n"));
+    else this.#terminal.say(`(${plural(line.count, "row")})`);
+  }
+
+  #begin(head: HeadLine): void {
+    // The same query, resumed.
+    if (head.from === "cursor") return;
+    [this.#head, this.#page, this.#hasTitles, this.#linesDrawn] = [head, [], false, 0];
+    this.#warning = "";
+    const isInPlace = head.live !== undefined && this.#terminal.screen() !== null;
+    this.#live = isInPlace ? new ShownRows(liveRowsMax) : null;
+    if (head.from === "earliest") this.#terminal.say("From the first record on. Ctrl-C ends it.");
+    if (head.from === "latest")
+      this.#terminal.say(
+        "Only records from now on; for all, first SET 'auto.offset.reset' = 'earliest'; Ctrl-C ends it.",
+      );
+  }
+
+  #warn(warning: string): void {
+    if (this.#live === null) this.#terminal.say(warning);
+    this.#warning = warning;
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#head.columns.length === 0 || (this.#hasTitles && this.#page.length === 0)) return;
+    const lines = this.#table(this.#page.splice(0));
+    await this.#terminal.out(`${lines.slice(this.#hasTitles ? 2 : 0).join("\n")}\n`);
+    this.#hasTitles = true;
+  }
+
+  async #draw({ rows, isCut }: ShownRows): Promise<void> {
+    const screen = this.#terminal.screen()!;
+    const shown = rows.slice(-Math.max(1, screen.rows - spareLines));
+    const lines = this.#table(shown);
+    if (shown.length < rows.length)
+      lines.push(`(the last ${shown.length} of ${isCut ? "over " : ""}${rows.length} rows)`);
+    if (this.#warning !== "") lines.push(this.#warning);
+    const back = this.#linesDrawn === 0 ? "" : `\x1b[${this.#linesDrawn}F`;
+    this.#linesDrawn = lines.length;
+    // Without wrapping, so that a row is one line however wide its characters are.
+    const text = lines.map((line) => `${line.slice(0, screen.columns)}\x1b[K\n`).join("");
+    await this.#terminal.out(`${back}\x1b[?7l${text}\x1b[?7h\x1b[J`);
+  }
+
+  #table(rows: readonly (readonly unknown[])[]): string[] {
+    const titles = this.#head.columns.map(({ name }) => printable(name));
+    const rule = titles.map((title) => "-".repeat(title.length));
+    const cells = rows.map((row) => row.map((cell) => printable(cellText(cell))));
+    return [...tableLines([titles, rule, ...cells])];
+  }
+}
+
+/** What a stranger wrote into a record must not steer the terminal. */
+export const printable = (text: string, kept = ""): string =>
+  text.replaceAll(/\p{Cc}/gu, (one) =>
+    one === kept ? one : `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`,
+  );

@@ -1,0 +1,141 @@
+// The prompt of `rivulet sql`: statements over several lines, history, completion, Ctrl-C that ends a query and not the shell.
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import type { SqlSession } from "../../edge/client/sql-session.ts";
+import { SqlError } from "../sql/errors.ts";
+import { tokenize } from "../sql/lexer.ts";
+import { Failure } from "./failure.ts";
+import type { Terminal } from "./terminal.ts";
+
+const historyMax = 500;
+const keywords =
+  `ALTER AND ARRAY AS ASSERT BETWEEN BIGINT BOOLEAN BY BYTES CASCADE CASE CAST CHANGES CONNECTOR CONNECTORS CREATE DATE
+  DECIMAL DEFINE DELETE DESC DESCRIBE DISTINCT DOUBLE DROP ELSE EMIT END EXISTS EXPLAIN EXTENDED FINAL FROM FULL FUNCTION
+  FUNCTIONS GRACE GROUP HAVING HOPPING INDEX INSERT INTEGER INTO JOIN KAFKA_TOPIC KEY KEY_FORMAT LEFT LIKE LIMIT MAP NOT NULL
+  ORDER PARTITION PARTITIONS PAUSE PERIOD PRIMARY PRINT PROPERTIES QUERIES REPLACE RESUME RIGHT ROWTIME SELECT SESSION SET SHOW
+  SIZE STREAM STREAMS STRING STRUCT TABLE TABLES TERMINATE THEN TIMESTAMP TOPIC TOPICS TUMBLING TYPE TYPES VALUE_FORMAT VALUES
+  VIEW VIEWS WHEN WHERE WINDOW WINDOWEND WINDOWSTART WITH WITHIN`.split(/\s+/);
+
+const help = `A statement ends with ";". Tab completes names, Ctrl-C ends a query, Ctrl-D leaves.
+
+  SHOW TOPICS;   PRINT orders FROM BEGINNING LIMIT 3;
+  CREATE STREAM orders (customer STRING, total DOUBLE) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
+  CREATE TABLE revenue AS SELECT customer, SUM(total) AS total FROM orders GROUP BY customer;
+  SELECT * FROM revenue ORDER BY total DESC LIMIT 10;
+  SELECT * FROM revenue EMIT CHANGES;
+  SHOW QUERIES;   DESCRIBE revenue;   SHOW FUNCTIONS;`;
+
+interface Shell {
+  readonly session: SqlSession;
+  readonly terminal: Terminal;
+  /** Runs statements and shows what they answer. Throws Failure. */
+  readonly run: (sql: string, signal: AbortSignal) => Promise<void>;
+}
+
+/** Resolves when the person leaves. Throws Failure when no node answers at first. */
+export async function runShell({ session, terminal, run }: Shell): Promise<void> {
+  const historyFile = terminal.env.RIVULET_SQL_HISTORY ?? join(homedir(), ".rivulet_sql_history");
+  let names = await namesOf(session);
+  let pending = "";
+  let running: AbortController | null = null;
+  const prompt = createInterface({
+    input: process.stdin,
+    output: process.stdout,
+    prompt: "sql> ",
+    history: readHistory(historyFile),
+    historySize: historyMax,
+    completer: (line: string) => completions(line, names),
+  });
+  const ask = (): void => {
+    prompt.setPrompt(pending === "" ? "sql> " : "  -> ");
+    prompt.prompt();
+  };
+  prompt.on("history", (lines) => writeHistory(historyFile, lines));
+  prompt.on("close", () => running?.abort());
+  prompt.on("SIGINT", () => {
+    if (running !== null) return running.abort();
+    pending = "";
+    prompt.write(null, { ctrl: true, name: "e" });
+    prompt.write(null, { ctrl: true, name: "u" });
+    ask();
+  });
+  terminal.say('Type "help" for first steps.');
+  ask();
+  for await (const line of prompt) {
+    const word = pending === "" ? line.trim().replace(/;$/, "").toLowerCase() : "";
+    if (word === "exit" || word === "quit") break;
+    if (word === "help") terminal.say(help);
+    else if (pending !== "" || line.trim() !== "") pending += `${line}\n`;
+    if (isWhole(pending)) {
+      running = new AbortController();
+      try {
+        await run(pending, running.signal);
+        if (/\b(?:create|drop|alter)\b/i.test(pending)) names = await namesOf(session);
+      } catch (thrown) {
+        if (!(thrown instanceof Failure)) throw thrown;
+        terminal.say(thrown.message);
+      }
+      [pending, running] = ["", null];
+    }
+    ask();
+  }
+  prompt.close();
+}
+
+/** It ends with a semicolon that is in no string or comment. What the lexer refuses for another reason, the node explains. */
+export function isWhole(text: string): boolean {
+  try {
+    return tokenize(text).at(-2)?.raw === ";";
+  } catch (thrown) {
+    if (!(thrown instanceof SqlError)) throw thrown;
+    return /;\s*$/.test(text) && (text.match(/'/g) ?? []).length % 2 === 0;
+  }
+}
+
+/** As readline wants them: the words that the last one may become, in its case, and that word. */
+export function completions(line: string, names: readonly string[]): [string[], string] {
+  const [begun] = /\w*$/.exec(line)!;
+  const isLower = begun !== begun.toUpperCase();
+  const found = [...new Set([...keywords, ...names])]
+    .filter((word) => begun !== "" && word.startsWith(begun.toUpperCase()))
+    .map((word) => begun + (isLower ? word.toLowerCase() : word).slice(begun.length));
+  return [found.sort(), begun];
+}
+
+/** Of sources, their columns, and functions. */
+async function namesOf(session: SqlSession): Promise<string[]> {
+  const lists = "SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED; SHOW VIEWS EXTENDED; SHOW FUNCTIONS;";
+  const names: string[] = [];
+  let wanted: number[] = [];
+  for await (const line of session.run(lists)) {
+    if ("error" in line && line.error.code === "unreachable") throw new Failure(line.error.detail);
+    if ("statement" in line)
+      wanted = line.columns.flatMap(({ name }, i) =>
+        ["NAME", "COLUMN"].includes(name) ? [i] : [],
+      );
+    if ("row" in line) names.push(...wanted.map((i) => String(line.row[i])));
+  }
+  return names;
+}
+
+function readHistory(file: string): string[] {
+  try {
+    return readFileSync(file, "utf8").split("\n").filter(Boolean);
+  } catch {
+    return [];
+  }
+}
+
+/** A connector's password is not kept. */
+function writeHistory(file: string, lines: readonly string[]): void {
+  const kept = lines.filter((line) => !/password|secret|token|:\/\/[^/]*@/i.test(line));
+  try {
+    writeFileSync(file, kept.join("\n"), { mode: 0o600 });
+  } catch {
+    // A shell without a home works all the same.
+  }
+}

@@ -1,0 +1,93 @@
+// rivulet sql: statements from the keyboard, a flag, a file or a pipe.
+
+import { readFileSync } from "node:fs";
+import { SqlSession } from "../../edge/client/sql-session.ts";
+import type { SqlLine } from "../../edge/contract/sql-lines.ts";
+import { SqlError } from "../sql/errors.ts";
+import { tokenize } from "../sql/lexer.ts";
+import { Client, describeProblem } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, reasonOf, WrongUsage } from "./failure.ts";
+import { printable, SqlScreen } from "./sql-screen.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** Half of what a node takes. */
+const requestChars = 32 * 1024;
+
+export async function runSql(call: Invocation): Promise<number> {
+  const { options, terminal } = call;
+  if (options.sqlText !== null && options.sqlFile !== null)
+    throw new WrongUsage("Give --execute or --file, not both");
+  const session = sessionOf(call);
+  const run = async (sql: string, signal?: AbortSignal): Promise<void> => {
+    const screen = options.json ? jsonScreen(terminal) : new SqlScreen(terminal);
+    for (const part of requestsOf(sql))
+      for await (const line of session.run(part, signal)) {
+        await screen.show(line);
+        if ("error" in line)
+          throw new Failure(
+            printable(describeProblem(line.error.status, line.error, options.url), "\n"),
+          );
+      }
+  };
+  if (options.sqlText !== null) await run(options.sqlText);
+  else if (options.sqlFile !== null) await run(readScript(options.sqlFile));
+  else if (terminal.typed)
+    await (await import("./sql-shell.ts")).runShell({ session, terminal, run });
+  else await run(await new Blob((await Array.fromAsync(terminal.input())) as BlobPart[]).text());
+  return 0;
+}
+
+function sessionOf({ options, terminal }: Invocation): SqlSession {
+  const client = new Client(options);
+  return new SqlSession({
+    post: (body, signal) => client.send("/v1/sql", { method: "POST", body, signal }),
+    async pause({ detail }) {
+      terminal.progress(`Trying again: ${detail.split("\n")[0].slice(0, 60)}`);
+      await terminal.pause(1_000);
+      terminal.progress("");
+    },
+  });
+}
+
+/** Throws Failure. */
+export function readScript(file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (thrown) {
+    throw new Failure(`Cannot read ${file}: ${reasonOf(thrown)}`);
+  }
+}
+
+/** A long script, cut behind semicolons. Each part begins with the line breaks before it, so that errors name the script's lines. */
+function* requestsOf(sql: string): Generator<string> {
+  let [start, line] = [0, 1];
+  const partTo = (end?: number): string =>
+    "\n".repeat(Math.min(line - 1, requestChars / 2)) + sql.slice(start, end);
+  try {
+    const tokens = sql.length > requestChars ? tokenize(sql).slice(0, -2) : [];
+    for (const token of tokens) {
+      if (token.raw !== ";" || token.offset - start < requestChars) continue;
+      yield partTo(token.offset + 1);
+      [start, line] = [token.offset + 1, token.line];
+    }
+  } catch (thrown) {
+    throw thrown instanceof SqlError ? new Failure(thrown.message) : thrown;
+  }
+  yield partTo();
+}
+
+/** A row is an object by the columns' names; that of a deleted one has `"_deleted": true` besides. */
+function jsonScreen(terminal: Terminal): Pick<SqlScreen, "show"> {
+  let names: readonly string[] = [];
+  return {
+    async show(line: SqlLine) {
+      if ("statement" in line) names = line.columns.map(({ name }) => name);
+      const words = "done" in line ? line.message : "cursor" in line ? line.warning : undefined;
+      if (words !== undefined) terminal.say(printable(words, "\n"));
+      if (!("row" in line)) return;
+      const row = Object.fromEntries(names.map((name, at) => [name, line.row[at]]));
+      await terminal.out(`${JSON.stringify({ ...row, _deleted: line.deleted })}\n`);
+    },
+  };
+}

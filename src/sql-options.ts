@@ -1,0 +1,22 @@
+// Options of `rivulet sql`: rows of the one table (options.ts).
+
+import type { Option } from "./options.ts";
+
+const text = { env: null, kind: "text", default: null } as const;
+
+export const sqlOptions = {
+  sqlText: {
+    ...text,
+    flag: "execute",
+    short: "e",
+    unit: "SQL",
+    why: "Run these statements, and leave",
+  },
+  sqlFile: {
+    ...text,
+    flag: "file",
+    short: "f",
+    unit: "FILE",
+    why: "Run the statements of this file, and leave",
+  },
+} as const satisfies Record<string, Option>;

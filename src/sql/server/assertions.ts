@@ -1,0 +1,89 @@
+// ASSERT TOPIC and ASSERT SCHEMA: a script waits until something is there, or is gone.
+
+import { RivuletError } from "../../../edge/client/client.ts";
+import { Fault } from "../../errors.ts";
+import type { TaskContext } from "../../jobs/task.ts";
+import { registryOf } from "../../streams/runtime/registry-calls.ts";
+import { sleep } from "../../world.ts";
+import { fail } from "../errors.ts";
+import type { Statement } from "../syntax.ts";
+import type { Done } from "./events.ts";
+
+type Outcome = Pick<Done, "message" | "listing">;
+
+/** ksqlDB's default. */
+const timeoutMsDefault = 1_000;
+const timeoutMsMax = 300_000;
+const lookMs = 100;
+
+export function assertTopic(
+  context: TaskContext,
+  statement: Statement & { kind: "assertTopic" },
+): Promise<Outcome> {
+  const { topic, exists, properties } = statement;
+  const { PARTITIONS: partitions, REPLICAS: replicas, ...others } = properties;
+  for (const name in others)
+    fail("invalid_property", `ASSERT TOPIC takes PARTITIONS and REPLICAS, not ${name}`);
+  return awaitFact(context, {
+    ...statement,
+    what: `The topic ${topic}`,
+    entity: { "@type": "assert_topic", topicName: topic, exists },
+    async differences() {
+      const found = await context.client.admin.describeTopic(topic, { signal: context.signal });
+      return [
+        partitions !== undefined &&
+          Number(partitions) !== found.partitions &&
+          `has ${found.partitions} partitions`,
+        replicas !== undefined &&
+          Number(replicas) !== found.replicationFactor &&
+          `has ${found.replicationFactor} replicas`,
+      ].filter((one) => one !== false);
+    },
+  });
+}
+
+export function assertSchema(
+  context: TaskContext,
+  statement: Statement & { kind: "assertSchema" },
+): Promise<Outcome> {
+  const { subject, id, exists } = statement;
+  const registry = registryOf(context.client, context.signal);
+  return awaitFact(context, {
+    ...statement,
+    what: `The schema${id === undefined ? "" : ` ${id}`}${subject === undefined ? "" : ` of ${subject}`}`,
+    entity: { "@type": "assert_schema", subject: subject ?? null, id: id ?? null, exists },
+    async differences() {
+      const path =
+        id === undefined
+          ? `/subjects/${encodeURIComponent(subject ?? "")}/versions`
+          : `/schemas/ids/${id}/subjects`;
+      const found = (await registry(path)) as unknown[];
+      return id === undefined || subject === undefined || found.includes(subject) ? [] : null;
+    },
+  });
+}
+
+interface Fact {
+  readonly what: string;
+  readonly exists: boolean;
+  readonly timeoutMs?: number;
+  readonly entity: Readonly<Record<string, unknown>>;
+  /** How it differs from what is asserted. null, or a rejection with the status 404: it is not there. */
+  differences(): Promise<readonly string[] | null>;
+}
+
+async function awaitFact({ world, signal }: TaskContext, fact: Fact): Promise<Outcome> {
+  const { what, exists, entity, timeoutMs = timeoutMsDefault } = fact;
+  if (timeoutMs > timeoutMsMax)
+    fail("limit_exceeded", `An ASSERT may wait ${timeoutMsMax} ms, got ${timeoutMs}`);
+  for (const end = world.monotonic() + timeoutMs; ; await sleep(world, lookMs)) {
+    const differences = await fact.differences().catch((error: unknown) => {
+      if (error instanceof RivuletError && error.status === 404) return null;
+      throw error;
+    });
+    const found = `${what} ${differences === null ? "does not exist" : (exists && differences.join(" and ")) || "exists"}`;
+    if (exists ? differences?.length === 0 : differences === null)
+      return { message: found, listing: { of: "outcome", entity } };
+    if (signal.aborted || world.monotonic() >= end) throw new Fault("assertion_failed", found);
+  }
+}

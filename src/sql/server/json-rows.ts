@@ -1,0 +1,64 @@
+// Rows that come as JSON objects, as INSERT statements: so they are checked and written as any other.
+
+import { isJsonObject, isRawNumber } from "../../registry/exact-json.ts";
+import type { Source } from "../catalogue.ts";
+import { fail } from "../errors.ts";
+import type { Expression, InsertValues } from "../syntax.ts";
+import { BIGINT, type Column, type SqlType } from "../types.ts";
+
+/** `row` is of parseExact(). Names match as they are, else in upper case. Throws SqlError. */
+export function insertOf(source: Source, row: unknown): InsertValues {
+  if (!isJsonObject(row)) fail("invalid_value", "A row must be a JSON object");
+  const fields = fieldsOf(row, [
+    ...source.keys,
+    ...source.values,
+    { name: "ROWTIME", type: BIGINT },
+  ]);
+  if (fields.length === 0) fail("invalid_value", "A row needs a column");
+  const columns = fields.map(({ name }) => name);
+  return {
+    kind: "insertValues",
+    target: source.name,
+    columns,
+    rows: [fields.map(({ value }) => value)],
+  };
+}
+
+function fieldsOf(object: Record<string, unknown>, columns: readonly Column[]) {
+  return Object.entries(object).map(([given, json]) => {
+    const bare = given.replace(/^[`"](.*)[`"]$/s, "$1");
+    const { name, type } =
+      columns.find((one) => one.name === bare) ??
+      columns.find((one) => one.name === given.toUpperCase()) ??
+      fail("unknown_column", `There is no column or field ${given.slice(0, 100)}`);
+    return { name, value: expressionOf(json, type) };
+  });
+}
+
+/** As deep as the type is, at most. */
+function expressionOf(json: unknown, type: SqlType): Expression {
+  if (json === null) return { kind: "null" };
+  if (typeof json === "boolean") return { kind: "boolean", value: json };
+  if (typeof json === "string") {
+    const args = [json, "base64"].map((value) => ({ kind: "string", value }) as const);
+    return type.kind === "BYTES" ? { kind: "call", name: "TO_BYTES", args } : args[0];
+  }
+  if (typeof json === "number" || isRawNumber(json)) {
+    const text = JSON.stringify(json);
+    return {
+      kind: /e/i.test(text) ? "double" : /\.|\d{20}/.test(text) ? "decimal" : "integer",
+      text,
+    };
+  }
+  if (Array.isArray(json) && type.kind === "ARRAY")
+    return { kind: "array", items: json.map((item) => expressionOf(item, type.item)) };
+  if (isJsonObject(json) && type.kind === "STRUCT")
+    return { kind: "struct", fields: fieldsOf(json, type.fields) };
+  if (!isJsonObject(json) || type.kind !== "MAP")
+    fail("type_mismatch", `A value of type ${type.kind} cannot be a JSON list or object`);
+  const entries = Object.entries(json).map(([key, value]) => ({
+    key: expressionOf(key, type.key),
+    value: expressionOf(value, type.value),
+  }));
+  return { kind: "map", entries };
+}

@@ -1,0 +1,85 @@
+// The life of persistent queries, as the node that took the statement sees it: their start, their state, what they leave.
+
+import type { Broker } from "../../broker/broker.ts";
+import { granted } from "../../errors.ts";
+import { firstOf, type Jobs, type JobSpec } from "../../jobs/job.ts";
+import { namesOf } from "../../streams/runtime/changelog-format.ts";
+import { topicOfView } from "../../views/table.ts";
+import type { Catalogue, CatalogueChange, PersistentQuery } from "../catalogue.ts";
+import { fail } from "../errors.ts";
+import { printName } from "../printer.ts";
+import type { QueryFacts } from "./events.ts";
+import { aclNameOf, appOf, jobOfQuery, StoredCatalogue } from "./stored-catalogue.ts";
+
+export async function factsOf(jobs: Jobs, spec: JobSpec<PersistentQuery>): Promise<QueryFacts> {
+  const status = await jobs.status(spec);
+  const gone = { state: "stopped", nodeId: null, trace: null, warnings: [], report: {} } as const;
+  return {
+    ...(status.ok ? status.tasks[0] : gone),
+    query: spec.config,
+    group: namesOf(appOf(spec)).lagGroup,
+  };
+}
+
+/** Resolves once it knows where it begins in its topics, and its view can be asked; else with why it has not started. */
+export async function awaitStart(
+  jobs: Jobs,
+  id: string,
+  signal: AbortSignal,
+): Promise<string | null> {
+  try {
+    await firstOf(jobs.ask(jobOfQuery(id), "started", signal));
+    return null;
+  } catch (thrown) {
+    const status = await jobs.status(jobOfQuery(id));
+    const trace = status.ok ? status.tasks[0].trace : null;
+    return trace?.split("\n")[0] ?? (thrown as Error).message;
+  }
+}
+
+/** TERMINATE: the sink stays, and so does its topic; the rows that were kept for pull queries go. */
+export function termination(query: PersistentQuery, { sources }: Catalogue): CatalogueChange[] {
+  const ended = { of: "queries", name: query.id, value: null } as const;
+  const { view, ...sink } = sources.get(query.sink.name) ?? query.sink;
+  if (query.role === "insert" || view === undefined) return [ended];
+  if (sink.kind !== "view" && query.role !== "keep")
+    return [ended, { of: "sources", name: sink.name, value: sink }];
+  return fail(
+    "invalid_statement",
+    `${query.id} keeps the rows of ${printName(sink.name)}: PAUSE it, or DROP that`,
+  );
+}
+
+/**
+ * Deletes the state of every query of that sink that the catalogue no longer has, and the sink's view if it is gone.
+ * Called before a query is made, too: the node that dropped the last one may have died half-way. Rejects with a Fault.
+ */
+export async function removeLeftovers(
+  { broker, jobs }: { broker: Broker; jobs: Jobs },
+  sink: string,
+): Promise<void> {
+  const prefix = `${aclNameOf(sink)}.`;
+  // Topics first: the catalogue that is read afterwards has every query that made one of them.
+  const { items } = broker.topics.list({ prefix, after: "", limit: 1_000, internal: false });
+  const apps = items.flatMap(({ name }) => /^(sql\.[\w-]+\.\d+)-changelog$/.exec(name)?.[1] ?? []);
+  if (apps.length === 0) return;
+  const stored = await StoredCatalogue.read(jobs);
+  const living = new Set(stored.queries.map(appOf));
+  for (const names of apps.filter((app) => !living.has(app)).map(namesOf)) {
+    await deleteTopic(broker, names.changelog);
+    // Who looks at lags would see it fall behind for a week.
+    await broker.groups.ask(
+      { kind: "deleteGroup", groupId: names.lagGroup },
+      { where: "anywhere" },
+    );
+  }
+}
+
+/** The topic by which a name finds its view. */
+export const removeViewName = (broker: Broker, name: string): Promise<void> =>
+  deleteTopic(broker, topicOfView(name));
+
+async function deleteTopic(broker: Broker, name: string): Promise<void> {
+  const deleted = await broker.topics.delete(name);
+  if (deleted.ok || deleted.code !== "unknown_topic_or_partition") granted(deleted);
+}

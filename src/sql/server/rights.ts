@@ -1,0 +1,69 @@
+// What a caller needs for a statement, in the words of ACLs. Records are read and written with the caller's own rights
+// besides, so these checks guard the catalogue, and refuse at once what would fail later.
+//
+//   to name a source, or see it      describe   its topic; of a view, view.NAME
+//   to ask a view                    read       view.NAME
+//   to change NAME, or its queries   alter      sql.NAME
+//   to start a query                 read what it reads, write what it writes
+
+import type { Action } from "../../authorize.ts";
+import { topicOfView } from "../../views/table.ts";
+import type { Catalogue, CatalogueChange, PersistentQuery, Source } from "../catalogue.ts";
+import type { Statement } from "../syntax.ts";
+import { aclNameOf } from "./stored-catalogue.ts";
+
+export interface Rights {
+  /** For lists: not audited. */
+  may(action: Action, topic: string): boolean;
+  /** Throws the Fault that tells the caller what it lacks. */
+  demand(action: Action, topic: string): void;
+}
+
+const topicOf = ({ name, topic }: Source): string => topic?.name ?? topicOfView(name);
+
+export const showsSource = (rights: Rights, source: Source): boolean =>
+  rights.may("describe", topicOf(source));
+
+/** Its text names what it reads. */
+export const showsQuery = (rights: Rights, { sink, reads }: PersistentQuery): boolean =>
+  [sink, ...reads].every((source) => showsSource(rights, source));
+
+/** Before it is planned: a refusal of the planner may tell a source's columns. */
+export function demandToName(
+  rights: Rights,
+  statement: Statement,
+  { sources, queries }: Catalogue,
+): void {
+  const explained = statement.kind === "explainQuery" ? queries.get(statement.id) : undefined;
+  const named = [...namesIn(statement)].flatMap((name) => sources.get(name) ?? []);
+  for (const source of explained === undefined ? named : [explained.sink, ...explained.reads])
+    rights.demand("describe", topicOf(source));
+}
+
+export function demandToChange(
+  rights: Rights,
+  changes: readonly CatalogueChange[],
+  before: Catalogue,
+): void {
+  for (const change of changes) {
+    const query =
+      change.of === "queries" ? (change.value ?? before.queries.get(change.name)) : undefined;
+    rights.demand("alter", aclNameOf(query?.sink.name ?? change.name));
+    if (change.of === "sources" && change.value !== null)
+      rights.demand("describe", topicOf(change.value));
+    if (query === undefined || change.value === null) continue;
+    for (const source of query.reads) rights.demand("read", topicOf(source));
+    if (query.role !== "keep") rights.demand("write", topicOf(query.sink));
+  }
+}
+
+const namingKinds = ["source", "createSource", "createAs", "dropSource", "alterSource", "describe"];
+
+/** Of sources, at any depth. */
+export function* namesIn(part: unknown): Generator<string> {
+  if (typeof part !== "object" || part === null) return;
+  const { kind = "", name, target } = part as { kind?: string; name?: unknown; target?: unknown };
+  if (typeof target === "string") yield target;
+  if (typeof name === "string" && namingKinds.includes(kind)) yield name;
+  for (const each of Object.values(part)) yield* namesIn(each);
+}

@@ -1,0 +1,256 @@
+// Runs a caller's statements at a node, one after the other, until one fails.
+//
+//   here                                             in a Worker, with the caller's rights (worker-statements.ts)
+//   parse; SET; SHOW; pull queries over views
+//   rights, then the write of the catalogue   <----  plans, makes topics and schemas
+//                                                    INSERT VALUES, push queries, PRINT, ASSERT, connectors
+//
+// Promise: no expression, schema or plugin of a stranger is evaluated on this thread. A change is written onto the very
+// catalogue that it was planned against, or planned again. Statements in a row that need a Worker share one.
+
+import type { SqlRequest, SqlSettings } from "../../../edge/contract/sql-lines.ts";
+import type { Broker } from "../../broker/broker.ts";
+import { Fault } from "../../errors.ts";
+import type { Jobs } from "../../jobs/job.ts";
+import type { Views } from "../../views/views.ts";
+import type { World } from "../../world.ts";
+import type { CatalogueChange } from "../catalogue.ts";
+import { fail, SqlError } from "../errors.ts";
+import { parseStatements, type ParsedStatement } from "../parser.ts";
+import type { ChangePlan, PullPlan } from "../plan.ts";
+import { bind } from "../plan/bind.ts";
+import { planPull } from "../plan/transient.ts";
+import type { Statement } from "../syntax.ts";
+import type { Done, Listing, SqlEvent } from "./events.ts";
+import { describeSource, listSources, listTopics, queriesOf } from "./listings.ts";
+import { pullEvents } from "./pull-events.ts";
+import { awaitStart, removeLeftovers, removeViewName, termination } from "./queries.ts";
+import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
+import { checkedSettings, hasEffect, propertiesOf, settingsAfter } from "./settings.ts";
+import { aclNameOf, StoredCatalogue, type Owner } from "./stored-catalogue.ts";
+import type { WorkerAnswer, WorkerQuestion } from "./worker-statements.ts";
+
+export interface ScriptParts {
+  readonly broker: Broker;
+  readonly jobs: Jobs;
+  readonly views: () => Promise<Views>;
+  readonly world: World;
+  readonly owner: Owner;
+  readonly rights: Rights;
+  /** Resolves when other requests have had their turn. */
+  readonly step: () => Promise<void>;
+  /** The caller has gone. */
+  readonly signal: AbortSignal;
+}
+
+/** Parsing this much holds the thread for about 20 ms. */
+export const scriptCharsMax = 64 * 1024;
+const conflictsMax = 20;
+const sourceKinds = { streams: "stream", tables: "table", views: "view" } as const;
+
+export class Script {
+  readonly statements: readonly ParsedStatement[];
+  readonly #parts: ScriptParts;
+  readonly #request: SqlRequest;
+  #settings: SqlSettings;
+  #stored!: StoredCatalogue;
+  #at = 0;
+  #conflicts = 0;
+
+  /** Throws SqlError. A door that makes statements by itself gives them as `statements`. */
+  constructor(parts: ScriptParts, request: SqlRequest, statements?: readonly ParsedStatement[]) {
+    const { length } = request.sql;
+    if (length > scriptCharsMax)
+      fail(
+        "limit_exceeded",
+        `A request may have ${scriptCharsMax} characters of SQL, got ${length}`,
+      );
+    this.#parts = parts;
+    this.#request = request;
+    this.#settings = checkedSettings(request);
+    this.statements = statements ?? parseStatements(request.sql, this.#settings.variables);
+    if (this.statements.length === 0) fail("syntax", "The request has no statement");
+    if (request.cursor !== undefined && this.statements.length > 1)
+      fail("invalid_statement", "A cursor goes with its push query alone");
+  }
+
+  /** The text of the statement that runs, or has failed. */
+  get current(): string {
+    return this.statements.at(this.#at)?.text ?? "";
+  }
+
+  /** Call it once. Throws SqlError or Fault; what was done before stays done. */
+  async *run(): AsyncGenerator<SqlEvent> {
+    const { jobs, rights, step, signal } = this.#parts;
+    while (this.#at < this.statements.length && !signal.aborted) {
+      if (this.#at > 0) await step();
+      this.#stored = await StoredCatalogue.read(jobs);
+      const { statement, text } = this.statements[this.#at];
+      demandToName(rights, statement, this.#stored.catalogue);
+      const viewQuery = this.#viewQueryOf(statement);
+      if (viewQuery === null && needsWorker(statement)) {
+        yield* this.#inWorker();
+        continue;
+      }
+      if (viewQuery !== null) yield* pullEvents(this.#parts, { ...viewQuery, text });
+      else {
+        const done = await this.#here(statement);
+        if (done === null) continue;
+        yield { type: "done", text, ...done };
+      }
+      this.#at += 1;
+    }
+  }
+
+  get #inputs() {
+    return { settings: this.#settings.properties, parameters: this.#request.params ?? [] };
+  }
+
+  /** null: it is no pull query over views. */
+  #viewQueryOf(statement: Statement): PullPlan | null {
+    if (statement.kind !== "select") return null;
+    const { catalogue } = this.#stored;
+    return planPull(bind(statement.query, { ...this.#inputs, types: catalogue.types }), catalogue);
+  }
+
+  /** null: it must be tried again. */
+  async #here(statement: Statement): Promise<Omit<Done, "type" | "text"> | null> {
+    const lister = { ...this.#parts, stored: this.#stored };
+    switch (statement.kind) {
+      case "show":
+        return { listing: await this.#show(statement) };
+      case "describe":
+        return { listing: await describeSource(lister, statement) };
+      case "terminate":
+      case "pause":
+      case "resume":
+        return await this.#steer(statement);
+      default: {
+        this.#settings = settingsAfter(statement, this.#settings);
+        const isIdle = statement.kind === "set" && !hasEffect(statement.name);
+        return {
+          message: isIdle ? "That property has no effect here" : "Done, for this session",
+          settings: this.#settings,
+        };
+      }
+    }
+  }
+
+  async #show({ what, extended }: Statement & { kind: "show" }): Promise<Listing> {
+    const lister = { ...this.#parts, stored: this.#stored };
+    if (what === "properties") return { of: what, values: propertiesOf(this.#settings) };
+    if (what === "variables") return { of: what, values: this.#settings.variables };
+    if (what === "queries")
+      return { of: what, extended, queries: await queriesOf(lister, () => true) };
+    if (what === "topics" || what === "all topics") return listTopics(lister, what);
+    if (what !== "types")
+      return await listSources(lister, { kind: sourceKinds[what as "streams"], extended });
+    const types = [...this.#stored.catalogue.types].map(([name, type]) => ({ name, type }));
+    return {
+      of: what,
+      types: types.filter(({ name }) => lister.rights.may("describe", aclNameOf(name))),
+    };
+  }
+
+  async #steer({ kind, id }: Statement & { kind: "terminate" | "pause" | "resume" }) {
+    const { rights } = this.#parts;
+    const stored = this.#stored;
+    const all = stored.queries.filter(
+      ({ config }) =>
+        showsQuery(rights, config) &&
+        (kind !== "terminate" || (config.role !== "keep" && config.sink.kind !== "view")),
+    );
+    const specs = id === undefined ? all : [stored.query(id)];
+    for (const { config } of specs) rights.demand("alter", aclNameOf(config.sink.name));
+    const target = kind === "pause" ? "paused" : "running";
+    const isWritten =
+      kind === "terminate"
+        ? await this.#commit(specs.flatMap(({ config }) => termination(config, stored.catalogue)))
+        : this.#took(
+            await stored.write({ put: specs.map((spec) => ({ ...spec, target })), remove: [] }),
+          );
+    const ids = specs.map(({ config }) => config.id).join(", ") || "no query";
+    const message = `${{ terminate: "Terminated", pause: "Paused", resume: "Resumed" }[kind]} ${ids}`;
+    return isWritten
+      ? { message, command: { id: `${kind}/${id ?? "ALL"}/execute`, sequence: stored.sequence } }
+      : null;
+  }
+
+  async *#inWorker(): AsyncGenerator<SqlEvent> {
+    const { jobs, owner, rights, signal } = this.#parts;
+    const { entries, sequence } = this.#stored;
+    const statements = this.statements.slice(this.#at);
+    const question: WorkerQuestion = {
+      statements,
+      entries,
+      sequence,
+      cursor: this.#request.cursor,
+      ...this.#inputs,
+    };
+    // The Worker goes on only when its next answer is asked for.
+    let notes = "";
+    for await (const answer of jobs.transient<WorkerAnswer>(
+      { ...owner, kind: "sql" },
+      question,
+      signal,
+    )) {
+      if (answer.type === "refused")
+        throw new SqlError(answer.code, answer.message, answer.position);
+      if (answer.type === "planned")
+        demandToChange(rights, answer.plan.changes, this.#stored.catalogue);
+      else if (answer.type === "prepared") {
+        if (!(await this.#commit(answer.plan.changes))) return;
+        notes = await this.#startsOf(answer.plan);
+      } else if (answer.type !== "done") yield answer;
+      else {
+        yield notes === "" ? answer : { ...answer, message: `${answer.message}${notes}` };
+        notes = "";
+        const next = this.statements.at(++this.#at)?.statement;
+        if (next === undefined) return;
+        demandToName(rights, next, this.#stored.catalogue);
+        if (!needsWorker(next) || this.#viewQueryOf(next) !== null) return;
+      }
+    }
+  }
+
+  /** False: the catalogue is no longer the one that the changes were planned against. */
+  async #commit(changes: readonly CatalogueChange[]): Promise<boolean> {
+    const { broker, owner } = this.#parts;
+    const before = this.#stored.catalogue;
+    const queries = changes.flatMap((one) => (one.of === "queries" ? [one] : []));
+    for (const { value } of queries)
+      if (value !== null) await removeLeftovers(this.#parts, value.sink.name);
+    if (changes.length > 0 && !this.#took(await this.#stored.change(changes, owner))) return false;
+    for (const { name, value } of queries) {
+      if (value !== null) continue;
+      const { sink, role } = before.queries.get(name)!;
+      await removeLeftovers(this.#parts, sink.name);
+      if (role !== "insert" && sink.view !== undefined) await removeViewName(broker, sink.name);
+    }
+    return true;
+  }
+
+  #took(written: StoredCatalogue | null): boolean {
+    if (written !== null) [this.#stored, this.#conflicts] = [written, 0];
+    else if (++this.#conflicts > conflictsMax)
+      throw new Fault("overloaded", "Too many statements change the catalogue at once");
+    return written !== null;
+  }
+
+  /** A sentence for each new query that does not run. */
+  async #startsOf({ changes }: ChangePlan): Promise<string> {
+    const { jobs, signal } = this.#parts;
+    let notes = "";
+    for (const { of, name, value } of changes) {
+      const why = of === "queries" && value !== null ? await awaitStart(jobs, name, signal) : null;
+      if (why !== null) notes += `. ${name} has not started yet, and is tried again: ${why}`;
+    }
+    return notes;
+  }
+}
+
+function needsWorker(statement: Statement): boolean {
+  if (statement.kind === "show") return /functions|connector/.test(statement.what);
+  if (statement.kind === "describe") return statement.what !== "source";
+  return !/^(?:terminate|pause|resume|(?:un)?set|(?:un)?define)$/.test(statement.kind);
+}

@@ -1,0 +1,220 @@
+// The statements that run in a Worker, with the rights of their caller. The other half is script.ts.
+//
+// A change of the catalogue takes three answers, and the node does its part between them:
+//
+//   planned --(rights)--> topics and schemas are made; prepared --(the write)--> topics are deleted; done
+
+import { RivuletError } from "../../../edge/client/client.ts";
+import type { TaskContext } from "../../jobs/task.ts";
+import { registryOf } from "../../streams/runtime/registry-calls.ts";
+import {
+  changed,
+  emptyCatalogue,
+  type Catalogue,
+  type CatalogueChange,
+  type Settings,
+} from "../catalogue.ts";
+import { fail, SqlError } from "../errors.ts";
+import type { ParsedStatement } from "../parser.ts";
+import {
+  isPlanned,
+  planStatement,
+  type ChangePlan,
+  type PlanContext,
+  type PlannedStatement,
+} from "../plan.ts";
+import { register } from "../plan/schemas.ts";
+import type { Statement } from "../syntax.ts";
+import { assertSchema, assertTopic } from "./assertions.ts";
+import { connectorStatement } from "./connectors.ts";
+import { environmentOf, type RunEnvironment } from "./environment.ts";
+import type { Done, SqlEvent } from "./events.ts";
+import { printEvents } from "./print.ts";
+import { pushEvents } from "./push.ts";
+
+export interface WorkerQuestion {
+  readonly statements: readonly ParsedStatement[];
+  readonly entries: readonly CatalogueChange[];
+  readonly sequence: number;
+  readonly settings: Settings;
+  readonly parameters: NonNullable<PlanContext["parameters"]>;
+  readonly cursor: string | undefined;
+}
+
+export type WorkerAnswer =
+  | SqlEvent
+  | { readonly type: "planned"; readonly plan: ChangePlan }
+  | { readonly type: "prepared"; readonly plan: ChangePlan }
+  | ({ readonly type: "refused" } & Pick<SqlError, "code" | "message" | "position">);
+
+/** Throws RivuletError and Fault. */
+export async function* runStatements(
+  question: WorkerQuestion,
+  context: TaskContext,
+): AsyncGenerator<WorkerAnswer> {
+  try {
+    const runner = new Runner(question, context, await environmentOf(context, question.settings));
+    for (const parsed of question.statements) yield* runner.run(parsed);
+  } catch (thrown) {
+    if (!(thrown instanceof SqlError)) throw thrown;
+    yield {
+      type: "refused",
+      code: thrown.code,
+      message: thrown.message,
+      position: thrown.position,
+    };
+  }
+}
+
+class Runner {
+  readonly #question: WorkerQuestion;
+  readonly #context: TaskContext;
+  readonly #environment: RunEnvironment;
+  #catalogue: Catalogue;
+  #sequence: number;
+
+  constructor(question: WorkerQuestion, context: TaskContext, environment: RunEnvironment) {
+    this.#question = question;
+    this.#context = context;
+    this.#environment = environment;
+    this.#catalogue = changed(emptyCatalogue, question.entries);
+    this.#sequence = question.sequence;
+  }
+
+  async *run({ statement, text }: ParsedStatement): AsyncGenerator<WorkerAnswer> {
+    if (isPlanned(statement)) yield* this.#planned(statement, text);
+    else if (statement.kind === "print") yield* printEvents(this.#context, { statement, text });
+    else yield { type: "done", text, ...(await this.#unplanned(statement)) };
+  }
+
+  async *#planned(statement: PlannedStatement, text: string): AsyncGenerator<WorkerAnswer> {
+    const { client, world, signal } = this.#context;
+    const environment = this.#environment;
+    const plan = await planStatement(statement, {
+      ...this.#question,
+      catalogue: this.#catalogue,
+      sequence: this.#sequence,
+      text,
+      environment,
+      registry: registryOf(client, signal),
+      describeTopic: (name) => this.#describeTopic(name),
+    });
+    switch (plan.kind) {
+      case "change":
+        yield* this.#change(plan, { statement, text });
+        break;
+      case "push":
+        yield* pushEvents(this.#context, {
+          plan,
+          text,
+          environment,
+          cursor: this.#question.cursor,
+        });
+        break;
+      case "explain":
+        yield {
+          type: "done",
+          text,
+          listing: { of: "plan", plan: plan.text, sources: plan.sources },
+        };
+        break;
+      case "insert": {
+        const { length } = await client.atomically(await plan.records(world.now()), { signal });
+        yield {
+          type: "done",
+          text,
+          message: `Inserted ${length} ${length === 1 ? "row" : "rows"}`,
+        };
+        break;
+      }
+      case "pull":
+        throw new Error("A pull query over views is the node's to run");
+    }
+  }
+
+  async *#change(
+    plan: ChangePlan,
+    { statement, text }: ParsedStatement,
+  ): AsyncGenerator<WorkerAnswer> {
+    const { client, signal } = this.#context;
+    yield { type: "planned", plan };
+    for (const { name, replicas: replicationFactor, ...topic } of plan.createTopics)
+      await client.admin.ensureTopic(name, {
+        ...topic,
+        ...(replicationFactor && { replicationFactor }),
+        signal,
+      });
+    for (const schema of plan.registerSchemas) await register(registryOf(client, signal), schema);
+    yield { type: "prepared", plan };
+    const queryId = plan.changes.find(({ of, value }) => of === "queries" && value !== null)?.name;
+    const command = {
+      id: commandIdOf(statement),
+      sequence: this.#sequence,
+      ...(queryId && { queryId }),
+    };
+    this.#catalogue = changed(this.#catalogue, plan.changes);
+    if (plan.changes.length > 0) this.#sequence += 1;
+    for (const topic of plan.deleteTopics) {
+      await client.admin.deleteTopic(topic, { signal }).catch(unlessUnknownTopic);
+      for (const part of ["key", "value"])
+        await client.fetch(`/compat/registry/subjects/${encodeURIComponent(topic)}-${part}`, {
+          method: "DELETE",
+          signal,
+        });
+    }
+    yield { type: "done", text, message: plan.message, command };
+  }
+
+  async #unplanned(statement: Statement): Promise<Omit<Done, "type" | "text">> {
+    const { functions } = this.#environment;
+    if (statement.kind === "assertTopic") return await assertTopic(this.#context, statement);
+    if (statement.kind === "assertSchema") return await assertSchema(this.#context, statement);
+    if (statement.kind === "show" && statement.what === "functions")
+      return { listing: { of: "functions", functions: functions.list() } };
+    if (statement.kind === "describe" && statement.what === "function") {
+      const { name } = functions.get(statement.name);
+      return {
+        listing: { of: "function", function: functions.list().find((one) => one.name === name)! },
+      };
+    }
+    if (statement.kind === "alterSystem")
+      fail(
+        "unsupported",
+        "A node's settings are its flags; SET changes a property for this session",
+      );
+    if (statement.kind === "runScript")
+      fail("unsupported", "A node reads no scripts: use rivulet sql --file FILE");
+    if (statement.kind === "assertValues" || statement.kind === "assertSource")
+      fail("unsupported", "This ASSERT is for test scripts: rivulet sql test FILE");
+    return await connectorStatement(this.#context, statement);
+  }
+
+  async #describeTopic(name: string) {
+    const { client, signal } = this.#context;
+    const topic = await client.admin.describeTopic(name, { signal }).catch(unlessUnknownTopic);
+    if (topic === undefined) return undefined;
+    const { partitions, replicationFactor: replicas, configs } = topic;
+    return {
+      partitions,
+      replicas,
+      ...("retention.ms" in configs && { retentionMs: Number(configs["retention.ms"]) }),
+    };
+  }
+}
+
+function unlessUnknownTopic(error: unknown): undefined {
+  if (error instanceof RivuletError && error.code === "unknown_topic_or_partition")
+    return undefined;
+  throw error;
+}
+
+/** As ksqlDB names them: stream/`ORDERS`/create. */
+function commandIdOf(statement: Statement): string {
+  const {
+    source = "type",
+    name = "",
+    target,
+  } = statement as { source?: string; name?: string; target?: string };
+  const action = /^(?:drop|alter)/.exec(statement.kind)?.[0] ?? "create";
+  return target === undefined ? `${source}/\`${name}\`/${action}` : `stream/\`${target}\`/create`;
+}

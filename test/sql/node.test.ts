@@ -1,0 +1,198 @@
+// SQL on real nodes: statements, the life of their queries, and what a node's death does to them.
+
+import { expect, test } from "bun:test";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { runArgs } from "../cli/memory-terminal.ts";
+import { eventually, scratchFolder } from "../connect/rest.ts";
+import { orders, revenue, sqlAt } from "./node-sql.ts";
+
+const insert = (...rows: string[]): string =>
+  `INSERT INTO orders VALUES ${rows.map((row) => `(${row})`).join()};`;
+
+test("a table is made, followed and asked; the node of its query dies, and the totals are right", async () => {
+  await using cluster = await startCluster();
+  await sqlAt(cluster.node(1).url).rows(`${orders} ${revenue} ${insert("'ann', 5", "'bob', 7")}`);
+  const [[, state, , owner]] = await sqlAt(cluster.node(2).url).rows("SHOW QUERIES");
+  expect(state).toBe("RUNNING");
+  const survivor = cluster.node(((owner as number) % 3) + 1);
+  const sql = sqlAt(survivor.url);
+  let url = cluster.node(owner as number).url;
+  const moving = sqlAt(() => url);
+  await moving.rows("SET 'auto.offset.reset' = 'earliest'");
+  await using pushed = await moving.follow("SELECT customer, total FROM orders EMIT CHANGES");
+  await pushed.rows(2);
+  await sql.until("SELECT * FROM revenue ORDER BY total DESC", [
+    ["bob", 7],
+    ["ann", 5],
+  ]);
+
+  url = survivor.url;
+  await cluster.kill(owner as number);
+  await survivor.send("orders", { key: "ann", value: { total: 10 } });
+  await sql.until("SELECT * FROM revenue ORDER BY total DESC", [
+    ["ann", 15],
+    ["bob", 7],
+  ]);
+  expect((await pushed.rows(3)).map(String).sort()).toEqual(["ann,10", "ann,5", "bob,7"]);
+  expect(pushed.lines.flatMap((line) => ("statement" in line ? [line.from] : []))).toEqual([
+    "earliest",
+    "cursor",
+  ]);
+}, 120_000);
+
+test("of nodes that make one name at once, one succeeds; other names are all made", async () => {
+  await using cluster = await startCluster();
+  const all = cluster.nodes.map(({ url }) => sqlAt(url));
+  await all[0].rows(orders);
+  const outcomes = await Promise.all(
+    all.map((sql, at) =>
+      sql
+        .rows(
+          `CREATE TYPE t${at} AS INT; CREATE VIEW same AS SELECT ${at} + COUNT(*) AS n FROM orders`,
+        )
+        .then(() => "made", String),
+    ),
+  );
+  expect(outcomes.filter((outcome) => outcome === "made")).toHaveLength(1);
+  expect(outcomes.filter((outcome) => /invalid_sql.*exists/.test(outcome))).toHaveLength(2);
+  expect(await all[1].rows("SHOW TYPES")).toHaveLength(3);
+  expect(await all[2].rows("SHOW QUERIES")).toHaveLength(1);
+}, 120_000);
+
+test("a query is paused, resumed and dropped; its name then starts from nothing, and nothing is left behind", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await sql.rows(`${orders} ${revenue} ${insert("'ann', 5")}`);
+  await sql.until("SELECT total FROM revenue", [[5]]);
+  const [[id]] = await sql.rows("PAUSE ALL; SHOW QUERIES");
+  await eventually(
+    () => sql.rows("SHOW QUERIES"),
+    ([[, state]]) => state === "PAUSED",
+  );
+  await sql.rows(insert("'ann', 1"));
+  expect(await sql.rows("SELECT total FROM revenue")).toEqual([[5]]);
+  await sql.rows(`RESUME ${String(id)}`);
+  await sql.until("SELECT total FROM revenue", [[6]]);
+  expect(await sql.refusal("DROP STREAM orders")).toContain("CASCADE would also drop");
+
+  await sql.rows(
+    "DROP TABLE revenue DELETE TOPIC; CREATE TABLE revenue AS SELECT customer, COUNT(*) AS n FROM orders GROUP BY customer",
+  );
+  await sql.until("SELECT n FROM revenue", [[2]]);
+  await sql.rows("TERMINATE ALL");
+  expect(await sql.refusal("SELECT n FROM revenue")).toContain("No query keeps the rows");
+  const topics = await sql.rows("SHOW ALL TOPICS");
+  expect(topics.map(([name]) => name as string).filter((name) => !name.startsWith("_"))).toEqual([
+    "REVENUE",
+    "orders",
+  ]);
+}, 120_000);
+
+test("a query that fails stops no other, and a record that cannot be read is told of", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await broker.createTopic("tiny", { configs: { "max.message.bytes": "200" } });
+  await sql.rows(
+    `${orders} ${revenue} CREATE STREAM tiny WITH (KAFKA_TOPIC='tiny') AS SELECT customer, RPAD('x', total, 'x') AS long FROM orders`,
+  );
+  await using pushed = await sql.follow("SELECT total FROM orders EMIT CHANGES");
+  await broker.send("orders", [
+    { key: "ann", value: "no JSON" },
+    { key: "ann", value: { total: 5_000 } },
+  ]);
+  await sql.until("SELECT total FROM revenue", [[5_000]]);
+  const problems = async () =>
+    (await sql.rows("SHOW QUERIES")).map((row) => String(row.at(-1))).join("\n");
+  await eventually(problems, (text) => /Cannot process.*\n.*left out/.test(text));
+  await pushed.rows(1);
+  expect(JSON.stringify(pushed.lines)).toContain('"warning":"A record was left out');
+}, 120_000);
+
+test("parameters are values; a refusal has its code and place; events carry the cursor as their id", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await sql.rows(`${orders} ${revenue}`);
+  await (
+    await sql.post({ sql: "INSERT INTO orders VALUES (?, ?)", params: ["'; DROP", 3] })
+  ).text();
+  await sql.until("SELECT * FROM revenue", [["'; DROP", 3]]);
+  const asked = await sql.post({
+    sql: "SELECT total FROM revenue WHERE customer = :who",
+    params: { who: "'; DROP" },
+  });
+  expect(await asked.text()).toContain('{"row":[3]}\n{"done":true,"count":1}\n');
+  expect(await (await sql.post({ sql: "SELECT\n  FROM x" })).json()).toMatchObject({
+    status: 400,
+    code: "invalid_sql",
+    reason: "syntax",
+    line: 2,
+  });
+  for (const request of [
+    { sql: "SELECT * FROM revenue WHERE total = ?", params: [2 ** 60] },
+    { sql: `SHOW TOPICS${" ".repeat(70_000)}` },
+    { sql: "SET 'no.such' = '1'" },
+    { sql: "SELECT * FROM orders EMIT CHANGES", cursor: "WzEsWzFdXQ" },
+  ])
+    expect(await (await sql.post(request)).json()).toMatchObject({ code: "invalid_sql" });
+  const events = await fetch(`${broker.url}/v1/sql`, {
+    method: "POST",
+    headers: { accept: "text/event-stream", "content-type": "application/json" },
+    body: JSON.stringify({
+      sql: "SELECT total FROM orders EMIT CHANGES LIMIT 1",
+      properties: { "auto.offset.reset": "earliest" },
+    }),
+  }).then((answer) => answer.text());
+  expect(events).toMatch(
+    /^data: \{"statement".*\n\nid: [\w-]+\ndata: \{"cursor".*data: \{"row":\[3\]\}\n\ndata: \{"done"/s,
+  );
+}, 120_000);
+
+test("rivulet sql runs a script of any length, shows tables, and draws a push query in its place", async () => {
+  await using broker = await startBroker();
+  const run = (args: string[], options = {}) =>
+    runArgs(["sql", ...args, "--url", broker.url], options);
+  const long = `${orders}\n${revenue}\n${`-- ${"-".repeat(40_000)}\n${insert("'ann', 1")}\n`.repeat(3)}SELEKT;`;
+  expect(await run([], { input: long })).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("Line 9"),
+  });
+  await sqlAt(broker.url).rows(insert("'b\x1bob', 9007"));
+  await sqlAt(broker.url).until("SELECT total FROM revenue ORDER BY total", [[3], [9007]]);
+  const table = "CUSTOMER  TOTAL\n--------  -----\nann       3\nb\\x1bob   9007\n";
+  expect(await run(["-e", "SELECT * FROM revenue ORDER BY total"])).toEqual({
+    code: 0,
+    out: table,
+    err: "(2 rows)",
+  });
+  const exact = await run(["--json", "-e", "SELECT 9007199254740993 AS n FROM revenue LIMIT 1"]);
+  expect(exact.out).toBe('{"N":9007199254740993}\n');
+  const live = "SET 'auto.offset.reset'='earliest'; SELECT * FROM orders EMIT CHANGES LIMIT 4";
+  const drawn = await run(["-e", live], { screen: { columns: 40, rows: 8 } });
+  expect(drawn.out).toContain("\x1b[2F");
+  expect(drawn.out).toContain("(the last 2 of 4 rows)");
+}, 120_000);
+
+test("rivulet sql test needs no node, and a node takes functions from its plugins", async () => {
+  using folder = scratchFolder();
+  const file = `${folder.path}/a.sql`;
+  const script = (total: number) =>
+    `${orders} ${revenue} ${insert("'a', 2")} ASSERT VALUES revenue (customer, total) VALUES ('a', ${total});`;
+  await Bun.write(file, `--@test: right\n${script(2)}\n--@test: wrong\n${script(3)}`);
+  expect(await runArgs(["sql", "test", file])).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/wrong.*1 passed, 1 failed/s),
+  });
+
+  const define = Bun.resolveSync("../../src/sql/functions/define.ts", import.meta.dir);
+  await Bun.write(
+    `${folder.path}/functions/twice.ts`,
+    `import { defineFunction } from ${JSON.stringify(define)};
+     export const twice = defineFunction({ name: "TWICE", args: ["INTEGER"], returns: "INTEGER", call: (n) => 2 * n });`,
+  );
+  await using broker = await startBroker({ jobs: { plugins: folder.path } });
+  const sql = sqlAt(broker.url);
+  await sql.rows(
+    `${orders} CREATE VIEW v AS SELECT SUM(TWICE(total)) AS n FROM orders; ${insert("'a', 2")}`,
+  );
+  await sql.until("SELECT TWICE(n) FROM v", [[8]]);
+}, 120_000);
