@@ -42,9 +42,10 @@ export function startRounds(
   parts: Omit<RoundsParts, "buckets" | keyof BrokerTier>,
   tier: BrokerTier,
 ): TierRounds {
-  const { world, controller, partitions } = parts;
+  const { world, controller, partitions, nodeId, intervalMs } = parts;
   const { stores, onFault, objectBytes = 16 * 1024 * 1024, blockBytes = 1024 * 1024 } = tier;
-  const buckets = new Buckets({ world, stores, clusterId: () => controller.state.clusterId! });
+  const clusterId = () => controller.state.clusterId!;
+  const buckets = new Buckets({ world, stores, clusterId, nodeId, intervalMs, onFault });
   const reader = new TierReader(buckets);
   partitions.tier.read = reader.block.bind(reader);
   return new TierRounds({ ...parts, buckets, onFault, objectBytes, blockBytes });
@@ -200,10 +201,9 @@ export class TierRounds {
     const { buckets, controller } = this.#parts;
     const { deleted } = controller.state;
     for (const topicId of this.purged) if (!deleted.has(topicId)) this.purged.delete(topicId);
-    for (const topicId of deleted.keys()) {
-      if (!this.purged.has(topicId)) await buckets.sweep(topicId, () => true);
-      this.purged.add(topicId);
-    }
+    for (const topicId of deleted.keys())
+      if (!this.purged.has(topicId) && (await buckets.sweep(topicId, () => true)))
+        this.purged.add(topicId);
   }
 
   async #attempt(step: () => Promise<void>): Promise<void> {

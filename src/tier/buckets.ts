@@ -1,12 +1,14 @@
 // The buckets of a cluster, which are trusted with nothing.
 //
-// Promise: every request ends within its time; what is read has passed its checksum; what is written was read back. All
-// failures are Fault tier_unavailable. Left to others: trying again (the next round, or the client).
+// Promise: every request ends within its time; what is read has passed its checksum; what is written was read back; nothing is
+// deleted while a copy of this node may be running (claim.ts). All failures are Fault tier_unavailable.
+// Left to others: trying again (the next round, or the client).
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault } from "../errors.ts";
 import type { World } from "../world.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
+import { Claim, tokenBytes } from "./claim.ts";
 import { decodeIndex, encodeIndex, objectName, parseKey } from "./object-format.ts";
 import type { IndexedBlock, ObjectContent, ObjectOrigin } from "./object-format.ts";
 import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
@@ -20,6 +22,11 @@ export interface BucketsParts {
   readonly world: World;
   readonly stores: ReadonlyMap<string, ObjectStore>;
   readonly clusterId: () => string;
+  readonly nodeId: number;
+  /** Between two looks whether a copy of this node runs, ms. */
+  readonly intervalMs: number;
+  /** Hears that one does, after each look. */
+  readonly onFault: (fault: Fault) => void;
 }
 
 export class Buckets {
@@ -27,10 +34,13 @@ export class Buckets {
   readonly #parts: BucketsParts;
   /** Ends each request that is under way. */
   readonly #underWay = new Set<(why: string) => void>();
+  /** By region. */
+  readonly #claims: ReadonlyMap<string, Claim>;
   #isClosed = false;
 
   constructor(parts: BucketsParts) {
     this.#parts = parts;
+    this.#claims = new Map(this.regions.map((region) => [region, this.#claim(region)]));
   }
 
   get regions(): readonly string[] {
@@ -80,17 +90,41 @@ export class Buckets {
     await this.block(logId, object, decodeIndex(await this.index(logId, object)).at(-1)!);
   }
 
-  /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others. */
-  async sweep(id: string, isDead: IsDead): Promise<void> {
+  /** Deletes the objects of a log, or of a topic by its id, that `isDead` names. A bucket that fails does not hold up the others.
+   *  False: one was left out, because it is not known that no copy of this node runs. */
+  async sweep(id: string, isDead: IsDead): Promise<boolean> {
     const prefix = this.#prefixOf(id);
-    const swept = this.regions.map((region) => this.#sweep({ region, prefix }, isDead));
+    const regions = this.regions.filter((region) => this.#claims.get(region)!.isSole);
+    const swept = regions.map((region) => this.#sweep({ region, prefix }, isDead));
     await Promise.allSettled(swept);
     await Promise.all(swept);
+    return regions.length === this.regions.length;
   }
 
   close(): void {
     this.#isClosed = true;
     for (const giveUp of this.#underWay) giveUp("the node stops");
+    for (const claim of this.#claims.values()) claim.close();
+  }
+
+  #claim(region: string): Claim {
+    const { world, nodeId, intervalMs, onFault, stores } = this.#parts;
+    const key = () => `${this.#prefixOf("nodes")}${nodeId}`;
+    const range = { position: 0, bytes: tokenBytes };
+    const twin = `A copy of node ${nodeId} runs with ${stores.get(region)!.name} too, so neither deletes objects there. Stop the copy, then restart this node`;
+    return new Claim({
+      world,
+      intervalMs,
+      read: () =>
+        this.#request({ action: "read", region, key: key() }, (store, signal) =>
+          store.get(key(), range, signal),
+        ),
+      write: (token) =>
+        this.#request({ action: "write", region, key: key() }, (store, signal) =>
+          store.put(key(), token, signal),
+        ),
+      onTwin: () => onFault(new Fault("policy_violation", twin)),
+    });
   }
 
   async #sweep(

@@ -9,7 +9,7 @@
 // passes it: it is from a state that was lost, and may be the last copy of its records.
 // Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
-import { Fault, type Refusal } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import { logIndex } from "../quantities.ts";
@@ -68,7 +68,7 @@ export class PartitionTiering {
         break;
       end = object.nextOffset;
     }
-    if (end !== null) succeed(await this.#partition.deleteRecords(end));
+    if (end !== null) granted(await this.#partition.deleteRecords(end));
   }
 
   /** Uploads one object, if `waiting` does not cover all that the tier lacks. Returns whether it was full, so that more may wait. */
@@ -126,7 +126,7 @@ export class PartitionTiering {
       if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)
         await buckets.verify(logId, object);
     this.#checkTerm();
-    succeed(await replica.advanceLogStart(start));
+    granted(await replica.advanceLogStart(start));
   }
 
   /** The log starts at its local start from now on. */
@@ -144,12 +144,13 @@ export class PartitionTiering {
     const named = new Set(manifest.objects.map(({ name }) => name));
     const begun = new Map(manifest.uploads.map(({ writer, serial }) => [writer, serial]));
     const start = manifest.objects.at(0)?.firstOffset ?? manifest.startOffset;
-    await buckets.sweep(logId, ({ name, term, firstOffset, writer, serial }) => {
+    const isSwept = await buckets.sweep(logId, ({ name, term, firstOffset, writer, serial }) => {
       if (named.has(name)) return false;
       if (term > this.#term) return false;
       const isExpired = firstOffset >= manifest.originOffset && firstOffset < start;
       return isExpired || serial <= (begun.get(writer) ?? 0);
     });
+    if (!isSwept) return;
     this.#objectsWritten = named.size;
     this.#sweptAt = world.monotonic();
   }
@@ -170,7 +171,7 @@ export class PartitionTiering {
     const end = this.#partition.replica.highWatermark;
     for (let offset = firstOffset, bytes = 0; offset < end && bytes < objectBytes;) {
       this.#checkTerm();
-      const read = succeed(
+      const read = granted(
         await this.#partition.fetch({ offset, maxBytes, isolation: "committed" }),
       );
       const page = Buffer.concat(read.batches);
@@ -192,15 +193,10 @@ export class PartitionTiering {
 
   async #commit(change: ManifestChange): Promise<void> {
     this.#checkTerm();
-    succeed(await this.#partition.changeManifest(change));
+    granted(await this.#partition.changeManifest(change));
   }
 
   #checkTerm(): void {
     if (!this.isCurrent) throw new Fault("not_leader_or_follower", `Term ${this.#term} has ended`);
   }
-}
-
-function succeed<T extends { readonly ok: true }>(outcome: T | Refusal): T {
-  if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
-  return outcome;
 }

@@ -27,6 +27,20 @@ export const tierMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "tier: a copy of the folder deletes the original's objects",
+    file: "src/tier/buckets.ts",
+    find: "this.#claims.get(region)!.isSole",
+    replace: "region !== null",
+    test,
+  },
+  {
+    id: "tier: a twin is forgotten when it restarts",
+    file: "src/tier/claim.ts",
+    find: "afterTwin: 2_880",
+    replace: "afterTwin: 3",
+    test,
+  },
+  {
     id: "tier: a request waits for ever",
     file: "src/tier/buckets.ts",
     find: "givenUp.reject(new Error(why));",

@@ -56,7 +56,9 @@ async function metric(name: string): Promise<number> {
 
 /** Or why not: moto fails a listing while a key is being deleted. */
 const keys = () =>
-  store.list("", null, AbortSignal.timeout(30_000)).then((page) => page.keys.length, String);
+  store
+    .list("", null, AbortSignal.timeout(30_000))
+    .then((page) => page.keys.filter((key) => !key.includes("/nodes/")).length, String);
 
 async function writeTransactions(): Promise<void> {
   const producer = kafka.producer({

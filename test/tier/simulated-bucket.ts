@@ -8,11 +8,15 @@ import type { VirtualTime } from "../world/virtual-time.ts";
 export type Mode = "healthy" | "down" | "flaky" | "slow" | "silent" | "lying";
 
 const keysPerPage = 25;
+const isClaim = (key: string): boolean => key.includes("/nodes/");
 
 export class SimulatedBucket implements ObjectStore {
   readonly name = "s3://simulated";
   readonly objects = new Map<string, Uint8Array>();
+  /** The keys by which nodes notice their copies. */
+  readonly claims = new Map<string, Uint8Array>();
   mode: Mode = "healthy";
+  /** Without those about claims. */
   requests = 0;
   readonly #time: VirtualTime;
   readonly #random: Stream;
@@ -35,14 +39,14 @@ export class SimulatedBucket implements ObjectStore {
   }
 
   put(key: string, bytes: Uint8Array): Promise<void> {
-    return this.#answer("put", () => {
-      if (!this.#lies()) this.objects.set(key, this.#copy(bytes));
+    return this.#answer(isClaim(key) ? "claim" : "put", () => {
+      if (!this.#lies()) (isClaim(key) ? this.claims : this.objects).set(key, this.#copy(bytes));
     });
   }
 
   get(key: string, { position, bytes }: ByteRange): Promise<Uint8Array> {
-    return this.#answer("get", () => {
-      const found = this.objects.get(key);
+    return this.#answer(isClaim(key) ? "claim" : "get", () => {
+      const found = this.objects.get(key) ?? this.claims.get(key);
       if (found === undefined) throw new Error("NoSuchKey");
       const start = this.#lies() ? 0 : position;
       return this.#copy(found.subarray(start, start + bytes));
@@ -75,7 +79,7 @@ export class SimulatedBucket implements ObjectStore {
   }
 
   async #answer<T>(verb: string, effect: () => T): Promise<T> {
-    this.requests += 1;
+    if (verb !== "claim") this.requests += 1;
     const hold = this.#holds.get(verb);
     this.#holds.delete(verb);
     await hold?.();

@@ -1,7 +1,8 @@
 // Tiered storage on whole nodes in virtual time: the courses of events that seeds seldom draw, and one seed.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { metricRows } from "../../edge/contract/metric-rows.ts";
+import { Machine } from "../simulation/controller/machine.ts";
 import { simulateTier } from "./simulation.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
 import { batchOf } from "../broker/batches.ts";
@@ -35,7 +36,8 @@ test("records that have left the disk are read and found, right after a restart 
   expect(
     Object.keys(site.broker.metrics()).filter((name) => !(`rivulet_${name}` in metricRows)),
   ).toEqual([]);
-  site.run(1_000);
+  // The first sweep waits for the node's claim.
+  site.run(2_000);
   const { requests } = site.eu;
   site.run(10_000);
   site.readAll();
@@ -251,6 +253,41 @@ test("an older copy of the folder leaves alone what was tiered since", () => {
     site.run(2_000);
   }
   site.readAll();
+});
+
+test("a running copy of the folder deletes nothing of the original, until it has been alone for long", () => {
+  using site = evicted();
+  const [original] = site.machines;
+  original.backUp();
+  const copy = new Machine(site, 9);
+  copy.replaceFolder(original.copies.at(-1)!);
+  copy.start();
+  site.until("the copy runs", () => copy.broker !== null);
+  site.await(copy.broker!.records.deleteRecords("t", 0, 30));
+  site.run(5_000);
+  site.await(copy.broker!.topics.delete("t"));
+  // Not even while the original restarts.
+  original.kill();
+  site.run(10_000);
+  site.restartAll();
+  site.readAll();
+  expect(site.faults.at(-1)).toContain("A copy of node 1 runs");
+  original.kill();
+  site.run(900_000);
+  copy.kill();
+  expect(site.keys).toBe(0);
+});
+
+test("a listing that strays into another topic deletes nothing there", () => {
+  using site = evicted();
+  site.await(site.broker.topics.create({ name: "other", configs: tiered }));
+  site.run(2_000);
+  const { objects } = site.eu;
+  const keys = [...objects.keys()];
+  spyOn(site.eu, "list").mockResolvedValue({ keys, cursor: null });
+  site.await(site.broker.topics.delete("other"));
+  site.run(2_000);
+  expect([...objects.keys()]).toEqual(keys);
 });
 
 test("metadata that has lost remote.storage.enable deletes nothing", () => {

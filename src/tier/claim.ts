@@ -1,0 +1,83 @@
+// Tells a node that a copy of its folder runs with the same bucket. Both have the same cluster id and name the same objects, so each
+// one's retention would delete records of the other.
+//
+//   CLUSTER_ID/nodes/NODE_ID    a random token of the process that wrote it last
+//
+// Each process reads its node's key once an interval, and writes its own token where it finds another. So two that run
+// overwrite each other, and one that runs alone only reads.
+//
+// Promise: isSole is true only after the token has stood for several intervals, in which a twin would have answered. Left to
+// others: a twin that does not run, which looks like the past of a restored node.
+
+import { Fault } from "../errors.ts";
+import type { Timer, World } from "../world.ts";
+
+/** Reads in a row that must find the own token. */
+const readsMin = { usually: 3, afterTwin: 2_880 } as const;
+export const tokenBytes = 32;
+
+export interface ClaimParts {
+  readonly world: World;
+  readonly intervalMs: number;
+  /** Both reject with a Fault. */
+  readonly read: () => Promise<Uint8Array>;
+  readonly write: (token: Uint8Array) => Promise<void>;
+  readonly onTwin: () => void;
+}
+
+export class Claim {
+  readonly #parts: ClaimParts;
+  readonly #token: string;
+  /** What was last found in the own token's place. */
+  #other: string | null = null;
+  /** The token was read back after its last write. */
+  #isWritten = false;
+  /** Reads that must still find the own token. */
+  #readsLeft: number = readsMin.usually;
+  #timer: Timer | null;
+
+  constructor(parts: ClaimParts) {
+    this.#parts = parts;
+    this.#token = Buffer.from(parts.world.randomBytes(tokenBytes / 2)).toString("hex");
+    this.#timer = parts.world.setTimer(parts.intervalMs, () => void this.#tick());
+  }
+
+  /** Objects may be deleted. */
+  get isSole(): boolean {
+    return this.#readsLeft === 0;
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  async #tick(): Promise<void> {
+    const { world, intervalMs, read, write } = this.#parts;
+    // The store's faults are told by the uploads.
+    const found = this.#isWritten ? await read().then(textOf, ignoreFault) : null;
+    if (found === this.#token) this.#readsLeft = Math.max(0, this.#readsLeft - 1);
+    else {
+      this.#doubt(found);
+      const written = write(Buffer.from(this.#token)).then(read);
+      this.#isWritten = (await written.then(textOf, ignoreFault)) === this.#token;
+    }
+    if (this.#timer !== null) this.#timer = world.setTimer(intervalMs, () => void this.#tick());
+  }
+
+  /** `found`: what stood in the token's place; null: not known. */
+  #doubt(found: string | null): void {
+    // Once may be a late write of the former process. A twin may pause for a restart, so it is remembered for long.
+    const isTwin = found !== null && found === this.#other;
+    this.#readsLeft = Math.max(this.#readsLeft, isTwin ? readsMin.afterTwin : readsMin.usually);
+    this.#other = found ?? this.#other;
+    if (isTwin) this.#parts.onTwin();
+  }
+}
+
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
+
+function ignoreFault(error: unknown): null {
+  if (error instanceof Fault) return null;
+  throw error;
+}
