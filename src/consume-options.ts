@@ -39,6 +39,14 @@ export const consumeOptions = {
     unit: "",
     why: "Records of open and aborted transactions too",
   },
+  consistency: {
+    flag: "consistency",
+    env: null,
+    kind: "text",
+    default: null,
+    unit: "LEVEL",
+    why: "What --until-end takes for the end: leader (default), linearizable, bounded=5s, or local, which a region that is cut off answers too",
+  },
   where: {
     flag: "where",
     env: null,

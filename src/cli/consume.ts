@@ -16,8 +16,8 @@ import {
 } from "../../edge/client/client.ts";
 import { errorOfProblem, isProblem } from "../../edge/client/errors.ts";
 import { queryOf } from "../../edge/client/query.ts";
-import { decoding } from "../../edge/client/reading.ts";
-import { mediaTypes } from "../../edge/contract/names.ts";
+import { decoding, type ReadOptions } from "../../edge/client/reading.ts";
+import { headerNames, mediaTypes } from "../../edge/contract/names.ts";
 import { systemWorld } from "../world.ts";
 import { describeProblem, segment, unreachable, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
@@ -32,6 +32,11 @@ const pageRecords = 1_000;
 const pageBytes = 4 * 1024 * 1024;
 
 export async function consume(call: Invocation): Promise<number> {
+  const { consistency, untilEnd, group, file } = call.options;
+  if (consistency !== null && (!untilEnd || group !== null || file !== null))
+    throw new Failure(
+      "--consistency says where --until-end ends: it needs that, and goes with neither --group nor --file",
+    );
   if (call.options.file !== null) return await printSetAside(call, call.options.file);
   const urls = urlsOf(call.options.url);
   const base = urls.join(", ");
@@ -180,6 +185,8 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
   const wanted = {
     where,
     isolation: isolationOf(call),
+    // The node refuses a level that it does not know.
+    consistency: (call.options.consistency ?? undefined) as ReadOptions["consistency"],
     schema: decodes(call),
     maxRecords: pageRecords,
     maxBytes: pageBytes,
@@ -194,8 +201,10 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
         ...startOf(call, "earliest"),
         from: "latest",
         isolation: wanted.isolation,
+        consistency: wanted.consistency,
         maxRecords: 1,
       });
+  if (wanted.consistency !== undefined) tellAge(call, latest);
   const ends = new Map(
     latest.partitions.map((one) => [one.partition, one.lastStableOffset ?? one.highWatermark]),
   );
@@ -211,6 +220,13 @@ async function readToEnd(client: Client, call: Invocation, printer: Printer): Pr
     page = await client.read(topic, { from: { cursor: page.cursor }, ...wanted });
     if (where !== undefined) call.terminal.progress("");
   }
+}
+
+function tellAge({ terminal }: Invocation, { ageMs = 0 }: Page): void {
+  if (ageMs === Infinity)
+    terminal.say("The node does not know how old its records are: newer ones may be missing");
+  else if (ageMs >= 1_000)
+    terminal.say(`Records of the last ${Math.ceil(ageMs / 1_000)} s may be missing`);
 }
 
 /** A token for some keys is told no partition's end. The rest comes as lines, which stop there by themselves. */
@@ -229,7 +245,12 @@ async function readOwnKeys(
     ...decoding({ schema: decodes(call) }),
   });
   const path = `/v1/topics/${segment(call.positionals[0])}/records?${query}`;
-  const { body } = await client.fetch(path, { headers: { accept: mediaTypes.lines } });
+  const { consistency } = call.options;
+  const headers = {
+    accept: mediaTypes.lines,
+    ...(consistency !== null && { [headerNames.consistency]: consistency }),
+  };
+  const { body } = await client.fetch(path, { headers });
   try {
     for await (const lines of lineGroups(body!, Infinity))
       for (const bytes of lines) {

@@ -23,3 +23,24 @@ test("consume says once why a node refuses it for now", async () => {
     err: "Region ap has been cut off for 1 s (region_cut_off); trying again",
   });
 }, 30_000);
+
+test("consume --consistency is sent with each read, and an old answer is told", async () => {
+  const levels: (string | null)[] = [];
+  using door = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    fetch(request) {
+      levels.push(request.headers.get("rivulet-consistency"));
+      const partitions = [{ partition: 0, nextOffset: 0, highWatermark: 0, logStartOffset: 0 }];
+      const headers = { "rivulet-age-ms": "11500" };
+      return Response.json({ records: [], cursor: "c", partitions }, { headers });
+    },
+  });
+  const line = `consume t --consistency local --url ${door.url.origin}`;
+  expect(await runLine(`${line} --until-end`)).toMatchObject({
+    code: 0,
+    err: "Records of the last 12 s may be missing",
+  });
+  expect(levels).toEqual(["local"]);
+  expect((await runLine(line)).err).toContain("--until-end");
+}, 30_000);
