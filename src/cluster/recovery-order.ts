@@ -10,11 +10,10 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
-import { Fault } from "../errors.ts";
+import { granted } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { World } from "../world.ts";
 import { logIdOf, type LogPlace } from "./initial-members.ts";
-import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { isSame, replicasOf } from "./topic-state.ts";
 
@@ -70,7 +69,7 @@ export async function endOrder(order: RecoveryOrder, controller: Controller): Pr
     await Promise.all(places.slice(at, at + partitionsAtOnce).map(replace));
   for (const { nodeId, controllerIncarnation: incarnation } of state.nodes.values())
     if (nodeId !== own.identity.nodeId)
-      await commit(controller, { kind: "replaceControllerReplica", nodeId, incarnation });
+      granted(await controller.submit({ kind: "replaceControllerReplica", nodeId, incarnation }));
 }
 
 /** The replicas of the metadata are replaced last, and hear nothing before that (reconciler.ts). */
@@ -97,7 +96,7 @@ export async function replaceBeside(
   const known = [...replicasOf(topic(), place.partition), ...(move()?.removing ?? [])];
   for (const replica of known)
     if (kept === undefined || !isSame(kept, replica))
-      await commit(controller, { kind: "replaceReplica", ...place, replica, lost: true });
+      granted(await controller.submit({ kind: "replaceReplica", ...place, replica, lost: true }));
   const revision = move()?.revision;
   if (kept === undefined || revision === undefined) return;
   // The metadata learns that this copy is the only one, even if it had given it up. As learners the others keep their data.
@@ -105,10 +104,5 @@ export async function replaceBeside(
     voters: [kept],
     learners: move()!.removing.filter((one) => !isSame(one, kept)),
   };
-  await commit(controller, { kind: "confirmReplicas", ...place, revision, ...members });
-}
-
-async function commit(controller: Controller, command: Command): Promise<void> {
-  const outcome = await controller.submit(command);
-  if (!outcome.ok) throw new Fault(outcome.code, outcome.detail);
+  granted(await controller.submit({ kind: "confirmReplicas", ...place, revision, ...members }));
 }

@@ -5,11 +5,11 @@
 
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
 import { theNode } from "../security/principals.ts";
 import type { Answer } from "./protocol.ts";
-import { changeRows, mapBounded, must, type MirrorParts } from "./site.ts";
+import { changeRows, mapBounded, type MirrorParts } from "./site.ts";
 import { mirroredAclTable, type Mirror } from "./tables.ts";
 
 type Group = Answer<"clients">["groups"][number];
@@ -33,7 +33,7 @@ export async function committedOf(
     memberEpoch: -1,
     topics: null,
   } as const;
-  const { topics } = must(await broker.groups.ask<"fetchOffsets">(request, anywhere));
+  const { topics } = granted(await broker.groups.ask<"fetchOffsets">(request, anywhere));
   return topics.flatMap(({ topic, partitions }) =>
     partitions
       .filter(({ offset }) => offset >= 0)
@@ -89,7 +89,7 @@ async function copyOffsets(
     anywhere,
   );
   if (!done.ok && done.code === "unknown_member_id") return;
-  for (const { code } of must(done).topics.flatMap(({ partitions }) => partitions))
+  for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
     if (code !== null)
       throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${code}`);
 }

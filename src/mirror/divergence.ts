@@ -3,7 +3,8 @@
 // Promise: no false alarm. The timestamp of one of the copy's last records is compared, which compaction does not change. Where
 // the source has no record at that offset, nothing is known. Left to others: changes of owner (history.ts).
 
-import { must, type MirrorParts } from "./site.ts";
+import { granted } from "../errors.ts";
+import type { MirrorParts } from "./site.ts";
 
 export interface Sample {
   readonly offset: number;
@@ -51,6 +52,6 @@ async function recordFrom(
   from: number,
 ): Promise<Sample> {
   const [found] = await broker.records.listOffsets([{ topic, partition, at: { offset: from } }]);
-  const { offset, timestamp } = must(found);
+  const { offset, timestamp } = granted(found);
   return { offset, timestamp };
 }

@@ -5,7 +5,7 @@
 import { pack } from "msgpackr/pack";
 import type { Caller } from "../authorize.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
-import { Fault, refusalOf } from "../errors.ts";
+import { Fault, refusalOf, granted } from "../errors.ts";
 import { unpackFromPeer } from "../transport/message-pack.ts";
 import { sleep } from "../world.ts";
 import { takeOver, type Link } from "./ownership.ts";
@@ -19,13 +19,12 @@ import {
   type Verb,
 } from "./protocol.ts";
 import { Puller } from "./puller.ts";
-import { checkEndpoint, Remote } from "./remote.ts";
+import { checkEndpoint, Remote, sealed } from "./remote.ts";
 import {
   changeOwner,
   changeRows,
   clusterIdOf,
   mapBounded,
-  must,
   topicsOf,
   type MirrorParts,
 } from "./site.ts";
@@ -123,12 +122,14 @@ export class Mirrors {
   async promote(name: string, back: Endpoint) {
     const parts = this.#parts;
     checkEndpoint(back);
-    must(await parts.broker.cluster.catchUp());
+    granted(await parts.broker.cluster.catchUp());
     const mirror = parts.security.rows(mirrorTable).get(name);
     if (mirror === undefined && topicsOf(parts, name).length === 0) throw unknownMirror(name);
     const begun = await this.#want(name, "promote");
     if (mirror !== undefined)
-      await changeRows(parts, [mirrorTable.replace(name, mirror, { ...mirror, back })]);
+      await changeRows(parts, [
+        mirrorTable.replace(name, mirror, { ...mirror, back: sealed(parts, back) }),
+      ]);
     const promoted = topicsOf(parts, name).filter(({ owner }) => owner!.wanted === "promote");
     await mapBounded(promoted, (topic) =>
       takeOver(parts, topic).catch(async (thrown) => {
@@ -177,7 +178,7 @@ export class Mirrors {
     { broker, security, caller }: Asked,
     { clusterId, mirror: wish }: Question<"link">,
   ): Promise<object> {
-    must(await broker.cluster.catchUp());
+    granted(await broker.cluster.catchUp());
     const there = security.rows(mirrorTable).get(wish.name) ?? null;
     if (there !== null && (there.clusterId !== clusterId || there.topics !== wish.topics))
       throw new Fault(
@@ -187,7 +188,7 @@ export class Mirrors {
     if (
       there !== null &&
       wish.from.token === null &&
-      (await this.#probe(there, clusterId).catch(() => null))
+      (await this.#describe(there).catch(() => null))
     )
       return {};
     const mirror = await this.#probe(wish, clusterId).catch((thrown) => {
@@ -207,12 +208,13 @@ export class Mirrors {
       );
     checkEndpoint(from);
     matcherOf(topics);
-    const told = await new Remote(this.#parts, { from, clusterId }, this.#stopped).ask(
-      "describe",
-      { topics: "" },
-      probeMs,
-    );
-    return { name, from, topics, acls, clusterId: told.clusterId, back: null };
+    const told = await this.#describe({ from, clusterId });
+    const stored = sealed(this.#parts, from);
+    return { name, from: stored, topics, acls, clusterId: told.clusterId, back: null };
+  }
+
+  #describe(source: { readonly from: Endpoint; readonly clusterId: string | null }) {
+    return new Remote(this.#parts, source, this.#stopped).ask("describe", { topics: "" }, probeMs);
   }
 
   async #want(name: string, wanted: "switch" | "promote", originIds?: ReadonlySet<string>) {
@@ -228,7 +230,7 @@ export class Mirrors {
   }
 
   async #linkOf(name: string): Promise<Link> {
-    must(await this.#parts.broker.cluster.catchUp());
+    granted(await this.#parts.broker.cluster.catchUp());
     const running = this.#running.get(name);
     if (running === undefined) throw unknownMirror(name);
     return running.link;

@@ -15,20 +15,12 @@
 
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import { commonEnd, withTakeover } from "./history.ts";
 import { appendPage, readPages } from "./pages.ts";
 import type { SourceTopic } from "./protocol.ts";
 import type { Remote } from "./remote.ts";
-import {
-  changeOwner,
-  clusterIdOf,
-  logOf,
-  must,
-  ownerOf,
-  setSeals,
-  type MirrorParts,
-} from "./site.ts";
+import { changeOwner, clusterIdOf, logOf, ownerOf, setSeals, type MirrorParts } from "./site.ts";
 import type { Mirror } from "./tables.ts";
 
 /** One mirror at one node. */
@@ -84,7 +76,7 @@ export async function createCopy(
   const configs = { ...replaced?.configs, ...Object.fromEntries(source.configs) };
   const owner = { ...followerOf(link, source), revision: (replaced?.owner?.revision ?? 0) + 1 };
   const wish = { name, partitions, configs, replicationFactor: replaced?.factor ?? undefined };
-  must(
+  granted(
     await link.broker.forMirrors.admin.createCopy(wish, {
       owner,
       ...(replaced && { replaces: replaced.topicId }),
@@ -158,7 +150,7 @@ async function tailTopic({ broker }: Link, topic: TopicState): Promise<TopicStat
     ...(only && { "placement.only": only }),
   };
   const owner = { ...topic.owner!, originId, mirror: "", history: [], wanted: null, revision: 1 };
-  return must(
+  return granted(
     await broker.forMirrors.admin.createCopy(
       { name, partitions: topic.assignments.length, configs },
       { owner },

@@ -9,7 +9,7 @@
 import type { FetchPosition, FetchedPartition, FetchRequest } from "../broker/broker.ts";
 import type { PartitionLog } from "../broker/partition-log.ts";
 import { verbs } from "../broker/partition-verbs.ts";
-import { Fault } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AbortedTransactions, isTransactionData } from "../partition/aborted-transactions.ts";
 import type { AppendOutcome } from "../partition/append.ts";
@@ -26,7 +26,7 @@ import {
 import type { BatchRules } from "../records/batch-validator.ts";
 import { isControlAt } from "../records/control-batch.ts";
 import type { Page } from "./protocol.ts";
-import { must, type MirrorParts } from "./site.ts";
+import type { MirrorParts } from "./site.ts";
 
 const readBytesMax = 4 * limits.entryBytesMax;
 /** A batch counts its offsets in 31 bits. */
@@ -63,7 +63,7 @@ export async function readPages(
     offset,
     maxBytes: readBytesMax,
   }));
-  const read = must(
+  const read = granted(
     await parts.broker.records.fetch({ positions, maxBytes: readBytesMax, minBytes: 1, ...wait }),
   );
   const pages = read.partitions.map((one, at) =>
@@ -107,7 +107,8 @@ export async function appendPage(
   page: Page,
 ): Promise<void> {
   const batches = [...withHoles(page, offset)];
-  for (const bytes of page.batches) must(await broker.forMirrors.large.check({ bytes }, copyRules));
+  for (const bytes of page.batches)
+    granted(await broker.forMirrors.large.check({ bytes }, copyRules));
   const appends = batches.map(async (bytes) => {
     const batch = broker.forMirrors.slabs.allocate(bytes.length);
     batch.bytes.set(bytes);
@@ -118,16 +119,16 @@ export async function appendPage(
     batch.release();
     return outcome;
   });
-  (await Promise.all(appends)).forEach(must);
+  (await Promise.all(appends)).forEach(granted);
   if (offset === 0 && appends.length > 0 && page.logStartOffset > 0)
-    must(await log.atLeader(verbs.deleteRecords, { before: page.logStartOffset }));
+    granted(await log.atLeader(verbs.deleteRecords, { before: page.logStartOffset }));
 }
 
 function* withHoles({ batches, nextOffset }: Page, offset: number): Generator<Uint8Array> {
   if (nextOffset - offset > holeMax * holeBatchesMax) throw invalidAt(nextOffset);
   let end = offset;
   for (const batch of batches) {
-    const { baseOffset, totalBytes, transactional, control } = must(inspectBatch(batch));
+    const { baseOffset, totalBytes, transactional, control } = granted(inspectBatch(batch));
     if (
       totalBytes !== batch.length ||
       totalBytes > limits.requestBodyBytesMax ||

@@ -6,13 +6,13 @@
 import { verbs } from "../broker/partition-verbs.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
-import { refusalOf } from "../errors.ts";
+import { refusalOf, granted } from "../errors.ts";
 import { sampleBefore, type Sample } from "./divergence.ts";
 import { isCompared } from "./history.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
-import { logOf, mapBounded, must, topicsOf } from "./site.ts";
+import { logOf, mapBounded, topicsOf } from "./site.ts";
 
 type Pull = CopyTarget & { readonly position: Omit<Position, "sample"> };
 
@@ -106,7 +106,7 @@ export class Puller {
     } = pull;
     if (page.problem !== null) return this.#rest(pull, page.problem);
     if (page.nextOffset <= offset) return;
-    must(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
+    granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
     await appendPage(this.#link, pull, page);
     if (offset > 0 && page.logStartOffset > offset)
       this.#link.warn("The source deleted records before they were mirrored", {

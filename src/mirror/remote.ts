@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer";
 import { pack } from "msgpackr/pack";
 import { Fault } from "../errors.ts";
+import { isSealed, seal, unseal } from "../sealed-secrets.ts";
 import { fetchTrusting } from "../tls/trust.ts";
 import { unpackFromPeer } from "../transport/message-pack.ts";
 import {
@@ -30,9 +31,11 @@ const answerBytesMax = 64 * 2 ** 20;
 
 export class Remote {
   readonly #parts: MirrorParts;
+  /** Its token may be sealed. */
   readonly #from: Endpoint;
   readonly #clusterId: string | null;
-  readonly #send: Send;
+  /** Made by the first question, so that a token which cannot be unsealed is told like any other failure. */
+  #line: { readonly token: string | null; readonly send: Send } | null = null;
   readonly #stopped: AbortSignal;
   #current = 0;
 
@@ -44,7 +47,6 @@ export class Remote {
     this.#parts = parts;
     this.#from = from;
     this.#clusterId = clusterId;
-    this.#send = (parts.connect ?? overHttp)(from);
     this.#stopped = stopped;
   }
 
@@ -54,7 +56,8 @@ export class Remote {
     question: Question<V>,
     timeoutMs = answerMsMax,
   ): Promise<Answer<V>> {
-    const { urls, token } = this.#from;
+    const { urls } = this.#from;
+    const { token, send } = (this.#line ??= this.#connect());
     const { route, answer } = exchanges[verb];
     const body = pack({ version: protocolVersion, clusterId: this.#clusterId, verb, question });
     const first = this.#current;
@@ -64,7 +67,7 @@ export class Remote {
       const url = urls[this.#current];
       try {
         const read = unpackFromPeer(
-          await this.#within(timeoutMs, (signal) => this.#send({ url, route, signal }, body)),
+          await this.#within(timeoutMs, (signal) => send({ url, route, signal }, body)),
         );
         return answer(read.ok ? read.value : null, verb) as Answer<V>;
       } catch (thrown) {
@@ -82,6 +85,11 @@ export class Remote {
     );
   }
 
+  #connect() {
+    const from = unsealed(this.#parts, this.#from);
+    return { token: from.token, send: (this.#parts.connect ?? overHttp)(from) };
+  }
+
   async #within<T>(ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     this.#stopped.throwIfAborted();
     const own = new AbortController();
@@ -97,12 +105,37 @@ export class Remote {
   }
 }
 
+/** As a row holds it. Throws invalid_config for a seal.key that is too short. */
+export function sealed({ secrets = null, warn }: MirrorParts, endpoint: Endpoint): Endpoint {
+  if (endpoint.token === null) return endpoint;
+  try {
+    const token = seal(endpoint.token, secrets);
+    if (!isSealed(token))
+      warn("A mirror's key is stored unencrypted: give all nodes a seal.key in --secrets", {});
+    return { ...endpoint, token };
+  } catch (thrown) {
+    throw new Fault("invalid_config", `Cannot seal the mirror's key: ${(thrown as Error).message}`);
+  }
+}
+
+/** Throws mirror_source_failed where this node lacks the seal.key. */
+export function unsealed({ secrets = null }: MirrorParts, endpoint: Endpoint): Endpoint {
+  try {
+    return { ...endpoint, token: endpoint.token && unseal(endpoint.token, secrets) };
+  } catch (thrown) {
+    const detail = `Cannot use the mirror's key: ${(thrown as Error).message}`;
+    throw new Fault("mirror_source_failed", detail);
+  }
+}
+
 /** Throws invalid_request, without repeating what may be a secret. */
 export function checkEndpoint({ urls, token, ca }: Endpoint): void {
   if (urls.length === 0 || urls.length > 16 || !urls.every(isOrigin))
     throw invalid("1 to 16 URLs like https://host:7480 are wanted, without user or path");
   if (token !== null && !/^[!-~]{1,4096}$/.test(token))
     throw invalid("a token is one word of at most 4,096 characters");
+  // It would be unsealed, and sent wherever the caller says.
+  if (token !== null && isSealed(token)) throw invalid("a token is given as it is, not sealed");
   if (token !== null && !urls.every(isPrivate))
     throw invalid("a token leaves this machine by https only");
   if (ca !== null && (ca.length > 16_384 || !/^(sha256:|-----BEGIN CERTIFICATE-----)/.test(ca)))

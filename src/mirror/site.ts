@@ -7,7 +7,7 @@ import { unknownTopic } from "../broker/unknown-names.ts";
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault, type Refusal } from "../errors.ts";
+import { granted } from "../errors.ts";
 import type { Seal } from "../partition/seal.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
@@ -18,15 +18,10 @@ export interface MirrorParts {
   readonly broker: LocalBroker;
   readonly security: Security;
   readonly warn: (message: string, more: Readonly<Record<string, unknown>>) => void;
+  /** The --secrets folder, whose seal.key protects the tokens; left out or null: there is none. */
+  readonly secrets?: string | null | undefined;
   /** Left out: by HTTP. */
   readonly connect?: Connect;
-}
-
-/** Throws a refusal as a Fault. */
-export function must<T extends object>(outcome: T): Exclude<T, Refusal> {
-  if (!("ok" in outcome) || outcome.ok !== false) return outcome as Exclude<T, Refusal>;
-  const { code, detail, sideEffects } = outcome as unknown as Refusal;
-  throw new Fault(code, detail, { sideEffects });
 }
 
 const atOnce = 32;
@@ -78,7 +73,9 @@ export async function changeOwner(
     topicId,
     assignments: { length: partitions },
   } = topic;
-  must(await parts.broker.controller.submit({ kind: "setTopicOwner", topicId, partitions, owner }));
+  granted(
+    await parts.broker.controller.submit({ kind: "setTopicOwner", topicId, partitions, owner }),
+  );
   return { ...topic, owner };
 }
 
@@ -87,11 +84,11 @@ export async function changeRows(
   { broker }: MirrorParts,
   changes: readonly RowChange[],
 ): Promise<void> {
-  must(await broker.controller.submit({ kind: "changeSecurity", changes }));
+  granted(await broker.controller.submit({ kind: "changeSecurity", changes }));
 }
 
 export function logOf({ broker }: MirrorParts, topic: TopicState, partition: number): PartitionLog {
-  return must(
+  return granted(
     broker.forMirrors.topics.byId(topic.topicId)?.log(partition) ?? unknownTopic(topic.name),
   );
 }
@@ -103,7 +100,7 @@ export async function setSeals(
   seal: Seal,
 ): Promise<number[] | null> {
   const ends = await mapBounded([...topic.assignments.keys()], async (partition) =>
-    must(await logOf(parts, topic, partition).atLeader(verbs.setSeal, seal)),
+    granted(await logOf(parts, topic, partition).atLeader(verbs.setSeal, seal)),
   );
   return seal.sealed && ends.some(({ isFinal }) => !isFinal)
     ? null

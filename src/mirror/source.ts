@@ -8,7 +8,7 @@ import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault, refusalOf } from "../errors.ts";
+import { Fault, refusalOf, granted } from "../errors.ts";
 import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
 import { committedOf } from "./clients.ts";
@@ -21,7 +21,6 @@ import {
   clusterIdOf,
   endsOf,
   mapBounded,
-  must,
   ownerOf,
   setSeals,
   type MirrorParts,
@@ -51,7 +50,7 @@ export async function describe(
   question: Question<"describe">,
 ): Promise<Answer<"describe">> {
   const { broker } = asked;
-  must(await broker.cluster.catchUp());
+  granted(await broker.cluster.catchUp());
   const topics = await mapBounded(matching(asked, question.topics), async (topic) => {
     const { name, assignments } = topic;
     const { originId, other, history } = ownerOf(asked, topic);
@@ -148,7 +147,7 @@ export async function clients(
 ): Promise<Answer<"clients">> {
   const { broker, security, caller } = asked;
   const names = new Set(matching(asked, question.topics).map(({ name }) => name));
-  const listed = must(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>
+  const listed = granted(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>
     security.allows(caller, "describe", { type: "group", name: groupId }),
   );
   const groups = await mapBounded(listed, async ({ groupId }) => ({
@@ -173,7 +172,7 @@ export async function release(
   const { topic: name, originId, epoch, to, mirror } = question;
   const refused = (why: string) =>
     new Fault("precondition_failed", `Cannot give up ${name}: ${why}`);
-  must(await broker.cluster.catchUp());
+  granted(await broker.cluster.catchUp());
   const topic = isMirrorable(name) ? broker.controller.state.topic(name) : null;
   if (topic === null || ownerOf(asked, topic).originId !== originId)
     throw refused("it was deleted");

@@ -6,19 +6,19 @@
 import { isMirrored, isMirroredConfig } from "../cluster/topic-owner.ts";
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault, refusalOf } from "../errors.ts";
+import { Fault, refusalOf, granted } from "../errors.ts";
 import { copyClients } from "./clients.ts";
 import { sampleBefore, sourceHasLost } from "./divergence.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
 import { askRelease, createCopy, follow, takeOver, type Link } from "./ownership.ts";
 import type { SourceTopic } from "./protocol.ts";
+import { unsealed } from "./remote.ts";
 import {
   changeOwner,
   changeRows,
   clusterIdOf,
   endsOf,
   mapBounded,
-  must,
   ownerOf,
   topicsOf,
 } from "./site.ts";
@@ -101,9 +101,10 @@ export class Supervisor {
       this.#attempt(topic.name, () => takeOver(link, topic)),
     );
     if (mirror.back === null) return;
+    const from = unsealed(link, mirror.back);
     await remote.ask("link", {
       clusterId: clusterIdOf(link),
-      mirror: { name: mirror.name, topics: mirror.topics, acls: mirror.acls, from: mirror.back },
+      mirror: { name: mirror.name, topics: mirror.topics, acls: mirror.acls, from },
     });
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
   }
@@ -158,9 +159,9 @@ export class Supervisor {
       else if (config.source === "topic") changes[config.name] = null;
     }
     if (Object.keys(changes).length > 0)
-      must(await admin.alterConfigs(name, changes, { ownerRevision }));
+      granted(await admin.alterConfigs(name, changes, { ownerRevision }));
     if (source.partitions > assignments.length)
-      return void must(await admin.addPartitions(name, source.partitions, { ownerRevision }));
+      return void granted(await admin.addPartitions(name, source.partitions, { ownerRevision }));
     const known = this.#copies.get(name);
     const before = known?.topic.topicId === topic.topicId ? known : undefined;
     const ends = await endsOf(link, name);

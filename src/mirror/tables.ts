@@ -7,7 +7,7 @@ import type { Acl } from "../security/acls.ts";
 export interface Endpoint {
   /** Origins of its HTTP doors, at least one. */
   readonly urls: readonly string[];
-  /** Never shown or logged. */
+  /** Never shown or logged. In a row it is sealed, where the nodes have a seal.key. */
   readonly token: string | null;
   /** The authority to trust, as PEM or "sha256:HEX"; null: the system's. */
   readonly ca: string | null;

@@ -64,6 +64,7 @@ async function openDoor(
     world,
     broker,
     security,
+    secrets: options.jobs?.secrets,
     warn: (message, more) => log.write("warn", message, more),
   });
   const door = createDoor({

@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pack, unpack } from "msgpackr";
+import { encodeState } from "../../src/cluster/cluster-snapshot.ts";
+import { mirrorTable } from "../../src/mirror/tables.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { startSecureNode, type SecureNode } from "../security/secure-node.ts";
 
@@ -141,4 +143,20 @@ test("a switch leaves out what the source has deleted or made anew, and says so"
   );
   expect(await run(b, "mirror promote dr")).toMatch(/t2 +mirroring/);
   expect(await run(b, "mirror promote dr --accept-loss")).toContain("Took over 2 topics");
+}, 60_000);
+
+test("a key is stored sealed where the node has a seal.key, and a sealed one is not taken", async () => {
+  const secrets = mkdtempSync(join(scratch, "secrets-"));
+  writeFileSync(join(secrets, "seal.key"), "k".repeat(32));
+  await using a = await startSecureNode();
+  await using b = await startSecureNode({ jobs: { secrets } });
+  const { key, file } = await mirrorKey(a);
+  await run(a, "produce orders", "one\n");
+  const create = `--topics orders --from ${a.url} --from-token-file ${file}`;
+  await run(b, `mirror create dr ${create}`);
+  await until(b, "consume orders --until-end", /^one/);
+  const stored = Buffer.from(encodeState(b.node.broker.controller.state));
+  expect(stored.includes(key.slice(-20))).toBe(false);
+  writeFileSync(file, b.node.security.rows(mirrorTable).get("dr")!.from.token!);
+  expect(await run(b, `mirror create thief ${create}`)).toContain("not sealed");
 }, 60_000);

@@ -1,8 +1,9 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { committedOf } from "../../src/mirror/clients.ts";
+import { granted } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
-import { changeOwner, logOf, must, setSeals } from "../../src/mirror/site.ts";
+import { changeOwner, logOf, setSeals } from "../../src/mirror/site.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
@@ -22,7 +23,7 @@ async function twoSites(configs = {}) {
   const sites = new Sites();
   const { world } = sites;
   const [a, b] = [await sites.add("a", 1, ["eu"]), await sites.add("b", 1, ["us"])];
-  must(await world.until(a.broker.topics.create({ name: "t", partitions: 2, configs })));
+  granted(await world.until(a.broker.topics.create({ name: "t", partitions: 2, configs })));
   return { sites, world, a, b };
 }
 
@@ -58,7 +59,7 @@ async function commit(site: Site, offset: number): Promise<void> {
     },
   ];
   const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
-  must(
+  granted(
     await site.cluster.until(
       site.broker.groups.ask<"commitOffsets">(
         { kind: "commitOffsets", groupId: "g", topics, ...nobody },
@@ -141,8 +142,8 @@ test("configs and partitions follow the owner, deletions do not", async () => {
 test("placement.only keeps records from a target outside it", async () => {
   const { world, a, b } = await mirrored();
   const configs = { "placement.only": "eu" };
-  must(await world.until(a.broker.topics.alterConfigs("t", configs)));
-  must(await world.until(a.broker.topics.create({ name: "t2", configs })));
+  granted(await world.until(a.broker.topics.alterConfigs("t", configs)));
+  granted(await world.until(a.broker.topics.create({ name: "t2", configs })));
   await write(a, "c");
   await world.run(3_000);
   expect(await b.read()).toEqual(["0 a", "1 b"]);
@@ -344,7 +345,7 @@ test("a node that has slept through a switch changes nothing", async () => {
     appendPage(parts, { log: logOf(parts, old, 0), epoch: 0, offset: 2 }, page),
     logOf(partsOf(a), stateOf(a), 0)
       .here!.append({ batch: keyedBatch(["x"]), acks: "all" })
-      .then(must),
+      .then(granted),
   ];
   for (const { status } of await world.until(Promise.allSettled(late)))
     expect(status).toBe("rejected");

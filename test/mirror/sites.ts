@@ -7,7 +7,7 @@ import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import "../../src/groups/machine.ts";
 import { Mirrors } from "../../src/mirror/mirrors.ts";
 import type { Connect } from "../../src/mirror/remote.ts";
-import { must } from "../../src/mirror/site.ts";
+import { granted } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchOptions } from "../../src/records/batch-builder.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isControlAt } from "../../src/records/control-batch.ts";
@@ -119,18 +119,18 @@ export class Site {
   async read(partition = 0, topic = "t"): Promise<string[]> {
     const { records } = this.broker;
     const lines: string[] = [];
-    const [{ logStartOffset }] = must(
+    const [{ logStartOffset }] = granted(
       await this.cluster.until(records.currentBounds(topic, [partition])),
     );
     for (let fromOffset = logStartOffset; ;) {
-      const read = must(
+      const read = granted(
         await this.cluster.until(
           records.fetch({ ...fetchOf(topic, at(partition, fromOffset)), plain: true }),
         ),
       );
-      const { batches } = must(read.partitions[0]);
+      const { batches } = granted(read.partitions[0]);
       for (const batch of batches) {
-        const cursor = must(openRecords(batch, 0, { decodedBytesMax: 1 << 26, fromOffset }));
+        const cursor = granted(openRecords(batch, 0, { decodedBytesMax: 1 << 26, fromOffset }));
         while (!isControlAt(batch, 0) && cursor.next())
           lines.push(`${cursor.offset} ${Buffer.from(cursor.value!).toString()}`);
         fromOffset = nextOffsetAt(batch, 0);
@@ -176,21 +176,22 @@ export async function beginTransaction(
   partition = 0,
 ) {
   const transaction = { transactionalId: value, version: 1 } as const;
-  const { producerId, producerEpoch } = must(
+  const { producerId, producerEpoch } = granted(
     await transactions.init({ transactionalId: value, timeoutMs: 4_000, current: null }),
   );
   const known = { ...transaction, producerId, producerEpoch };
   const partitions = [...new Set([0, partition])].map((one) => ({ topic: "t", partition: one }));
-  must(await transactions.addPartitions({ ...known, partitions }));
+  granted(await transactions.addPartitions({ ...known, partitions }));
   const batch = keyedBatch([value], {
     transactional: true,
     producer: { id: producerId, epoch: producerEpoch, baseSequence: 0 },
   });
-  const { baseOffset } = must(
+  const { baseOffset } = granted(
     (await records.produce(produce("t", batch, { partition, transaction })))[0],
   );
   return {
     baseOffset,
-    end: async (outcome: "commit" | "abort") => must(await transactions.end({ ...known, outcome })),
+    end: async (outcome: "commit" | "abort") =>
+      granted(await transactions.end({ ...known, outcome })),
   };
 }

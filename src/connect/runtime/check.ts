@@ -8,7 +8,8 @@ import { converterProblems } from "../converters/converter.ts";
 import type { Connector } from "../plugin.ts";
 import { transformProblems } from "../transforms/chain.ts";
 import { connectorNamed, frameworkSettingsOf, infoOf, ownTransforms } from "./plugins.ts";
-import { hiddenIn, isSealed, reveal, seal } from "./secrets.ts";
+import { isSealed, seal } from "../../sealed-secrets.ts";
+import { hiddenIn, reveal } from "./secrets.ts";
 
 /** Throws the Fault invalid_config where there is no such connector. */
 export async function check(settings: RawConfig, folders: Folders): Promise<Checked> {

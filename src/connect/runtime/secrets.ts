@@ -6,17 +6,14 @@
 //
 // Old versions of a spec live on in segments and backups, which is why passwords are sealed before they are stored.
 
-import { Buffer } from "node:buffer";
-import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 import { existsSync, lstatSync, readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import process from "node:process";
+import { isSealed, keyFile, unseal } from "../../sealed-secrets.ts";
 import { ConfigError, type ConfigTable, type RawConfig } from "../config.ts";
 import { mask } from "../connector-spec.ts";
 
-const keyFile = "seal.key";
 const reference = /\$\{(env|file):([^}]*)\}/g;
-const sealedForm = /^\$\{sealed:([\w-]+)\}$/;
 /** For settings that no table has: pasted configurations hold all sorts. */
 const secretName = /(password|secret|token|(secret|access|api)\.key|user\.info|jaas\.config)$/i;
 const passwordInUrl = /:\/\/[^/@\s]*:[^/@\s]+@|[?&;](password|authToken)=/i;
@@ -29,20 +26,8 @@ export function hiddenIn(table: ConfigTable, settings: RawConfig): string[] {
   return Object.keys(settings).filter((name) => {
     const literal = settings[name].replaceAll(reference, "");
     const isSecret = passwords.includes(name) || (!(name in table) && secretName.test(name));
-    return literal !== "" && (isSecret || passwordInUrl.test(literal) || sealedForm.test(literal));
+    return literal !== "" && (isSecret || passwordInUrl.test(literal) || isSealed(literal));
   });
-}
-
-export const isSealed = (value: string): boolean => sealedForm.test(value);
-
-/** The value as it is, where there is no key. Equal values give equal texts, so that an unchanged configuration is seen as such. */
-export function seal(value: string, folder: string | null): string {
-  const key = sealKey(folder);
-  if (key === null || isSealed(value)) return value;
-  const nonce = createHmac("sha256", key.forNonces).update(value).digest().subarray(0, 12);
-  const cipher = createCipheriv("aes-256-gcm", key.forTexts, nonce);
-  const text = Buffer.concat([cipher.update(value), cipher.final()]);
-  return `\${sealed:${Buffer.concat([nonce, cipher.getAuthTag(), text]).toString("base64url")}}`;
 }
 
 export interface Revealed {
@@ -110,29 +95,4 @@ function property(where: string, folder: string | null): string {
   for (const [, key, value] of text.matchAll(/^[ \t]*([^\s=:#!]+)[ \t]*[=:][ \t]*(.*)$/gm))
     if (key === name) return value;
   throw new Error(`the file ${path} has no line ${name}=`);
-}
-
-function unseal(value: string, folder: string | null): string {
-  const sealed = sealedForm.exec(value);
-  if (sealed === null) return value;
-  const bytes = Buffer.from(sealed[1], "base64url");
-  try {
-    const decipher = createDecipheriv(
-      "aes-256-gcm",
-      sealKey(folder)!.forTexts,
-      bytes.subarray(0, 12),
-    );
-    decipher.setAuthTag(bytes.subarray(12, 28));
-    return Buffer.concat([decipher.update(bytes.subarray(28)), decipher.final()]).toString();
-  } catch {
-    throw new Error(`it was sealed with another ${keyFile} than this node has in --secrets`);
-  }
-}
-
-function sealKey(folder: string | null) {
-  if (folder === null || !existsSync(join(folder, keyFile))) return null;
-  const text = readFileSync(join(folder, keyFile), "latin1").trim();
-  if (text.length < 32) throw new Error(`${keyFile} must have at least 32 random characters`);
-  const derive = (use: string) => createHmac("sha256", text).update(use).digest();
-  return { forTexts: derive("texts"), forNonces: derive("nonces") };
 }
