@@ -51,3 +51,10 @@ export function withValues<V>(
   const { key, time, window, headers } = change;
   return { key, before, after, time, window, headers };
 }
+
+export function inWindow<V>(
+  { key, before, after, time, headers }: Change<V>,
+  window: Window,
+): Change<V> {
+  return { key, before, after, time, window, headers };
+}

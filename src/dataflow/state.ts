@@ -54,8 +54,8 @@ export class State {
     return this.#rows.get(name) as Rows<V>;
   }
 
-  /** Notes what `undoStep()` has to put back. */
-  willWrite<V>(target: Writable<V>, key: KeyBytes, before: V | undefined): void {
+  /** Notes what a write replaces, for `undoStep()`. */
+  noteWrite<V>(target: Writable<V>, key: KeyBytes, before: V | undefined): void {
     this.#writes.push([target, key, before]);
   }
 
@@ -76,11 +76,12 @@ export class State {
   changedRows(): StateRow[] {
     const changed: StateRow[] = [];
     for (const [name, rows] of this.#rows)
-      for (const [key, value] of rows.changed())
+      rows.forEachChanged((key, value) =>
         changed.push({
           key: toArray(`${name}\0${key}`),
           value: value === undefined ? null : packValue(value),
-        });
+        }),
+      );
     return changed;
   }
 
@@ -89,11 +90,18 @@ export class State {
   }
 }
 
+/** A row that was written in this epoch. */
+interface Written<V> {
+  readonly first: V | undefined;
+  last: V | undefined;
+}
+
 class TrackedRows<V> implements Rows<V> {
   readonly #rows: Rows<V>;
   readonly #state: State;
-  /** What each row that was written in this epoch held when the epoch began. */
-  readonly #first = new Map<KeyBytes, V | undefined>();
+  readonly #written = new Map<KeyBytes, Written<V>>();
+  /** Writes without a note for undo: undo itself writes through it. */
+  readonly #plain: Writable<V> = { set: (key, value) => this.#write(key, value) };
 
   constructor(rows: Rows<V>, state: State) {
     this.#rows = rows;
@@ -109,28 +117,31 @@ class TrackedRows<V> implements Rows<V> {
   }
 
   set(key: KeyBytes, value: V | undefined): void {
-    const before = this.#rows.get(key);
-    if (before === value) return;
-    if (!this.#first.has(key)) this.#first.set(key, before);
-    this.#state.willWrite(this.#rows, key, before);
-    this.#rows.set(key, value);
+    this.#state.noteWrite(this.#plain, key, this.#write(key, value));
   }
 
-  changed(): Entry<V | undefined>[] {
-    const changed: Entry<V | undefined>[] = [];
-    for (const [key, first] of this.#first) {
-      const value = this.#rows.get(key);
-      if (value !== first) changed.push([key, value]);
-    }
-    return changed;
+  forEachChanged(call: (key: KeyBytes, value: V | undefined) => void): void {
+    this.#written.forEach(({ first, last }, key) => {
+      if (last !== first) call(key, last);
+    });
   }
 
   undoEpoch(): void {
-    for (const [key, first] of this.#first) this.#rows.set(key, first);
-    this.#first.clear();
+    for (const [key, { first }] of this.#written) this.#rows.set(key, first);
+    this.#written.clear();
   }
 
   beginEpoch(): void {
-    this.#first.clear();
+    this.#written.clear();
+  }
+
+  /** Gives what the row held. */
+  #write(key: KeyBytes, value: V | undefined): V | undefined {
+    const written = this.#written.get(key);
+    const before = written === undefined ? this.#rows.get(key) : written.last;
+    this.#rows.set(key, value);
+    if (written === undefined) this.#written.set(key, { first: before, last: value });
+    else written.last = value;
+    return before;
   }
 }

@@ -221,7 +221,7 @@ export class Topology {
     return {
       get: (key) => changes.get(key),
       set: (key, change) => {
-        this.#state.willWrite(changes, key, changes.get(key));
+        this.#state.noteWrite(changes, key, changes.get(key));
         changes.set(key, change);
       },
     };

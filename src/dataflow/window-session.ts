@@ -3,7 +3,7 @@
 // A session is named by its first and last time, so one that grows is deleted, and another takes its place.
 
 import { folded } from "./aggregate.ts";
-import type { Window } from "./change.ts";
+import { inWindow, type Window } from "./change.ts";
 import { Deadlines } from "./clock.ts";
 import { keyBytes } from "./key-bytes.ts";
 import type { Windowing, WindowingParts } from "./window.ts";
@@ -49,7 +49,7 @@ export function sessionWindows<V, T>(
         (sum, { total }) => aggregator.merge!(sum, total),
         aggregator.init(),
       );
-      const after = folded(aggregator, merged, { ...record, window });
+      const after = folded(aggregator, merged, inWindow(record, window));
       const others = sessions.filter((session) => !near.includes(session));
       keep(id, after === undefined ? others : [...others, { ...window, total: after }]);
       for (const session of near) expiry.set(closing.at(session), id, undefined);

@@ -8,7 +8,7 @@
 // is left out. No change says so: the table's row stays what it last was.
 
 import { folded, type Aggregator } from "./aggregate.ts";
-import { hasKey, type Change, type Receiver, type Stamped } from "./change.ts";
+import { hasKey, inWindow, type Change, type Receiver, type Stamped } from "./change.ts";
 import { Deadlines } from "./clock.ts";
 import type { Closing, Context, Flow, Named } from "./graph.ts";
 import { keyBytes } from "./key-bytes.ts";
@@ -140,7 +140,7 @@ function fixedWindows<V, T>(
         const due = closing.at(window);
         if (due <= now) continue;
         const row = totals.get(due, id);
-        const after = folded(aggregator, row?.[0], { ...record, window });
+        const after = folded(aggregator, row?.[0], inWindow(record, window));
         const time = Math.max(record.time, row?.[1] ?? record.time);
         totals.set(due, id, after === undefined ? undefined : [after, time]);
         send({ key: record.key, before: row?.[0], after, time, window });

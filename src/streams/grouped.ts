@@ -39,15 +39,17 @@ export type WindowOptions = {
 
 /** What can be folded. Each method gives a table with a row for each group. */
 export abstract class Groups<K, V> {
-  /** Throws TypeError if it lacks `remove` over a table, or `merge` over sessions. */
-  aggregate<T, R = T>(aggregate: Aggregate<V, T, R>, options?: Named): Table<K, NonNullable<R>>;
-  aggregate<A extends Aggregates<V>>(aggregates: A, options?: Named): Table<K, Results<A>>;
-  aggregate(given: Aggregate<V, unknown> | Aggregates<V>, options: Named = {}): unknown {
+  /**
+   * By one aggregate, or by an object of several, whose results then stand side by side. Throws TypeError if one lacks `remove`
+   * over a table, or `merge` over sessions.
+   */
+  aggregate<T, R = T, A extends Aggregates<V> = Aggregates<V>>(
+    given: Aggregate<V, T, R> | (A & Aggregates<V>),
+    options: Named = {},
+  ): Table<K, string extends keyof A ? NonNullable<R> : Results<A>> {
     const isOne = typeof given.add === "function";
-    return this.fold(
-      isOne ? (given as Aggregate<V, unknown>) : sideBySide(given as Aggregates<V>),
-      options,
-    );
+    const one = isOne ? (given as Aggregate<V, unknown>) : sideBySide(given as Aggregates<V>);
+    return this.fold(one, options) as Table<K, never>;
   }
 
   count(options?: Named): Table<K, number> {
@@ -163,7 +165,7 @@ export class Cogroup<K, T> {
 /** The core shares totals between `before`, `after` and undo, so an app's functions get copies. */
 function aggregatorOf<V>(given: Aggregate<V, unknown>): Aggregator<unknown, unknown> {
   const own = (total: unknown): unknown =>
-    given.pure || typeof total !== "object" ? total : structuredClone(total);
+    given.pure || total === null || typeof total !== "object" ? total : structuredClone(total);
   return {
     init: () => given.init(),
     add: (total, value) => given.add(own(total), value as V) ?? undefined,

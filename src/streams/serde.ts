@@ -93,17 +93,7 @@ export const float64 = (): Serde<number> =>
   );
 
 /** Java's Long as a number, for counts and sums. Throws beyond 2^53. */
-export function long(): Serde<number> {
-  const exact = int64();
-  return {
-    encode: (n) => exact.encode(whole(n, 64)),
-    decode(payload) {
-      const n = exact.decode(payload);
-      if (Number.isSafeInteger(Number(n))) return Number(n);
-      throw new RangeError(`Cannot read ${n} as a number without losing digits: use int64()`);
-    },
-  };
-}
+export const long = (): Serde<number> => fixed(8, readLong, writeLong);
 
 /** Kafka's TimeWindowedSerde: the key, then the start. The end is not written, so it needs the windows' size to read. */
 export function timeWindowed<K>(inner: Serde<K>, sizeMs: number): Serde<Windowed<K>> {
@@ -184,6 +174,21 @@ function fixed<T>(
       return read(view);
     },
   };
+}
+
+function readLong(view: DataView): number {
+  const n = view.getInt32(0) * 2 ** 32 + view.getUint32(4);
+  if (Number.isSafeInteger(n)) return n;
+  throw new RangeError(
+    `Cannot read ${view.getBigInt64(0)} as a number without losing digits: use int64()`,
+  );
+}
+
+function writeLong(view: DataView, n: number): void {
+  if (!Number.isSafeInteger(n))
+    throw new RangeError(`Cannot write ${n}: it must be a whole number within ±2^53`);
+  view.setInt32(0, Math.floor(n / 2 ** 32));
+  view.setUint32(4, n);
 }
 
 function whole(n: number | bigint, bits: number): bigint {

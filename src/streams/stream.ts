@@ -138,16 +138,16 @@ export class Stream<K, V> {
     return new Table({ ...this.pipe, flow: toTable(this.pipe.flow, options) });
   }
 
-  /** With a table's row of the same key, as it is at that moment. */
-  join<R, W>(
-    table: Table<Some<K>, R>,
-    join: Joiner<Some<V>, R, K, W>,
-    options?: Named,
-  ): Stream<K, W>;
-  /** With the table's row that the record names. */
+  /** With the table's row that the record names, as it is at that moment. */
   join<J, R, W>(
     table: Table<J, R>,
     keyOf: (value: Some<V>, key: K) => NoInfer<J> | null | undefined,
+    join: Joiner<Some<V>, R, K, W>,
+    options?: Named,
+  ): Stream<K, W>;
+  /** With a table's row of the same key, as it is at that moment. */
+  join<R, W>(
+    table: Table<Some<K>, R>,
     join: Joiner<Some<V>, R, K, W>,
     options?: Named,
   ): Stream<K, W>;
@@ -162,14 +162,14 @@ export class Stream<K, V> {
   }
 
   /** As `join`; a record without a partner is joined with null. Between streams that is known when window and grace have passed. */
-  leftJoin<R, W>(
-    table: Table<Some<K>, R>,
-    join: Joiner<Some<V>, R | null, K, W>,
-    options?: Named,
-  ): Stream<K, W>;
   leftJoin<J, R, W>(
     table: Table<J, R>,
     keyOf: (value: Some<V>, key: K) => NoInfer<J> | null | undefined,
+    join: Joiner<Some<V>, R | null, K, W>,
+    options?: Named,
+  ): Stream<K, W>;
+  leftJoin<R, W>(
+    table: Table<Some<K>, R>,
     join: Joiner<Some<V>, R | null, K, W>,
     options?: Named,
   ): Stream<K, W>;

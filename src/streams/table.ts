@@ -58,8 +58,6 @@ export class Table<K, V> {
     return new GroupedTable({ ...this.pipe, flow, keySerde: undefined });
   }
 
-  /** With the other table's row of the same key. */
-  join<R, W>(other: Table<K, R>, join: Joiner<V, R, K, W>, options?: Named): Table<K, Some<W>>;
   /** With the other table's row that this one names (a foreign key). A change of either row changes the result. */
   join<J, R, W>(
     other: Table<J, R>,
@@ -67,19 +65,21 @@ export class Table<K, V> {
     join: Joiner<V, R, K, W>,
     options?: Named,
   ): Table<K, Some<W>>;
+  /** With the other table's row of the same key. */
+  join<R, W>(other: Table<K, R>, join: Joiner<V, R, K, W>, options?: Named): Table<K, Some<W>>;
   join(other: Joinable, ...rest: unknown[]): unknown {
     return this.#join("inner", other, rest);
   }
 
   /** As `join`; a row without a partner is joined with null. */
-  leftJoin<R, W>(
-    other: Table<K, R>,
-    join: Joiner<V, R | null, K, W>,
-    options?: Named,
-  ): Table<K, Some<W>>;
   leftJoin<J, R, W>(
     other: Table<J, R>,
     foreignKey: (value: V, key: K) => NoInfer<J> | null | undefined,
+    join: Joiner<V, R | null, K, W>,
+    options?: Named,
+  ): Table<K, Some<W>>;
+  leftJoin<R, W>(
+    other: Table<K, R>,
     join: Joiner<V, R | null, K, W>,
     options?: Named,
   ): Table<K, Some<W>>;
@@ -115,8 +115,7 @@ export class Table<K, V> {
   toStream({ name, changes }: Named & ChangesOptions = {}): Stream<K, V | null> {
     const flow = map(
       emit(this.pipe.flow, { when: changes }),
-      (change, send) =>
-        send({ ...change, key: keyOf(change), before: undefined, window: undefined }),
+      (change, send) => send(withWholeKey(change, undefined)),
       { name, kind: "toStream", rekeys: this.#hasWindows },
     );
     return new Stream({ ...this.pipe, flow });
@@ -139,11 +138,9 @@ export class Table<K, V> {
   /** For joins: the flow with keys as an app's functions see them, so that a window is part of the key. */
   byWholeKey(): Flow {
     if (!this.#hasWindows) return this.pipe.flow;
-    return map(
-      this.pipe.flow,
-      (change, send) => send({ ...change, key: keyOf(change), window: undefined }),
-      { rekeys: true },
-    );
+    return map(this.pipe.flow, (change, send) => send(withWholeKey(change, change.before)), {
+      rekeys: true,
+    });
   }
 
   get #hasWindows(): boolean {
@@ -175,6 +172,11 @@ export function joinerOf(
 ): Join<unknown, unknown, unknown>["join"] {
   const join = joiner as Joiner<unknown, unknown, unknown, unknown>;
   return (left, right, { key }) => join(left ?? null, right ?? null, key) ?? undefined;
+}
+
+function withWholeKey(change: Change, before: unknown): Change {
+  const { after, time, headers } = change;
+  return { key: keyOf(change), before, after, time, window: undefined, headers };
 }
 
 /** An app's function of value and key as the core calls it. */

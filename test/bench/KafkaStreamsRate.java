@@ -1,7 +1,7 @@
 // Kafka Streams' side of streams-bench.ts: the same records through its TopologyTestDriver. Prints records per CPU second.
 //
-// Arguments: workload, "memory" or "disk", records, keys, folder. It is given every advantage: no changelog, no output topic, and
-// the first fifth of the records, while Java compiles, is not counted.
+// Arguments: workload, "memory" or "disk", records, keys, folder, "logged" or "unlogged". It has no output topic, and the first fifth
+// of the records, while Java compiles, is not counted.
 
 import java.lang.management.ManagementFactory;
 import java.time.Duration;
@@ -25,9 +25,9 @@ public class KafkaStreamsRate {
 
     StreamsBuilder builder = new StreamsBuilder(new TopologyConfig(new StreamsConfig(properties)));
     KGroupedStream<String, Long> groups = builder.stream("in", Consumed.with(Serdes.String(), Serdes.Long())).groupByKey();
-    if (args[0].equals("reduce")) groups.reduce(Long::sum, unlogged()).toStream().foreach((key, sum) -> {});
+    if (args[0].equals("reduce")) groups.reduce(Long::sum, store(args[5])).toStream().foreach((key, sum) -> {});
     else groups.windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofSeconds(60), Duration.ofSeconds(5)))
-        .reduce(Long::sum, unlogged()).toStream().foreach((key, sum) -> {});
+        .reduce(Long::sum, store(args[5])).toStream().foreach((key, sum) -> {});
 
     var system = (com.sun.management.OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
     try (TopologyTestDriver driver = new TopologyTestDriver(builder.build(), properties)) {
@@ -42,7 +42,8 @@ public class KafkaStreamsRate {
     }
   }
 
-  static <S extends StateStore> Materialized<String, Long, S> unlogged() {
-    return Materialized.<String, Long, S>with(Serdes.String(), Serdes.Long()).withLoggingDisabled();
+  static <S extends StateStore> Materialized<String, Long, S> store(String logging) {
+    Materialized<String, Long, S> store = Materialized.with(Serdes.String(), Serdes.Long());
+    return logging.equals("logged") ? store : store.withLoggingDisabled();
   }
 }

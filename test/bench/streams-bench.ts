@@ -2,8 +2,8 @@
 //
 //   bun test/bench/streams-bench.ts [--records 500000] [--keys 100000] [--alone]
 //
-// No broker is in either figure. Both make up, encode and decode each record. Ours also encodes the changelog, in epochs of 10,000
-// records, and writes its file every 100,000; Kafka's has no changelog, but its test driver's own work.
+// No broker is in any figure. Both make up, encode and decode each record, and encode a changelog: ours in epochs of 10,000 records,
+// with the file written every 100,000; Kafka's record by record, in its test driver, whose own work is in its figure.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,14 +30,22 @@ const rows = ["reduce", "window"].flatMap((workload) =>
   ["memory", "disk"].map((state) => {
     const folder = mkdtempSync(join(tmpdir(), "rivulet-streams-"));
     const here = ours({ workload, state, folder });
-    const kafka = typeof classes === "string" ? theirs({ workload, state, folder }, classes) : null;
+    const [kafka, unlogged] = ["logged", "unlogged"].map((logging) =>
+      typeof classes === "string"
+        ? theirs({ workload, state, folder: join(folder, logging) }, { classes, logging })
+        : null,
+    );
     rmSync(folder, { recursive: true, force: true });
+    const times = (other: number | null): number | null =>
+      other && Number((here / other).toFixed(1));
     return {
       workload,
       state,
       here,
-      "Kafka Streams": kafka,
-      ratio: kafka && Number((here / kafka).toFixed(1)),
+      Kafka: kafka,
+      ratio: times(kafka),
+      "Kafka, no changelog": unlogged,
+      "ratio to that": times(unlogged),
     };
   }),
 );
@@ -85,7 +93,10 @@ function ours({ workload, state, folder }: Run): number {
   return Math.round(records / ((user + system) / 1e6));
 }
 
-function theirs({ workload, state, folder }: Run, classPath: string): number {
+function theirs(
+  { workload, state, folder }: Run,
+  { classes, logging }: Record<"classes" | "logging", string>,
+): number {
   const program = [
     join(import.meta.dir, "KafkaStreamsRate.java"),
     workload,
@@ -93,12 +104,13 @@ function theirs({ workload, state, folder }: Run, classPath: string): number {
     `${records}`,
     `${keys}`,
     folder,
+    logging,
   ];
   const java = Bun.spawnSync([
     "java",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
     "-cp",
-    classPath,
+    classes,
     ...program,
   ]);
   if (java.exitCode !== 0)

@@ -70,6 +70,15 @@ for (const [name, open] of Object.entries(stores))
       }
     });
 
+    test("keeps its order while long runs of rows go, as expired ones do", () => {
+      const rows = open().rows<number>("r");
+      for (let at = 1_000; at < 2_000; at++) rows.set(`${at}`, at);
+      for (let at = 1_200; at < 1_900; at++) {
+        expect(rows.range("1199", "2", 2).map(([, value]) => value)).toEqual([1_199, at]);
+        rows.set(`${at}`, undefined);
+      }
+    });
+
     test("gives plain data back as it was", () => {
       const store = open();
       values.forEach((value, at) => store.rows("r").set(`${at}`, value));

@@ -1,4 +1,4 @@
-// A Map that can be walked in the order of its keys, and pays for that only from the first walk on: most state is never walked.
+// A Map that can be walked in the order of its keys, and pays for that only while it is walked: most state never is.
 //
 // The order is a list of sorted pages (a B+ tree of two levels): a new key moves at most one page's keys.
 
@@ -8,8 +8,10 @@ const pageKeysMax = 256;
 
 export class SortedMap<V> {
   readonly #values = new Map<KeyBytes, V>();
-  /** All keys of `#values`, ascending; no page is empty. null until the first walk. */
+  /** All keys of `#values`, ascending; no page is empty. null: to be sorted at the next walk. */
   #pages: KeyBytes[][] | null = null;
+  /** Keys that may yet come or go before it is cheaper to sort all anew at the next walk. */
+  #credit = 0;
 
   get size(): number {
     return this.#values.size;
@@ -22,21 +24,17 @@ export class SortedMap<V> {
   set(key: KeyBytes, value: V): void {
     const { size } = this.#values;
     this.#values.set(key, value);
-    if (this.#pages !== null && this.#values.size > size) insert(this.#pages, key);
+    if (this.#values.size > size) this.#reorder(insert, key);
   }
 
   delete(key: KeyBytes): void {
-    if (this.#values.delete(key) && this.#pages !== null) remove(this.#pages, key);
-  }
-
-  /** In no order. */
-  entries(): Iterable<[KeyBytes, V]> {
-    return this.#values;
+    if (this.#values.delete(key)) this.#reorder(remove, key);
   }
 
   /** The entries with `from <= key < end`, ascending. The map must not change meanwhile. */
   *walk(from: KeyBytes, end: KeyBytes): Generator<[KeyBytes, V], undefined> {
     const pages = (this.#pages ??= pagesOf([...this.#values.keys()].sort()));
+    this.#credit = pageKeysMax + this.size / 2;
     for (let index = pageFor(pages, from); index < pages.length; index++) {
       const page = pages[index];
       for (let at = placeIn(page, from); at < page.length; at++) {
@@ -44,6 +42,11 @@ export class SortedMap<V> {
         yield [page[at], this.#values.get(page[at])!];
       }
     }
+  }
+
+  #reorder(change: typeof insert, key: KeyBytes): void {
+    if (--this.#credit < 0) this.#pages = null;
+    if (this.#pages !== null) change(this.#pages, key);
   }
 }
 

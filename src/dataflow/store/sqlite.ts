@@ -59,6 +59,9 @@ export class SqliteStore implements Store {
 const absent = Symbol("absent");
 type Known<V> = V | typeof absent;
 
+/** No byte is so high. */
+const behindAll = "\u0100";
+
 class SqliteRows<V> implements Rows<V> {
   readonly #file: FileRows<V>;
   readonly #cachedRowsMax: number;
@@ -110,14 +113,15 @@ class SqliteRows<V> implements Rows<V> {
     return found;
   }
 
+  /** In order, so that each page of the file is visited once. */
   write(): void {
-    this.#file.write(this.#waiting.entries());
+    this.#file.write(this.#waiting.walk("", behindAll));
   }
 
   written(): void {
-    for (const [key, value] of this.#waiting.entries()) {
-      this.#cache.delete(key);
-      if (value !== absent) this.#remember(key, value);
+    for (const [key, value] of this.#waiting.walk("", behindAll)) {
+      if (value === absent) this.#cache.delete(key);
+      else this.#remember(key, value);
     }
     this.#waiting = new SortedMap();
   }
@@ -137,7 +141,7 @@ class SqliteRows<V> implements Rows<V> {
 const rowsPerCall = 100;
 const marks = (mark: string, count: number): string => Array(count).fill(mark).join(",");
 const put = (count: number): string =>
-  `INSERT OR REPLACE INTO state VALUES ${marks("(?,?)", count)}`;
+  `INSERT INTO state VALUES ${marks("(?,?)", count)} ON CONFLICT DO UPDATE SET value = excluded.value`;
 const drop = (count: number): string => `DELETE FROM state WHERE key IN (${marks("?", count)})`;
 
 /** One name's rows in the file. Their keys begin with the name and a zero, as in the changelog. */
