@@ -2,6 +2,16 @@
 
 import { datagen } from "./connectors/datagen.ts";
 import { fileSink, fileSource } from "./connectors/file.ts";
+import { mongodb } from "./connectors/mongodb/mongodb.ts";
+import { mysql } from "./connectors/mysql/mysql.ts";
+import { postgres } from "./connectors/postgres/postgres.ts";
 import type { Connector } from "./plugin.ts";
 
-export const builtIn: readonly Connector[] = [fileSource, fileSink, datagen];
+export const builtIn: readonly Connector[] = [
+  postgres,
+  mysql,
+  mongodb,
+  fileSource,
+  fileSink,
+  datagen,
+];

@@ -15,7 +15,12 @@ interface Proof {
   readonly isQuick: boolean;
 }
 
-const proofs: readonly Proof[] = [];
+const proofs: readonly Proof[] = [
+  { name: "postgres", command: ["capture/postgres.real.ts"], isQuick: true },
+  { name: "mysql", command: ["capture/mysql.real.ts"], isQuick: false },
+  { name: "mongodb", command: ["capture/mongodb.real.ts"], isQuick: true },
+  { name: "beside-debezium", command: ["capture/beside-debezium.ts"], isQuick: false },
+];
 
 const { values, positionals } = parseArgs({
   options: { quick: { type: "boolean" } },

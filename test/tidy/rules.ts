@@ -282,7 +282,8 @@ export function name({ path }: SourceFile): string[] {
   const banned = /(^|[-_.])(utils?|helpers?|common|misc|manager)([-_.]|$)/.test(
     path.replaceAll("/", "-"),
   );
-  const kebab = !/\.(ts|js)$/.test(file) || /^[a-z0-9]+(-[a-z0-9]+)*(\.test)?\.(ts|js)$/.test(file);
+  const kebab =
+    !/\.(ts|js)$/.test(file) || /^[a-z0-9]+(-[a-z0-9]+)*(\.test|\.real)?\.(ts|js)$/.test(file);
   return [
     ...(banned ? ["has a name that says nothing: utils, helpers, common, misc, manager"] : []),
     ...(kebab ? [] : ["is not named in kebab-case"]),

@@ -8,7 +8,7 @@ import { newPlace, ServerProcess, type Place } from "./server-process.ts";
 export const mongodbPrograms = (): Promise<Found> => fromConda("mongodb=8.0");
 
 export class MongodbServer extends ServerProcess {
-  constructor(programs: string, place: Place) {
+  constructor(programs: string, place: Place, options: readonly string[]) {
     const command = [
       join(programs, "mongod"),
       "--dbpath",
@@ -17,7 +17,7 @@ export class MongodbServer extends ServerProcess {
       "rs0",
       "--nounixsocket",
     ];
-    command.push("--port", String(place.port), "--wiredTigerCacheSizeGB", "0.25");
+    command.push("--port", String(place.port), "--wiredTigerCacheSizeGB", "0.25", ...options);
     super({ ...place, command, probe: () => this.#lead() });
   }
 
@@ -43,6 +43,10 @@ export class MongodbServer extends ServerProcess {
   }
 }
 
-export async function startMongodb(programs: string): Promise<MongodbServer> {
-  return await new MongodbServer(programs, await newPlace("mongodb")).start();
+/** `options`: more of mongod's. */
+export async function startMongodb(
+  programs: string,
+  options: readonly string[] = [],
+): Promise<MongodbServer> {
+  return await new MongodbServer(programs, await newPlace("mongodb"), options).start();
 }

@@ -1,0 +1,123 @@
+// What INFORMATION_SCHEMA says of tables.
+//
+// With binlog_row_metadata=FULL the log tells the names, types and key of a table as they were at each change, so there
+// is no history of schemas to keep. Which columns may be null, and their defaults, come from the catalogue as it is now.
+
+import { Buffer } from "node:buffer";
+import type { ColumnType } from "../capture/column-type.ts";
+import type { Column, Table } from "../capture/table-events.ts";
+import type { Connection } from "./connection.ts";
+import { tableFilter, type MysqlConfig, type TableName } from "./settings.ts";
+import { columnType, parseType, withZeroDates, type MysqlType } from "./types.ts";
+
+/** A table as the log or the catalogue describes it. */
+export interface Layout extends TableName {
+  /** `type`: "decimal(10,2) unsigned" */
+  readonly columns: readonly { readonly name: string; readonly type: string }[];
+  readonly primaryKey: readonly string[];
+}
+
+interface ColumnRow {
+  readonly name: string;
+  readonly type: string;
+  readonly nullable: "YES" | "NO";
+  readonly initial: string | null;
+  readonly extra: string;
+}
+
+export class Catalog {
+  readonly #config: MysqlConfig;
+  readonly #connection: Connection;
+  readonly #flavor: "mysql" | "mariadb";
+
+  constructor(config: MysqlConfig, connection: Connection, flavor: "mysql" | "mariadb") {
+    this.#config = config;
+    this.#connection = connection;
+    this.#flavor = flavor;
+  }
+
+  /** Those that are captured. */
+  async tables(): Promise<TableName[]> {
+    const tables = await this.#connection.query<TableName>(`
+      SELECT table_schema AS \`database\`, table_name AS name FROM information_schema.tables
+      WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')`);
+    return tables.filter(tableFilter(this.#config));
+  }
+
+  /** As it is now. */
+  async ofTable(table: TableName): Promise<Table> {
+    const columns = await this.#columns(table);
+    const indexes = await this.#connection.query(
+      `SELECT index_name AS \`index\`, column_name AS name, nullable AS nullable FROM information_schema.statistics
+       WHERE table_schema = ? AND table_name = ? AND non_unique = 0 ORDER BY seq_in_index`,
+      [table.database, table.name],
+    );
+    // Without a primary key, the server and its log take the first unique one whose columns are all required.
+    const usable = [...Map.groupBy(indexes, ({ index }) => index).values()].filter((parts) =>
+      parts.every(({ name, nullable }) => name !== null && nullable !== "YES"),
+    );
+    const key = usable.find(([{ index }]) => index === "PRIMARY") ?? usable[0] ?? [];
+    return this.#describe({ ...table, columns, primaryKey: key.map(({ name }) => name) }, columns);
+  }
+
+  async ofLayout(layout: Layout): Promise<Table> {
+    return this.#describe(layout, await this.#columns(layout));
+  }
+
+  #describe(layout: Layout, rows: readonly ColumnRow[]): Table {
+    const columns = layout.columns.map(({ name, type }) =>
+      this.#column(
+        name,
+        type,
+        rows.find((row) => row.name === name),
+      ),
+    );
+    return { id: `${layout.database}.${layout.name}`, columns, primaryKey: layout.primaryKey };
+  }
+
+  #column(name: string, typeText: string, present: ColumnRow | undefined): Column {
+    // MariaDB's log calls these binary.
+    const isDisguised =
+      typeText.startsWith("binary") && /^(uuid|inet[46])$/.test(present?.type ?? "");
+    const parsed = parseType(isDisguised ? present!.type : typeText);
+    const isOptional = present?.nullable !== "NO";
+    const plain = columnType(this.#config, parsed);
+    const isDated = plain !== null && /^(date|datetime|timestamp)$/.test(parsed.name);
+    const type = isDated ? withZeroDates(plain, { isOptional }) : plain;
+    const column = { name, typeName: parsed.name, type, isOptional };
+    if (type === null || present === undefined || parseType(present.type).name !== parsed.name)
+      return column;
+    return { ...column, default: this.#defaultOf(present, parsed, type) ?? undefined };
+  }
+
+  #defaultOf({ initial, extra }: ColumnRow, { name, sizes }: MysqlType, type: ColumnType): unknown {
+    if (initial === null || (initial === "NULL" && this.#flavor === "mariadb")) return null;
+    if (/binary$|blob$/.test(name)) return null;
+    if (/^(datetime|timestamp)$/.test(name) && /^current_timestamp/i.test(initial))
+      return type.zero;
+    if (name === "bit") {
+      const hex = BigInt(`0b0${/^b'([01]*)'$/.exec(initial)?.[1] ?? ""}`).toString(16);
+      return type.convert(
+        Buffer.from(hex.padStart(Math.ceil(Number(sizes[0]) / 8) * 2, "0"), "hex"),
+      );
+    }
+    // MySQL marks an expression; MariaDB quotes what is none, but for numbers.
+    if (this.#flavor === "mysql")
+      return extra.includes("DEFAULT_GENERATED") ? null : type.convert(initial);
+    const quoted = /^'((?:[^']|'')*)'$/
+      .exec(initial)?.[1]
+      .replaceAll("''", "'")
+      .replaceAll("\\\\", "\\");
+    const literal = quoted ?? /^-?[\d.]+$/.exec(initial)?.[0];
+    return literal === undefined ? null : type.convert(literal);
+  }
+
+  #columns({ database, name }: TableName): Promise<ColumnRow[]> {
+    return this.#connection.query(
+      `SELECT column_name AS name, CONVERT(column_type USING utf8mb4) AS type, is_nullable AS nullable,
+         CONVERT(column_default USING utf8mb4) AS initial, extra AS extra
+       FROM information_schema.columns WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position`,
+      [database, name],
+    );
+  }
+}

@@ -1,0 +1,128 @@
+// MySQL or MariaDB as a database whose changes are captured: views at a point of the binary log, and the stream.
+
+import { driver, type Position, type SourceBatch } from "../../plugin.ts";
+import type { CatchUp, Database, View } from "../capture/capture.ts";
+import { momentOf } from "../capture/envelope.ts";
+import { Binlog } from "./binlog.ts";
+import { Catalog } from "./catalog.ts";
+import { Changes } from "./changes.ts";
+import { Connection, quoteTable } from "./connection.ts";
+import { isBefore, offsetOf } from "./offset.ts";
+import { scanOf } from "./scan.ts";
+import { beginReading, Server } from "./server.ts";
+import type { MysqlContext } from "./settings.ts";
+
+/** How often the offset moves while only other tables change, so that it does not fall behind the oldest log. */
+const idleOffsetMs = 10_000;
+
+export class MysqlDatabase implements Database {
+  readonly #context: MysqlContext;
+  readonly #opened: { close(): void }[] = [];
+  #joined: { readonly connection: Connection; readonly server: Server } | null = null;
+
+  constructor(context: MysqlContext) {
+    this.#context = context;
+  }
+
+  async join(from: Position | null): Promise<Position> {
+    this.close();
+    const connection = await this.#open();
+    const server = await Server.of(connection);
+    server.checkSettings();
+    this.#joined = { connection, server };
+    if (from === null) return await server.end();
+    await server.checkOffset(offsetOf(from));
+    return offsetOf(from);
+  }
+
+  async view(): Promise<View> {
+    const { config, world } = this.#context;
+    const connection = await this.#open();
+    const { flavor } = await Server.of(connection);
+    const catalog = new Catalog(config, connection, flavor);
+    const lockSeconds = Math.ceil(config["snapshot.lock.timeout.ms"] / 1_000);
+    const offset = await this.#joined?.server.beginView(
+      connection,
+      await catalog.tables(),
+      lockSeconds,
+    );
+    if (offset === undefined) await beginReading(connection);
+    const place = {
+      file: offset?.file ?? "",
+      pos: offset?.pos ?? 0,
+      serverId: 0,
+      gtid: null,
+      thread: null,
+    };
+    const circumstances = {
+      config,
+      flavor,
+      time: momentOf(world.now() * 1_000),
+      snapshot: "true",
+      ...place,
+    } as const;
+    const tables = [];
+    for (const name of await catalog.tables()) {
+      // From now on its columns cannot change until the transaction ends.
+      await connection.query(`SELECT 1 FROM ${quoteTable(name)} LIMIT 1`);
+      tables.push(
+        scanOf(this.#context, {
+          connection,
+          circumstances,
+          name,
+          table: await catalog.ofTable(name),
+        }),
+      );
+    }
+    return { position: offset ?? {}, tables, close: () => connection.close() };
+  }
+
+  async *stream(from: Position, catchUp: CatchUp | null): AsyncGenerator<SourceBatch> {
+    const { config, world, signal } = this.#context;
+    const { connection, server } = this.#joined!;
+    const zongji = await driver("@vlasky/zongji", () => import("@vlasky/zongji"));
+    signal.throwIfAborted();
+    const [offset, catalog] = [offsetOf(from), new Catalog(config, connection, server.flavor)];
+    const changes = new Changes(this.#context, {
+      zongji,
+      server,
+      catalog,
+      offset,
+      progress: catchUp?.progress ?? null,
+    });
+    const binlog = new Binlog(this.#context, { zongji, options: connection.options, offset });
+    this.#opened.push(binlog);
+    const end = catchUp === null ? null : offsetOf(catchUp.end);
+    const isEnd = (): boolean => end !== null && !isBefore(changes.place, end);
+    let [sentPlace, sentMs] = [changes.place, world.monotonic()];
+    const flush = (): SourceBatch => {
+      [sentPlace, sentMs] = [changes.place, world.monotonic()];
+      return { records: changes.batch.take(), offset: changes.offset() };
+    };
+    try {
+      for await (const entries of binlog.entries) {
+        for await (const _ of changes.add(entries, isEnd)) yield flush();
+        if (isEnd()) {
+          yield flush();
+          return;
+        }
+        const isDue =
+          world.monotonic() - sentMs >= idleOffsetMs && isBefore(sentPlace, changes.place);
+        yield !changes.batch.isEmpty || isDue ? flush() : { records: [] };
+      }
+    } finally {
+      binlog.close();
+    }
+  }
+
+  close(): void {
+    for (const opened of this.#opened.splice(0)) opened.close();
+  }
+
+  async #open(): Promise<Connection> {
+    const connection = await Connection.open(this.#context);
+    this.#opened.push(connection);
+    this.#context.signal.throwIfAborted();
+    return connection;
+  }
+}

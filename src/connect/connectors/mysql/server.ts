@@ -1,0 +1,151 @@
+// What a MySQL or MariaDB server says of itself and of its binary log.
+
+import { GapError } from "../capture/capture.ts";
+import { quoteTable, type Connection } from "./connection.ts";
+import type { Offset } from "./offset.ts";
+import type { TableName } from "./settings.ts";
+
+/** A variable, the value that it must have where the server knows it, and the cure. */
+const needs: readonly (readonly [name: string, value: string, cure?: string])[] = [
+  ["log_bin", "ON", "Start the server with --log-bin"],
+  ["binlog_format", "ROW"],
+  ["binlog_row_image", "FULL"],
+  ["binlog_row_metadata", "FULL"],
+  ["binlog_row_value_options", ""],
+  ["binlog_transaction_compression", "OFF"],
+];
+
+export class Server {
+  readonly flavor: "mysql" | "mariadb";
+  readonly id: number;
+  readonly #connection: Connection;
+  readonly #variables: ReadonlyMap<string, string>;
+
+  private constructor(connection: Connection, variables: ReadonlyMap<string, string>) {
+    this.flavor = variables.get("version")!.includes("MariaDB") ? "mariadb" : "mysql";
+    this.id = Number(variables.get("server_id"));
+    this.#connection = connection;
+    this.#variables = variables;
+  }
+
+  static async of(connection: Connection): Promise<Server> {
+    const names = ["version", "server_id", "gtid_mode", ...needs.map(([name]) => name)];
+    const rows = await connection.query(
+      `SHOW GLOBAL VARIABLES WHERE variable_name IN ('${names.join("', '")}')`,
+    );
+    return new Server(connection, new Map(rows.map((row) => [row.Variable_name, row.Value])));
+  }
+
+  /** Throws unless its log holds what change events need. */
+  checkSettings(): void {
+    if (!this.#variables.has("binlog_row_metadata"))
+      throw new Error(
+        `Cannot capture changes: the server must be MySQL 8 or MariaDB 10.5 or newer, got ${this.#variables.get("version")}`,
+      );
+    for (const [name, value, cure] of needs) {
+      const found = this.#variables.get(name) ?? value;
+      const setting = `Run SET GLOBAL ${name} = '${value}', and put it into the server's configuration`;
+      if (found !== value)
+        throw new Error(
+          `Cannot capture changes: ${name} must be '${value}', got '${found}'. ${cure ?? setting}`,
+        );
+    }
+  }
+
+  /** Throws GapError if the offset is not of this server's history. That its log is purged shows when it is asked for. */
+  async checkOffset({ gtids, serverId, file, pos }: Offset): Promise<void> {
+    if (gtids === null) {
+      if (serverId !== null && serverId !== this.id)
+        throw new GapError(
+          `The offset is a place in the log of server ${serverId}, and this is server ${this.id}: only with gtid_mode=ON does an offset outlive a failover`,
+        );
+      const logs = await this.#connection.query("SHOW BINARY LOGS");
+      if (!logs.some((log) => log.Log_name === file && Number(log.File_size) >= pos))
+        throw new GapError(
+          `The server no longer has ${file} up to ${pos}: see binlog_expire_logs_seconds`,
+        );
+    } else if (this.flavor === "mysql") {
+      const [{ lacking }] = await this.#connection.query(
+        "SELECT CONVERT(GTID_SUBTRACT(?, @@GLOBAL.gtid_executed) USING utf8mb4) AS lacking",
+        [gtids],
+      );
+      if (lacking !== "")
+        throw new GapError(
+          `The server lacks the transactions ${lacking}, which are in the topics: a failover or a restored backup has lost them`,
+        );
+    }
+  }
+
+  /** Opens on `reader` a transaction that sees exactly the commits before the offset. `lockSeconds`: how long to wait for the lock. */
+  async beginView(
+    reader: Connection,
+    tables: readonly TableName[],
+    lockSeconds: number,
+  ): Promise<Offset> {
+    if (this.flavor === "mariadb") {
+      await beginReading(reader);
+      const status = await reader.query("SHOW STATUS LIKE 'binlog_snapshot_%'");
+      const [file, pos] = ["file", "position"].map(
+        (part) => status.find((row) => row.Variable_name.endsWith(part))!.Value,
+      );
+      return await this.#offsetAt({ File: file, Position: pos });
+    }
+    // MySQL does not tell where a view stands, so nothing may commit meanwhile. Hosted servers refuse the first lock.
+    await this.#connection.query(`SET lock_wait_timeout = ${lockSeconds}`);
+    await this.#connection
+      .query("FLUSH TABLES WITH READ LOCK")
+      .catch(async (error: { code: string }) => {
+        if (!error.code.includes("ACCESS_DENIED")) throw error;
+        if (tables.length > 0)
+          await this.#connection.query(
+            `LOCK TABLES ${tables.map((table) => `${quoteTable(table)} READ`).join(", ")}`,
+          );
+      });
+    await beginReading(reader);
+    const end = await this.end();
+    await this.#connection.query("UNLOCK TABLES");
+    return end;
+  }
+
+  /** Of its log, now. */
+  async end(): Promise<Offset> {
+    const [status] = await this.#connection
+      .query("SHOW BINARY LOG STATUS")
+      .catch((error: { code: string }) =>
+        // Its name before MySQL 8.2, and in MariaDB.
+        error.code === "ER_PARSE_ERROR"
+          ? this.#connection.query("SHOW MASTER STATUS")
+          : Promise.reject(error),
+      );
+    return await this.#offsetAt(status);
+  }
+
+  async #offsetAt(status: Readonly<Record<string, string>>): Promise<Offset> {
+    const place = {
+      serverId: this.id,
+      file: status.File,
+      pos: Number(status.Position),
+      transaction: null,
+      rows: 0,
+    };
+    if (this.flavor === "mysql")
+      return {
+        ...place,
+        gtids:
+          this.#variables.get("gtid_mode") === "ON"
+            ? status.Executed_Gtid_Set.replaceAll(/\s/g, "")
+            : null,
+      };
+    const [{ gtids }] = await this.#connection.query(
+      `SELECT BINLOG_GTID_POS(?, ${place.pos}) AS gtids`,
+      [place.file],
+    );
+    // Asked for all behind no GTID, the server would begin at its oldest log.
+    return { ...place, gtids: gtids || null };
+  }
+}
+
+export async function beginReading(reader: Connection): Promise<void> {
+  await reader.query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+  await reader.query("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+}

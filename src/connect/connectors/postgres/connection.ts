@@ -1,0 +1,171 @@
+// A connection to PostgreSQL, on which every value comes as text in one known form.
+
+import { readFile } from "node:fs/promises";
+import type { ConnectionOptions } from "node:tls";
+import type { Client } from "pg";
+import { driver } from "../../plugin.ts";
+import { Inbox } from "../capture/inbox.ts";
+import { weightOf, type Row } from "../capture/table-events.ts";
+import type { PostgresContext, TableName } from "./settings.ts";
+
+/** The forms that types.ts reads; no time limit on a snapshot; an error in place of rows that a policy would hide. */
+const session = `SET DateStyle = ISO; SET TimeZone = UTC; SET IntervalStyle = postgres; SET bytea_output = hex;
+  SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET row_security = off;
+  SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0`;
+
+const connectMsMax = 30_000;
+
+/** What to do about an SQLSTATE. */
+const cures: Readonly<Record<string, string>> = {
+  "28P01": "See to database.user and database.password",
+  "28000": "See to database.user, database.sslmode and the server's pg_hba.conf",
+  "3D000": "See to database.dbname",
+  "42501":
+    "The role needs REPLICATION and SELECT on the tables; a publication that it may not make can be made by an administrator beforehand",
+  "53400":
+    "Drop a replication slot that nobody uses, or raise max_replication_slots: a snapshot needs a second slot for a moment",
+  "53300": "Raise max_connections or max_wal_senders",
+};
+
+export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+export const quoteText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+export const quoteTable = ({ schema, name }: TableName): string =>
+  `${quoteName(schema)}.${quoteName(name)}`;
+
+/** By which the server shows this connector's connections. */
+export const applicationName = ({ name }: PostgresContext): string =>
+  `rivulet ${name}`.replaceAll(/[^ -~]/g, "?").slice(0, 63);
+
+export class Connection {
+  readonly client: Client;
+  readonly #context: PostgresContext;
+  readonly #pg: typeof import("pg");
+
+  private constructor(context: PostgresContext, pg: typeof import("pg"), client: Client) {
+    this.#context = context;
+    this.#pg = pg;
+    this.client = client;
+  }
+
+  static async open(
+    context: PostgresContext,
+    kind: "queries" | "replication",
+  ): Promise<Connection> {
+    const pg = await driver("pg", () => import("pg"));
+    const { config } = context;
+    const attempt = async (ssl: ConnectionOptions | false): Promise<Connection> => {
+      const client = new pg.Client({
+        host: config["database.hostname"],
+        port: config["database.port"],
+        user: config["database.user"],
+        // A function, or the driver would send the node's own PGPASSWORD to a server that a stranger names.
+        password: () => config["database.password"] ?? "",
+        database: config["database.dbname"],
+        application_name: applicationName(context),
+        ssl,
+        keepAlive: true,
+        connectionTimeoutMillis: connectMsMax,
+        types: { getTypeParser: () => (text: string) => text },
+        ...(kind === "replication" ? { replication: "database" } : {}),
+      });
+      // The next query fails with the reason.
+      client.on("error", () => {});
+      const connection = new Connection(context, pg, client);
+      try {
+        await client.connect();
+        await connection.query(session);
+        return connection;
+      } catch (error) {
+        connection.close();
+        throw error;
+      }
+    };
+    try {
+      return await attempt(await tlsOptions(context)).catch((error: { code?: string }) => {
+        // The driver gives no code when the server declines TLS; 28000 is pg_hba.conf's refusal.
+        const mayBePlain =
+          config["database.sslmode"] === "prefer" && (error.code ?? "28000") === "28000";
+        if (!mayBePlain) throw error;
+        return attempt(false);
+      });
+    } catch (cause) {
+      throw explained(
+        `connect to PostgreSQL at ${config["database.hostname"]}:${config["database.port"]}`,
+        cause,
+      );
+    }
+  }
+
+  /** The rows of the last statement; every value is text or null. */
+  async query<Result = Record<string, string>>(sql: string): Promise<Result[]> {
+    const { world, config } = this.#context;
+    const timer = world.setTimer(config["database.query.timeout.ms"], () =>
+      this.client.connection.stream.destroy(
+        new Error("no answer within database.query.timeout.ms"),
+      ),
+    );
+    try {
+      return [await this.client.query(sql)].flat().at(-1)!.rows as Result[];
+    } catch (cause) {
+      throw explained(`run ${sql.split(/\s+/, 3).join(" ")} …`, cause);
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** A result of any size, as it comes. */
+  rows(sql: string): Inbox<Row> {
+    const inbox = this.inbox<Row>(this.#context.config["database.query.timeout.ms"]);
+    const query = new this.#pg.Query({ text: sql, rowMode: "array" } as { text: string });
+    query.on("row", (row: Row) => inbox.push(row, weightOf(row)));
+    query.on("error", (cause) => inbox.end(explained("read a table", cause)));
+    query.on("end", () => inbox.end());
+    this.client.query(query);
+    return inbox;
+  }
+
+  inbox<Item>(silenceMsMax: number): Inbox<Item> {
+    return new Inbox({
+      world: this.#context.world,
+      socket: this.client.connection.stream,
+      silenceMsMax,
+    });
+  }
+
+  /** At once; what is under way fails. */
+  close(): void {
+    this.client.end().catch(() => {});
+    this.client.connection.stream.destroy();
+  }
+}
+
+/** With the server's words, the cure if there is one, and the same `code`. */
+export function explained(action: string, cause: unknown): Error {
+  const {
+    message,
+    code = "",
+    detail,
+  } = cause as { message: string; code?: string; detail?: string };
+  const sentences = [
+    `Cannot ${action}: ${message || code}`,
+    detail?.replace(/\.$/, ""),
+    cures[code],
+  ];
+  return Object.assign(new Error(sentences.filter(Boolean).join(". "), { cause }), { code });
+}
+
+async function tlsOptions(context: PostgresContext): Promise<ConnectionOptions | false> {
+  const { config } = context;
+  const mode = config["database.sslmode"];
+  if (mode === "disable") return false;
+  const read = async (path: string | null) =>
+    path === null ? undefined : await readFile(context.file(path), "utf8");
+  const ca = await read(config["database.sslrootcert"]);
+  return {
+    ca,
+    cert: await read(config["database.sslcert"]),
+    key: await read(config["database.sslkey"]),
+    rejectUnauthorized: mode.startsWith("verify") || (mode === "require" && ca !== undefined),
+    ...(mode === "verify-full" ? {} : { checkServerIdentity: () => undefined }),
+  };
+}

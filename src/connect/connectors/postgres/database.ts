@@ -1,0 +1,219 @@
+// PostgreSQL as a database whose changes are captured: a publication, a slot, views at a point of the log, the stream.
+
+import { Buffer } from "node:buffer";
+import type { Position, SourceBatch } from "../../plugin.ts";
+import type { CatchUp, Database, View } from "../capture/capture.ts";
+import { momentOf } from "../capture/envelope.ts";
+import { Catalog } from "./catalog.ts";
+import { Changes } from "./changes.ts";
+import { Connection, quoteTable, quoteText } from "./connection.ts";
+import { historyOf, type History } from "./history.ts";
+import { offsetOf, positionOf, type Offset } from "./offset.ts";
+import { lsnOf, type Message } from "./pgoutput.ts";
+import { isSent, preparePublication } from "./publication.ts";
+import { Replication } from "./replication.ts";
+import { scanOf } from "./scan.ts";
+import { isCaptured, type PostgresContext } from "./settings.ts";
+import { Slot } from "./slot.ts";
+
+/** What join() has found. */
+interface Joined {
+  readonly connection: Connection;
+  readonly catalog: Catalog;
+  readonly slot: Slot;
+  readonly history: History;
+  /** server_version_num */
+  readonly version: number;
+}
+
+const slotWatchMs = 60_000;
+
+export class PostgresDatabase implements Database {
+  readonly #context: PostgresContext;
+  readonly #connections: Connection[] = [];
+  #joined: Joined | null = null;
+
+  constructor(context: PostgresContext) {
+    this.#context = context;
+  }
+
+  async join(from: Position | null): Promise<Position> {
+    this.close();
+    const context = this.#context;
+    const connection = await this.#open("queries");
+    const version = await checkServer(connection);
+    const replication = await this.#open("replication");
+    const offset = from === null ? null : offsetOf(from);
+    const history = await historyOf(replication, offset);
+    const [catalog, slot] = [
+      new Catalog(context.config, connection),
+      new Slot(context, connection),
+    ];
+    if (offset !== null) await slot.check(offset);
+    // Before the slot is made: the log is decoded with the catalogue of its time, which must know the publication.
+    await preparePublication(context, connection, catalog);
+    const start = offset ?? offsetAt(await slot.ensure(replication, version));
+    replication.close();
+    this.#joined = { connection, catalog, slot, history, version };
+    return positionOf({ ...start, ...history });
+  }
+
+  async view(): Promise<View> {
+    const { config, world } = this.#context;
+    const connection = await this.#open("queries");
+    const lsn = await this.#beginView(connection);
+    const catalog = new Catalog(config, connection);
+    const viaRoot = config["publish.via.partition.root"];
+    const entries = (await catalog.tables()).filter((entry) =>
+      this.#joined === null ? isSent(entry, { viaRoot }) : entry.published !== null,
+    );
+    // A table that is truncated or rewritten would look empty in this view.
+    if (entries.length > 0)
+      await connection.query(
+        `LOCK TABLE ${entries.map(quoteTable).join(", ")} IN ACCESS SHARE MODE`,
+      );
+    const [{ xid }] = await connection.query(
+      "SELECT txid_snapshot_xmax(txid_current_snapshot()) AS xid",
+    );
+    const time = momentOf(world.now() * 1_000);
+    const circumstances = {
+      config,
+      time,
+      snapshot: "true",
+      xid: Number(xid),
+      lastCommitLsn: null,
+      origin: null,
+    } as const;
+    const tables = [];
+    for (const entry of entries)
+      tables.push(
+        scanOf(this.#context, {
+          connection,
+          circumstances,
+          lsn,
+          entry,
+          table: await catalog.ofTable(entry),
+        }),
+      );
+    const position = positionOf({ ...offsetAt(lsn), ...this.#joined?.history });
+    return { position, tables, close: () => connection.close() };
+  }
+
+  async *stream(from: Position, catchUp: CatchUp | null): AsyncGenerator<SourceBatch> {
+    const { config, world } = this.#context;
+    const { catalog, slot } = this.#joined!;
+    const endLsn = catchUp === null ? Infinity : offsetOf(catchUp.end).lsn;
+    const changes = new Changes(this.#context, offsetOf(from), catchUp?.progress ?? null);
+    const replication = await this.#replicate(changes.offset);
+    let [sentLsn, sentMs, watchedMs] = [0, -Infinity, -Infinity];
+    const flush = (): SourceBatch => {
+      const { offset } = changes;
+      [sentLsn, sentMs] = [offset.lsn, world.monotonic()];
+      const committed = (): void => replication.acknowledge(offset.lsn);
+      return { records: changes.batch.take(), offset: positionOf(offset), committed };
+    };
+    try {
+      for await (const messages of replication.messages) {
+        let isAsked = false;
+        for (const message of messages) {
+          if (isBeyond(message, endLsn)) {
+            yield flush();
+            return;
+          }
+          if (message.kind === "keepalive") isAsked ||= message.wantsReply;
+          if (message.kind === "relation") {
+            const { relation } = message;
+            changes.define(
+              relation,
+              isCaptured(config, relation) ? await catalog.ofRelation(relation) : null,
+            );
+          }
+          changes.add(message);
+          if (changes.batch.isFull || changes.offset.lsn >= endLsn) yield flush();
+          if (changes.offset.lsn >= endLsn) return;
+        }
+        // The position moves also while other tables or databases are written, or the slot would hold all of that.
+        const isDue = isAsked || world.monotonic() - sentMs >= config["status.update.interval.ms"];
+        yield !changes.batch.isEmpty || (isDue && changes.offset.lsn > sentLsn)
+          ? flush()
+          : { records: [] };
+        if (isAsked) replication.answer();
+        if (world.monotonic() - watchedMs < slotWatchMs) continue;
+        watchedMs = world.monotonic();
+        await slot.watch();
+      }
+    } finally {
+      replication.close();
+    }
+  }
+
+  async beat(): Promise<void> {
+    const sql = this.#context.config["heartbeat.action.query"];
+    if (sql !== null) await this.#joined!.connection.query(sql);
+  }
+
+  close(): void {
+    for (const connection of this.#connections.splice(0)) connection.close();
+  }
+
+  /** Opens a transaction that sees exactly the commits before an LSN, which it returns. */
+  async #beginView(connection: Connection): Promise<number> {
+    const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
+    if (this.#joined === null) return await connection.query(begin).then(() => 0);
+    // Only the making of a slot ties a snapshot to a point of the log. This one ends with its connection.
+    const replication = await this.#open("replication");
+    const name = `rivulet_${Buffer.from(this.#context.world.randomBytes(8)).toString("hex")}`;
+    const [made] = await replication.query(
+      `CREATE_REPLICATION_SLOT ${name} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`,
+    );
+    await connection.query(`${begin}; SET TRANSACTION SNAPSHOT ${quoteText(made.snapshot_name)}`);
+    replication.close();
+    return lsnOf(made.consistent_point);
+  }
+
+  async #replicate(offset: Offset): Promise<Replication> {
+    const { slot, version, history } = this.#joined!;
+    const connection = await this.#open("replication");
+    // Again, for a snapshot may have taken hours, and a name may lead to another server by now.
+    const { timeline } = await historyOf(connection, offset);
+    if (timeline !== history.timeline)
+      throw new Error("PostgreSQL has failed over while the task began");
+    await slot.check(offset);
+    return new Replication(this.#context, connection, { lsn: offset.lsn, version });
+  }
+
+  async #open(kind: "queries" | "replication"): Promise<Connection> {
+    const connection = await Connection.open(this.#context, kind);
+    this.#connections.push(connection);
+    this.#context.signal.throwIfAborted();
+    return connection;
+  }
+}
+
+const offsetAt = (lsn: number): Offset => ({
+  systemId: null,
+  timeline: null,
+  lsn,
+  lastCommit: null,
+  commit: null,
+  changes: 0,
+});
+
+/** It belongs behind a view at `endLsn`. */
+function isBeyond(message: Message, endLsn: number): boolean {
+  if (message.kind === "begin") return message.commitLsn >= endLsn;
+  return (message.kind === "message" || message.kind === "keepalive") && message.lsn > endLsn;
+}
+
+/** Its server_version_num. */
+async function checkServer(connection: Connection): Promise<number> {
+  const [{ level, version }] = await connection.query(
+    "SELECT current_setting('wal_level') AS level, current_setting('server_version_num') AS version",
+  );
+  if (Number(version) < 120_000)
+    throw new Error(`Cannot capture changes: PostgreSQL must be 12 or newer, got ${version}`);
+  if (level === "logical") return Number(version);
+  throw new Error(
+    `Cannot capture changes: wal_level must be logical, got ${level}. Run ALTER SYSTEM SET wal_level = logical, and restart PostgreSQL`,
+  );
+}

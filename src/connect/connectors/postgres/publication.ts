@@ -1,0 +1,77 @@
+// The publication, which says of which tables PostgreSQL sends changes.
+
+import type { Catalog, CatalogTable } from "./catalog.ts";
+import { quoteName, quoteTable, quoteText, type Connection } from "./connection.ts";
+import type { PostgresContext } from "./settings.ts";
+
+/** Makes it as publication.autocreate.mode asks, and warns of tables that will not behave as the user expects. */
+export async function preparePublication(
+  context: PostgresContext,
+  connection: Connection,
+  catalog: Catalog,
+): Promise<void> {
+  const { config } = context;
+  const [name, mode] = [config["publication.name"], config["publication.autocreate.mode"]];
+  const [found] = await connection.query(
+    `SELECT * FROM pg_publication WHERE pubname = ${quoteText(name)}`,
+  );
+  const viaRoot =
+    found === undefined ? config["publish.via.partition.root"] : found.pubviaroot === "t";
+  const wanted = (await catalog.tables()).filter((table) => isSent(table, { viaRoot }));
+  const tables = `TABLE ${wanted.map((table) => `ONLY ${quoteTable(table)}`).join(", ")}`;
+  if (mode === "filtered" && wanted.length === 0)
+    throw new Error(
+      `Cannot make the publication ${name}: no table is captured. See to table.include.list, whose names have their schema: public.orders`,
+    );
+  if (found === undefined) {
+    if (mode === "disabled")
+      throw new Error(
+        `The publication ${name} is not there. Run CREATE PUBLICATION ${quoteName(name)} FOR TABLE …, or change publication.autocreate.mode`,
+      );
+    const scope = { all_tables: "FOR ALL TABLES", filtered: `FOR ${tables}`, no_tables: "" }[mode];
+    const options = viaRoot ? "WITH (publish_via_partition_root = true)" : "";
+    await connection.query(`CREATE PUBLICATION ${quoteName(name)} ${scope} ${options}`);
+  } else if (mode === "filtered" && found.puballtables === "f") {
+    const members = await connection.query(
+      `SELECT FROM pg_publication_tables WHERE pubname = ${quoteText(name)}`,
+    );
+    if (members.length !== wanted.length || wanted.some(({ published }) => published === null))
+      await connection.query(`ALTER PUBLICATION ${quoteName(name)} SET ${tables}`);
+  }
+  warnOfTables(
+    context,
+    (await catalog.tables()).filter((table) => isSent(table, { viaRoot })),
+  );
+}
+
+/** Changes come under the name of a partition, or of its root. */
+export function isSent(table: CatalogTable, { viaRoot }: { readonly viaRoot: boolean }): boolean {
+  return viaRoot ? !table.isPartition : !table.isPartitioned;
+}
+
+function warnOfTables(context: PostgresContext, tables: readonly CatalogTable[]): void {
+  const publication = quoteName(context.config["publication.name"]);
+  const warn = (
+    name: string,
+    concerned: readonly CatalogTable[],
+    sentence: (names: string) => string,
+  ): void => {
+    const names = concerned
+      .slice(0, 10)
+      .map(({ schema, name }) => `${schema}.${name}`)
+      .join(", ");
+    context.warn(name, concerned.length === 0 ? null : sentence(names));
+  };
+  warn(
+    "unpublished",
+    tables.filter(({ published }) => published === null),
+    (names) =>
+      `Not captured, for the publication lacks them: ${names}. Run ALTER PUBLICATION ${publication} ADD TABLE …`,
+  );
+  warn(
+    "unidentified",
+    tables.filter(({ published, isIdentified }) => published !== null && !isIdentified),
+    (names) =>
+      `PostgreSQL refuses UPDATE and DELETE on published tables without a key: ${names}. Run ALTER TABLE … REPLICA IDENTITY FULL`,
+  );
+}

@@ -1,0 +1,121 @@
+// The MongoDB source against a real replica set.
+
+import { afterAll, expect, test } from "bun:test";
+import { Long, ObjectId, type Document } from "mongodb";
+import { mongodb } from "../../../src/connect/connectors/mongodb/mongodb.ts";
+import { mongodbPrograms, startMongodb } from "../servers/mongodb.ts";
+import { isFound } from "../servers/packages.ts";
+import { Reading } from "./reading.ts";
+import { mongodbConfig } from "./sites.ts";
+import { failureOf } from "./table-suite.ts";
+
+const programs = await mongodbPrograms();
+if (!isFound("MongoDB", programs)) process.exit(0);
+const server = await startMongodb(programs);
+const client = await server.connect();
+afterAll(() => client.close().then(() => server.stop()));
+
+const things = (database: string) =>
+  client.db(database).collection<Document & { _id: never }>("things");
+const documents = (ids: readonly unknown[]) => ids.map((_id) => ({ _id: _id as never }));
+const story = ({ records }: Reading): string[] =>
+  records.flatMap(({ key, value }) =>
+    value === null ? [] : `${(value as { op: string }).op}${(key as { id: string }).id}`,
+  );
+
+test("a snapshot that is cut off goes on behind its last document, whatever the types of the ids", async () => {
+  const ids = [1, 2.5, Long.fromNumber(3), "a", "b", { x: 1 }, new ObjectId(), true, new Date(0)];
+  await things("cut").insertMany(documents(ids));
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, "cut"),
+    "max.batch.size": "1",
+  });
+  await reading.run({ batches: 1 });
+  await things("cut").deleteOne(documents([1])[0]);
+  while (reading.offset?.snapshotTable !== undefined) await reading.run({ batches: 1 });
+  await (await reading.start()).until(() => story(reading).includes("d1"));
+  expect([story(reading).length, new Set(story(reading)).size]).toEqual([
+    ids.length + 1,
+    ids.length + 1,
+  ]);
+});
+
+test("a transaction that is cut off goes on behind its last committed change", async () => {
+  await using reading = new Reading(mongodb, {
+    ...mongodbConfig(server, "inside"),
+    "max.batch.size": "4",
+  });
+  await (await reading.start()).stop();
+  const ids = Array.from({ length: 10 }, (_, at) => at);
+  await client.withSession((session) =>
+    session.withTransaction(() => things("inside").insertMany(documents(ids), { session })),
+  );
+  while (reading.records.length < ids.length) await reading.run({ batches: 1 });
+  expect(story(reading)).toEqual(ids.map((id) => `c${id}`));
+});
+
+test("a database that is dropped and made again is followed, and other collections are not", async () => {
+  const scope = {
+    "capture.scope": "database",
+    "capture.target": "dropped",
+    "collection.exclude.list": "dropped.other",
+  };
+  await using reading = await new Reading(mongodb, {
+    ...mongodbConfig(server, "dropped"),
+    ...scope,
+  }).start();
+  await things("dropped").insertMany(documents([1]));
+  await client.db("dropped").dropDatabase();
+  await client.db("dropped").collection("other").insertOne({});
+  await things("dropped").insertMany(documents([2]));
+  await reading.until(() => story(reading).length >= 2);
+  expect(story(reading)).toEqual(["c1", "c2"]);
+});
+
+test("an excluded field is in no part of an event", async () => {
+  await using reading = await new Reading(mongodb, {
+    ...mongodbConfig(server, "hidden"),
+    "field.exclude.list": "hidden.*.cards.number",
+  }).start();
+  const [one] = documents([1]);
+  await things("hidden").insertOne({ ...one, cards: [{ number: "secret", kind: "shown" }] });
+  for (const $set of [
+    { "cards.0.number": "secret 2" },
+    { "cards.1": { number: "secret 3" } },
+    { cards: [{ number: "secret 4" }] },
+  ])
+    await things("hidden").updateOne(one, { $set });
+  await reading.until(() => story(reading).length === 4);
+  const said = Bun.inspect(reading.events(), { depth: 9 });
+  expect([said.includes("shown"), said.includes("secret")]).toEqual([true, false]);
+});
+
+test("a server that is killed loses no change", async () => {
+  await using reading = await new Reading(mongodb, mongodbConfig(server, "killed")).start();
+  await things("killed").insertMany(documents([1]));
+  await reading.until(() => story(reading).length === 1);
+  await server.kill();
+  await server.start();
+  await things("killed").insertMany(documents([2]));
+  await reading.until(() => story(reading).length >= 2);
+  expect(story(reading)).toEqual(["c1", "c2"]);
+});
+
+test("an offset that the oplog has lost stops the task", async () => {
+  await using small = await startMongodb(programs, ["--oplogSize", "1", "--syncdelay", "1"]);
+  await using writer = await small.connect();
+  await using reading = await new Reading(mongodb, mongodbConfig(small, "lost")).start();
+  await reading.stop();
+  const lost = writer.db("lost").collection("things");
+  await lost.insertOne({});
+  await reading.until(async () => {
+    await writer
+      .db("other")
+      .collection("things")
+      .insertOne({ filling: "x".repeat(200_000) });
+    return (
+      (await writer.db("local").collection("oplog.rs").countDocuments({ ns: "lost.things" })) === 0
+    );
+  });
+  expect(await failureOf(reading.run())).toMatch(/oplog no longer holds.*when_needed/);
+});

@@ -1,0 +1,129 @@
+// The MySQL source against real servers: MySQL with and without GTIDs, and MariaDB.
+
+import { afterAll, describe, expect, test } from "bun:test";
+import { mysql } from "../../../src/connect/connectors/mysql/mysql.ts";
+import {
+  mariadbPrograms,
+  mysqlPrograms,
+  startMariadb,
+  startMysql,
+  type MysqlServer,
+} from "../servers/mysql.ts";
+import { isFound } from "../servers/packages.ts";
+import { Reading } from "./reading.ts";
+import { mysqlConfig } from "./sites.ts";
+import { failureOf, items, story, tableSuite, trialOf, type Subject } from "./table-suite.ts";
+
+// Each commit is written at once, so that a kill loses none.
+const options = [
+  "--binlog-row-metadata=FULL",
+  "--innodb-flush-log-at-trx-commit=1",
+  "--sync-binlog=1",
+];
+const kinds = [
+  ["MySQL", mysqlPrograms, (at: string) => startMysql(at, options)],
+  [
+    "MySQL without GTIDs",
+    mysqlPrograms,
+    (at: string) => startMysql(at, [...options, "--gtid-mode=OFF"]),
+  ],
+  ["MariaDB", mariadbPrograms, (at: string) => startMariadb(at, options)],
+] as const;
+
+for (const [name, find, start] of kinds) {
+  const programs = await find();
+  if (!isFound(name, programs)) continue;
+  const server = await start(programs);
+  describe(name, () => {
+    afterAll(() => server.stop());
+    tableSuite(subjectOf(server));
+    logSuite(subjectOf(server));
+  });
+}
+
+function subjectOf(server: MysqlServer): Subject {
+  return {
+    source: mysql,
+    server,
+    config: (database) => mysqlConfig(server, database),
+    numbers: (count) =>
+      `(WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${count}) SELECT n FROM s) s`,
+    collatedText: "varchar(9) COLLATE utf8mb4_general_ci",
+  };
+}
+
+function logSuite(subject: Subject): void {
+  test("a log that is purged stops the task, until the tables may be read anew", async () => {
+    await using trial = await trialOf(subject, items);
+    const { reading, run } = trial;
+    await (await reading.start()).stop();
+    await run("INSERT INTO items VALUES (2, 0); FLUSH BINARY LOGS");
+    await reading.until(async () => {
+      await run(
+        `PURGE BINARY LOGS TO '${String((await run("SHOW BINARY LOGS")).at(-1)!.Log_name)}'`,
+      );
+      return (await run("SHOW BINARY LOGS")).length === 1;
+    });
+    expect(await failureOf(reading.run())).toContain("snapshot.mode=when_needed");
+    reading.raw = { ...reading.raw, "snapshot.mode": "when_needed" };
+    await (await reading.start()).until(() => story(reading).length === 3);
+    expect(story(reading)).toEqual(["r1", "r1", "r2"]);
+  });
+
+  test("an offset from a history that this server lacks stops the task", async () => {
+    await using trial = await trialOf(subject, items);
+    const { reading } = trial;
+    await (await reading.start()).stop();
+    const { gtids } = reading.offset!;
+    reading.offset = {
+      ...reading.offset,
+      serverId: 2,
+      gtids: gtids === null ? null : `${gtids}000`,
+    };
+    expect(await failureOf(reading.run())).toContain("snapshot.mode=when_needed");
+  });
+
+  test("a second reader of the same server id is named, and is no gap", async () => {
+    await using trial = await trialOf(subject, items);
+    const first = await trial.reading.start();
+    await trial.run("INSERT INTO items VALUES (2, 0)");
+    await first.until(() => story(first).length === 2);
+    await using _ = await new Reading(mysql, first.raw).start();
+    expect(await failureOf(first.until(() => false))).toContain("own database.server.id");
+  });
+
+  test("a log that lacks columns or their names is told the cure", async () => {
+    await using trial = await trialOf(subject, items);
+    const { reading, run } = trial;
+    await run("SET GLOBAL binlog_row_metadata = MINIMAL");
+    expect(await failureOf(reading.run())).toContain("SET GLOBAL binlog_row_metadata = 'FULL'");
+    await run("SET GLOBAL binlog_row_metadata = FULL");
+    await reading.start();
+    await run("SET binlog_row_image = MINIMAL; UPDATE items SET version = 1");
+    expect(await failureOf(reading.until(() => false))).toContain("binlog_row_image");
+  });
+
+  test("the log gives the values that a snapshot gives, also those that Debezium is not asked about", async () => {
+    const members = Array.from({ length: 64 }, (_, at) => `'m${at}'`).join();
+    const row = `'0000-00-00', 0, 'm31,m63', 18446744073709551615, 1.2345678, '-00:00:01.000001', '-00:00:00.1', '-12:00:00.001', 4.9e-324, 1e-40`;
+    await using trial = await trialOf(
+      subject,
+      `SET sql_mode = ''; CREATE TABLE items (id int PRIMARY KEY, d date, y year, s set(${members}), u bigint unsigned, f float,
+         t6 time(6), t1 time(1), t3 time(3), tiny double, small float);
+       INSERT INTO items VALUES (1, ${row})`,
+    );
+    const reading = await trial.reading.start();
+    await trial.run(`SET sql_mode = ''; INSERT INTO items VALUES (2, ${row})`);
+    await reading.until(() => story(reading).length === 2);
+    const [read, logged] = reading.events().map(({ after }) => after);
+    expect(read).toMatchObject({
+      d: null,
+      y: 0,
+      s: "m31,m63",
+      u: -1,
+      f: 1.2345678,
+      t6: -1_000_001,
+    });
+    expect(logged).toEqual({ ...read, id: 2 });
+  });
+}

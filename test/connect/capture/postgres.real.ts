@@ -1,0 +1,239 @@
+// The PostgreSQL source against a real server: what all SQL databases must do, then slots, failovers and TLS.
+
+import { afterAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { $ } from "bun";
+import { postgres } from "../../../src/connect/connectors/postgres/postgres.ts";
+import { until } from "../../world/real-time.ts";
+import { isFound } from "../servers/packages.ts";
+import { postgresPrograms, PostgresServer, startPostgres } from "../servers/postgres.ts";
+import { newPlace, unprivileged } from "../servers/server-process.ts";
+import { Reading } from "./reading.ts";
+import { postgresConfig } from "./sites.ts";
+import { failureOf, items, story, tableSuite, trialOf, type Subject } from "./table-suite.ts";
+
+const programs = await postgresPrograms();
+if (!isFound("PostgreSQL", programs)) process.exit(0);
+
+const subjectOf = (server: PostgresServer): Subject => ({
+  source: postgres,
+  server,
+  config: (database) => postgresConfig(server, database),
+  numbers: (count) => `generate_series(1, ${count}) n`,
+  collatedText: 'text COLLATE "en-x-icu"',
+});
+
+const server = await startPostgres(programs);
+const subject = subjectOf(server);
+afterAll(() => server.stop());
+
+describe("PostgreSQL", () => tableSuite(subject));
+
+const slotOf = async (name: string) =>
+  (await server.query(`SELECT * FROM pg_replication_slots WHERE slot_name = '${name}'`)).at(0);
+
+describe("a slot", () => {
+  test("is not made by a preview, nor is a publication", async () => {
+    await using trial = await trialOf(subject, items);
+    await trial.reading.run({ preview: true });
+    expect([await slotOf(trial.database), await trial.run("SELECT * FROM pg_publication")]).toEqual(
+      [undefined, []],
+    );
+  });
+
+  test.each([
+    ["is gone", "is gone"],
+    ["was made anew", "beyond this connector's"],
+  ])("that %s stops the task, until the tables may be read anew", async (fate, words) => {
+    await using trial = await trialOf(subject, items);
+    const { reading, database } = trial;
+    await (await reading.start()).stop();
+    await until(
+      () => trial.run(`SELECT pg_drop_replication_slot('${database}')`).then(Boolean),
+      "the slot to be free",
+    );
+    await trial.run("INSERT INTO items VALUES (2, 0)");
+    if (fate === "was made anew")
+      await trial.run(`SELECT pg_create_logical_replication_slot('${database}', 'pgoutput')`);
+    expect(await failureOf(reading.run())).toMatch(
+      new RegExp(`${words}.*snapshot.mode=when_needed`),
+    );
+    expect(story(reading)).toEqual(["r1"]);
+    reading.raw = { ...reading.raw, "snapshot.mode": "when_needed" };
+    await (await reading.start()).until(() => story(reading).length === 3);
+    expect(reading.warnings.get("gap")).toContain("read anew");
+  });
+
+  test("that the server has given up is told with its limit, and replaced when the offsets are deleted", async () => {
+    await using full = await startPostgres(programs, {
+      max_slot_wal_keep_size: "0",
+      wal_keep_size: "0",
+    });
+    await using trial = await trialOf(subjectOf(full), items);
+    const { reading } = trial;
+    await (await reading.start()).stop();
+    for (const id of [2, 3])
+      await trial.run(`INSERT INTO items VALUES (${id}, 0); SELECT pg_switch_wal(); CHECKPOINT`);
+    expect(await failureOf(reading.run())).toContain("max_slot_wal_keep_size");
+    reading.offset = null;
+    await reading.start();
+    expect(story(reading)).toEqual(["r1", "r1", "r2", "r3"]);
+  });
+
+  test("is taken from the connector's former task, and from nobody else", async () => {
+    await using trial = await trialOf(subject, items);
+    const former = await trial.reading.start();
+    await former.until(async () => (await slotOf(trial.database))?.active === true);
+    const stranger = new Reading(postgres, { ...former.raw, name: "stranger" });
+    expect(await failureOf(stranger.run())).toMatch(/in use by "rivulet test".*own slot\.name/);
+    await using next = new Reading(postgres, former.raw);
+    next.offset = former.offset;
+    await next.start();
+    expect(await failureOf(former.until(() => false))).toContain("terminating connection");
+    await trial.run("INSERT INTO items VALUES (2, 0)");
+    await next.until(() => story(next).length > 0);
+    expect(story(next)).toEqual(["c2"]);
+  });
+
+  test("moves on while only another database is written, but never beyond what is committed", async () => {
+    await using trial = await trialOf(subject, items, { "status.update.interval.ms": "100" });
+    const held = Promise.withResolvers<void>();
+    let isHolding = false;
+    const take = async (records: readonly { readonly key?: unknown }[]): Promise<void> => {
+      isHolding = records.some(({ key }) => (key as { id: number }).id === 2);
+      if (isHolding) await held.promise;
+    };
+    const reading = await trial.reading.start({ take });
+    const isBeyond = async (lsn: unknown) =>
+      (
+        await server.query(
+          `SELECT FROM pg_replication_slots WHERE slot_name = '${trial.database}' AND confirmed_flush_lsn >= '${String(lsn)}'`,
+        )
+      ).length > 0;
+    const [elsewhere] = await server.query(
+      "CREATE TABLE elsewhere AS SELECT 1; SELECT pg_current_wal_insert_lsn() AS lsn",
+    );
+    await reading.until(() => isBeyond(elsewhere.lsn));
+    const [inside] = await trial.run(
+      "INSERT INTO items VALUES (2, 0); SELECT pg_current_wal_insert_lsn() + 1 AS lsn",
+    );
+    await reading.until(() => isHolding);
+    const [{ now }] = await server.query<{ now: string }>("SELECT now()::text");
+    await reading.until(
+      async () =>
+        (
+          await server.query(
+            `SELECT FROM pg_stat_replication WHERE reply_time > '${now}'::timestamptz + '200 ms'`,
+          )
+        ).length > 0,
+    );
+    expect(await isBeyond(inside.lsn)).toBe(false);
+    held.resolve();
+    await reading.until(() => isBeyond(inside.lsn));
+  });
+});
+
+test.each([
+  ["has all that was sent is followed", true],
+  ["lacks what was sent stops the task", false],
+])("a promoted copy that %s", async (_, isWhole) => {
+  await using primary = await startPostgres(programs);
+  await using trial = await trialOf(subjectOf(primary), items);
+  const reading = await trial.reading.start();
+  const sendSecond = async (): Promise<void> => {
+    await trial.run("INSERT INTO items VALUES (2, 0)");
+    await reading.until(() => story(reading).length === 2);
+    await reading.stop();
+  };
+  if (isWhole) await sendSecond();
+  // A copy of the whole folder has the slot too, as a standby with synchronised slots has.
+  const place = await newPlace("postgres");
+  primary.pause();
+  await $`cp -a ${primary.folder}/data ${place.folder} && rm ${place.folder}/data/postmaster.pid && touch ${place.folder}/data/standby.signal`;
+  primary.resume();
+  if (!isWhole) await sendSecond();
+  await using standby = await new PostgresServer(programs, place).start();
+  await standby.query("SELECT pg_promote()");
+  await standby.query(
+    "INSERT INTO items SELECT n, 0 FROM generate_series(3, 99) n",
+    trial.database,
+  );
+  reading.raw = postgresConfig(standby, trial.database);
+  if (!isWhole)
+    return expect(await failureOf(reading.run())).toMatch(
+      /on timeline 2.*has lost changes that were sent/,
+    );
+  await (await reading.start()).until(() => story(reading).length >= 99);
+  expect([story(reading).slice(0, 3), reading.offset?.timeline]).toEqual([["r1", "c2", "c3"], 2]);
+});
+
+test("a filtered publication holds the captured tables alone, partitions under their root's name", async () => {
+  await using trial = await trialOf(
+    subject,
+    `CREATE TABLE items (id int PRIMARY KEY) PARTITION BY HASH (id); CREATE TABLE other (n int);
+     CREATE TABLE items_0 PARTITION OF items FOR VALUES WITH (MODULUS 1, REMAINDER 0); INSERT INTO items VALUES (1)`,
+    {
+      "publication.autocreate.mode": "filtered",
+      "table.include.list": "public.items",
+      "publish.via.partition.root": "true",
+    },
+  );
+  const reading = await trial.reading.start();
+  await trial.run(
+    "INSERT INTO other VALUES (1); UPDATE other SET n = 2; INSERT INTO items VALUES (2)",
+  );
+  await reading.until(() => reading.records.length === 2);
+  expect(reading.records.map(({ topic }) => topic)).toEqual([
+    "shop.public.items",
+    "shop.public.items",
+  ]);
+});
+
+test("the status names what a user would not expect", async () => {
+  await using trial = await trialOf(
+    subject,
+    "CREATE TABLE odd (shape circle, n numeric(5), grid int[]); INSERT INTO odd VALUES ('<(0,0),1>', 'NaN', '{{1},{2}}')",
+    { "signal.data.collection": "public.signals" },
+  );
+  const reading = await trial.reading.start();
+  expect(reading.events()[0].after).toEqual({ n: null, grid: null });
+  const said = [...reading.warnings.values()].join("\n");
+  for (const words of [
+    "signal.data.collection",
+    "shape (circle)",
+    "decimal.handling.mode",
+    "one dimension",
+    "REPLICA IDENTITY FULL",
+  ])
+    expect(said).toContain(words);
+});
+
+const attempt = (at: PostgresServer, config: Record<string, string>) =>
+  failureOf(new Reading(postgres, { ...postgresConfig(at, "postgres"), ...config }).run());
+
+test("TLS is used, and verified where that is asked; a server without logical decoding is told the cure", async () => {
+  const { folder } = await newPlace("certificate");
+  const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  const request =
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost";
+  await $`${[...unprivileged, "openssl", ...request.split(" "), "-out", cert, "-keyout", key]}`.quiet();
+  await using secure = await startPostgres(programs, {
+    ssl: "on",
+    ssl_cert_file: cert,
+    ssl_key_file: key,
+    wal_level: "replica",
+  });
+  const trusting = { "database.sslrootcert": cert, "database.sslmode": "verify-full" };
+  const connected = "wal_level must be logical, got replica. Run ALTER SYSTEM";
+  expect(await attempt(secure, { "database.sslmode": "require" })).toContain(connected);
+  expect(await attempt(secure, { ...trusting, "database.hostname": "localhost" })).toContain(
+    connected,
+  );
+  expect(await attempt(secure, { ...trusting, "database.sslmode": "verify-ca" })).toContain(
+    connected,
+  );
+  expect(await attempt(secure, trusting)).toStartWith("Cannot connect");
+  expect(await attempt(secure, { "database.sslmode": "verify-ca" })).toStartWith("Cannot connect");
+  expect(await attempt(server, { "database.sslmode": "require" })).toStartWith("Cannot connect");
+  await $`rm -r ${folder}`;
+});
