@@ -23,6 +23,7 @@ await Bun.build({
 await writeTypes(join(dist, "types"), [
   "edge/client/client.ts",
   "src/connect/index.ts",
+  "src/sql/index.ts",
   "src/streams/index.ts",
   "src/testing/index.ts",
 ]);

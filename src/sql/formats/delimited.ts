@@ -9,7 +9,7 @@ import { jsonReader } from "./json-values.ts";
 import { bytesOfText, textOfBytes } from "./text.ts";
 
 /** Throws SqlError (invalid_property, invalid_format). */
-export function delimited(columns: readonly Column[], written = ","): RowCodec {
+export function delimited(columns: readonly Column[], written?: string): RowCodec {
   const delimiter = delimiterOf(written);
   for (const { name, type } of columns)
     if (type.kind === "ARRAY" || type.kind === "MAP" || type.kind === "STRUCT")
@@ -44,7 +44,8 @@ export function delimited(columns: readonly Column[], written = ","): RowCodec {
   };
 }
 
-function delimiterOf(written: string): string {
+/** The character of VALUE_DELIMITER. Throws SqlError (invalid_property). */
+export function delimiterOf(written = ","): string {
   if (written === "TAB" || written === "SPACE") return written === "TAB" ? "\t" : " ";
   if (written.length !== 1 || /[\s"]/.test(written))
     fail(

@@ -209,7 +209,7 @@ function isUnwrapped({ name, isKey, wrap }: Pick<FormatSpec, "name" | "isKey" | 
 }
 
 /** Whether what is written is the one column's value. Protobuf has messages alone: its wrapper of a value is the row. */
-function isBare(spec: FormatSpec): boolean {
+export function isBare(spec: FormatSpec): boolean {
   if (spec.columns.length !== 1 || !isUnwrapped(spec)) return false;
   return spec.name !== "PROTOBUF_NOSR" || spec.columns[0].type.kind === "STRUCT";
 }

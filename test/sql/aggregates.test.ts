@@ -1,0 +1,117 @@
+import { expect, test } from "bun:test";
+import * as fc from "fast-check";
+import { packValue, unpackValue } from "../../src/dataflow/value-bytes.ts";
+import { compileAggregate, compileTableFunction, type Aggregate } from "../../src/sql/calls.ts";
+import { textOf } from "../../src/sql/cast.ts";
+import { builtIn } from "../../src/sql/functions/catalogue.ts";
+import { parseExpression } from "../../src/sql/parser.ts";
+import type { Call } from "../../src/sql/syntax.ts";
+import type { Value } from "../../src/sql/types.ts";
+import { casesOf, columnsOf, scopeOf } from "./expressions.ts";
+
+const scope = scopeOf(columnsOf("N INT"));
+const aggregateOf = (text: string) => compileAggregate(parseExpression(text) as Call, scope);
+
+/** Every state goes through a store's bytes. */
+const folded = (
+  aggregate: Aggregate,
+  values: readonly Value[],
+  step = aggregate.add,
+  start = aggregate.init(),
+) =>
+  values.reduce<Value>(
+    (state, value) => unpackValue(packValue(step(state, [value]))) as Value,
+    start,
+  );
+
+/** Over 3, null, 1, 3, 5. */
+const cases = casesOf(`
+  ATTR(n) ==> null
+  ATTR('x') ==> x
+  AVG(n) ==> 3.0
+  COLLECT_LIST(n) ==> [3, null, 1, 3, 5]
+  COLLECT_SET(ARRAY[n]) ==> [[3], [null], [1], [5]]
+  CORRELATION(n, -n) ==> -1.0
+  COUNT(*) ==> 5
+  COUNT(n) ==> 4
+  COUNT_DISTINCT(n) ==> 3
+  EARLIEST_BY_OFFSET(n, 2, false) ==> [3, null]
+  HISTOGRAM(CAST(n % 3 AS STRING)) ==> {0=2, null=1, 1=1, 2=1}
+  LATEST_BY_OFFSET(n) ==> 5
+  LATEST_BY_OFFSET(n, 2) ==> [3, 5]
+  MAX(n * 2.5) ==> 12.5
+  MIN(n) ==> 1
+  STDDEV_SAMP(n) ==> 2.6666666666666665
+  STDDEV_SAMPLE(n) ==> 1.632993161855452
+  SUM(n + 9007199254740990) ==> 36028797018963972
+  SUM_LIST(ARRAY[n, 1]) ==> 17
+  TOPK(n, 3) ==> [5, 3, 3]
+  TOPK(n, -n, 1) ==> [Struct{sort_col=5,col0=-5}]
+  TOPKDISTINCT(n, 2) ==> [5, 3]
+`);
+
+test.each(cases)("%s gives %s", (text, outcome) => {
+  const aggregate = aggregateOf(text);
+  expect(textOf(aggregate.result(folded(aggregate, [3, null, 1, 3, 5])), aggregate.type)).toBe(
+    outcome,
+  );
+});
+
+test("every aggregate is called above", () => {
+  const called = new Set(cases.map(([text]) => text.split("(")[0]));
+  expect(
+    builtIn.list().filter(({ kind, name }) => kind === "aggregate" && !called.has(name)),
+  ).toEqual([]);
+});
+
+test.each(cases.map(([text]) => text))("%s: merging is adding, and removing undoes it", (text) => {
+  const aggregate = aggregateOf(text);
+  const resultOf = (state: Value) => {
+    const result = aggregate.result(state);
+    return aggregate.type.kind === "DOUBLE"
+      ? (Math.round((result as number) * 1e4) + 0).toString()
+      : result;
+  };
+  const values = fc.array(fc.option(fc.integer({ min: -4, max: 4 })), { maxLength: 6 });
+  const property = fc.property(values, values, (first, second) => {
+    const [one, other, both] = [first, second, [...first, ...second]].map((part) =>
+      folded(aggregate, part),
+    );
+    expect(resultOf(aggregate.merge(one, other))).toEqual(resultOf(both));
+    if (aggregate.remove)
+      expect(resultOf(folded(aggregate, second.toReversed(), aggregate.remove, both))).toEqual(
+        resultOf(one),
+      );
+  });
+  fc.assert(property);
+});
+
+test("a sum that outgrows its type fails, and does not pass over the row", () => {
+  expect(() => folded(aggregateOf("SUM(CAST(n AS DECIMAL(2, 0)))"), [60, 60])).toThrow("overflow");
+});
+
+test("COUNT_DISTINCT is exact at first, and then within 3%", () => {
+  const aggregate = aggregateOf("COUNT(DISTINCT n)");
+  let state = aggregate.init();
+  for (let count = 1; count <= 60_000; count++) {
+    state = aggregate.add(state, [count]);
+    if (count === 1_000) expect(aggregate.result(state)).toBe(count);
+    if (count % 2_000 === 1)
+      expect(Math.abs((aggregate.result(state) as number) / count - 1)).toBeLessThan(0.03);
+  }
+}, 30_000);
+
+test("table functions give a row for each item", () => {
+  const rows = [
+    "EXPLODE(ARRAY[n, 2])",
+    "EXPLODE(GENERATE_SERIES(1, 2, 0))",
+    "CUBE_EXPLODE(ARRAY[n, NULL, 2])",
+  ].map((text) =>
+    JSON.stringify(compileTableFunction(parseExpression(text) as Call, scope).evaluate([1])),
+  );
+  expect(rows).toEqual([
+    "[1,2]",
+    "[]",
+    "[[null,null,null],[null,null,2],[1,null,null],[1,null,2]]",
+  ]);
+});
