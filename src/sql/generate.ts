@@ -42,6 +42,7 @@ import {
 type Of<Kind> = Extract<Expression, { kind: Kind }>;
 
 const codeLengthMax = 2_000_000;
+const typePartsMax = 20_000;
 
 /** A call whose signature is chosen. `args` are without the `const` ones. */
 export interface Application<Made> {
@@ -71,8 +72,12 @@ export class Generator {
     let code = this.#known.get(node);
     if (code === undefined)
       this.#known.set(node, (code = this.#reference(node) ?? this.#computed(node)));
-    // BETWEEN and CASE repeat their operand, which may be another of them.
-    if (code.text.length > codeLengthMax) fail("limit_exceeded", "The expression is too large");
+    // Each level may double both: BETWEEN and CASE repeat their operand, and STRUCT(a := x, b := x) the type of x.
+    if (
+      code.text.length > codeLengthMax ||
+      (code.type !== null && partsIn(code.type) > typePartsMax)
+    )
+      fail("limit_exceeded", "The expression is too large");
     return code;
   }
 
@@ -201,7 +206,7 @@ export class Generator {
       case "array":
       case "map":
       case "struct":
-        return this.#collection(node);
+        return this.program.charged(this.#collection(node), "within");
       case "subscript":
         return this.#subscript(node);
       case "field":
@@ -473,6 +478,22 @@ export class Generator {
 }
 
 const listed = (codes: readonly Code[]) => `[${codes.map(({ text }) => text).join()}]`;
+
+const partCounts = new WeakMap<SqlType, number>();
+
+function partsIn(type: SqlType): number {
+  if (type.kind === "ARRAY") return 1 + partsIn(type.item);
+  if (type.kind !== "MAP" && type.kind !== "STRUCT") return 1;
+  if (!partCounts.has(type)) {
+    const parts =
+      type.kind === "MAP" ? [type.key, type.value] : type.fields.map((field) => field.type);
+    partCounts.set(
+      type,
+      parts.reduce((sum, part) => sum + partsIn(part), 1),
+    );
+  }
+  return partCounts.get(type)!;
+}
 
 function literalValue(node: Literal): [Value, SqlType | null] {
   if (node.kind === "null") return [null, null];

@@ -24,8 +24,12 @@ const effortMax = 64 * 1_048_576;
 /** A row with a thousand bad items would fill the processing log. */
 const reportsMax = 10;
 
+/** They lie on the stack. */
+const variablesMax = 20_000;
+
 export class Program {
   readonly #bound: unknown[] = [];
+  readonly #functions = new Map<unknown, string>();
   readonly #log: ((error: SqlError) => void) | undefined;
   readonly #row = { effort: 0, reports: 0 };
   #variables = 0;
@@ -36,12 +40,14 @@ export class Program {
 
   /** The name under which the function knows a value. */
   bind(value: unknown): string {
-    const known = typeof value === "function" ? this.#bound.indexOf(value) : -1;
-    return `b${known < 0 ? this.#bound.push(value) - 1 : known}`;
+    if (typeof value !== "function") return `b${this.#bound.push(value) - 1}`;
+    if (!this.#functions.has(value)) this.#functions.set(value, `b${this.#bound.push(value) - 1}`);
+    return this.#functions.get(value)!;
   }
 
-  /** A fresh variable. */
+  /** A fresh variable. Throws SqlError (limit_exceeded). */
   variable(): string {
+    if (this.#variables >= variablesMax) fail("limit_exceeded", "The expressions are too large");
     return `v${this.#variables++}`;
   }
 

@@ -56,7 +56,7 @@ for (const name of ["JSON", "DELIMITED", "AVRO", "JSON_SR", "PROTOBUF"] as const
   const ms = await cpuMs(() => {
     for (const record of records) {
       const row = format.decode(record)!;
-      if (passes(row)) format.encode(evaluate(row));
+      if (passes(row)) format.payloadOf(evaluate(row));
     }
   });
   console.log(

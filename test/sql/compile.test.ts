@@ -113,7 +113,15 @@ test("an expression that doubles at each level is refused", () => {
   let text = "no_int";
   for (let depth = 0; depth < 22; depth++) text = `CASE ${text} WHEN 1 THEN 1 WHEN 2 THEN 2 END`;
   expect(outcomeOf(text)).toBe("limit_exceeded");
+  text = "ARRAY[1]";
+  for (let depth = 0; depth < 30; depth++) text = `TRANSFORM(${text}, x => STRUCT(a := x, b := x))`;
+  expect(outcomeOf(text)).toBe("limit_exceeded");
 });
+
+test("a list of 20,000 values is taken", () => {
+  const list = Array.from({ length: 20_000 }, (_none, at) => at);
+  expect(outcomeOf(`big - big + 777 IN (${list.join()})`)).toBe("true");
+}, 30_000);
 
 test("decimals have ksqlDB's types", () => {
   const scope = scopeOf(columnsOf("A DECIMAL(4, 2), I INT"));

@@ -74,7 +74,7 @@ const cases = casesOf(String.raw`
   ARRAY[DATEADD(DAYS, 1, '2020-02-28'), DATESUB(HOURS, 24, '2020-03-01')] ==> [2020-02-29, 2020-02-29]
   ARRAY[TIMEADD(HOURS, 2, '23:00'), TIMESUB(SECONDS, 1, '00:00')] ==> [01:00, 23:59:59]
   TIMESTAMPSUB(DAYS, 1, TIMESTAMPADD(MILLISECONDS, 5, FROM_UNIXTIME(0))) ==> 1969-12-31T00:00:00.005
-  FORMAT_TIMESTAMP('2021-01-03T20:05:09.07', 'EEE, d MMMM yy h:mm:ss.SS a zzz XXX ''o''''c''', 'America/Los_Angeles') ==> Sun, 3 January 21 12:05:09.07 PM PST -08:00 o'c
+  FORMAT_TIMESTAMP('2021-01-03T20:05:09.07', 'EEE, d MMMM yy h:mm:ss.SS a zzz xxx ''o''''c''', 'America/Los_Angeles') ==> Sun, 3 January 21 12:05:09.07 PM PST -08:00 o'c
   FORMAT_DATE('2020-12-31', 'YYYY-ww QQQ DDD[ HH]') + DATETOSTRING(0, ' G') ==> 2021-01 Q4 366 AD
   FORMAT_DATE('2020-12-31', 'HH') ==> null!
   FORMAT_TIME('00:30', 'kk K') + TIMESTAMPTOSTRING(0, ' Z', 'Asia/Kolkata') ==> 24 0 +0530

@@ -6,7 +6,7 @@ import { isTemporal, type Column, type SqlType, type Value } from "../types.ts";
 import { quoted } from "../values.ts";
 import type { RowCodec } from "./format.ts";
 import { jsonReader } from "./json-values.ts";
-import { bytesOfText, textOfBytes } from "./text.ts";
+import { textOfBytes } from "./text.ts";
 
 /** Throws SqlError (invalid_property, invalid_format). */
 export function delimited(columns: readonly Column[], written?: string): RowCodec {
@@ -39,7 +39,7 @@ export function delimited(columns: readonly Column[], written?: string): RowCode
             : !needsQuotes(text, delimiter) && (at > 0 || /^[a-z\d]/i.test(text));
         return isBare ? text : `"${text.replaceAll('"', '""')}"`;
       });
-      return bytesOfText(fields.join(delimiter));
+      return fields.join(delimiter);
     },
   };
 }

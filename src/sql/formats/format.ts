@@ -60,12 +60,14 @@ export interface RowFormat {
   readonly decode: (bytes: Uint8Array | null) => Row | null;
   /** An unwrapped null has no bytes. Throws SqlError (invalid_value). */
   readonly encode: (row: Row | null) => Uint8Array | null;
+  /** As encode(), but a text is left as it is: a client writes its UTF-8 without a copy between. */
+  readonly payloadOf: (row: Row | null) => Uint8Array | string | null;
 }
 
 /** A format's own part: it may throw anything. */
 export interface RowCodec {
   decode(bytes: Uint8Array): Row | null;
-  encode(row: Row): Uint8Array | null;
+  encode(row: Row): Uint8Array | string | null;
 }
 
 const languages: Readonly<Partial<Record<FormatName, Language>>> = {
@@ -89,6 +91,13 @@ export function createFormat(spec: FormatSpec, schemas?: Schemas): RowFormat {
   checkRules(spec);
   const codec = withSchema(`The columns are no ${spec.name} schema`, () => codecOf(spec, schemas));
   const what = `a ${spec.isKey ? "key" : "value"} as ${spec.name}`;
+  const payloadOf = (row: Row | null) => {
+    try {
+      return row === null ? null : codec.encode(row);
+    } catch (thrown) {
+      throw errorOf("invalid_value", `Cannot write ${what}`, thrown);
+    }
+  };
   return {
     decode(bytes) {
       try {
@@ -98,12 +107,10 @@ export function createFormat(spec: FormatSpec, schemas?: Schemas): RowFormat {
       }
     },
     encode(row) {
-      try {
-        return row === null ? null : codec.encode(row);
-      } catch (thrown) {
-        throw errorOf("invalid_value", `Cannot write ${what}`, thrown);
-      }
+      const payload = payloadOf(row);
+      return typeof payload === "string" ? bytesOfText(payload) : payload;
     },
+    payloadOf,
   };
 }
 
@@ -217,9 +224,9 @@ export function isBare(spec: FormatSpec): boolean {
 const typeOf = (spec: FormatSpec): SqlType =>
   isBare(spec) ? spec.columns[0].type : { kind: "STRUCT", fields: spec.columns };
 
-interface ValueCodec {
+interface ValueCodec<Payload = Uint8Array> {
   read(bytes: Uint8Array): Value;
-  write(value: Value): Uint8Array;
+  write(value: Value): Payload;
 }
 
 function codecOf(spec: FormatSpec, schemas: Schemas | undefined): RowCodec {
@@ -244,7 +251,7 @@ function codecOf(spec: FormatSpec, schemas: Schemas | undefined): RowCodec {
   };
 }
 
-function json(type: SqlType): ValueCodec {
+function json(type: SqlType): ValueCodec<string> {
   const [read, write] = [jsonTextReader(type), jsonTextWriter(type)];
   return {
     read(bytes) {
@@ -252,7 +259,7 @@ function json(type: SqlType): ValueCodec {
         fail("invalid_record", "it begins with a schema's id: is its format JSON_SR or AVRO?");
       return read(textOfBytes(bytes));
     },
-    write: (value) => bytesOfText(write(value)),
+    write,
   };
 }
 

@@ -111,15 +111,16 @@ function structReader({ fields }: StructType, doubt: Doubt): (json: unknown) => 
     if (!isJsonObject(json)) return undefined;
     let byUpperCase: Map<string, string> | undefined;
     return fields.map(({ name }, at) => {
-      let member: string | undefined = Object.hasOwn(json, name) ? name : spellings[at];
-      if (!Object.hasOwn(json, member)) {
+      let member = memberOf(json, name);
+      if (member === undefined && spellings[at] !== name) member = memberOf(json, spellings[at]);
+      if (member === undefined) {
         byUpperCase ??= new Map(Object.keys(json).map((key) => [key.toUpperCase(), key]));
-        member = byUpperCase.get(name);
-        if (member === undefined) return null;
-        spellings[at] = member;
+        const spelling = byUpperCase.get(name);
+        if (spelling === undefined) return null;
+        member = json[(spellings[at] = spelling)];
       }
       try {
-        return readers[at](json[member]);
+        return readers[at](member);
       } catch (thrown) {
         throw thrown instanceof SqlError
           ? new SqlError(thrown.code, `${name}: ${thrown.message}`)
@@ -127,6 +128,12 @@ function structReader({ fields }: StructType, doubt: Doubt): (json: unknown) => 
       }
     });
   };
+}
+
+/** All that an object inherits are functions, but its prototype. Cheaper than Object.hasOwn. */
+function memberOf(json: Record<string, unknown>, name: string): unknown {
+  const member = json[name];
+  return typeof member === "function" || member === Object.prototype ? undefined : member;
 }
 
 function numeralOf(json: unknown): string | undefined {

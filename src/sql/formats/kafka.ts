@@ -5,15 +5,15 @@ import { fail } from "../errors.ts";
 import type { Column, Value } from "../types.ts";
 import { long, type Long } from "../values.ts";
 import type { RowCodec } from "./format.ts";
-import { bytesOfText, textOfBytes } from "./text.ts";
+import { textOfBytes } from "./text.ts";
 
 interface Primitive {
   read(bytes: Uint8Array): Value;
-  write(value: never): Uint8Array;
+  write(value: never): Uint8Array | string;
 }
 
 const primitives: Readonly<Partial<Record<string, Primitive>>> = {
-  STRING: { read: textOfBytes, write: bytesOfText },
+  STRING: { read: textOfBytes, write: (text: string) => text },
   BYTES: { read: (bytes) => new Uint8Array(bytes), write: (bytes: Uint8Array) => bytes },
   INTEGER: fixed(
     4,

@@ -74,7 +74,7 @@ export class RecordCodec {
     const bytes = key === null || keys.length === 0 ? null : this.#key.encode(key);
     return {
       key: bytes && kind && window ? withWindow(bytes, window, kind) : bytes,
-      value: this.#value.encode(value),
+      value: this.#value.payloadOf(value),
     };
   }
 }
