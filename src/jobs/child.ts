@@ -103,7 +103,13 @@ function spawnProcess(): ChildProcess {
   const noProxy = direct.flat().join();
   return spawn(process.execPath, [...runtime, fileURLToPath(workerUrl("job-process"))], {
     stdio: ["ignore", "ignore", "pipe", "ipc"],
-    env: { ...process.env, NO_PROXY: noProxy, no_proxy: noProxy },
+    // Bun lets a process have 256 requests open. Long polls would take them all, and every commit would wait.
+    env: {
+      ...process.env,
+      NO_PROXY: noProxy,
+      no_proxy: noProxy,
+      BUN_CONFIG_MAX_HTTP_REQUESTS: "65535",
+    },
   });
 }
 

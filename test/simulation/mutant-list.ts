@@ -11,6 +11,7 @@ import { clientMutants } from "./client-mutants.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
 import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
+import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
@@ -448,4 +449,5 @@ export const mutants: readonly Mutant[] = [
   ...transactionMutants,
   ...atomicMutants,
   ...registryMutants,
+  ...jobMutants,
 ];

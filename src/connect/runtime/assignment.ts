@@ -38,8 +38,6 @@ export const shapeOf = (topics: readonly Topic[]): string =>
 
 export interface Assigned extends SinkPartition {
   readonly logStartOffset: number;
-  /** By the group; null: nothing. */
-  readonly committed: number | null;
 }
 
 export async function assign(
@@ -56,10 +54,10 @@ export async function assign(
     for (const one of await client.admin.listPartitions(topic)) {
       const { partition, logStartOffset, highWatermark } = one;
       if (partition >= partitionCount || (first + partition) % task.count !== task.index) continue;
-      const committed = stored.get(placeOf({ topic, partition })) ?? null;
+      const committed = stored.get(placeOf({ topic, partition }));
       const offset = committed ?? (of.reset === "latest" ? highWatermark : logStartOffset);
       const place = { topic, topicId, partition, partitionCount };
-      assigned.push({ ...place, offset, end: highWatermark, logStartOffset, committed });
+      assigned.push({ ...place, offset, end: highWatermark, logStartOffset });
     }
   }
   return assigned;

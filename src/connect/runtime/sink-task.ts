@@ -26,6 +26,9 @@ const lookMs = { waiting: 1_000, usual: 10_000 } as const;
 /** The sink's own signal comes so much later than the task's, so that it can still flush, ms. */
 const lastFlushMs = 4_000;
 
+/** Offsets that stand still are committed again so often, or the group would forget them after a week; ms. */
+const renewMs = 3_600_000;
+
 type Place = Assigned & { readonly until?: number };
 
 export class SinkSession {
@@ -35,9 +38,10 @@ export class SinkSession {
   readonly #settings: SinkSettings;
   /** Behind what was handed to the sink, and as the group has them; by placeOf(). */
   readonly #delivered = new Map<string, Origin>();
-  readonly #committed = new Map<string, number | null>();
+  readonly #committed = new Map<string, number>();
   #shape = "";
   #lookAt = 0;
+  #renewAt = 0;
 
   constructor(task: Task<ConnectorSpec>, instance: Instance<Sink>, progress: Progress) {
     this.#task = task;
@@ -105,6 +109,11 @@ export class SinkSession {
   }
 
   async #commit(unstored: readonly Origin[], fence: Fence): Promise<void> {
+    const now = this.#task.world.monotonic();
+    if (now >= this.#renewAt) {
+      this.#renewAt = now + renewMs;
+      this.#committed.clear();
+    }
     const held = new Map(unstored.map((one) => [placeOf(one), one.offset]));
     const offsets = Array.from(this.#delivered, ([place, { topic, partition, offset }]) => {
       return { topic, partition, offset: Math.min(offset, held.get(place) ?? Infinity) };
@@ -127,7 +136,6 @@ export class SinkSession {
       }
       const begun = { ...one, offset: Math.max(wanted, one.logStartOffset) };
       this.#delivered.set(place, begun);
-      this.#committed.set(place, one.committed);
       return begun;
     });
   }

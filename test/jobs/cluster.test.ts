@@ -1,0 +1,33 @@
+import { expect, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { startCluster } from "../../src/testing/index.ts";
+import { connectAt, eventually, plugins } from "../connect/rest.ts";
+
+test("any node answers for any task, and a drained node hands its own over", async () => {
+  await using cluster = await startCluster({ jobs: { plugins } });
+  const { put, task } = connectAt(cluster.node(2).url);
+  await put("n", { "connector.class": "counter", topic: "n", until: 1e9, "pause.ms": 50 });
+  const first = (await task("n", ({ report }) => "records" in report)).nodeId!;
+  const other = cluster.node((first % 3) + 1);
+  const jobs = await other.running!.jobs();
+  const name = { kind: "connector", name: "n", task: 0 } as const;
+  expect(await Array.fromAsync(jobs.ask(name, null))).toEqual([null]);
+  expect(granted(await jobs.logs(name)).lines[0].message).toStartWith("Process");
+  expect(await jobs.restart({ ...name, task: 1 })).toMatchObject({ code: "job_not_found" });
+  const { spec } = granted(await jobs.get(name));
+  expect(await jobs.put(spec, { ifRevision: null })).toMatchObject({ code: "job_already_exists" });
+  expect(await jobs.put(spec, { ifRevision: 99 })).toMatchObject({ code: "precondition_failed" });
+
+  const drained = await connectAt(other.url).ask(`PUT /v1/cluster/nodes/${first}/maintenance`, {
+    mode: "restart",
+  });
+  expect(drained.status, drained.text).toBeLessThan(300);
+  await task("n", ({ nodeId, report }) => nodeId !== first && "records" in report);
+  const numbers = (await cluster.read("n")).map((record) => (record.json() as { n: number }).n);
+  expect(numbers).toEqual(numbers.map((_, at) => at));
+  granted(await jobs.delete(name));
+  await eventually(
+    () => jobs.status(name),
+    ({ ok }) => !ok,
+  );
+}, 120_000);
