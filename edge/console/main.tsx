@@ -8,6 +8,7 @@ import { useEffect, useErrorBoundary } from "preact/hooks";
 import { followLink, href, path } from "./address.ts";
 import { AccessPage } from "./pages/access.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
+import { ConnectorPage, ConnectorsPage } from "./pages/connectors.tsx";
 import { GroupPage } from "./pages/group.tsx";
 import { GroupsPage } from "./pages/groups.tsx";
 import { LoginPage } from "./pages/login.tsx";
@@ -80,6 +81,8 @@ function Page({ section, name }: { readonly section: string; readonly name: stri
   if (section === "schemas")
     return name === undefined ? <SchemasPage /> : <SubjectPage name={name} />;
   if (section === "sql") return <SqlPage />;
+  if (section === "connectors")
+    return name === undefined ? <ConnectorsPage /> : <ConnectorPage name={name} />;
   if (section === "cluster") return <ClusterPage />;
   if (section === "access") return <AccessPage />;
   return <Missing title="No such page">The console has no page at this address.</Missing>;

@@ -49,6 +49,9 @@ export function v1(parts: readonly (string | number)[], query: Query = {}): stri
 export const registryPath: typeof v1 = (parts, query) =>
   v1(parts, query).replace("/v1", "/compat/registry");
 
+/** The same in Kafka Connect's. */
+export const connectPath: typeof v1 = (parts) => v1(parts).replace("/v1", "/compat/connect");
+
 /** A little longer than the node gives a write. */
 const timeoutMs = 35_000;
 
@@ -67,7 +70,7 @@ export async function send<T>(
   }
   try {
     const answer = await fetch(path, init);
-    if (answer.ok) return (await answer.json()) as T;
+    if (answer.ok) return JSON.parse((await answer.text()) || "null") as T;
     // Anything else is a proxy's answer for a node that is gone.
     if (answer.headers.get("content-type")?.includes("problem+json"))
       throw new Problem(await answer.json());

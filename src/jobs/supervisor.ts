@@ -30,6 +30,8 @@ const backOffMs = { first: 1_000, max: 300_000 } as const;
 const failuresToFail = 5;
 /** A run that has lived so long has ended the row of failures, ms. */
 const healedMs = 60_000;
+/** After a failure a run counts as running only from this age on, or a task that fails at once would often look well; ms. */
+const trialMs = 5_000;
 const linesMax = 200;
 
 export class Supervisor {
@@ -85,10 +87,10 @@ export class Supervisor {
     const [spec, run] = [this.#wanted, this.#run];
     if (spec === null) return "unassigned";
     if (spec.target !== "running") return run === null ? spec.target : "running";
-    const isHealed = run !== null && this.#parts.world.monotonic() - run.since > healedMs;
-    if (this.#failures >= failuresToFail && !isHealed) return "failed";
-    if (run?.spec === spec) return "running";
-    return this.#trace === null ? "unassigned" : "restarting";
+    if (this.#trace === null) return run?.spec === spec ? "running" : "unassigned";
+    const livedMs = run === null ? 0 : this.#parts.world.monotonic() - run.since;
+    if (this.#failures >= failuresToFail) return livedMs > healedMs ? "running" : "failed";
+    return livedMs > trialMs ? "running" : "restarting";
   }
 
   async #supervise(): Promise<void> {

@@ -22,6 +22,9 @@ async function numbersOf(url: string, topic: string) {
   }
 }
 
+const countOf = (all: { part: number }[], of: number) =>
+  all.filter(({ part }) => part === of).length;
+
 function expectDense(all: readonly { part: number; n: number }[]): void {
   for (const own of Map.groupBy(all, ({ part }) => part).values())
     expect(own.findIndex(({ n }, at) => n !== at)).toBe(-1);
@@ -60,8 +63,6 @@ test("each number is in the log once and reaches the sink, whichever process die
   });
   const advances = async (url: string): Promise<void> => {
     const look = () => numbersOf(url, "n").catch(() => []);
-    const countOf = (all: { part: number }[], of: number) =>
-      all.filter(({ part }) => part === of).length;
     const before = await eventually(look, ({ length }) => length > 0);
     await eventually(look, (now) =>
       [0, 1].every((part) => countOf(now, part) > countOf(before, part) + 50),

@@ -16,6 +16,7 @@ interface Proof {
 }
 
 const proofs: readonly Proof[] = [
+  { name: "worker", command: ["beside-worker.ts"], isQuick: false },
   { name: "processes", command: ["processes.real.ts"], isQuick: false },
   { name: "postgres", command: ["capture/postgres.real.ts"], isQuick: true },
   { name: "mysql", command: ["capture/mysql.real.ts"], isQuick: false },

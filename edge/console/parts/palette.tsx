@@ -19,12 +19,16 @@ const allSections = [
   ["groups", "Groups"],
   ["schemas", "Schemas"],
   ["sql", "SQL"],
+  ["connectors", "Connectors"],
   ["cluster", "Cluster"],
   ["access", "Access"],
 ] as const;
 
+/** On the cluster, for the sections that need one. */
+const rights: Record<string, string> = { cluster: "describe", connectors: "describe_configs" };
+
 export const sections = () =>
-  allSections.filter(([id]) => id !== "cluster" || may("describe", "cluster"));
+  allSections.filter(([id]) => !(id in rights) || may(rights[id], "cluster"));
 
 /** The key is for a field, a dialog or the browser, and no shortcut of the page. */
 export const isKeyTaken = ({ target, ctrlKey, metaKey, altKey }: KeyboardEvent): boolean =>

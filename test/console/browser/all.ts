@@ -19,6 +19,7 @@ if (chromiumPath === null) {
   await import("./actions.ts");
   await import("./schemas.ts");
   await import("./sql.ts");
+  await import("./connectors.ts");
   await import("./access.ts");
   await import("./docs.ts");
   await import("./hostile.ts");

@@ -1,0 +1,161 @@
+// What can be done to a connector: create it, change its settings, and the actions that need no form.
+
+import { useState } from "preact/hooks";
+import { href } from "../address.ts";
+import { ActionDialog } from "../parts/action-dialog.tsx";
+import { Field } from "../parts/form.tsx";
+import { useAnswer } from "../polling.ts";
+import { connectPath, v1, type ApiRequest } from "../request.ts";
+
+export type Settings = Readonly<Record<string, string>>;
+
+interface Definition {
+  readonly name: string;
+  readonly type: string;
+  readonly required: boolean;
+  readonly documentation: string;
+}
+
+export function CreateConnector() {
+  const plugins =
+    useAnswer<{ class: string; type: string }[]>(connectPath(["connector-plugins"]), Infinity)
+      .value ?? [];
+  const [chosen, choose] = useState("");
+  const [values, setValues] = useState<Settings>({});
+  const [more, setMore] = useState("");
+  const type = chosen || plugins.at(0)?.class;
+  const path = type === undefined ? null : connectPath(["connector-plugins", type, "config"]);
+  const asked = (useAnswer<Definition[]>(path, Infinity).value ?? []).filter(
+    ({ name, required }) => (required && name !== "connector.class") || name === "topics",
+  );
+  const given = asked.flatMap(({ name }) => (values[name] ? [[name, values[name]] as const] : []));
+  const config = { "connector.class": type, ...Object.fromEntries(given), ...settingsIn(more) };
+  const name = values["name"]?.trim() ?? "";
+  return (
+    <ActionDialog
+      title="Create connector"
+      effect="The nodes check the settings and run it, with your rights."
+      request={
+        name && path
+          ? { method: "POST", path: connectPath(["connectors"]), body: { name, config } }
+          : null
+      }
+      done={() => ({ text: `Created ${name}.`, next: href("connectors", name) })}
+    >
+      <Field
+        label="Class"
+        value={type ?? ""}
+        set={choose}
+        options={plugins.map((one) => [one.class, `${shortClass(one.class)} (${one.type})`])}
+      />
+      {asked.map((one) => (
+        <Field
+          key={one.name}
+          label={one.name}
+          type={one.type === "PASSWORD" ? "password" : "text"}
+          placeholder={one.documentation}
+          value={values[one.name] ?? ""}
+          set={(value) => setValues((before) => ({ ...before, [one.name]: value }))}
+        />
+      ))}
+      <Field
+        label="More settings"
+        type="multiline"
+        placeholder="name=value"
+        value={more}
+        set={setMore}
+      />
+    </ActionDialog>
+  );
+}
+
+export function EditConnector({
+  name,
+  settings,
+}: {
+  readonly name: string;
+  readonly settings: Settings;
+}) {
+  const [text, setText] = useState(() => linesOf(settings));
+  return (
+    <ActionDialog
+      title="Save settings"
+      effect="Its tasks start anew from their offsets, with your rights. ******** keeps a password as it is."
+      request={{
+        method: "PUT",
+        path: connectPath(["connectors", name, "config"]),
+        body: settingsIn(text),
+      }}
+      done={() => ({ text: `Changed ${name}.` })}
+    >
+      <Field label="Settings" type="multiline" value={text} set={setText} />
+    </ActionDialog>
+  );
+}
+
+export function ChangeConnector({
+  name,
+  action,
+}: {
+  readonly name: string;
+  readonly action: string;
+}) {
+  const at = (...parts: string[]): string => connectPath(["connectors", name, ...parts]);
+  const actions: Record<string, [title: string, effect: string, ApiRequest] | undefined> = {
+    pause: [
+      "Pause connector",
+      "Its tasks end after a last commit.",
+      { method: "PUT", path: at("pause") },
+    ],
+    resume: [
+      "Resume connector",
+      "It goes on from its offsets.",
+      { method: "PUT", path: at("resume") },
+    ],
+    restart: [
+      "Restart tasks",
+      "They start anew now.",
+      { method: "POST", path: `${at("restart")}?includeTasks=true` },
+    ],
+    retry: [
+      "Retry dead letters",
+      "The sink gets them again, after newer records of their keys.",
+      { method: "POST", path: v1(["connectors", name, "retry"]) },
+    ],
+    delete: ["Delete connector", "Its topics and offsets stay.", { method: "DELETE", path: at() }],
+  };
+  if (!Object.hasOwn(actions, action)) return null;
+  const [title, effect, request] = actions[action]!;
+  const isGone = action === "delete";
+  return (
+    <ActionDialog
+      {...{ title, effect, request }}
+      confirm={isGone ? name : undefined}
+      done={() =>
+        isGone ? { text: `Deleted ${name}.`, next: href("connectors") } : { text: "Done." }
+      }
+    />
+  );
+}
+
+export const shortClass = (name: string): string => name.replace(/^.*\./, "");
+
+/** A value with a line break stands as a JSON text. */
+export function linesOf(settings: Settings): string {
+  return Object.entries(settings)
+    .map(([name, value]) => `${name}=${/^"|[\r\n]/.test(value) ? JSON.stringify(value) : value}`)
+    .join("\n");
+}
+
+function settingsIn(text: string): Settings {
+  const lines = [...text.matchAll(/^\s*([^#=\s][^=\n]*)=(.*)$/gm)];
+  return Object.fromEntries(lines.map(([, name, value]) => [name.trim(), unquoted(value)]));
+}
+
+function unquoted(value: string): string {
+  try {
+    return value.startsWith('"') ? String(JSON.parse(value)) : value;
+  } catch {
+    return value;
+  }
+}

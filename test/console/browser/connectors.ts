@@ -1,0 +1,37 @@
+// The connector pages.
+
+import { test } from "bun:test";
+import { startBroker } from "../../../src/testing/index.ts";
+import { plugins } from "../../connect/rest.ts";
+import { visit } from "./visit.ts";
+
+test("a connector is refused, created, fails, is mended, paused and deleted", async () => {
+  await using broker = await startBroker({ jobs: { plugins } });
+  await using tab = await visit(broker, "connectors");
+  await tab.sees(".empty", "No connector yet");
+  await tab.click("Create");
+  await tab.enter({ Class: "counter (source)", name: "count", "More settings": "until=x" });
+  await tab.enter({ topic: "numbers" });
+  await tab.click("Create connector");
+  await tab.sees("dialog .problem", "until must be a whole number");
+  await tab.isAccessible("connector-create");
+  await tab.enter({ "More settings": "trouble=throw\npin=12345" });
+  await tab.click("Create connector");
+  await tab.sees(".problem", "Wrong pin ********");
+  await tab.isAccessible("connector");
+  await tab.click("Edit");
+  await tab.enter({ Settings: "connector.class=counter\ntopic=numbers\npin=********" });
+  await tab.click("Save settings");
+  await tab.sees(".facts a", ["numbers"]);
+  await tab.click("Pause");
+  await tab.click("Pause connector");
+  await tab.sees("td", "paused");
+  await tab.click("Connectors");
+  await tab.sees("td.name", ["count"]);
+  await tab.isAccessible("connectors");
+  await tab.click("count");
+  await tab.click("Delete");
+  await tab.enter({ "Type count to confirm": "count" });
+  await tab.click("Delete connector");
+  await tab.sees(".empty", "No connector yet");
+});
