@@ -47,7 +47,7 @@ export const jobOptions = {
     kind: "list",
     default: null,
     unit: "HOST",
-    why: "A name, address or network that HTTP connectors may call though it is not public",
+    why: "A name, address or network that HTTP, S3 and search connectors may call though it is not public",
   },
   allowDeploy: {
     flag: "allow-deploy",

@@ -1,0 +1,202 @@
+// The one way out: HTTP requests to a place that a user names, made from within the operator's network.
+//
+// Promise: an address that is not public is refused, in whatever form it is written, unless the operator allows it; a name
+// is resolved once and that address is the one connected to; no redirect is followed; time and answer are bounded; no
+// message holds more of the URL than its host, for the rest may be a secret. Left to others: what a status means.
+
+import { lookup } from "node:dns/promises";
+import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import { Agent as TlsAgent, request as tlsRequest } from "node:https";
+import { Buffer } from "node:buffer";
+import { BlockList, isIP } from "node:net";
+import type { World } from "./world.ts";
+
+export interface OutboundOptions {
+  readonly world: World;
+  /** Names, addresses and networks ("10.0.0.0/8") that may be called though they are not public. */
+  readonly allowPrivate: readonly string[];
+  /** Ends all requests. */
+  readonly signal: AbortSignal;
+  /** Of one request, from the name's resolution to the answer's last byte. */
+  readonly timeoutMs: number;
+  /** PEM: who signs the servers' certificates, in place of the public authorities. */
+  readonly authority?: string | undefined;
+  /** A name's addresses; default: the system's resolver. */
+  readonly resolve?: (name: string) => Promise<readonly string[]>;
+}
+
+export interface OutboundRequest {
+  readonly method: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Uint8Array | undefined;
+}
+
+export interface OutboundAnswer {
+  readonly status: number;
+  /** By their names in lower case. */
+  readonly headers: IncomingHttpHeaders;
+  readonly text: string;
+}
+
+/** After `timeout` and `unreachable`, the request may or may not have had its effect. */
+export class OutboundError extends Error {
+  override readonly name = "OutboundError";
+  readonly reason: "forbidden" | "timeout" | "unreachable" | "too_large";
+
+  constructor(reason: OutboundError["reason"], message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.reason = reason;
+  }
+}
+
+const answerBytesMax = 32 * 1_048_576;
+
+/** IANA's registries of special purposes, and Azure's address for a machine's own settings. */
+const special = listOf(
+  `0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 168.63.129.16 169.254.0.0/16 172.16.0.0/12 192.0.0.0/24 192.0.2.0/24
+  192.88.99.0/24 192.168.0.0/16 198.18.0.0/15 198.51.100.0/24 203.0.113.0/24 224.0.0.0/3
+  2001::/23 2001:db8::/32 2002::/16 3fff::/20`.split(/\s+/),
+);
+
+export class Outbound {
+  readonly #options: OutboundOptions;
+  readonly #allowed: BlockList;
+  readonly #agents = {
+    "http:": new Agent({ keepAlive: true }),
+    "https:": new TlsAgent({ keepAlive: true }),
+  };
+
+  constructor(options: OutboundOptions) {
+    this.#options = options;
+    this.#allowed = listOf(options.allowPrivate);
+  }
+
+  /** `url`: http or https. Rejects with OutboundError. */
+  async send(url: URL, asked: OutboundRequest): Promise<OutboundAnswer> {
+    const { world, timeoutMs } = this.#options;
+    const late = new AbortController();
+    const timer = world.setTimer(timeoutMs, () => late.abort());
+    const signal = AbortSignal.any([late.signal, this.#options.signal]);
+    const ended = Promise.withResolvers<never>();
+    const end = () => ended.reject(new Error("it was broken off"));
+    signal.addEventListener("abort", end);
+    try {
+      return await Promise.race([this.#exchange(url, asked, signal), ended.promise]);
+    } catch (cause) {
+      if (cause instanceof OutboundError) throw cause;
+      if (late.signal.aborted)
+        throw new OutboundError("timeout", `${url.host} did not answer within ${timeoutMs} ms`);
+      const why = `Cannot reach ${url.host}: ${(cause as Error).message}`;
+      throw new OutboundError("unreachable", why, { cause });
+    } finally {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+    }
+  }
+
+  /** Closes the connections that wait for another request. */
+  close(): void {
+    for (const agent of Object.values(this.#agents)) agent.destroy();
+  }
+
+  async #exchange(url: URL, asked: OutboundRequest, signal: AbortSignal): Promise<OutboundAnswer> {
+    const { protocol, hostname } = url;
+    if (protocol !== "http:" && protocol !== "https:")
+      throw new OutboundError("forbidden", `Cannot call ${protocol} URLs, only http: and https:`);
+    const name = hostname.replaceAll(/^\[|\]$/g, "");
+    const length =
+      asked.body === undefined ? {} : { "content-length": Buffer.byteLength(asked.body) };
+    const options = {
+      host: await this.#addressOf(name),
+      port: url.port || (protocol === "https:" ? 443 : 80),
+      path: url.pathname + url.search,
+      method: asked.method,
+      headers: { ...asked.headers, ...length, host: url.host },
+      servername: isIP(name) === 0 ? name : "",
+      ca: this.#options.authority,
+      agent: this.#agents[protocol],
+      signal,
+    };
+    signal.throwIfAborted();
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      (protocol === "https:" ? tlsRequest : request)(options, resolve)
+        .on("error", reject)
+        .end(asked.body);
+    });
+    return {
+      status: response.statusCode!,
+      headers: response.headers,
+      text: await textOf(response, url),
+    };
+  }
+
+  async #addressOf(name: string): Promise<string> {
+    const { allowPrivate, resolve = addressesOf } = this.#options;
+    const addresses = isIP(name) === 0 ? await resolve(name) : [name];
+    const isNamed = allowPrivate.some((allowed) => allowed.toLowerCase() === name);
+    const usable = addresses.filter((address) => {
+      const plain = plainOf(address);
+      return isNamed || isPublic(plain) || this.#allowed.check(plain, familyOf(plain));
+    });
+    // Many machines have an IPv6 address in the DNS and no route to it.
+    if (usable.length > 0) return usable.find((address) => isIP(address) === 4) ?? usable[0];
+    throw new OutboundError(
+      "forbidden",
+      `Cannot call ${name}: its address is not public. The nodes' operator allows it by --allow-private ${name}`,
+    );
+  }
+}
+
+/** For a setting's `check`: what is wrong with a URL; null: nothing. */
+export function urlFault(text: string): string | null {
+  const url = URL.parse(text);
+  if (url === null || !/^https?:$/.test(url.protocol))
+    return "must be a URL that begins with http:// or https://";
+  return url.username + url.password === "" ? null : "must not hold a user or a password";
+}
+
+async function addressesOf(name: string): Promise<string[]> {
+  return (await lookup(name, { all: true })).map(({ address }) => address);
+}
+
+async function textOf(response: IncomingMessage, { host }: URL): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > answerBytesMax)
+      throw new OutboundError(
+        "too_large",
+        `${host} answers with more than ${answerBytesMax} bytes`,
+      );
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+/** Of IPv6, only 2000::/3 is given out. */
+const isPublic = (address: string): boolean =>
+  (isIP(address) === 4 || /^[23][\da-f]{3}:/.test(address)) &&
+  !special.check(address, familyOf(address));
+
+/** An address in its one spelling; for ::ffff:0:0/96 and 64:ff9b::/96, the IPv4 address that it leads to. */
+function plainOf(address: string): string {
+  if (isIP(address) === 4) return address;
+  const short = new URL(`http://[${address.split("%")[0]}]`).hostname.slice(1, -1);
+  const found = /^(?:::ffff:|64:ff9b::)([\da-f]{1,4}):([\da-f]{1,4})$/.exec(short);
+  if (found === null) return short;
+  return Uint8Array.fromHex(found[1].padStart(4, "0") + found[2].padStart(4, "0")).join(".");
+}
+
+/** Names among them are passed over. */
+function listOf(networks: readonly string[]): BlockList {
+  const list = new BlockList();
+  for (const [address, bits] of networks.map((network) => network.split("/")))
+    if (isIP(address) !== 0)
+      list.addSubnet(address, Number(bits ?? (isIP(address) === 4 ? 32 : 128)), familyOf(address));
+  return list;
+}
+
+function familyOf(address: string): "ipv4" | "ipv6" {
+  return isIP(address) === 4 ? "ipv4" : "ipv6";
+}
