@@ -109,6 +109,25 @@ export function oneOf<const Choice extends string, const O extends SettingOption
   return { ...setting("STRING", options, (given) => choose(choices, given)), choices };
 }
 
+/** One of the choices, or a Java class that is named after it: with `suffix` /Format$/, "io.example.AvroFormat" is "Avro". */
+export function oneOfClasses<
+  const Choice extends string,
+  const O extends SettingOptions<NoInfer<Choice>>,
+>(choices: readonly Choice[], suffix: RegExp, options: O): Setting<Value<Choice, O>> {
+  const row = oneOf(choices, options);
+  return { ...row, parse: (given) => row.parse(given.split(".").at(-1)!.replace(suffix, "")) };
+}
+
+/** For a setting's `check`: what `make` throws as its wish; null: the value is right. */
+export function faultOf(make: () => unknown): string | null {
+  try {
+    make();
+    return null;
+  } catch (thrown) {
+    return (thrown as Error).message;
+  }
+}
+
 /** What is wrong with a configuration: sentences by the name of the setting. */
 export type ConfigErrors = Readonly<Record<string, readonly string[]>>;
 

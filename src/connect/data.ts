@@ -92,6 +92,8 @@ export interface Origin {
 /** A record that was read from the log. Transforms may change `topic`; `origin` stays. */
 export interface SinkRecord extends ConnectRecord {
   readonly origin: Origin;
+  /** Of a dead letter that is tried again, where it lay at first; else the same as `origin`, or absent. */
+  readonly first?: Origin | undefined;
 }
 
 /** This record cannot be converted, transformed or stored, however often it is tried: a case for dead letters. */

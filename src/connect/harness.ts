@@ -65,7 +65,8 @@ export async function writeSink<Table extends ConfigTable>(
   }
 }
 
-function contextOf<Table extends ConfigTable>(
+/** What a connector is given, but for what only sources or only sinks get. Throws ConfigError. */
+export function contextOf<Table extends ConfigTable>(
   connector: Source<Table> | Sink<Table>,
   raw: RawConfig,
   signal: AbortSignal,

@@ -151,13 +151,3 @@ function offsetIn(text: string): number {
   const [, sign, hours = 0, minutes = 0] = /([+-])(\d\d):?(\d\d)?/.exec(text) ?? [];
   return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
 }
-
-/** For a setting's `check`: what `make` says is wanted; null: it is right. */
-export function faultOf(make: () => unknown): string | null {
-  try {
-    make();
-    return null;
-  } catch (thrown) {
-    return (thrown as Error).message;
-  }
-}

@@ -5,7 +5,7 @@
 // else that is thrown is the registry's trouble and worth another try. Avro, Protobuf and JSON Schema are loaded late.
 
 import { Mismatch } from "../../registry/codec.ts";
-import { bool, oneOf, parseConfig, type RawConfig } from "../config.ts";
+import { bool, oneOf, oneOfClasses, parseConfig, type RawConfig } from "../config.ts";
 import { DataError, type Header } from "../data.ts";
 import { problemsOf, warnOfOthers, type Problem, type Warn } from "../problems.ts";
 import { jsonConverter } from "./json.ts";
@@ -109,9 +109,7 @@ export function converterProblems(config: RawConfig): Problem[] {
 function kindOf(side: Side, config: RawConfig): string | null {
   const key = `${side}.converter`;
   const kinds = ["json", ...Object.keys(plain), ...(side === "header" ? [] : Object.keys(formats))];
-  const named = oneOf(kinds, { doc: "" });
-  const parse = (name: string) => named.parse(name.replaceAll(/^.*\.|Converter$/g, ""));
-  return parseConfig({ [key]: { ...named, parse } }, config)[key];
+  return parseConfig({ [key]: oneOfClasses(kinds, /Converter$/, { doc: "" }) }, config)[key];
 }
 
 const isFormat = (kind: string | null): kind is keyof typeof formats =>
@@ -130,6 +128,7 @@ function localConverter(side: Side, config: RawConfig, { warn }: ConverterContex
     schemas: settings["schemas.enable"],
     decimals: settings["decimal.format"],
     defaults: settings["replace.null.with.default"],
+    isKey: side === "key",
   });
   const isBare = named === null && side === "key" && !settings["schemas.enable"];
   return isBare ? textsOrJson(json) : json;

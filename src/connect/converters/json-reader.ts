@@ -104,8 +104,9 @@ function integer(bits: number): Reader {
     const digits = typeof json === "object" ? digitsOf(json) : null;
     const value = digits === null ? json : /^-?\d+$/.test(digits) ? BigInt(digits) : +digits;
     if (typeof value === "bigint" && BigInt.asIntN(bits, value) === value) return int64(value);
-    const fits = typeof value === "number" && Number.isSafeInteger(value);
-    return fits && value < end && value >= -end ? value : fail(`an int${bits}`, json);
+    if (typeof value !== "number" || !Number.isInteger(value) || value >= end || value < -end)
+      throw wrong(`an int${bits}`, json);
+    return Number.isSafeInteger(value) ? value : BigInt(value);
   };
 }
 

@@ -11,6 +11,8 @@ export interface JsonOptions {
   readonly schemas: boolean;
   readonly decimals: "BASE64" | "NUMERIC";
   readonly defaults: boolean;
+  /** Escapes are Java's, letter for letter: a key must be the same bytes, to find the same partition. */
+  readonly isKey: boolean;
 }
 
 /** Schemas that were read, and topics whose last one is remembered. */
@@ -31,7 +33,8 @@ export function jsonConverter(options: JsonOptions): Converter {
   return {
     encode(_topic, schema, value) {
       if (schema === undefined && (value === null || value === undefined)) return null;
-      const payload = writerOf(schema)(value);
+      const json = writerOf(schema)(value);
+      const payload = options.isKey ? withJavaEscapes(json) : json;
       if (!options.schemas) return payload;
       return `${schema === undefined ? '{"schema":null,"payload":' : headOf(schema)}${payload}}`;
     },
@@ -41,6 +44,12 @@ export function jsonConverter(options: JsonOptions): Converter {
       return options.schemas ? readEnvelope(topic, text) : { value: parseJson(text) };
     },
   };
+}
+
+export function withJavaEscapes(json: string): string {
+  return json.replaceAll(/\\\\|\\u([\da-f]{4})|[\ud800-\udfff]/g, (found, hex?: string) =>
+    found === "\\\\" ? found : `\\u${(hex ?? found.charCodeAt(0).toString(16)).toUpperCase()}`,
+  );
 }
 
 /** A schema is often ten times as long as its payload, and the same as the last record's: then it is only compared. */
@@ -80,7 +89,7 @@ function envelopeOf(text: string): { schema: unknown; payload: unknown } {
   );
 }
 
-/** The members stand in Kafka's order: a key with its schema must be the same bytes, to find the same partition. */
+/** The members stand in Kafka's order, for the sake of keys. */
 function printSchema(schema: Schema, writerOf: (schema: Schema) => Writer, field?: string): string {
   const { items, keys, values, fields, parameters } = schema;
   const print = (part: Schema | undefined) => part && printSchema(part, writerOf);

@@ -15,7 +15,7 @@ import { decimalFromBytes, decimalText, decimalToBytes, unscaledOf } from "../de
 import { parseJson, textReadersOf, type Reader } from "./json-reader.ts";
 import { writersOf } from "./json-writer.ts";
 import type { Format } from "./registry.ts";
-import { dayMs } from "./value-text.ts";
+import { dayMs, shortestFloat } from "./value-text.ts";
 
 type Parts = Record<string, number>;
 
@@ -104,6 +104,7 @@ const textReaderOf = textReadersOf({
     const known = knownOf(schema);
     if (known !== undefined) return (json) => known.read(json as never, schema);
     if (schema.type === "int64") return (json) => int64(json as string);
+    if (schema.type === "float32") return (json) => shortestFloat(Number(json));
     if (schema.type !== "string") return undefined;
     return (json) => (typeof json === "string" ? json : JSON.stringify(json));
   },

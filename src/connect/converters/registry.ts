@@ -7,7 +7,7 @@
 
 import { Mismatch, type Codec } from "../../registry/codec.ts";
 import { InvalidSchema, type SchemaSource, type SchemaType } from "../../registry/format.ts";
-import { bool, int, oneOf, type ConfigOf } from "../config.ts";
+import { bool, int, oneOfClasses, type ConfigOf } from "../config.ts";
 import { DataError, oncePerSchema, type Schema } from "../data.ts";
 import { schemaOfValue } from "../infer.ts";
 import type { Writer } from "./json-writer.ts";
@@ -27,15 +27,10 @@ export interface Format {
   readerOf(source: SchemaSource): (json: string) => Typed;
 }
 
-const strategies = ["TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy"] as const;
-const strategyRow = oneOf(strategies, {
-  default: "TopicNameStrategy",
+const strategy = oneOfClasses(["TopicName", "RecordName", "TopicRecordName"], /Strategy$/, {
+  default: "TopicName",
   doc: "How subjects are named.",
 });
-const strategy = {
-  ...strategyRow,
-  parse: (name: string) => strategyRow.parse(name.split(".").at(-1)!),
-};
 
 export const registrySettings = {
   "auto.register.schemas": bool({ default: true, doc: "False: a schema must be there already." }),
@@ -119,9 +114,10 @@ function inferred(value: unknown): Schema {
 
 function subjectOf(topic: string, schema: Schema | undefined, { side, settings }: Options): string {
   const strategy = settings[`${side}.subject.name.strategy`];
-  if (strategy === "TopicNameStrategy") return `${topic}-${side}`;
-  if (schema?.name === undefined) throw new Mismatch(`needs a schema with a name for ${strategy}`);
-  return strategy === "RecordNameStrategy" ? schema.name : `${topic}-${schema.name}`;
+  if (strategy === "TopicName") return `${topic}-${side}`;
+  if (schema?.name === undefined)
+    throw new Mismatch(`needs a schema with a name for ${strategy}Strategy`);
+  return strategy === "RecordName" ? schema.name : `${topic}-${schema.name}`;
 }
 
 function framed({ id, codec }: Registered, json: string): Uint8Array {

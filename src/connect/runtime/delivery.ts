@@ -43,6 +43,7 @@ export class Delivery {
         const decoded = pipeline.decode(letter, {
           topic: letter.first.topic,
           origin: letter.origin,
+          first: letter.first,
         });
         const record = pipeline.transform(decoded instanceof Promise ? await decoded : decoded);
         if (record !== null) pairs.push([record, letter]);

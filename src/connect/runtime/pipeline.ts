@@ -9,7 +9,7 @@ import type {
 import type { RawConfig } from "../config.ts";
 import { converterOf, headerConverterOf } from "../converters/converter.ts";
 import type { AskRegistry, Converter, HeaderConverter, Wire } from "../converters/converter.ts";
-import type { ConnectRecord, Origin, SinkRecord } from "../data.ts";
+import type { ConnectRecord, SinkRecord } from "../data.ts";
 import { chainOf, type Chain, type ChainContext } from "../transforms/chain.ts";
 
 /** Kafka's names, for the headers of dead letters. */
@@ -75,7 +75,7 @@ export class Pipeline {
   /** `topic`: where it was written first, which is not its origin's for a dead letter. */
   decode(
     read: Pick<ReadRecord, "key" | "headers" | "timestamp"> & { readonly value: Wire },
-    { topic, origin }: { readonly topic: string; readonly origin: Origin },
+    { topic, origin, first }: Pick<SinkRecord, "topic" | "origin" | "first">,
   ): SinkRecord | Promise<SinkRecord> {
     const { keys, values, headers } = this.#parts;
     this.stage = "HEADER_CONVERTER";
@@ -86,6 +86,7 @@ export class Pipeline {
       return then(values.decode(topic, read.value), (value) => ({
         topic,
         origin,
+        first,
         partition: origin.partition,
         key: key.value,
         keySchema: key.schema,

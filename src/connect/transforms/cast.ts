@@ -34,7 +34,8 @@ export const cast = defineSided({ spec, ...defaultsSetting }, (settings) => {
   const casts = new Map(settings.spec.map(pairOf));
   const whole = casts.get(null);
   const castSchema = schemaChange((schema) => {
-    if (whole !== undefined) return schemaAs(schema, whole);
+    const isLogical = Object.values<unknown>(logical).includes(schema.name);
+    if (whole !== undefined) return { ...(!isLogical && schema), ...schemaAs(schema, whole) };
     const fields = schema.fields!.map(({ name, schema: own }) => {
       return { name, schema: casts.has(name) ? schemaAs(own, casts.get(name)!) : own };
     });

@@ -1,11 +1,11 @@
 // Kafka's TimestampConverter and TimestampRouter. Both work in UTC.
 
-import { oneOf, text, type ConfigOf } from "../config.ts";
+import { faultOf, oneOf, text, type ConfigOf } from "../config.ts";
 import { dayMs, instantOf } from "../converters/value-text.ts";
 import type { Typed } from "../converters/wire.ts";
 import { DataError, dateSchema, int64, kindOf, memberOf, timeSchema } from "../data.ts";
 import { timestampSchema, type ConnectRecord, type Schema } from "../data.ts";
-import { faultOf, timePattern, type TimePattern } from "../time-pattern.ts";
+import { timePattern, type TimePattern } from "../time-pattern.ts";
 import { defaultsSetting, define, defineSided, membersOf } from "./transform.ts";
 import { refuseSetting, schemaChange } from "./transform.ts";
 

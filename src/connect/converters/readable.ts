@@ -1,0 +1,29 @@
+// A record's value as the JSON that a sink hands on to others: no schema beside it, and decimals as numbers.
+
+import { Mismatch } from "../../registry/codec.ts";
+import { DataError, type ConnectRecord } from "../data.ts";
+import { digitsOfDecimal, meaningOf } from "../meaning.ts";
+import { writersOf } from "./json-writer.ts";
+
+const writerOf = writersOf({
+  defaults: false,
+  decimals: "NUMERIC",
+  entries: "pairs",
+  own: (schema) =>
+    schema.type === "struct" && meaningOf(schema)?.kind === "decimal" ? digitsOfDecimal : undefined,
+});
+
+/** Throws DataError. */
+export function readableJson({ valueSchema, value }: ConnectRecord): string {
+  return asDataError(() => writerOf(valueSchema)(value));
+}
+
+/** What `write` returns; a Mismatch becomes a DataError. */
+export function asDataError<T>(write: () => T): T {
+  try {
+    return write();
+  } catch (thrown) {
+    if (!(thrown instanceof Mismatch)) throw thrown;
+    throw new DataError(`Cannot write the value: ${thrown.path || "it"} ${thrown.message}`);
+  }
+}
