@@ -22,6 +22,11 @@ export type SqlRow = readonly SqlValue[];
 type Method = "run" | "get" | "all";
 export type OpenMode = "rw" | "ro" | "immutable";
 
+export interface Scan {
+  readonly columns: readonly { readonly name: string; readonly type: string | null }[];
+  take(count: number): SqlRow[];
+}
+
 /** Opens a database file. Throws Fault: storage_full, storage_failed (I/O), storage_damaged (no database). */
 export function openSqlite(path: string, mode: OpenMode): Connection {
   return new Connection(path, mode);
@@ -76,6 +81,19 @@ export class Connection {
       this.#statements.set(sql, { all });
     }
     return this.all(sql, values);
+  }
+
+  /** A query that is not ours, of any size: its columns with their declared types, and its rows so many at a time.
+   *  Integers are bigints. Its read lasts until fewer rows than were asked for have come. */
+  scan(sql: string, values: readonly SqlValue[]): Scan {
+    assertValues(values);
+    const action = `read ${this.path}`;
+    const statement = guarded(action, () => this.#db.prepare(sql).raw().safeIntegers());
+    const rows = guarded(action, () => statement.iterate(values))[Symbol.iterator]();
+    return {
+      columns: statement.columns(),
+      take: (count) => guarded(action, () => [...Iterator.from(rows).take(count)] as SqlRow[]),
+    };
   }
 
   /** First column of the first row; null where there is none. */

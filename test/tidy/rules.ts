@@ -176,7 +176,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/jobs",
     "src/records",
     "src/registry",
-    "src/tier",
+    "src/journal",
     "src/bytes",
     "edge/client",
     ".",

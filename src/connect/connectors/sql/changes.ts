@@ -1,0 +1,147 @@
+// What a record does to a table. A change event is taken for what it says, with no transform.
+
+import { changeEventOf, rowSchemaOf, unavailableValue } from "../../change-event.ts";
+import { anyJson } from "../../converters/json-writer.ts";
+import type { Typed } from "../../converters/wire.ts";
+import { DataError, isStruct, kindOf, memberOf, type Schema, type SinkRecord } from "../../data.ts";
+import { confluentClass, type SinkSettings, type SqlSinkContext } from "./sink-settings.ts";
+
+export interface Member extends Typed {
+  readonly name: string;
+}
+
+export interface Change {
+  /** Its name, with its schema's before it or not. */
+  readonly table: readonly string[];
+  readonly kind: "insert" | "upsert" | "update" | "delete" | "truncate";
+  readonly key: readonly Member[];
+  /** Without those of the key. */
+  readonly others: readonly Member[];
+}
+
+const coordinates: readonly Schema[] = [{ type: "string" }, { type: "int32" }, { type: "int64" }];
+const coordinateNames = ["__connect_topic", "__connect_partition", "__connect_offset"];
+const unavailableBytes = new TextEncoder().encode(unavailableValue).toHex();
+
+/** null: nothing. Throws DataError. */
+export function changeOf(record: SinkRecord, context: SqlSinkContext): Change | null {
+  const { config } = context;
+  const event = changeEventOf(record);
+  const table = tableOf(record.topic, context);
+  if (event?.op === "m") return null;
+  if (event?.op === "t")
+    return config["truncate.enabled"] ? { table, kind: "truncate", key: [], others: [] } : null;
+  if (record.value === null || event?.op === "d")
+    return config["delete.enabled"]
+      ? { table, kind: "delete", key: keyOf(record, [], config), others: [] }
+      : null;
+  const row = event
+    ? { schema: rowSchemaOf(record.valueSchema), value: event.after }
+    : { schema: record.valueSchema, value: record.value };
+  if (!isStruct(row.value))
+    throw new DataError(
+      `A row must be a struct or an object, got ${kindOf(row.value)}: see to value.converter, or use HoistField`,
+    );
+  const members = membersOf(row);
+  const key = keyOf(record, members, config);
+  const wanted = members.filter(
+    ({ name }) => !key.some((part) => part.name === name) && isWanted(name, record.topic, config),
+  );
+  const others = wanted.filter(({ value }) => !isUnavailable(value));
+  if (key.length + others.length === 0) throw new DataError("The record has no field to write");
+  // The row is there, with the large value that the event leaves out; an INSERT would stumble over its NOT NULL.
+  const isPartial = others.length < wanted.length && config["insert.mode"] === "upsert";
+  return { table, kind: isPartial ? "update" : config["insert.mode"], key, others };
+}
+
+/** Each key's last state, by table, with deletes first. */
+export function reduced(changes: readonly Change[]): Change[] {
+  const last = new Map<string, Change>();
+  for (const change of changes) {
+    const table = change.table.join(".");
+    if (change.kind === "truncate")
+      for (const [id, one] of last) if (one.table.join(".") === table) last.delete(id);
+    const id = `${table} ${identityOf(change)}`;
+    const before = last.get(id);
+    last.set(
+      id,
+      before !== undefined && change.kind !== "delete" ? merged(before, change) : change,
+    );
+  }
+  const order = ["truncate", "delete", "upsert", "update"];
+  const groups = Map.groupBy(last.values(), ({ table }) => table.join(".")).values();
+  return [...groups].flatMap((group) =>
+    group.sort((one, other) => order.indexOf(one.kind) - order.indexOf(other.kind)),
+  );
+}
+
+/** Equal for changes of one row. */
+export const identityOf = ({ key }: Change): string => anyJson(key.map(({ value }) => value));
+
+function merged(before: Change, change: Change): Change {
+  if (before.kind === "delete" && change.kind === "update") return before;
+  const kept = before.others.filter(({ name }) => !change.others.some((one) => one.name === name));
+  const kind = before.kind === "upsert" ? "upsert" : change.kind;
+  return { ...change, kind, others: [...change.others, ...kept] };
+}
+
+/** Confluent's sink takes a topic's dots for those of SCHEMA.TABLE; Debezium's makes underscores of them. */
+function tableOf(topic: string, { config, raw }: SqlSinkContext): string[] {
+  const name = raw["connector.class"] === confluentClass ? topic : topic.replaceAll(".", "_");
+  return config["table.name.format"]
+    .replaceAll("${topic}", () => name)
+    .split(".")
+    .slice(-2);
+}
+
+function membersOf({ schema, value }: Typed): Member[] {
+  const struct = value as Record<string, unknown>;
+  if (schema?.fields === undefined)
+    return Object.entries(struct).map(([name, own]) => ({ name, value: own ?? null }));
+  return schema.fields.map((field) => ({ ...field, value: memberOf(struct, field.name) }));
+}
+
+function keyOf(record: SinkRecord, row: readonly Member[], config: SinkSettings): Member[] {
+  const { "pk.mode": mode, "pk.fields": names } = config;
+  const { topic, partition, offset } = record.origin;
+  if (mode === "none") return [];
+  if (mode === "kafka")
+    return [topic, partition, offset].map((value, at) => ({
+      name: names.at(at) ?? coordinateNames[at],
+      schema: coordinates[at],
+      value,
+    }));
+  const members = mode === "record_value" ? row : keyMembersOf(record, names);
+  const key =
+    names.length === 0
+      ? [...members]
+      : names.map((name) => members.find((one) => one.name === name) ?? { name, value: null });
+  const missing = key.find(({ value }) => value === null);
+  if (missing === undefined && key.length > 0) return key;
+  throw new DataError(
+    `The row's key lacks ${missing?.name ?? "fields"}: see to pk.mode and pk.fields`,
+  );
+}
+
+function keyMembersOf(
+  { key = null, keySchema: schema }: SinkRecord,
+  names: readonly string[],
+): Member[] {
+  if (isStruct(key)) return membersOf({ schema, value: key });
+  if (key === null) throw new DataError("The record has no key, and pk.mode is record_key");
+  if (names.length === 1) return [{ name: names[0], schema, value: key }];
+  throw new DataError(`The record's key is ${kindOf(key)}: name its one column in pk.fields`);
+}
+
+function isWanted(name: string, topic: string, config: SinkSettings): boolean {
+  const { "fields.whitelist": only, "field.exclude.list": never } = config;
+  const isIn = (list: readonly string[]) =>
+    list.length > 0 && (list.includes(name) || list.includes(`${topic}:${name}`));
+  return !isIn(never) && (only.length === 0 || isIn(only));
+}
+
+function isUnavailable(value: unknown): boolean {
+  if (Array.isArray(value)) return value.length === 1 && isUnavailable(value[0]);
+  if (!(value instanceof Uint8Array)) return value === unavailableValue;
+  return value.length === unavailableValue.length && value.toHex() === unavailableBytes;
+}

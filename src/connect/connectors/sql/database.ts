@@ -1,0 +1,129 @@
+// What the SQL sink and source need of a database, and what differs between the three.
+
+import type { ConnectionOptions } from "node:tls";
+import type { World } from "../../../world.ts";
+import type { Schema } from "../../data.ts";
+
+/** A value on its way to a database. Decimals and times are texts. */
+export type Cell = string | number | bigint | boolean | Uint8Array | null;
+
+export interface Column {
+  readonly name: string;
+  /** undefined: SQLite does not know it. */
+  readonly schema: Schema | undefined;
+}
+
+export interface Rows {
+  readonly columns: readonly Column[];
+  /** Values of the columns' schemas. */
+  readonly rows: readonly (readonly unknown[])[];
+}
+
+/** One connection, one statement at a time. What the database holds against a row is a DataError. After any other error
+ *  it is only closed. */
+export interface Database {
+  readonly dialect: Dialect;
+  /** The number of rows that it found. */
+  run(sql: string, cells?: readonly Cell[]): Promise<number>;
+  /** A query's result in parts of at most `rowsMax`; at least one, for its columns. */
+  scan(sql: string, cells: readonly Cell[], rowsMax: number): AsyncIterable<Rows>;
+  /** At once; an open transaction is rolled back. */
+  close(): void;
+}
+
+export type ColumnKind =
+  | Exclude<Schema["type"], "array" | "map" | "struct">
+  | "date"
+  | "time"
+  | "timestamp"
+  | "zoned time"
+  | "zoned timestamp"
+  | "json"
+  | "uuid";
+
+export interface Dialect {
+  readonly quote: '"' | "`";
+  /** `index`: from 1. */
+  placeholder(index: number): string;
+  /** Rows in one INSERT, at most. */
+  readonly rowsMax: number;
+  /** Before and behind a transaction. One that lies open for longer than the timeout must be ended by the server, or a task
+   *  that sleeps in it would lock its successor out. */
+  readonly begin: readonly string[];
+  readonly end: readonly string[];
+  readonly types: Readonly<Record<ColumnKind, string>>;
+  /** Where a key needs another type. */
+  readonly keyTypes?: Readonly<Partial<Record<ColumnKind, string>>>;
+  decimalType(precision: number | null, scale: number | null): string;
+  /** Arrays of plain values are a type of their own; else they are JSON. */
+  readonly hasArrays: boolean;
+  /** It has no type for a time with an offset, and is given the time in UTC. */
+  readonly lacksZones?: boolean;
+  /** It puts 1.5 into a column of integers as 2, without a word. */
+  readonly roundsFractions?: boolean;
+  /** Behind an INSERT: what happens to a row of the same key. The names are quoted; without `others`, nothing. */
+  onConflict(keys: readonly string[], others: readonly string[]): string;
+  /** Gives schema, name, whether a bare name finds it (1 or 0), and type, of all tables and views. */
+  readonly tables: string;
+  /** An expression for a time as a text that loses nothing. */
+  asText(expression: string): string;
+  /** An expression by which times compare rightly, where a column may hold them in several forms. */
+  comparable?(expression: string): string;
+  /** An expression for the database's clock, some ms ago. */
+  ago(ms: number): string;
+}
+
+export interface Server {
+  readonly host: string;
+  readonly port: number;
+  readonly database: string;
+  readonly schema: string | null;
+  readonly user: string;
+  readonly password: string;
+  readonly tls: ConnectionOptions | null;
+  readonly timeoutMs: number;
+  readonly world: World;
+}
+
+export const quoted = ({ quote }: Dialect, name: string): string =>
+  quote + name.replaceAll(quote, quote + quote) + quote;
+
+/** `path`: a table's name, with its schema's before it or not. */
+export const quotedTable = (dialect: Dialect, path: readonly string[]): string =>
+  path.map((name) => quoted(dialect, name)).join(".");
+
+export function onConflictOfPostgres(keys: readonly string[], others: readonly string[]): string {
+  const changes = others.map((name) => `${name} = excluded.${name}`).join(", ");
+  return `ON CONFLICT (${keys.join(", ")}) DO ${changes === "" ? "NOTHING" : `UPDATE SET ${changes}`}`;
+}
+
+/** A small result, whole. */
+export async function select(
+  database: Database,
+  sql: string,
+  cells: readonly Cell[] = [],
+): Promise<Rows> {
+  const parts = await Array.fromAsync(database.scan(sql, cells, 10_000));
+  return { columns: parts[0].columns, rows: parts.flatMap(({ rows }) => rows) };
+}
+
+/** The database's answer; when it is late, the connection is closed. */
+export function inTime<T>(
+  answer: Promise<T>,
+  { world, timeoutMs }: Server,
+  close: () => void,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = world.setTimer(timeoutMs, () => {
+      const cure =
+        "See that it runs and that nobody holds a lock on the table; if it is only slow, raise query.timeout.ms";
+      reject(
+        Object.assign(new Error(`The database did not answer within ${timeoutMs} ms. ${cure}`), {
+          code: "ETIMEDOUT",
+        }),
+      );
+      close();
+    });
+    void answer.then(resolve, reject).finally(() => timer.cancel());
+  });
+}

@@ -1,0 +1,193 @@
+// MySQL and MariaDB for the SQL sink and source, by the driver mysql2.
+
+import { Buffer } from "node:buffer";
+import type { Connection, FieldPacket, ResultSetHeader, SslOptions } from "mysql2";
+import { DataError } from "../../data.ts";
+import { driver } from "../../plugin.ts";
+import {
+  inTime,
+  type Cell,
+  type Database,
+  type Dialect,
+  type Rows,
+  type Server,
+} from "./database.ts";
+import { decimalReading, readings, rowsOf, type Reading } from "./readings.ts";
+
+function dialectOf({ timeoutMs }: Server): Dialect {
+  return {
+    quote: "`",
+    placeholder: () => "?",
+    rowsMax: 1_000,
+    begin: [`SET wait_timeout = ${Math.ceil(timeoutMs / 1_000)}`, "BEGIN"],
+    end: ["SET wait_timeout = DEFAULT"],
+    types: {
+      boolean: "BOOLEAN",
+      int8: "TINYINT",
+      int16: "SMALLINT",
+      int32: "INT",
+      int64: "BIGINT",
+      float32: "FLOAT",
+      float64: "DOUBLE",
+      string: "LONGTEXT CHARACTER SET utf8mb4",
+      bytes: "LONGBLOB",
+      date: "DATE",
+      time: "TIME(6)",
+      timestamp: "DATETIME(6)",
+      "zoned time": "VARCHAR(32)",
+      "zoned timestamp": "DATETIME(6)",
+      json: "JSON",
+      uuid: "CHAR(36)",
+    },
+    // With the usual collation, "a" and "A" would be one key.
+    keyTypes: {
+      string: "VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
+      bytes: "VARBINARY(255)",
+    },
+    decimalType: (precision, scale) =>
+      `DECIMAL(${Math.min(precision ?? 65, 65)}, ${Math.max(0, Math.min(scale ?? 30, 30))})`,
+    hasArrays: false,
+    lacksZones: true,
+    roundsFractions: true,
+    onConflict: (keys, others) =>
+      `ON DUPLICATE KEY UPDATE ${(others.length > 0 ? others : keys).map((name) => `${name} = VALUES(${name})`).join(", ")}`,
+    tables: `SELECT table_schema, table_name, COALESCE(table_schema = DATABASE(), 0), table_type FROM information_schema.tables
+      WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`,
+    asText: (expression) => `CAST(${expression} AS CHAR)`,
+    ago: (ms) => `NOW(6) - INTERVAL ${ms * 1_000} MICROSECOND`,
+  };
+}
+
+/** By the protocol's number of the type. Each integer has room for its unsigned form. */
+const types: Readonly<Record<number, Reading>> = {
+  1: readings.int16,
+  2: readings.int32,
+  3: readings.int64,
+  4: readings.float32,
+  5: readings.float64,
+  7: readings.timestamp,
+  8: readings.int64,
+  9: readings.int32,
+  10: readings.date,
+  11: readings.time,
+  12: readings.timestamp,
+  13: readings.int16,
+  245: readings.string,
+};
+const [longType, decimalType, binarySet, unsignedFlag] = [8, 246, 63, 32];
+
+/** A row's faults that have no SQLSTATE of 22 or 23: cut off, no default, no such number or text, a CHECK. */
+const rowErrors = new Set([1265, 1364, 1366, 3819]);
+
+export async function connect(server: Server): Promise<Database> {
+  const { createConnection } = await driver("mysql2", () => import("mysql2"));
+  const { host, port, user, password, tls } = server;
+  const verifyIdentity =
+    tls?.rejectUnauthorized !== false && tls?.checkServerIdentity === undefined;
+  const connection = createConnection({
+    host,
+    port,
+    user,
+    password,
+    database: server.database || undefined,
+    ssl: tls === null ? undefined : ({ ...tls, verifyIdentity } as SslOptions),
+    connectTimeout: 0,
+    flags: ["-LOCAL_FILES"],
+    charset: "utf8mb4",
+    rowsAsArray: true,
+    dateStrings: true,
+    jsonStrings: true,
+    supportBigNumbers: true,
+    bigNumberStrings: true,
+    maxPreparedStatements: 100,
+  });
+  // The next statement fails with the reason.
+  connection.on("error", () => {});
+  const database = databaseOf(connection, server);
+  try {
+    // Else it cuts values off in silence.
+    await database.run(
+      "SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO'",
+    );
+    return database;
+  } catch (thrown) {
+    database.close();
+    throw thrown;
+  }
+}
+
+function databaseOf(connection: Connection, server: Server): Database {
+  const close = () => connection.destroy();
+  const promising = connection.promise();
+  return {
+    dialect: dialectOf(server),
+    async run(sql, cells = []) {
+      const answer =
+        cells.length === 0 ? promising.query(sql) : promising.execute(sql, cells.map(bound));
+      return ((await inTime(answer, server, close).catch(explain))[0] as ResultSetHeader)
+        .affectedRows;
+    },
+    async *scan(sql, cells, rowsMax): AsyncGenerator<Rows> {
+      let columns: (Reading & { name: string })[] = [];
+      const query = connection
+        .query(sql, cells.map(bound))
+        .on("fields", (fields: FieldPacket[]) => {
+          columns = fields.map((field) => ({ name: field.name, ...readingOf(field) }));
+        });
+      const stream = query.stream({ highWaterMark: rowsMax });
+      // A connection that breaks tells only itself.
+      const fail = (error: Error) => void stream.destroy(error);
+      connection.on("error", fail);
+      const rows = stream[Symbol.asyncIterator]() as AsyncIterator<unknown[]>;
+      for (let count = rowsMax; count === rowsMax;) {
+        const part = await inTime(take(rows, rowsMax), server, close);
+        count = part.length;
+        yield rowsOf(columns, part);
+      }
+      connection.off("error", fail);
+    },
+    close,
+  };
+}
+
+async function take<T>(items: AsyncIterator<T>, countMax: number): Promise<T[]> {
+  const taken: T[] = [];
+  while (taken.length < countMax) {
+    const next = await items.next();
+    if (next.done) break;
+    taken.push(next.value);
+  }
+  return taken;
+}
+
+/** The driver sends a number as a double, which a text column would show as 1e15, and takes bytes only as a Buffer. */
+function bound(cell: Cell): string | number | Buffer | null {
+  if (typeof cell === "number" || typeof cell === "bigint") return String(cell);
+  if (typeof cell === "boolean") return Number(cell);
+  return cell instanceof Uint8Array ? Buffer.from(cell) : cell;
+}
+
+function readingOf({
+  columnType = -1,
+  decimals,
+  characterSet,
+  flags,
+  columnLength = 0,
+}: FieldPacket): Reading {
+  const isUnsigned = (Number(flags) & unsignedFlag) !== 0;
+  // Its length counts the sign and the point.
+  const precision = columnLength - (isUnsigned ? 0 : 1) - Math.sign(decimals);
+  if (columnType === decimalType) return decimalReading(decimals, precision);
+  if (columnType === longType && isUnsigned) return decimalReading(0, 20);
+  return types[columnType] ?? (characterSet === binarySet ? readings.bytes : readings.string);
+}
+
+function explain(cause: unknown): never {
+  const {
+    sqlState = "",
+    errno = 0,
+    message,
+  } = cause as Error & { sqlState?: string; errno?: number };
+  const isOfRow = /^2[23]/.test(sqlState) || rowErrors.has(errno);
+  throw isOfRow ? new DataError(`The database refuses the row: ${message}`, { cause }) : cause;
+}

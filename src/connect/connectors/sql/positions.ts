@@ -1,0 +1,103 @@
+// How far each partition is in the target, as a row of the target itself.
+//
+// Promise: a position moves in the transaction that writes the rows, and only from where this task last saw it. So a task
+// that slept while another went on finds no row to move, and writes nothing; and after any crash the target says what it has.
+
+import type { Origin, SinkRecord } from "../../data.ts";
+import type { SinkPartition } from "../../plugin.ts";
+import { quotedTable, select, type Cell, type Database } from "./database.ts";
+import type { SqlSinkContext } from "./sink-settings.ts";
+import { findTable } from "./tables.ts";
+
+/** A topic that is made anew, and a connector whose offsets were changed, begin with new rows. */
+const keys = ["connector", "rewinds", "topic_id", "topic_partition"];
+
+interface Position {
+  readonly partition: SinkPartition;
+  readonly key: readonly Cell[];
+  next: number;
+}
+
+export class Positions {
+  readonly #database: Database;
+  readonly #table: string;
+  readonly #positions: readonly Position[];
+
+  private constructor(database: Database, table: string, positions: readonly Position[]) {
+    this.#database = database;
+    this.#table = table;
+    this.#positions = positions;
+  }
+
+  /** A partition without a row gets one, at the group's offset. */
+  static async open(database: Database, context: SqlSinkContext): Promise<Positions> {
+    const { dialect } = database;
+    const table = await tableOf(database, context.config["offsets.table"].split("."));
+    const marks = [1, 2, 3, 4, 5, 6].map((index) => dialect.placeholder(index)).join(", ");
+    const insert = `INSERT INTO ${table} (${keys.join(", ")}, topic, next_offset) VALUES (${marks}) ${dialect.onConflict(keys, [])}`;
+    const positions: Position[] = [];
+    for (const partition of context.partitions) {
+      const key = [context.name, context.rewinds, partition.topicId, partition.partition];
+      await database.run(insert, [...key, partition.topic, partition.offset]);
+      const { rows } = await select(
+        database,
+        `SELECT next_offset FROM ${table} WHERE ${equal(database, keys)}`,
+        key,
+      );
+      positions.push({ partition, key, next: Number(rows[0][0]) });
+    }
+    return new Positions(database, table, positions);
+  }
+
+  get start(): Origin[] {
+    return this.#positions.map(({ partition: { topic, partition }, next }) => ({
+      topic,
+      partition,
+      offset: next,
+    }));
+  }
+
+  /** Moves them behind these records, first thing in a transaction. What it returns is called after the commit. */
+  async advance(records: readonly SinkRecord[]): Promise<() => void> {
+    const ends = new Map(
+      records.map(({ origin }) => [`${origin.partition} ${origin.topic}`, origin.offset + 1]),
+    );
+    const moves = this.#positions.flatMap((position) => {
+      const end = ends.get(`${position.partition.partition} ${position.partition.topic}`);
+      return end === undefined ? [] : [{ position, end }];
+    });
+    const where = equal(this.#database, [...keys, "next_offset"], 2);
+    const sql = `UPDATE ${this.#table} SET ${equal(this.#database, ["next_offset"])} WHERE ${where}`;
+    for (const { position, end } of moves) {
+      if ((await this.#database.run(sql, [end, ...position.key, position.next])) === 1) continue;
+      const { topic, partition } = position.partition;
+      throw new Error(
+        `The position of ${topic}-${partition} in ${this.#table} is no longer ${position.next}: another task has written meanwhile`,
+      );
+    }
+    return () => moves.forEach(({ position, end }) => (position.next = end));
+  }
+}
+
+const equal = ({ dialect }: Database, names: readonly string[], first = 1): string =>
+  names.map((name, at) => `${name} = ${dialect.placeholder(first + at)}`).join(" AND ");
+
+async function tableOf(database: Database, path: readonly string[]): Promise<string> {
+  const { dialect } = database;
+  const found = await findTable(database, path);
+  const table = quotedTable(dialect, found ?? path);
+  if (found !== null) return table;
+  const text = dialect.keyTypes?.string ?? dialect.types.string;
+  const create = `CREATE TABLE IF NOT EXISTS ${table} (connector ${text}, rewinds BIGINT, topic_id ${text}, topic_partition INT, topic ${text}, next_offset BIGINT, PRIMARY KEY (${keys.join(", ")}))`;
+  try {
+    await database.run(create);
+  } catch (cause) {
+    // PostgreSQL refuses the second of two tasks that make it at once.
+    if ((await findTable(database, path)) !== null) return table;
+    const cure = `Have it made (${create}), or set offsets.table to nothing for at least once`;
+    throw new Error(`Cannot make the table of positions: ${(cause as Error).message}. ${cure}`, {
+      cause,
+    });
+  }
+  return table;
+}

@@ -1,0 +1,138 @@
+// PostgreSQL for the SQL sink and source, by the driver pg.
+
+import type { Client, FieldDef } from "pg";
+import { DataError } from "../../data.ts";
+import { driver } from "../../plugin.ts";
+import {
+  inTime,
+  onConflictOfPostgres,
+  type Cell,
+  type Database,
+  type Dialect,
+  type Server,
+} from "./database.ts";
+import { decimalReading, readings, rowsOf, type Reading } from "./readings.ts";
+
+const dialect: Dialect = {
+  quote: '"',
+  placeholder: (index) => `$${index}`,
+  rowsMax: 1_000,
+  begin: ["BEGIN"],
+  end: [],
+  types: {
+    boolean: "BOOLEAN",
+    int8: "SMALLINT",
+    int16: "SMALLINT",
+    int32: "INTEGER",
+    int64: "BIGINT",
+    float32: "REAL",
+    float64: "DOUBLE PRECISION",
+    string: "TEXT",
+    bytes: "BYTEA",
+    date: "DATE",
+    time: "TIME",
+    timestamp: "TIMESTAMP",
+    "zoned time": "TIMETZ",
+    "zoned timestamp": "TIMESTAMPTZ",
+    json: "JSONB",
+    uuid: "UUID",
+  },
+  decimalType: (precision, scale) =>
+    precision === null ? "NUMERIC" : `NUMERIC(${precision}, ${scale})`,
+  hasArrays: true,
+  onConflict: onConflictOfPostgres,
+  tables: `SELECT table_schema, table_name, (table_schema = ANY (current_schemas(false)))::int, table_type
+    FROM information_schema.tables WHERE table_schema NOT IN ('pg_catalog', 'information_schema')`,
+  asText: (expression) => `(${expression})::text`,
+  ago: (ms) => `now() - interval '${ms} milliseconds'`,
+};
+
+/** By the type's OID; all others are texts. */
+const types: Readonly<Record<number, Reading>> = {
+  16: readings.boolean,
+  17: { ...readings.bytes, read: (text: string) => Uint8Array.fromHex(text.slice(2)) },
+  20: readings.int64,
+  21: readings.int16,
+  23: readings.int32,
+  700: readings.float32,
+  701: readings.float64,
+  1082: readings.date,
+  1083: readings.time,
+  1114: readings.timestamp,
+  1184: readings.timestamp,
+};
+const numericOid = 1700;
+
+export async function connect(server: Server): Promise<Database> {
+  const pg = await driver("pg", () => import("pg"));
+  const client = new pg.Client({
+    host: server.host,
+    port: server.port,
+    database: server.database,
+    user: server.user,
+    // A function, or the driver would send the node's own PGPASSWORD to a server that a stranger names.
+    password: () => server.password,
+    ssl: server.tls ?? false,
+    application_name: "rivulet",
+    keepAlive: true,
+    types: { getTypeParser: () => (text: string) => text },
+  });
+  // The next statement fails with the reason.
+  client.on("error", () => {});
+  const database = databaseOf(client, server);
+  try {
+    await inTime(client.connect(), server, () => database.close());
+    await database.run(`SET TimeZone = UTC; SET DateStyle = ISO; SET bytea_output = hex; SET extra_float_digits = 3;
+      SET idle_in_transaction_session_timeout = ${server.timeoutMs}; SET statement_timeout = ${2 * server.timeoutMs}`);
+    if (server.schema !== null)
+      await database.run("SELECT set_config('search_path', $1, false)", [server.schema]);
+    return database;
+  } catch (thrown) {
+    database.close();
+    throw thrown;
+  }
+}
+
+function databaseOf(client: Client, server: Server): Database {
+  const close = () => void client.connection.stream.destroy();
+  const query = (text: string, cells: readonly Cell[] = []) =>
+    inTime(
+      client.query<unknown[]>({ text, values: [...cells], rowMode: "array" }),
+      server,
+      close,
+    ).catch(explain);
+  return {
+    dialect,
+    run: async (sql, cells) => (await query(sql, cells)).rowCount ?? 0,
+    async *scan(sql, cells, rowsMax) {
+      // A reader may be held up by the log for any time, and locks no rows.
+      await query("BEGIN READ ONLY; SET LOCAL idle_in_transaction_session_timeout = 0");
+      await query(`DECLARE scan NO SCROLL CURSOR FOR ${sql}`, cells);
+      for (let count = rowsMax; count === rowsMax;) {
+        const { fields, rows } = await query(`FETCH ${rowsMax} FROM scan`);
+        count = rows.length;
+        yield rowsOf(
+          fields.map((field) => ({ name: field.name, ...readingOf(field) })),
+          rows,
+        );
+      }
+      await query("COMMIT");
+    },
+    close,
+  };
+}
+
+/** A numeric without a declared scale is a text. */
+function readingOf({ dataTypeID, dataTypeModifier }: FieldDef): Reading {
+  if (dataTypeID !== numericOid || dataTypeModifier < 4)
+    return types[dataTypeID] ?? readings.string;
+  return decimalReading(((dataTypeModifier - 4) << 21) >> 21, (dataTypeModifier - 4) >> 16);
+}
+
+/** SQLSTATE 22: a value; 23: a constraint; 54000: too large for an index. */
+function explain(cause: unknown): never {
+  const { code = "", message } = cause as Error & { code?: string };
+  throw /^(22|23|54000)/.test(code)
+    ? new DataError(`The database refuses the row: ${message}`, { cause })
+    : cause;
+}

@@ -1,0 +1,74 @@
+// The types of result columns as Connect's, and their values from the texts that databases send.
+
+import { dayMs } from "../../converters/value-text.ts";
+import {
+  dateSchema,
+  decimalSchema,
+  int64,
+  optional,
+  timeSchema,
+  timestampSchema,
+  type Schema,
+} from "../../data.ts";
+import type { Rows } from "./database.ts";
+
+export interface Reading {
+  readonly schema: Schema | undefined;
+  /** Of what is not null. */
+  readonly read: (value: never) => unknown;
+}
+
+/** A result does not say which columns are never null. */
+const reading = (schema: Schema, read: Reading["read"] = (value) => value): Reading => ({
+  schema: optional(schema),
+  read,
+});
+
+export const readings = {
+  boolean: reading({ type: "boolean" }, (value: unknown) => value === "t" || value === 1n),
+  int16: reading({ type: "int16" }, Number),
+  int32: reading({ type: "int32" }, Number),
+  int64: reading({ type: "int64" }, int64),
+  float32: reading({ type: "float32" }, Number),
+  float64: reading({ type: "float64" }, Number),
+  string: reading({ type: "string" }, String),
+  bytes: reading({ type: "bytes" }),
+  date: reading(dateSchema, (text: string) => {
+    const ms = msOfText(text);
+    return ms && ms / dayMs;
+  }),
+  time: reading(timeSchema, msOfTime),
+  timestamp: reading(timestampSchema, msOfText),
+};
+
+export const decimalReading = (scale: number, precision?: number): Reading =>
+  reading(decimalSchema(scale, precision), (text: string) => (text === "NaN" ? null : text));
+
+export function rowsOf(
+  columns: readonly (Reading & { readonly name: string })[],
+  rows: readonly (readonly unknown[])[],
+): Rows {
+  return {
+    columns,
+    rows: rows.map((row) =>
+      row.map((value, at) => (value === null ? null : columns[at].read(value as never))),
+    ),
+  };
+}
+
+/** The ms since 1970 of "2026-01-31 12:00:00.5+01" or a date, in UTC unless it says otherwise; null for what no clock shows. */
+function msOfText(text: string): number | null {
+  const [, day, time = "00:00:00", zone = "+00"] =
+    /^(\d{4}-\d\d-\d\d)(?: ([\d:.]+)([+-][\d:]+)?)?$/.exec(text) ?? [];
+  const ms = Date.parse(`${day}T${time}${zone.length === 3 ? `${zone}:00` : zone}`);
+  return Number.isNaN(ms) ? null : ms;
+}
+
+/** The ms of "-838:59:59.5". */
+function msOfTime(text: string): number {
+  const [hours, minutes, seconds] = text.split(":").map((part) => Math.abs(Number(part)));
+  return (
+    (text.startsWith("-") ? -1 : 1) *
+    Math.floor((hours * 3_600 + minutes * 60) * 1_000 + seconds * 1_000 + 1e-6)
+  );
+}

@@ -1,0 +1,108 @@
+// Records as rows of PostgreSQL, MySQL, MariaDB or SQLite.
+//
+//   a batch --> changes --> tables made or widened --> BEGIN, positions, statements, COMMIT
+//
+// Promise: exactly once (positions.ts). A row that the database refuses is a DataError, and nothing of its batch is written.
+// After any other error the task starts anew and asks the target where it is, which also settles a commit without an answer.
+
+import { changeEventOf } from "../../change-event.ts";
+import { DataError, type Origin, type SinkRecord } from "../../data.ts";
+import { defineSink, type SinkWriter } from "../../plugin.ts";
+import { changeOf, reduced, type Change } from "./changes.ts";
+import { openDatabase } from "./connection.ts";
+import type { Database } from "./database.ts";
+import { Positions } from "./positions.ts";
+import {
+  confluentClass,
+  sinkSettings,
+  validateSink,
+  type SqlSinkContext,
+} from "./sink-settings.ts";
+import { statementsOf, type Statement } from "./statements.ts";
+import { Tables, type Table } from "./tables.ts";
+
+export const sqlSink = defineSink({
+  name: "sql-sink",
+  aliases: [
+    confluentClass,
+    "io.debezium.connector.jdbc.JdbcSinkConnector",
+    "io.aiven.connect.jdbc.JdbcSinkConnector",
+  ],
+  doc: "Writes records and change events to tables of PostgreSQL, MySQL, MariaDB or SQLite.",
+  config: sinkSettings,
+  validate: validateSink,
+  async open(context) {
+    const database = await openDatabase(context, "write");
+    try {
+      const positions =
+        context.config["offsets.table"] === "" ? null : await Positions.open(database, context);
+      return new SqlWriter(context, database, positions);
+    } catch (thrown) {
+      database.close();
+      throw thrown;
+    }
+  },
+});
+
+class SqlWriter implements SinkWriter {
+  readonly start: readonly Origin[] | undefined;
+  readonly #context: SqlSinkContext;
+  readonly #database: Database;
+  readonly #positions: Positions | null;
+  readonly #tables: Tables;
+
+  constructor(context: SqlSinkContext, database: Database, positions: Positions | null) {
+    this.#context = context;
+    this.#database = database;
+    this.#positions = positions;
+    this.#tables = new Tables(database, context.config);
+    this.start = positions?.start;
+  }
+
+  async write(records: readonly SinkRecord[]): Promise<void> {
+    this.#warnOfBareEvents(records[0]);
+    const database = this.#database;
+    const statements = await this.#statementsOf(records);
+    for (const sql of database.dialect.begin) await database.run(sql);
+    try {
+      const moved = await this.#positions?.advance(records);
+      for (const { sql, cells } of statements) await database.run(sql, cells);
+      await database.run("COMMIT");
+      moved?.();
+    } catch (thrown) {
+      if (thrown instanceof DataError)
+        for (const sql of ["ROLLBACK", ...database.dialect.end]) await database.run(sql);
+      throw thrown;
+    }
+    for (const sql of database.dialect.end) await database.run(sql);
+  }
+
+  async close(): Promise<void> {
+    this.#database.close();
+  }
+
+  async #statementsOf(records: readonly SinkRecord[]): Promise<Statement[]> {
+    const { config } = this.#context;
+    const all = records.flatMap((record) => changeOf(record, this.#context) ?? []);
+    const changes = config["use.reduction.buffer"] ? reduced(all) : all;
+    const tables = new Map<string, Table | null>();
+    for (const [name, own] of Map.groupBy(changes, nameOf))
+      tables.set(name, await this.#tables.readyFor(own));
+    const placed = changes.flatMap((change) => {
+      const table = tables.get(nameOf(change));
+      return table ? [[table, change] as const] : [];
+    });
+    return statementsOf(placed, { dialect: this.#database.dialect, rowsMax: config["batch.size"] });
+  }
+
+  #warnOfBareEvents(record: SinkRecord | undefined): void {
+    if (record === undefined || record.valueSchema !== undefined || changeEventOf(record) === null)
+      return;
+    this.#context.warn(
+      "schemas",
+      "The change events have no schema, so times arrive as numbers and decimals as base64. Set value.converter=JsonConverter (or AvroConverter) in the source and here",
+    );
+  }
+}
+
+const nameOf = ({ table }: Change): string => table.join(".");

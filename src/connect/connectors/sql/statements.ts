@@ -1,0 +1,115 @@
+// Changes as SQL statements, in their order: those that follow each other and look alike share one.
+
+import { weightOf } from "../../batches.ts";
+import { DataError } from "../../data.ts";
+import { cellOf } from "./cells.ts";
+import { identityOf, type Change, type Member } from "./changes.ts";
+import { quoted, type Cell, type Dialect } from "./database.ts";
+import { columnOf, type Table } from "./tables.ts";
+
+export interface Statement {
+  readonly sql: string;
+  readonly cells: readonly Cell[];
+}
+
+/** Changes of one kind to the same columns of different rows. */
+interface Run {
+  readonly table: Table;
+  readonly kind: Change["kind"];
+  /** The columns' names; the first `keyCount` are the key's. */
+  readonly names: readonly string[];
+  readonly keyCount: number;
+  readonly rows: Cell[][];
+  readonly identities: Set<string>;
+  bytes: number;
+}
+
+/** Below each database's limit of parameters, and MySQL's smallest usual packet. */
+const cellsMax = 30_000;
+const bytesMax = 1_048_576;
+
+/** Throws DataError. */
+export function statementsOf(
+  changes: Iterable<readonly [Table, Change]>,
+  { dialect, rowsMax }: { readonly dialect: Dialect; readonly rowsMax: number },
+): Statement[] {
+  const runs: Run[] = [];
+  for (const [table, change] of changes) {
+    const { kind, key } = change;
+    const members = [...key, ...change.others].filter(
+      ({ name }) => columnOf(table, name) !== undefined,
+    );
+    if (kind === "update" && members.length === key.length) continue;
+    const names = members.map(({ name }) => columnOf(table, name)!.name);
+    if (new Set(names).size < names.length || (names.length === 0 && kind !== "truncate"))
+      throw new DataError(
+        `The record's fields must be different columns of ${table.name}, at least one`,
+      );
+    const row = members.map((member) => checkedCell(dialect, table, member));
+    const identity = kind === "upsert" ? identityOf(change) : "";
+    let run = runs.at(-1);
+    const isAlike =
+      run?.table === table &&
+      run.kind === kind &&
+      run.names.length === names.length &&
+      run.names.every((name, at) => name === names[at]);
+    const countMax =
+      kind === "update" ? 1 : Math.min(rowsMax, dialect.rowsMax, cellsMax / names.length);
+    if (
+      run === undefined ||
+      !isAlike ||
+      run.rows.length + 1 > countMax ||
+      run.bytes > bytesMax ||
+      run.identities.has(identity)
+    )
+      runs.push(
+        (run = {
+          table,
+          kind,
+          names,
+          keyCount: key.length,
+          rows: [],
+          identities: new Set(),
+          bytes: 0,
+        }),
+      );
+    run.rows.push(row);
+    for (const cell of row) run.bytes += weightOf(cell);
+    if (kind === "upsert") run.identities.add(identity);
+  }
+  return runs.map((run) => statementOf(run, dialect));
+}
+
+function checkedCell(dialect: Dialect, table: Table, { name, schema, value }: Member): Cell {
+  const isFraction = typeof value === "number" && !Number.isInteger(value);
+  const column = isFraction && dialect.roundsFractions ? columnOf(table, name)!.schema : undefined;
+  if (column?.type.startsWith("int") && column.name === undefined)
+    throw new DataError(
+      `The column ${name} of ${table.name} holds whole numbers, and the record has a fraction: change its type`,
+    );
+  return cellOf(dialect, schema, value);
+}
+
+function statementOf({ table, kind, names, keyCount, rows }: Run, dialect: Dialect): Statement {
+  const columns = names.map((name) => quoted(dialect, name));
+  const [keys, others] = [columns.slice(0, keyCount), columns.slice(keyCount)];
+  let count = 0;
+  const next = () => dialect.placeholder(++count);
+  const equal = (some: readonly string[]) => some.map((name) => `${name} = ${next()}`);
+  if (kind === "truncate") return { sql: `DELETE FROM ${table.name}`, cells: [] };
+  if (kind === "update") {
+    const sql = `UPDATE ${table.name} SET ${equal(others).join(", ")} WHERE ${equal(keys).join(" AND ")}`;
+    return { sql, cells: [...rows[0].slice(keyCount), ...rows[0].slice(0, keyCount)] };
+  }
+  const tuples = rows.map((row) => `(${row.map(next).join(", ")})`).join(", ");
+  if (kind === "delete")
+    return {
+      sql: `DELETE FROM ${table.name} WHERE (${keys.join(", ")}) IN (${tuples})`,
+      cells: rows.flat(),
+    };
+  const insert = `INSERT INTO ${table.name} (${columns.join(", ")}) VALUES ${tuples}`;
+  return {
+    sql: kind === "insert" ? insert : `${insert} ${dialect.onConflict(keys, others)}`,
+    cells: rows.flat(),
+  };
+}

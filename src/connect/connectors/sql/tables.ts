@@ -1,0 +1,137 @@
+// The target's tables: found whatever the case of their names, made and widened where the settings allow it.
+//
+// Promise: nothing is dropped and no type is changed. An added column may be null, for the rows that are there.
+
+import { DataError, type Schema } from "../../data.ts";
+import { schemaOfRows } from "../../infer.ts";
+import { typeOf } from "./cells.ts";
+import type { Change, Member } from "./changes.ts";
+import { quoted, quotedTable, select, type Column, type Database } from "./database.ts";
+import type { SinkSettings } from "./sink-settings.ts";
+
+export interface Table {
+  /** Quoted. */
+  readonly name: string;
+  /** By their names, and by those in lower case. */
+  readonly columns: ReadonlyMap<string, Column>;
+}
+
+export const columnOf = ({ columns }: Table, name: string): Column | undefined =>
+  columns.get(name) ?? columns.get(name.toLowerCase());
+
+/** The path under which the database has this table; null: it has none. */
+export async function findTable(
+  database: Database,
+  path: readonly string[],
+): Promise<string[] | null> {
+  const { rows } = await select(database, database.dialect.tables);
+  const near = rows
+    .filter((row) => path.length === 2 || Number(row[2]) === 1)
+    .map((row) => row.slice(2 - path.length, 2).map(String));
+  const wanted = path.join(".");
+  return (
+    near.find((one) => one.join(".") === wanted) ??
+    near.find((one) => one.join(".").toLowerCase() === wanted.toLowerCase()) ??
+    null
+  );
+}
+
+export class Tables {
+  readonly #database: Database;
+  readonly #config: SinkSettings;
+  readonly #known = new Map<string, Table>();
+
+  constructor(database: Database, config: SinkSettings) {
+    this.#database = database;
+    this.#config = config;
+  }
+
+  /** The table of these changes, with all columns that they need; null: there is none, and they only delete. Not within
+   *  a transaction. */
+  async readyFor(changes: readonly Change[]): Promise<Table | null> {
+    const [{ table: path }] = changes;
+    const known = this.#known.get(path.join("."));
+    if (known !== undefined && missingIn(known, changes).length === 0) return known;
+    const writes = changes.filter(({ kind }) => kind !== "delete" && kind !== "truncate");
+    const found = await findTable(this.#database, path);
+    if (found === null && writes.length === 0) return null;
+    const name =
+      found === null ? await this.#create(writes) : quotedTable(this.#database.dialect, found);
+    const table = await this.#widen(await this.#describe(name), changes);
+    this.#known.set(path.join("."), table);
+    return table;
+  }
+
+  async #create(changes: readonly Change[]): Promise<string> {
+    const { dialect } = this.#database;
+    const [{ table: path, key }] = changes;
+    if (!this.#config["auto.create"] && this.#config["schema.evolution"] === "none")
+      throw new Error(
+        `The table ${path.join(".")} is not there. Create it, or set auto.create=true, or see to table.name.format`,
+      );
+    const name = path.map((step) => this.#newName(step)).join(".");
+    const parts = missingIn({ name, columns: new Map() }, changes).map(([column, schema]) => {
+      const isKey = key.some((part) => part.name === column);
+      return `${this.#newName(column)} ${typeOf(dialect, schema, isKey ? "key" : "value")}${isKey ? " NOT NULL" : ""}`;
+    });
+    if (parts.length === 0)
+      throw new DataError("A table cannot be made of a record whose members are all null");
+    if (key.length > 0)
+      parts.push(`PRIMARY KEY (${key.map((part) => this.#newName(part.name)).join(", ")})`);
+    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${name} (${parts.join(", ")})`);
+    return name;
+  }
+
+  async #widen(table: Table, changes: readonly Change[]): Promise<Table> {
+    const missing = missingIn(table, changes);
+    if (missing.length === 0) return table;
+    if (!this.#config["auto.evolve"] && this.#config["schema.evolution"] === "none")
+      throw new DataError(
+        `The table ${table.name} has no column ${missing[0][0]}. Add it, or set auto.evolve=true, or name it in field.exclude.list`,
+      );
+    for (const [name, schema] of missing) {
+      const type = typeOf(this.#database.dialect, schema, "value");
+      await this.#database.run(
+        `ALTER TABLE ${table.name} ADD COLUMN ${this.#newName(name)} ${type}`,
+      );
+    }
+    return await this.#describe(table.name);
+  }
+
+  async #describe(name: string): Promise<Table> {
+    const { columns } = await select(this.#database, `SELECT * FROM ${name} WHERE 1 = 0`);
+    const lower = columns.map((column) => [column.name.toLowerCase(), column] as const);
+    return {
+      name,
+      columns: new Map([...lower, ...columns.map((column) => [column.name, column] as const)]),
+    };
+  }
+
+  /** PostgreSQL would cut a longer name short, and it would never be found. */
+  #newName(name: string): string {
+    if (!/^[^\0]*[^\0 ]$/.test(name) || new TextEncoder().encode(name).length > 63)
+      throw new DataError(
+        `The name "${name.slice(0, 100)}" cannot be a table's or a column's, which has 1 to 63 bytes: rename it by a transform`,
+      );
+    return quoted(
+      this.#database.dialect,
+      this.#config["quote.sql.identifiers"] === "never" ? name.toLowerCase() : name,
+    );
+  }
+}
+
+/** With the types that they need. A null without a schema has none, and needs no column. */
+function missingIn(table: Table, changes: readonly Change[]): [string, Schema][] {
+  const missing: Member[] = [];
+  for (const { key, others } of changes)
+    for (const member of [...key, ...others])
+      if (columnOf(table, member.name) === undefined && (member.schema ?? member.value) !== null)
+        missing.push(member);
+  return Array.from(Map.groupBy(missing, ({ name }) => name.toLowerCase()).values(), (members) => {
+    const said = members.findLast(({ schema }) => schema !== undefined)?.schema;
+    return [
+      members[0].name,
+      said ?? schemaOfRows(members.map(({ value }) => ({ value }))).fields![0].schema,
+    ];
+  });
+}

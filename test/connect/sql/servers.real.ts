@@ -1,0 +1,81 @@
+// The SQL sink and source against PostgreSQL, MySQL and MariaDB, with the faults that only a server has.
+
+import { afterAll, describe, expect, test } from "bun:test";
+import { openDatabase } from "../../../src/connect/connectors/sql/connection.ts";
+import { Positions } from "../../../src/connect/connectors/sql/positions.ts";
+import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
+import { contextOf, writeSink } from "../../../src/connect/harness.ts";
+import { mariadbPrograms, mysqlPrograms, startMariadb, startMysql } from "../servers/mysql.ts";
+import { isFound } from "../servers/packages.ts";
+import { postgresPrograms, startPostgres } from "../servers/postgres.ts";
+import type { ServerProcess } from "../servers/server-process.ts";
+import { failureOf, openSink, partitionOf, placed } from "../sinks/open-sink.ts";
+import { sqlSuite, type Target } from "./suite.ts";
+
+const postgres = await postgresPrograms();
+if (isFound("the SQL connectors on PostgreSQL", postgres)) {
+  const server = await startPostgres(postgres, { timezone: "UTC" });
+  const connection = {
+    "connection.url": `jdbc:postgresql://127.0.0.1:${server.port}/postgres`,
+    "connection.user": "postgres",
+  };
+  suiteOn("PostgreSQL", server, {
+    kind: "postgres",
+    connection,
+    query: (sql) => server.query(sql),
+  });
+}
+
+for (const [name, programs, start] of [
+  ["MySQL", await mysqlPrograms(), startMysql],
+  ["MariaDB", await mariadbPrograms(), startMariadb],
+] as const) {
+  if (!isFound(`the SQL connectors on ${name}`, programs)) continue;
+  const server = await start(programs);
+  await server.query("CREATE DATABASE shop");
+  const connection = { "connection.url": `jdbc:${server.url("shop")}` };
+  suiteOn(name, server, { kind: "mysql", connection, query: (sql) => server.query(sql, "shop") });
+}
+
+function suiteOn(name: string, server: ServerProcess, target: Target): void {
+  const settings = { ...target.connection, "auto.create": "true" };
+  const hasty = { ...settings, "query.timeout.ms": "2000" };
+  const one = [{ value: { id: 1 } }];
+  describe(name, () => {
+    afterAll(() => server.stop());
+    sqlSuite(target);
+
+    test("a task that sleeps within its transaction neither locks its heir out nor commits", async () => {
+      const partitions = [partitionOf("held")];
+      const context = {
+        ...contextOf(sqlSink, hasty, new AbortController().signal),
+        partitions,
+        rewinds: 0,
+      };
+      const sleeper = await openDatabase(context, "write");
+      const positions = await Positions.open(sleeper, context);
+      for (const sql of sleeper.dialect.begin) await sleeper.run(sql);
+      await positions.advance(placed({ topic: "held" }, one));
+      await using heir = await openSink(sqlSink, settings, { partitions });
+      await heir.write(placed({ topic: "held" }, one));
+      expect(await failureOf(sleeper.run("COMMIT"))).not.toBe("no failure");
+      expect(await target.query("SELECT id FROM held")).toHaveLength(1);
+    });
+
+    test("a server that hangs is told with the cure, and so is a wrong database", async () => {
+      await using sink = await openSink(sqlSink, hasty, { partitions: [partitionOf("hung")] });
+      server.pause();
+      const failures = [
+        sink.write(placed({ topic: "hung" }, one)),
+        writeSink(sqlSink, hasty, []),
+      ].map(failureOf);
+      const told = await Promise.all(failures).finally(() => server.resume());
+      for (const failure of told)
+        expect(failure).toMatch(/^Error.*did not answer within 2000 ms.*raise query\.timeout\.ms/);
+      const wrong = { "connection.url": `${target.connection["connection.url"]}x` };
+      expect(await failureOf(writeSink(sqlSink, { ...settings, ...wrong }, []))).toContain(
+        "See to connection.url",
+      );
+    });
+  });
+}

@@ -1,0 +1,296 @@
+// What the SQL sink and source do on each database.
+
+import { expect, test } from "bun:test";
+import { unavailableValue } from "../../../src/connect/change-event.ts";
+import type { RawConfig } from "../../../src/connect/config.ts";
+import { sqlSink } from "../../../src/connect/connectors/sql/sink.ts";
+import { sqlSource } from "../../../src/connect/connectors/sql/source.ts";
+import { readSource, writeSink, type Read } from "../../../src/connect/harness.ts";
+import { failureOf, openSink, partitionOf, placed } from "../sinks/open-sink.ts";
+import { typedRow } from "../sinks/typed-row.ts";
+
+export interface Target {
+  readonly kind: "postgres" | "mysql" | "sqlite";
+  readonly connection: RawConfig;
+  /** By a driver, not by the connector. */
+  query(sql: string): Promise<Record<string, unknown>[]>;
+}
+
+const evolving = { "auto.create": "true", "auto.evolve": "true" };
+const keyed = {
+  ...evolving,
+  "insert.mode": "upsert",
+  "pk.mode": "record_key",
+  "delete.enabled": "true",
+  "truncate.enabled": "true",
+};
+const ids = (from: number, end: number) =>
+  Array.from({ length: end - from }, (_, at) => ({ value: { id: from + at } }));
+const event = (op: string, id: number, more: object = {}) => ({
+  key: { id },
+  value: { op, source: {}, after: { id, ...more } },
+});
+
+/** Each row's values between spaces. */
+const linesOf = async (target: Target, sql: string) =>
+  (await target.query(sql)).map((row) => Object.values(row).map(String).join(" "));
+
+const open = (target: Target, topic: string, settings: RawConfig = evolving) =>
+  openSink(sqlSink, { ...target.connection, ...settings }, { partitions: [partitionOf(topic)] });
+
+export function sqlSuite(target: Target): void {
+  typeTests(target);
+  onceTests(target);
+  changeTests(target);
+  refusalTests(target);
+  sourceTests(target);
+}
+
+function typeTests(target: Target): void {
+  test("a table is made with a type for every value, and the source reads them back", async () => {
+    await writeSink(sqlSink, { ...target.connection, ...evolving }, [
+      { topic: "typed", ...typedRow },
+    ]);
+    const columns = ["id", "total", "free", "day", "clock", "changed", "zoned"];
+    const cast = (name: string) =>
+      `CAST(${name} AS ${target.kind === "mysql" ? "CHAR" : "TEXT"}) AS ${name}`;
+    const [row] = await target.query(`SELECT ${columns.map(cast).join()}, name FROM typed`);
+    expect(row).toEqual({
+      id: "9007199254740993",
+      total: "-12345678901234567890.10",
+      free: expect.stringMatching(/^12\.3450*$/),
+      day: "1969-12-29",
+      clock: "12:34:56.789012",
+      changed: "1969-12-31 23:59:59.999999",
+      zoned: expect.stringMatching(/^2026-01-01( 00:00:00.000001(\+00)?|T01:00:00.000001\+01:00)$/),
+      name: typedRow.value["name"],
+    });
+    const settings = {
+      ...target.connection,
+      mode: "bulk",
+      "table.whitelist": "typed",
+      "topic.prefix": "db-",
+    };
+    const [{ topic, value }] = (await readSource(sqlSource, settings, { count: 1 })).records;
+    const same = [
+      "id",
+      "small",
+      "weight",
+      "name",
+      "nothing",
+      "total",
+      ...(target.kind === "sqlite" ? [] : ["day", "created"]),
+    ];
+    expect(topic).toBe("db-typed");
+    expect(value).toMatchObject(
+      Object.fromEntries(same.map((name) => [name, typedRow.value[name]])),
+    );
+    expect([...(value as { photo: Uint8Array }).photo]).toEqual([0, 200, 255]);
+    expect((value as { tags: string }).tags.replace(" ", "")).toBe(
+      target.kind === "postgres" ? '{"a\\"b",NULL}' : '["a\\"b",null]',
+    );
+  });
+
+  test("records without a schema make and widen a table, and a null waits for its type", async () => {
+    await using sink = await open(target, "loose");
+    await sink.write(
+      placed({ topic: "loose" }, [{ value: { a: 1, b: null } }, { value: { a: 2.5 } }]),
+    );
+    await sink.write(
+      placed({ topic: "loose", offset: 2 }, [{ value: { A: 3, b: "x", 'o"d`d': true } }]),
+    );
+    expect(await linesOf(target, "SELECT a, b FROM loose ORDER BY a")).toEqual([
+      "1 null",
+      "2.5 null",
+      "3 x",
+    ]);
+  });
+}
+
+function onceTests(target: Target): void {
+  test("a task begins where the target is, and one that slept writes nothing", async () => {
+    await using sleeper = await open(target, "once");
+    await sleeper.write(placed({ topic: "once" }, ids(0, 3)));
+    await using heir = await open(target, "once");
+    expect(heir.start).toEqual([{ topic: "once", partition: 0, offset: 3 }]);
+    await heir.write(placed({ topic: "once", offset: 3 }, ids(3, 5)));
+    const late = sleeper.write(placed({ topic: "once", offset: 3 }, ids(3, 9)));
+    expect(await failureOf(late)).toContain("another task has written meanwhile");
+    await sleeper.close!();
+    await heir.write(placed({ topic: "once", offset: 5 }, ids(5, 6)));
+    expect(await linesOf(target, "SELECT id FROM once ORDER BY id")).toEqual([
+      "0",
+      "1",
+      "2",
+      "3",
+      "4",
+      "5",
+    ]);
+  });
+
+  test("a topic that is made anew, and offsets that are changed, begin where the group says", async () => {
+    await writeSink(sqlSink, { ...target.connection, ...evolving }, [
+      { topic: "anew", value: { id: 1 } },
+    ]);
+    const startOf = async (topicId: string, rewinds: number) => {
+      const partitions = [partitionOf("anew", { topicId, offset: 0 })];
+      await using sink = await openSink(sqlSink, target.connection, { partitions, rewinds });
+      return sink.start![0].offset;
+    };
+    expect([await startOf("anew", 0), await startOf("other", 0), await startOf("anew", 1)]).toEqual(
+      [1, 0, 0],
+    );
+  });
+}
+
+function changeTests(target: Target): void {
+  test.each(["false", "true"])(
+    "random change events leave the table as a map would be (use.reduction.buffer=%s)",
+    async (reduces) => {
+      const topic = `shop.${reduces}`;
+      const model = new Map<number, string[]>();
+      let seed = 1;
+      const draw = (end: number) => (seed = (seed * 48_271) % 2_147_483_647) % end;
+      const records = Array.from({ length: 600 }, (_, step) => {
+        const [id, kind] = [draw(30), draw(200)];
+        if (kind === 0) return (model.clear(), event("t", 0));
+        if (kind < 50)
+          return (model.delete(id), kind < 25 ? event("d", id) : { key: { id }, value: null });
+        const isPartial = kind < 90 && model.has(id);
+        model.set(id, [`a${step}`, isPartial ? model.get(id)![1] : `b${step}`]);
+        return event("u", id, { a: `a${step}`, b: isPartial ? unavailableValue : `b${step}` });
+      });
+      await using sink = await open(target, topic, { ...keyed, "use.reduction.buffer": reduces });
+      for (let offset = 0; offset < records.length; offset += 100)
+        await sink.write(placed({ topic, offset }, records.slice(offset, offset + 100)));
+      const rows = [...model]
+        .sort(([one], [other]) => one - other)
+        .map((row) => row.flat().join(" "));
+      expect(await linesOf(target, `SELECT id, a, b FROM shop_${reduces} ORDER BY id`)).toEqual(
+        rows,
+      );
+    },
+  );
+
+  test("keys of several columns, of texts that differ in case, and of the record's place", async () => {
+    const records = ["a", "A", "b"].map((name) => ({
+      topic: "pairs",
+      key: { name, n: 1 },
+      value: { v: name },
+    }));
+    await writeSink(sqlSink, { ...target.connection, ...keyed }, [
+      ...records,
+      { ...records[2], value: null },
+    ]);
+    expect((await linesOf(target, "SELECT name, v FROM pairs")).sort()).toEqual(["A A", "a a"]);
+    const settings = {
+      ...target.connection,
+      ...evolving,
+      "pk.mode": "kafka",
+      "pk.fields": "t,p,o",
+      "table.name.format": "at_${topic}",
+    };
+    await writeSink(sqlSink, { ...settings, name: "places" }, records.slice(0, 2));
+    expect(await linesOf(target, "SELECT t, p, o FROM at_pairs ORDER BY o")).toEqual([
+      "pairs 0 0",
+      "pairs 0 1",
+    ]);
+  });
+}
+
+function refusalTests(target: Target): void {
+  test("a row that is refused is a DataError, nothing of its batch stays, and the halves go in", async () => {
+    await target.query("CREATE TABLE Picky (id INT PRIMARY KEY, n INT NOT NULL CHECK (n > 0))");
+    await using sink = await open(target, "picky", {});
+    const poisons = [
+      { id: 9, n: null },
+      { id: 9, n: -1 },
+      { id: 1, n: 1 },
+      { id: 9, n: 1, more: 1 },
+      "text",
+    ];
+    if (target.kind !== "sqlite") poisons.push({ id: 9, n: 1.5 }, { id: 9, n: 2 ** 40 });
+    for (const value of poisons) {
+      const batch = placed({ topic: "picky" }, [{ value: { id: 1, n: 1 } }, { value }]);
+      expect(await failureOf(sink.write(batch))).toStartWith("DataError");
+    }
+    await sink.write(placed({ topic: "picky" }, [{ value: { id: 1, n: 1 } }]));
+    await sink.write(placed({ topic: "picky", offset: 2 }, [{ value: { id: 2, n: 2 } }]));
+    expect(await linesOf(target, "SELECT id FROM Picky ORDER BY id")).toEqual(["1", "2"]);
+  });
+
+  test("a missing table is the settings' fault, and is told with the cure", async () => {
+    const writing = writeSink(sqlSink, target.connection, [{ topic: "absent", value: { id: 1 } }]);
+    expect(await failureOf(writing)).toStartWith(
+      "Error: The table absent is not there. Create it, or set auto.create=true",
+    );
+  });
+}
+
+function sourceTests(target: Target): void {
+  const type = { postgres: "TIMESTAMPTZ", mysql: "DATETIME(6)", sqlite: "TEXT" }[target.kind];
+  const tiny = target.kind === "sqlite" ? "001" : "000001";
+
+  test.each(["incrementing", "timestamp", "timestamp+incrementing"])(
+    "%s gives each row once, over restarts and ties",
+    async (mode) => {
+      const table = `by_${mode.replace("+", "_")}`;
+      const insert = (rows: [number, string][]) =>
+        target.query(
+          `INSERT INTO ${table} VALUES ${rows.map(([id, at]) => `(${id}, '2020-01-01 00:00:${at}')`).join()}`,
+        );
+      await target.query(`CREATE TABLE ${table} (id BIGINT, changed ${type})`);
+      await insert([
+        [1, "00"],
+        [2, "01"],
+        [3, "01"],
+        [4, "01"],
+        [5, `01.${tiny}`],
+      ]);
+      const columns = { "incrementing.column.name": "ID", "timestamp.column.name": "changed" };
+      const settings = {
+        ...target.connection,
+        ...columns,
+        mode,
+        "table.whitelist": table,
+        "batch.max.rows": "2",
+      };
+      const seen: unknown[] = [];
+      for (let offsets, isMore = false; seen.length < 6;) {
+        const read: Read = await readSource(sqlSource, settings, { count: 1, offsets });
+        seen.push(...read.records.map(({ value }) => (value as { id: number }).id));
+        offsets = read.offsets;
+        if (seen.length === 5 && !isMore) isMore = (await insert([[6, "02"]]), true);
+      }
+      expect(seen.toSorted((one, other) => Number(one) - Number(other))).toEqual([
+        1, 2, 3, 4, 5, 6,
+      ]);
+    },
+  );
+
+  test("a query may have its own WHERE, and a wrong column is told", async () => {
+    await target.query("CREATE TABLE asked (id BIGINT)");
+    await target.query("INSERT INTO asked VALUES (1), (9007199254740993), (9007199254740994)");
+    const query = "SELECT id FROM asked WHERE id > 1;";
+    const settings = {
+      ...target.connection,
+      mode: "incrementing",
+      "incrementing.column.name": "id",
+      query,
+      "topic.prefix": "q",
+      "batch.max.rows": "2",
+    };
+    const { records, offsets } = await readSource(sqlSource, settings, { count: 1 });
+    const more = await readSource(sqlSource, settings, { count: 1, offsets });
+    expect([...records, ...more.records].map(({ value }) => value)).toEqual([
+      { id: 2n ** 53n + 1n },
+      { id: 2n ** 53n + 2n },
+    ]);
+    const wrong = readSource(
+      sqlSource,
+      { ...settings, "incrementing.column.name": "nr" },
+      { count: 1 },
+    );
+    expect(await failureOf(wrong)).toContain("There is no column nr in the query");
+  });
+}
