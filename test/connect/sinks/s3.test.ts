@@ -1,0 +1,109 @@
+import { afterAll, expect, test } from "bun:test";
+import avsc from "avsc";
+import { parquetReadObjects } from "hyparquet";
+import { s3Sink } from "../../../src/connect/connectors/s3/s3.ts";
+import { structSchema } from "../../../src/connect/data.ts";
+import { writeSink } from "../../../src/connect/harness.ts";
+import { failureOf, openSink, partitionOf, placed } from "./open-sink.ts";
+import { s3Suite, type TestBucket } from "./s3-suite.ts";
+import { typedRow } from "./typed-row.ts";
+
+// Only what the sink asks of a store. s3.real.ts runs the same suite against real ones.
+const objects = new Map<string, { bytes: Uint8Array; headers: Headers }>();
+/** So many files are stored and their answers lost. */
+let losses = 0;
+const server = Bun.serve({
+  port: 0,
+  hostname: "127.0.0.1",
+  async fetch(request) {
+    const key = decodeURIComponent(new URL(request.url).pathname).replace("/bucket/", "");
+    if (request.method === "HEAD")
+      return new Response(null, { headers: objects.get(key)!.headers });
+    const bytes = await request.bytes();
+    if (objects.has(key) && request.headers.get("if-none-match") === "*")
+      return new Response("", { status: 412 });
+    objects.set(key, {
+      bytes,
+      headers: new Headers([...request.headers].filter(([name]) => name.startsWith("x-amz-meta"))),
+    });
+    return new Response("", { status: losses > 0 && losses-- ? 503 : 200 });
+  },
+});
+afterAll(() => server.stop(true));
+
+const bucket: TestBucket = {
+  settings: {
+    "s3.bucket.name": "bucket",
+    "store.url": server.url.href,
+    "aws.access.key.id": "a",
+    "aws.secret.access.key": "s",
+  },
+  async files(prefix) {
+    const keys = [...objects.keys()].filter((key) => key.startsWith(prefix)).sort();
+    return new Map(keys.map((key) => [key.slice(prefix.length), objects.get(key)!.bytes]));
+  },
+};
+
+s3Suite(bucket, 25);
+
+test("a batch that comes again after an answer was lost is stored once", async () => {
+  await using sink = await openSink(
+    s3Sink,
+    { ...bucket.settings, "flush.size": "2" },
+    { partitions: [partitionOf("lost")] },
+  );
+  const batch = placed(
+    { topic: "lost" },
+    [1, 2, 3, 4].map((value) => ({ value })),
+  );
+  losses = 1;
+  expect(await failureOf(sink.write(batch))).toStartWith("RetriableError");
+  await sink.write(batch);
+  expect(
+    [...(await bucket.files("topics/lost/")).values()].map((file) => Buffer.from(file).toString()),
+  ).toEqual(["1\n2\n", "3\n4\n"]);
+});
+
+test("an Avro file holds one schema, and another library reads it", async () => {
+  const [one, other] = ["a", "b"].map((name) => ({
+    topic: "avro",
+    value: { [name]: 1 },
+    valueSchema: structSchema("R", [[name, { type: "int32" }]]),
+  }));
+  await writeSink(s3Sink, { ...bucket.settings, "format.class": "Avro", "avro.codec": "deflate" }, [
+    one,
+    one,
+    other,
+  ]);
+  const files = [...(await bucket.files("topics/avro/")).values()];
+  const read = files.map((file) =>
+    Array.fromAsync(new avsc.streams.BlockDecoder().end(Buffer.from(file))),
+  );
+  expect(JSON.stringify(await Promise.all(read))).toBe('[[{"a":1},{"a":1}],[{"b":1}]]');
+});
+
+test("a Parquet file has the schema's types, or those that its rows show", async () => {
+  const loose = [
+    { a: 1, b: { c: 1 } },
+    { a: 2.5, d: "x" },
+  ].map((value) => ({ topic: "parquet", value }));
+  await writeSink(s3Sink, { ...bucket.settings, "format.class": "Parquet" }, [
+    { topic: "parquet", ...typedRow },
+    ...loose,
+  ]);
+  const files = [...(await bucket.files("topics/parquet/")).values()];
+  const [typed, inferred] = await Promise.all(
+    files.map((file) => parquetReadObjects({ file: new Uint8Array(file).buffer })),
+  );
+  expect(typed[0]).toMatchObject({
+    id: 2n ** 53n + 1n,
+    tags: ['a"b', null],
+    counts: { a: 1 },
+    place: { x: 1 },
+    free: "12.345",
+  });
+  expect(inferred).toEqual([
+    { a: 1, b: '{"c":1}', d: null },
+    { a: 2.5, b: null, d: "x" },
+  ]);
+});
