@@ -1,0 +1,176 @@
+// Records as documents in Elasticsearch or OpenSearch: an index for each topic, by the bulk API.
+//
+// Promise: with write.method=insert, each document is its key's last record, whatever is repeated or comes late
+// (generations.ts).
+
+import { readableJson } from "../../converters/readable.ts";
+import { DataError, isStruct, kindOf, type SinkRecord } from "../../data.ts";
+import { defineSink, RetriableError, type SinkWriter } from "../../plugin.ts";
+import { isOk, isPassing, unsupported } from "../../remote.ts";
+import { Cluster } from "./cluster.ts";
+import { idOf, mappingOf } from "./documents.ts";
+import { Versions } from "./generations.ts";
+import { settings, type SearchContext } from "./settings.ts";
+
+export const searchSink = defineSink({
+  name: "search",
+  aliases: [
+    "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
+    "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector",
+  ],
+  doc: "Keeps an Elasticsearch or OpenSearch index equal to a topic.",
+  config: settings,
+  validate: (_config, raw) =>
+    unsupported(raw, {
+      "data.stream.type": /^none$/i,
+      "data.stream.enabled": /^false$/i,
+      "external.resource.usage": /^disabled$/i,
+      "external.version.header": /^$/,
+      "topic.index.map": /^$/,
+      "index.write.method": /^insert$/i,
+      "proxy.host": /^$/,
+      "kerberos.keytab.path": /^$/,
+    }),
+  async open(context) {
+    const cluster = new Cluster(context);
+    try {
+      const versions = new Versions(context, cluster);
+      await versions.open();
+      return new SearchWriter(context, cluster, versions);
+    } catch (thrown) {
+      cluster.close();
+      throw thrown;
+    }
+  },
+});
+
+/** How long an index remembers the version of a deleted document, so that a task that slept cannot bring it back. Its
+ *  own default is a minute. */
+const deletesKept = "24h";
+
+interface Item {
+  readonly status: number;
+  readonly error?: { readonly type: string; readonly reason: string };
+}
+
+class SearchWriter implements SinkWriter {
+  readonly #context: SearchContext;
+  readonly #cluster: Cluster;
+  readonly #versions: Versions;
+  /** That are known to exist. */
+  readonly #indices = new Set<string>();
+
+  constructor(context: SearchContext, cluster: Cluster, versions: Versions) {
+    this.#context = context;
+    this.#cluster = cluster;
+    this.#versions = versions;
+  }
+
+  async write(records: readonly SinkRecord[]): Promise<void> {
+    const { config } = this.#context;
+    for (const topic of new Set(records.map(({ first, origin }) => (first ?? origin).topic)))
+      await this.#versions.learn(topic);
+    let [body, count] = ["", 0];
+    for (const record of records) {
+      const action = this.#actionOf(record);
+      if (action === null) continue;
+      if (!this.#indices.has(indexOf(record)) && record.value !== null) await this.#create(record);
+      body += action;
+      if (++count < config["batch.size"] && body.length < config["bulk.size.bytes"]) continue;
+      await this.#bulk(body);
+      [body, count] = ["", 0];
+    }
+    if (count > 0) await this.#bulk(body);
+  }
+
+  async close(): Promise<void> {
+    this.#cluster.close();
+  }
+
+  /** Its lines of a bulk request; null: it is passed over. */
+  #actionOf(record: SinkRecord): string | null {
+    const { config } = this.#context;
+    // A dead letter that is tried again has the version of its first place, so that it does not replace a later record.
+    const { first: origin = record.origin, value, key = null } = record;
+    const isKeyed =
+      key !== null && !config["key.ignore"] && !config["topic.key.ignore"].includes(record.topic);
+    const id = isKeyed ? idOf(key) : `${origin.topic}+${origin.partition}+${origin.offset}`;
+    const place = `"_index":${JSON.stringify(indexOf(record))},"_id":${JSON.stringify(id)}`;
+    const isMerged = config["write.method"] === "upsert";
+    const version = isMerged
+      ? ""
+      : `,"version":${this.#versions.of(origin)},"version_type":"external"`;
+    if (value === null) {
+      const behavior = config["behavior.on.null.values"];
+      if (behavior === "fail")
+        throw new DataError("The record is a tombstone, and behavior.on.null.values is fail");
+      return behavior === "delete" && isKeyed ? `{"delete":{${place}${version}}}\n` : null;
+    }
+    if (!isStruct(value))
+      throw new DataError(
+        `A document must be an object, got ${kindOf(value)}: see to value.converter, or use HoistField`,
+      );
+    return isMerged
+      ? `{"update":{${place},"retry_on_conflict":5}}\n{"doc":${readableJson(record)},"doc_as_upsert":true}\n`
+      : `{"index":{${place}${version}}}\n${readableJson(record)}\n`;
+  }
+
+  async #create(record: SinkRecord): Promise<void> {
+    const { config } = this.#context;
+    const { topic, valueSchema } = record;
+    const path = `/${encodeURIComponent(indexOf(record))}`;
+    const { status } = await this.#cluster.send(path, {
+      method: "HEAD",
+      expected: [400, 403, 404],
+    });
+    if (status === 404) {
+      const isMapped =
+        valueSchema && !config["schema.ignore"] && !config["topic.schema.ignore"].includes(topic);
+      const body = {
+        settings: { gc_deletes: deletesKept },
+        mappings: isMapped ? mappingOf(valueSchema) : undefined,
+      };
+      // Another task may have been first; if anything else is wrong, the bulk request says it.
+      await this.#cluster.send(path, { method: "PUT", body, expected: [400] });
+    }
+    this.#indices.add(indexOf(record));
+  }
+
+  async #bulk(body: string): Promise<void> {
+    const path = "/_bulk?filter_path=errors,items.*.status,items.*.error.type,items.*.error.reason";
+    const answer = await this.#cluster.send(path, { method: "POST", body, expected: [413] });
+    if (answer.status === 413)
+      throw new DataError(
+        "The cluster takes no request of this size: see to its http.max_content_length",
+      );
+    const { errors, items } = JSON.parse(answer.text) as {
+      errors?: boolean;
+      items: Record<string, Item>[];
+    };
+    if (errors === undefined)
+      throw new Error("The answer is not a search cluster's. See to connection.url");
+    if (errors) for (const entry of items) this.#check(...Object.entries(entry)[0]);
+  }
+
+  #check(action: string, item: Item): void {
+    const { status, error } = item;
+    // The index has this version, or a later one.
+    const isOvertaken = status === 409 && action !== "update";
+    if (isOk(item) || isOvertaken || (status === 404 && action === "delete")) return;
+    const told = `${status} ${error?.type}: ${error?.reason.slice(0, 300)}`;
+    const isPassingFault =
+      isPassing(status) ||
+      status === 409 ||
+      /^(cluster_block|index_closed)_/.test(error?.type ?? "");
+    if (isPassingFault) throw new RetriableError(`The index cannot be written now: ${told}`);
+    if (status !== 400 || !/pars|illegal_argument|mapp/.test(error?.type ?? ""))
+      throw new Error(
+        `The index cannot be written: ${told}. See to the user's rights and the index's name`,
+      );
+    const behavior = this.#context.config["behavior.on.malformed.documents"];
+    if (behavior === "fail") throw new DataError(`The index refuses the document: ${told}`);
+    if (behavior === "warn") this.#context.log("warn", `Passed over a document: ${told}`);
+  }
+}
+
+const indexOf = ({ topic }: SinkRecord): string => topic.toLowerCase().replace(/^[-_]/, "");

@@ -1,0 +1,147 @@
+// The search sink against OpenSearch.
+
+import { afterAll, expect, test } from "bun:test";
+import type { RawConfig } from "../../../src/connect/config.ts";
+import { searchSink } from "../../../src/connect/connectors/search/search.ts";
+import { writeSink } from "../../../src/connect/harness.ts";
+import type { SinkPartition } from "../../../src/connect/plugin.ts";
+import { isFound } from "../servers/packages.ts";
+import { searchPrograms, startSearch } from "../servers/search.ts";
+import { failureOf, openSink, partitionOf, placed } from "./open-sink.ts";
+import { typedRow } from "./typed-row.ts";
+
+const programs = searchPrograms();
+if (!isFound("the search sink", programs)) process.exit(0);
+const server = await startSearch(programs);
+afterAll(() => server.stop());
+
+const connection = { "connection.url": server.url };
+const set = (key: string, v: unknown) => ({ key, value: v === null ? null : { v } });
+
+function open(
+  topic: string,
+  { rewinds = 0, ...more }: Partial<SinkPartition> & { rewinds?: number } = {},
+  settings: RawConfig = {},
+) {
+  return openSink(
+    searchSink,
+    { ...connection, ...settings },
+    { partitions: [partitionOf(topic, more)], rewinds },
+  );
+}
+
+test("a schema becomes the mapping, a key of one field the id, and no key the record's place", async () => {
+  const records = [{ ...typedRow, key: { id: 7 } }, typedRow].map((record) => ({
+    topic: "Shop.Orders",
+    ...record,
+  }));
+  await writeSink(searchSink, connection, records);
+  const documents = await server.documents("shop.orders");
+  expect(Object.keys(documents).sort()).toEqual(["7", "Shop.Orders+0+1"]);
+  expect(documents["7"]).toMatchObject({
+    free: 12.345,
+    name: typedRow.value["name"],
+    place: { x: 1 },
+  });
+  const properties = {
+    id: { type: "long" },
+    total: { type: "double" },
+    zoned: { type: "date" },
+    created: { type: "date" },
+  };
+  expect(await server.ask<object>("GET /shop.orders/_mapping")).toMatchObject({
+    "shop.orders": { mappings: { properties } },
+  });
+});
+
+test("a task that wakes late neither puts an old document back nor raises a deleted one", async () => {
+  const log = placed({ topic: "late" }, [
+    set("a", 1),
+    set("b", 1),
+    set("a", 2),
+    set("b", null),
+    set("c", null),
+  ]);
+  await using sleeper = await open("late");
+  await using heir = await open("late");
+  await heir.write(log);
+  await sleeper.write(log.slice(0, 2));
+  expect(await server.documents("late")).toEqual({ a: { v: 2 } });
+});
+
+test.each([
+  ["made-anew", { topicId: "new" }],
+  ["rewound", { rewinds: 1 }],
+  ["grown", { partition: 1, partitionCount: 2 }],
+])(
+  "in a topic that was %s a lower offset wins, also against a task from before",
+  async (topic, change: Parameters<typeof open>[1]) => {
+    await using before = await open(topic);
+    await before.write(placed({ topic, offset: 100 }, [set("a", "old")]));
+    await using after = await open(topic, change);
+    await after.write(placed({ topic, partition: change?.partition ?? 0 }, [set("a", "new")]));
+    await using reopened = await open(topic);
+    for (const late of [before, reopened])
+      await late.write(placed({ topic, offset: 101 }, [set("a", "late")]));
+    expect(await server.documents(topic)).toEqual({ a: { v: "new" } });
+  },
+);
+
+test("what an old partition held when the topic grew loses against the new one, though it is read later", async () => {
+  const topic = "backlog";
+  await (
+    await open(topic)
+  ).close!();
+  const [old, added] = await Promise.all(
+    [0, 1].map((partition) => open(topic, { partition, partitionCount: 2, end: 51 })),
+  );
+  await added.write(placed({ topic, partition: 1 }, [set("moved", "new")]));
+  await old.write(
+    placed({ topic, offset: 49 }, [set("stays", "old"), set("moved", "old"), set("stays", "new")]),
+  );
+  expect(await server.documents(topic)).toEqual({ moved: { v: "new" }, stays: { v: "new" } });
+});
+
+test("a refused document is a DataError or passed over, and as a dead letter it keeps its version", async () => {
+  const topic = "poison";
+  await using sink = await open(topic);
+  const log = placed({ topic, offset: 10 }, [set("a", 1), set("a", "text"), set("b", 2)]);
+  expect(await failureOf(sink.write(log))).toStartWith(
+    "DataError: The index refuses the document: 400 mapper_parsing",
+  );
+  await using lenient = await open(topic, {}, { "behavior.on.malformed.documents": "ignore" });
+  await lenient.write(log);
+  await using retrying = await open("dead");
+  await retrying.write([
+    { ...placed({ topic: "dead" }, [set("a", 5)])[0], topic, first: log[1].origin },
+  ]);
+  expect(await server.documents(topic)).toEqual({ a: { v: 5 }, b: { v: 2 } });
+});
+
+test("upsert merges", async () => {
+  const records = [{ a: 1 }, { b: 2 }].map((value) => ({ topic: "merged", key: "k", value }));
+  await writeSink(searchSink, { ...connection, "write.method": "upsert" }, records);
+  expect(await server.documents("merged")).toEqual({ k: { a: 1, b: 2 } });
+});
+
+test("a blocked index and a hanging cluster are waited for, and a dead server is left for the next", async () => {
+  const topic = "away";
+  await using sink = await open(
+    topic,
+    {},
+    { "connection.url": `http://127.0.0.1:1,${server.url}`, "read.timeout.ms": "10000" },
+  );
+  await sink.write(placed({ topic }, [set("a", 1)]));
+  const batch = placed({ topic, offset: 1 }, [set("a", 2)]);
+  await server.ask(`PUT /${topic}/_settings`, { "blocks.write": true });
+  expect(await failureOf(sink.write(batch))).toStartWith(
+    "RetriableError: The index cannot be written now",
+  );
+  await server.ask(`PUT /${topic}/_settings`, { "blocks.write": false });
+  server.pause();
+  const told = await failureOf(open(topic, {}, { "read.timeout.ms": "500" }));
+  server.resume();
+  expect(told).toMatch(/^RetriableError.*did not answer within 500 ms.*raise read\.timeout\.ms/);
+  await sink.write(batch);
+  expect(await server.documents(topic)).toEqual({ a: { v: 2 } });
+});
