@@ -1,0 +1,183 @@
+import { expect, test } from "bun:test";
+import { httpSink } from "../../../src/connect/connectors/http/sink.ts";
+import { httpSource } from "../../../src/connect/connectors/http/source.ts";
+import { readSource, writeSink } from "../../../src/connect/harness.ts";
+import { startBroker } from "../../../src/testing/index.ts";
+import { connectAt, eventually } from "../rest.ts";
+import { failureOf, openSink, partitionOf, placed } from "./open-sink.ts";
+
+/** `heard`: "METHOD /path body" of each request. */
+function serve(
+  answer: (request: Request, body: string) => Response | Promise<Response> = () => new Response(),
+) {
+  const heard: string[] = [];
+  const server = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    async fetch(request) {
+      const [{ pathname, search }, body] = [new URL(request.url), await request.text()];
+      heard.push(`${request.method} ${pathname}${search} ${body}`.trim());
+      return await answer(request, body);
+    },
+  });
+  return { url: server.url.origin, heard, [Symbol.asyncDispose]: () => server.stop(true) };
+}
+
+const records = [1, 2, 3].map((id) => ({ topic: "t", key: `k/${id}`, value: { id } }));
+const status = (code: number) => new Response("because", { status: code });
+
+test.each([
+  [
+    {
+      "http.api.url": "/${topic}/${key}",
+      "request.method": "put",
+      "behavior.on.null.values": "delete",
+    },
+    ['PUT /t/k%2F1 {"id":1}', 'PUT /t/k%2F2 {"id":2}', 'PUT /t/k%2F3 {"id":3}', "DELETE /t/k%2F1"],
+  ],
+  [
+    { "http.api.url": "/", "request.body.format": "json", "batch.max.size": "2" },
+    ['POST / [{"id":1},{"id":2}]', 'POST / [{"id":3}]'],
+  ],
+  [
+    {
+      "http.api.url": "/",
+      "batch.max.size": "9",
+      "batch.prefix": "<",
+      "batch.separator": ";",
+      "batch.suffix": ">",
+    },
+    ['POST / <{"id":1};{"id":2};{"id":3}>'],
+  ],
+])("the sink with %j", async (settings, requests) => {
+  await using server = serve();
+  const url = server.url + settings["http.api.url"];
+  await writeSink(httpSink, { ...settings, "http.api.url": url }, [
+    ...records,
+    { ...records[0], value: null },
+  ]);
+  expect(server.heard).toEqual(requests);
+});
+
+test.each([
+  [503, "RetriableError"],
+  [429, "RetriableError"],
+  [422, "DataError"],
+  [401, "Error"],
+  [302, "Error"],
+])(
+  "%d in the middle of a batch is a %s, and only the rest is sent again, under the same key",
+  async (code, name) => {
+    const keys: unknown[] = [];
+    await using server = serve(({ headers }) =>
+      keys.push(headers.get("idempotency-key")) === 2 ? status(code) : status(200),
+    );
+    await using sink = await openSink(
+      httpSink,
+      { "http.api.url": server.url },
+      { partitions: [partitionOf("t")] },
+    );
+    const batch = placed({ topic: "t" }, records);
+    expect(await failureOf(sink.write(batch))).toStartWith(`${name}: 127.0.0.1:`);
+    await sink.write(batch);
+    expect(keys).toEqual([0, 1, 1, 2].map((at) => `http-sink/0/id-of-t/0/${at}-${at}`));
+  },
+);
+
+test("a service that hangs, a key that would climb the path, and a placeholder in the host are told", async () => {
+  await using server = serve(() => new Promise(() => {}));
+  const hanging = writeSink(
+    httpSink,
+    { "http.api.url": server.url, "http.request.timeout.ms": "50" },
+    records,
+  );
+  expect(await failureOf(hanging)).toMatch(
+    /^RetriableError.*did not answer within 50 ms.*raise http\.request\.timeout\.ms/,
+  );
+  const climbing = writeSink(httpSink, { "http.api.url": `${server.url}/a/\${key}` }, [
+    { ...records[0], key: ".." },
+  ]);
+  expect(await failureOf(climbing)).toStartWith("DataError");
+  expect(
+    await failureOf(writeSink(httpSink, { "http.api.url": "https://${key}.example.com" }, [])),
+  ).toContain("in its host");
+});
+
+test("an OAuth token is fetched once, and again when it is refused", async () => {
+  let tokens = 0;
+  await using server = serve(({ url, headers }, body) => {
+    if (url.endsWith("/token")) return Response.json({ access_token: `t${++tokens}` });
+    return status(
+      headers.get("authorization") === (body === '{"id":3}' ? "Bearer t2" : "Bearer t1")
+        ? 200
+        : 401,
+    );
+  });
+  const oauth = {
+    "oauth2.token.url": `${server.url}/token`,
+    "oauth2.client.id": "me",
+    "oauth2.client.secret": "s",
+  };
+  await writeSink(
+    httpSink,
+    { "http.api.url": server.url, "auth.type": "OAUTH2", ...oauth },
+    records,
+  );
+  expect(tokens).toBe(2);
+});
+
+test.each([
+  [{ "http.offset.mode": "SIMPLE_INCREMENTING" }, (offset: number) => offset],
+  [
+    { "http.offset.mode": "CHAINING", "http.offset.json.pointer": "/id" },
+    (offset: number) => offset,
+  ],
+  [
+    { "http.offset.mode": "CHAINING", "http.offset.json.pointer": "/id" },
+    (offset: number) => Math.max(0, offset - 1),
+  ],
+  [
+    { "http.offset.mode": "CURSOR_PAGINATION", "http.next.page.json.pointer": "/next" },
+    (offset: number) => offset,
+  ],
+])("the source with %j takes each record once, over restarts", async (mode, startOf) => {
+  const items = [1, 2, 3].map((id) => ({ id }));
+  await using server = serve(({ url }) => {
+    const start = startOf(Number(new URL(url).searchParams.get("after")));
+    return Response.json({
+      data: items.slice(start, start + 2),
+      next: start + 2 < items.length ? start + 2 : null,
+    });
+  });
+  const settings = {
+    ...mode,
+    url: `${server.url}/?after=\${offset}`,
+    topic: "t",
+    "http.response.data.json.pointer": "/data",
+    "request.interval.ms": "10",
+  };
+  const first = await readSource(httpSource, settings, { count: 3 });
+  items.push({ id: 4 }, { id: 5 });
+  const second = await readSource(httpSource, settings, { count: 2, offsets: first.offsets });
+  expect([...first.records, ...second.records].map(({ value }) => value)).toEqual(items);
+});
+
+test("a node calls no private address but those that its operator allows", async () => {
+  await using server = serve();
+  await using broker = await startBroker({ jobs: { allowPrivate: ["localhost"] } });
+  await broker.send("t", { value: { id: 1 } });
+  const connect = connectAt(broker.url);
+  const sink = { "connector.class": "io.confluent.connect.http.HttpSinkConnector", topics: "t" };
+  await connect.put("named", {
+    ...sink,
+    "http.api.url": `${server.url.replace("127.0.0.1", "localhost")}/named`,
+  });
+  await connect.put("other", { ...sink, "http.api.url": `${server.url}/other` });
+  await connect.task("other", (task) => JSON.stringify(task).includes("--allow-private 127.0.0.1"));
+  expect(
+    await eventually(
+      () => server.heard,
+      ({ length }) => length > 0,
+    ),
+  ).toEqual(['POST /named {"id":1}']);
+}, 60_000);
