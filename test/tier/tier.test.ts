@@ -232,6 +232,9 @@ test("an upload is not committed in a later term, for another leader may have sw
   site.run(500);
   index.release();
   site.run(1_000);
+  // The disks are never freed of an object that the manifest names and the bucket lacks.
+  site.alter({ "remote.log.copy.disable": "false" });
+  site.untilEvicted();
   site.readAll();
 });
 

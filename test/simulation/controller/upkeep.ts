@@ -77,9 +77,18 @@ function replace(scene: Scene, random: Stream): void {
   heal(scene, { mayRecover: false });
   const regions = [...Map.groupBy(site.machines, ({ region, port }) => region ?? port).values()];
   const spread = () => idsOf(random.some(regions, 3).map((machines) => random.pick(machines)));
-  for (const place of placesAt(site.brokers[0]))
-    site.await(site.brokers[0].cluster.reassign([{ ...place, nodes: spread() }]));
-  heal(scene, { mayRecover: false });
+  // Fewer than three voters do not survive a lost disk, and a client's move or topic may still have been on its way.
+  let places = placesAt(site.brokers[0]);
+  demand(site, "every partition has three voters", () => {
+    for (const place of places)
+      site.await(site.brokers[0].cluster.reassign([{ ...place, nodes: spread() }]));
+    heal(scene, { mayRecover: false });
+    const { state } = site.brokers[0].controller;
+    places = placesAt(site.brokers[0]).filter(
+      ({ topic, partition }) => state.topic(topic)!.assignments[partition].length < 3,
+    );
+    return places.length === 0;
+  });
   const victim = random.pick(site.machines);
   const names = () => victim.replicas().map(({ logId, incarnation }) => `${logId} ${incarnation}`);
   const former = names();
