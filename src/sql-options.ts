@@ -19,4 +19,5 @@ export const sqlOptions = {
     unit: "FILE",
     why: "Run the statements of this file, and leave",
   },
+  exportTo: { ...text, flag: "to", unit: "flink|risingwave", why: "Whose CREATE TABLE to write" },
 } as const satisfies Record<string, Option>;

@@ -14,7 +14,7 @@ export const sqlCommands: readonly Command[] = [
     options: ["url", "configFile", "json", "sqlText", "sqlFile"],
     examples: [
       ["rivulet sql", 'the shell; "help" shows first steps'],
-      ["rivulet sql -e 'SELECT * FROM revenue LIMIT 10' --json", "a line a row"],
+      ["rivulet sql -f report.sql --json", "a line a row"],
     ],
     load: async () => (await import("./sql.ts")).runSql,
   },
@@ -26,6 +26,16 @@ export const sqlCommands: readonly Command[] = [
       "Runs ksqlDB's test scripts in memory: statements, INSERT VALUES, and ASSERT VALUES of what comes out.",
     options: [],
     examples: [["rivulet sql test revenue.test.sql", "exits with 1 if a test fails"]],
-    load: async () => (await import("./sql-offline.ts")).testSql,
+    load: async () => (await import("./sql-test.ts")).testSql,
+  },
+  {
+    name: "sql export",
+    positionals: ["[NAME]"],
+    summary: "Write CREATE TABLE for Flink or RisingWave",
+    about:
+      "For who outgrows one machine: the text with which that engine reads a stream or table, or all, by the Kafka door.",
+    options: ["url", "configFile", "exportTo"],
+    examples: [["rivulet sql export orders --to flink", "CREATE TABLE `ORDERS` ..."]],
+    load: async () => (await import("./sql.ts")).exportSql,
   },
 ];

@@ -1,4 +1,4 @@
-// rivulet sql: statements from the keyboard, a flag, a file or a pipe.
+// rivulet sql: statements from the keyboard, a flag, a file or a pipe. And rivulet sql export.
 
 import { readFileSync } from "node:fs";
 import { SqlSession } from "../../edge/client/sql-session.ts";
@@ -35,6 +35,20 @@ export async function runSql(call: Invocation): Promise<number> {
   else if (terminal.typed)
     await (await import("./sql-shell.ts")).runShell({ session, terminal, run });
   else await run(await new Blob((await Array.fromAsync(terminal.input())) as BlobPart[]).text());
+  return 0;
+}
+
+export async function exportSql({ options, positionals, terminal }: Invocation): Promise<number> {
+  const { exportTo: to } = options;
+  if (to !== "flink" && to !== "risingwave")
+    throw new WrongUsage("--to must be flink or risingwave");
+  const query = new URLSearchParams([["to", to], ...positionals.map((name) => ["source", name])]);
+  const answer = await new Client(options).send(`/v1/sql/export?${query}`);
+  if (!answer.ok)
+    throw new Failure(
+      describeProblem(answer.status, await answer.json().catch(() => null), options.url),
+    );
+  await terminal.out(await answer.text());
   return 0;
 }
 

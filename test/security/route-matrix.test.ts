@@ -24,7 +24,7 @@ const decisions: Readonly<Record<string, string>> = {
     createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement setMaintenance alterRebalance`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats listViews",
   "read topic each": "readForMirror",
-  "describe topic": "runSql describeTopic listPartitions listOffsets getHistogram",
+  "describe topic": "runSql exportSql describeTopic listPartitions listOffsets getHistogram",
   "read topic":
     "readRecords readPartitionRecords readBlock tailTopic createTicket readView tailView",
   "write topic": "writeRecords writePartitionRecords writeWebhook commitTransaction initProducer",

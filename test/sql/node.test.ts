@@ -170,6 +170,7 @@ test("rivulet sql runs a script of any length, shows tables, and draws a push qu
   const drawn = await run(["-e", live], { screen: { columns: 40, rows: 8 } });
   expect(drawn.out).toContain("\x1b[2F");
   expect(drawn.out).toContain("(the last 2 of 4 rows)");
+  expect((await run(["export", "orders", "--to", "flink"])).out).toContain("'topic' = 'orders'");
 }, 120_000);
 
 test("rivulet sql test needs no node, and a node takes functions from its plugins", async () => {
@@ -196,3 +197,13 @@ test("rivulet sql test needs no node, and a node takes functions from its plugin
   );
   await sql.until("SELECT TWICE(n) FROM v", [[8]]);
 }, 120_000);
+
+test("a record with a schema is read, also where its bytes happen to be UTF-8", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  for (const format of ["AVRO", "PROTOBUF", "JSON_SR"]) {
+    const made = `CREATE STREAM ${format}S (n INT) WITH (KAFKA_TOPIC='${format}', VALUE_FORMAT='${format}', PARTITIONS=1)`;
+    const inserted = `INSERT INTO ${format}S VALUES (1), (1000)`;
+    expect(await sql.rows(`${made}; ${inserted}; SELECT n FROM ${format}S`)).toEqual([[1], [1000]]);
+  }
+});

@@ -1,4 +1,4 @@
-// POST /v1/sql. What answers it is loaded at the first call.
+// /v1/sql. What answers it is loaded at the first call.
 
 import { mediaTypes } from "../../contract/names.ts";
 import { route, type Route } from "../route.ts";
@@ -25,5 +25,29 @@ export const sqlRoutes: readonly Route[] = [
       },
     },
     handle: async (call) => await (await import("./lines.ts")).answerSql(call),
+  }),
+  route({
+    id: "exportSql",
+    method: "GET",
+    path: "/v1/sql/export",
+    summary: "The CREATE TABLE statements with which another engine reads streams and tables",
+    action: "describe",
+    resource: "topic",
+    of: "any",
+    query: {
+      to: { required: true, schema: { type: "string", enum: ["flink", "risingwave"] } },
+      source: {
+        schema: { type: "string", description: "One stream or table; the default is all" },
+      },
+    },
+    headers: {},
+    answers: {
+      200: {
+        description: "A comment stands for one that the engine cannot read",
+        shape: null,
+        mediaType: "text/plain",
+      },
+    },
+    handle: async (call) => await (await import("./export.ts")).answerExport(call),
   }),
 ];

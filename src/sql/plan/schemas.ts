@@ -1,5 +1,6 @@
 // The schema registry as SQL needs it, over its REST API: schemas with all that they refer to, and their ids.
 
+import { Buffer } from "node:buffer";
 import type { InputRecord, Registry } from "../../dataflow/ports.ts";
 import type { SchemaSource } from "../../registry/format.ts";
 import { fail } from "../errors.ts";
@@ -101,7 +102,10 @@ export class SchemaCache {
     if (this.#sources.size > rememberedMax) this.#sources.clear();
     const asked = new Set<number>();
     for (const payload of payloads) {
-      const id = payload instanceof Uint8Array ? schemaIdOf(payload) : undefined;
+      // Framed bytes that happen to be UTF-8 come as text.
+      const id = schemaIdOf(
+        typeof payload === "string" ? Buffer.from(payload.slice(0, 5)) : payload,
+      );
       if (id === undefined || this.#sources.get(id) !== undefined || asked.has(id)) continue;
       asked.add(id);
       this.#sources.set(id, (await fetchSchema(registry, `/schemas/ids/${id}`))?.source);

@@ -6,6 +6,7 @@ import type { JobSpec } from "../../jobs/job.ts";
 import type { PersistentQuery } from "../catalogue.ts";
 import { persistentGraph } from "../run.ts";
 import { environmentOf } from "./environment.ts";
+import { exportTexts, type ExportQuestion } from "./exports.ts";
 import { appOf } from "./stored-catalogue.ts";
 import { runStatements, type WorkerQuestion } from "./worker-statements.ts";
 
@@ -29,5 +30,7 @@ export async function run(task: Task): Promise<void> {
   });
 }
 
-export const transient = (question: unknown, context: TaskContext) =>
-  runStatements(question as WorkerQuestion, context);
+export function transient(question: unknown, context: TaskContext): AsyncIterable<unknown> {
+  const asked = question as WorkerQuestion | ExportQuestion;
+  return "statements" in asked ? runStatements(asked, context) : exportTexts(asked, context);
+}

@@ -1,4 +1,4 @@
-// rivulet sql test and rivulet sql export: the two commands that need the language itself, and not only a node.
+// rivulet sql test: scripts that run in this process, without a node.
 
 import { dirname, resolve } from "node:path";
 import { runScript } from "../sql/script.ts";
