@@ -268,6 +268,28 @@ function sourceTests(target: Target): void {
     },
   );
 
+  test("a question mark in a query is the user's, and timestamp.initial skips what is older", async () => {
+    await target.query(`CREATE TABLE marked (changed ${type})`);
+    await target.query(
+      "INSERT INTO marked VALUES ('2019-01-01 00:00:00'), ('2021-01-01 00:00:00')",
+    );
+    const query = "SELECT changed, '?' AS mark FROM marked";
+    const times = {
+      "timestamp.column.name": "changed",
+      "timestamp.initial": String(Date.UTC(2020, 0)),
+    };
+    const settings = {
+      ...target.connection,
+      ...times,
+      mode: "timestamp",
+      query,
+      "topic.prefix": "q",
+    };
+    expect((await readSource(sqlSource, settings, { count: 1 })).records).toMatchObject([
+      { value: { mark: "?" } },
+    ]);
+  });
+
   test("a query may have its own WHERE, and a wrong column is told", async () => {
     await target.query("CREATE TABLE asked (id BIGINT)");
     await target.query("INSERT INTO asked VALUES (1), (9007199254740993), (9007199254740994)");

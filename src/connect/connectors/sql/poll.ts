@@ -6,7 +6,7 @@
 import { inBatches } from "../../batches.ts";
 import { int64, logical, scaleOf, structSchema, type Schema } from "../../data.ts";
 import type { Position, SourceBatch } from "../../plugin.ts";
-import { quoted, select, type Cell, type Column, type Database } from "./database.ts";
+import { quoted, select, type Column, type Database } from "./database.ts";
 import type { SqlSourceContext } from "./source.ts";
 
 export interface Polled {
@@ -52,10 +52,10 @@ export class Poll {
       this.#position = { timestamp: initial < 0 ? this.#context.world.now() : initial };
       yield { records: [], partition: this.#partition, offset: this.#position };
     }
-    const { sql, cells } = await this.#query();
+    const sql = await this.#query();
     let held: Row[] = [];
     let columns: readonly Column[] = [];
-    for await (const part of this.#database.scan(sql, cells, config["batch.max.rows"])) {
+    for await (const part of this.#database.scan(sql, [], config["batch.max.rows"])) {
       const rows = [...held, ...part.rows];
       const last = this.#markOf(rows.at(-1) ?? []);
       const end =
@@ -71,16 +71,14 @@ export class Poll {
     yield* this.#batchesOf(held, columns, "behind");
   }
 
-  /** The position's parts are the last columns. */
-  async #query(): Promise<{ sql: string; cells: Cell[] }> {
+  /** The position's parts are the last columns. It has no parameters: MySQL's driver would also fill in a ? of the user's query. */
+  async #query(): Promise<string> {
     const { dialect } = this.#database;
     const { config } = this.#context;
     const from = `${this.#polled.from} polled`;
-    if (this.#parts.length === 0) return { sql: `SELECT * FROM ${from}`, cells: [] };
+    if (this.#parts.length === 0) return `SELECT * FROM ${from}`;
     const { columns } = await select(this.#database, `SELECT * FROM ${from} WHERE 1 = 0`);
     const named = (name: string) => `polled.${quoted(dialect, this.#columnIn(columns, name))}`;
-    const cells: Cell[] = [];
-    const bind = (cell: Cell) => dialect.placeholder(cells.push(cell));
     const { timestamp = null, incrementing = null } = this.#position ?? {};
     const id = this.#parts.includes("incrementing")
       ? named(config["incrementing.column.name"]!)
@@ -88,10 +86,7 @@ export class Poll {
     const idAfter = () =>
       incrementing === null ? `${id} IS NOT NULL` : `${id} > ${BigInt(incrementing)}`;
     if (this.#parts[0] !== "timestamp")
-      return {
-        sql: `SELECT polled.*, ${id} FROM ${from} WHERE ${idAfter()} ORDER BY ${id}`,
-        cells,
-      };
+      return `SELECT polled.*, ${id} FROM ${from} WHERE ${idAfter()} ORDER BY ${id}`;
     const times = config["timestamp.column.name"].map(named);
     const given = times.length === 1 ? times[0] : `COALESCE(${times.join(", ")})`;
     const time = dialect.comparable?.(given) ?? given;
@@ -100,14 +95,14 @@ export class Poll {
         ? new Date(timestamp).toISOString().slice(0, -1).replace("T", " ")
         : timestamp;
     const conditions = [`${time} < ${dialect.ago(config["timestamp.delay.interval.ms"])}`];
-    if (since !== null && id === null) conditions.push(`${time} > ${bind(since)}`);
+    if (since !== null && id === null) conditions.push(`${time} > ${literalOf(since)}`);
     if (since !== null && id !== null)
-      conditions.push(`${time} >= ${bind(since)}`, `(${time} > ${bind(since)} OR ${idAfter()})`);
+      conditions.push(
+        `${time} >= ${literalOf(since)}`,
+        `(${time} > ${literalOf(since)} OR ${idAfter()})`,
+      );
     const also = id === null ? "" : `, ${id}`;
-    return {
-      sql: `SELECT polled.*, ${dialect.asText(given)} AS polled_at${also} FROM ${from} WHERE ${conditions.join(" AND ")} ORDER BY ${time}${also}`,
-      cells,
-    };
+    return `SELECT polled.*, ${dialect.asText(given)} AS polled_at${also} FROM ${from} WHERE ${conditions.join(" AND ")} ORDER BY ${time}${also}`;
   }
 
   #columnIn(columns: readonly Column[], name: string): string {
@@ -187,4 +182,10 @@ function fitted(
     schema: { type: isWhole ? "int64" : "float64", optional: true },
     convert: isWhole ? int64 : Number,
   };
+}
+
+/** A position may have been set by hand. */
+function literalOf(time: string | boolean): string {
+  if (/^[\w :.+-]+$/.test(String(time))) return `'${time}'`;
+  throw new Error(`The offset's timestamp must be ms, or a text such as "2026-01-31 12:00:00"`);
 }
