@@ -29,7 +29,18 @@ export function writersOf(dialect: WriterDialect): (schema: Schema | undefined) 
 
 /** A value without a schema: bytes in base64, a bigint digit for digit, a Date as RFC 3339. Throws Mismatch. */
 export function anyJson(value: unknown): string {
-  return anyWithin(value, 0);
+  return isPlain(value, 0) ? JSON.stringify(value) : anyWithin(value, 0);
+}
+
+/** JSON.stringify, which is much faster, would write it as we do. */
+function isPlain(value: unknown, depth: number): boolean {
+  if (typeof value === "string" || typeof value === "boolean" || value === null) return true;
+  if (typeof value === "number") return Number.isFinite(value);
+  if (depth > valueDepthMax) return false;
+  if (Array.isArray(value)) return value.every((item) => isPlain(item, depth + 1));
+  if (!isStruct(value)) return false;
+  for (const name in value) if (!isPlain(value[name], depth + 1)) return false;
+  return true;
 }
 
 function anyWithin(value: unknown, depth: number): string {
