@@ -71,9 +71,9 @@ export class RecordCodec {
 
   encode({ key, window, value }: Decoded): { key: Payload; value: Payload } {
     const { keys, window: kind } = this.#source;
-    const bytes = key === null || keys.length === 0 ? null : this.#key.encode(key);
+    const plain = key === null || keys.length === 0 ? null : this.#key.payloadOf(key);
     return {
-      key: bytes && kind && window ? withWindow(bytes, window, kind) : bytes,
+      key: plain !== null && kind && window ? withWindow(bytesOf(plain)!, window, kind) : plain,
       value: this.#value.payloadOf(value),
     };
   }

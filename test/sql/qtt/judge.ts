@@ -142,7 +142,7 @@ const brief = (record: CaseRecord | undefined): string =>
   record ? JSON.stringify({ ...record, topic: undefined }) : "none";
 
 async function shown(record: InputRecord, source: Stored, sandbox: Sandbox): Promise<CaseRecord> {
-  const bytes = record.key as Uint8Array | null;
+  const bytes = binary(record.key);
   const { key, window } =
     bytes && source.window ? splitWindow(bytes, source.window) : { key: bytes, window: undefined };
   const headers = record.headers.map(([KEY, value]) => ({
@@ -152,7 +152,7 @@ async function shown(record: InputRecord, source: Stored, sandbox: Sandbox): Pro
   return {
     topic: record.topic,
     key: await jsonOf(key, { source, part: "KEY", sandbox }),
-    value: await jsonOf(record.value as Uint8Array | null, { source, part: "VALUE", sandbox }),
+    value: await jsonOf(binary(record.value), { source, part: "VALUE", sandbox }),
     timestamp: numeral(record.timestamp),
     ...(window && {
       window: { start: numeral(window.start), end: numeral(window.end), type: source.window!.kind },
@@ -160,6 +160,9 @@ async function shown(record: InputRecord, source: Stored, sandbox: Sandbox): Pro
     ...(headers.length > 0 && { headers }),
   };
 }
+
+const binary = (payload: InputRecord["key"]): Uint8Array | null =>
+  typeof payload === "string" ? Buffer.from(payload) : payload;
 
 const numeral = (value: number): Numeral => new Numeral(String(value));
 
