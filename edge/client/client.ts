@@ -32,7 +32,7 @@ import {
 } from "./reading.ts";
 import type { ConsumeOptions } from "./tail-follower.ts";
 import type { TokenSource } from "./tokens.ts";
-import { segment, Transport } from "./transport.ts";
+import { segment, Transport, type Ask } from "./transport.ts";
 import { conditionHeaders, newIdempotencyKey, placesOf, writeAsk, type Acks } from "./writing.ts";
 
 export type {
@@ -228,6 +228,15 @@ export class Client {
     const answer = await this.#transport.open(ask);
     const bytes = await answer.response.arrayBuffer().finally(() => answer.close());
     return answer.response.status === 204 ? null : new Uint8Array(bytes);
+  }
+
+  /** @internal JSON to a route that has no method here. Unlike fetch() it leaves a node that hangs, and rejects with refusals. */
+  async ask({
+    body,
+    ...ask
+  }: Omit<Ask, "body" | "headers"> & { readonly body: object }): Promise<unknown> {
+    const headers = { "content-type": "application/json" };
+    return (await this.#transport.request({ ...ask, headers, body: JSON.stringify(body) })).json;
   }
 
   /** What has no method here (GET /v1/openapi.json lists all that a node does): one request, and the answer as it comes,

@@ -13,7 +13,6 @@ import type {
   ReadRecord,
   Topic,
 } from "../../../edge/client/client.ts";
-import { errorOfAnswer } from "../../../edge/client/errors.ts";
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { CursorWriter } from "../../records/cursor.ts";
@@ -60,18 +59,15 @@ export class Changelog {
   /** Rejects with `producer_fenced` when somebody else began later. */
   async acquire(signal: AbortSignal): Promise<void> {
     const fence = await this.#client.raiseFence(this.#fenceId, { signal });
-    // One attempt: a repeat of it that arrives late would let this owner in again, behind the next one.
-    const answer = await this.#client.fetch(
-      `/v1/topics/${this.topic}/partitions/${this.partition}/fence`,
-      {
-        method: "PUT",
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify({ token: String(fence.epoch) }),
-        signal,
-      },
-    );
-    const json: unknown = await answer.json().catch(() => null);
-    if (!answer.ok) throw errorOfAnswer({ status: answer.status, headers: answer.headers, json });
+    // Not repeated: a first attempt that arrives late would let this owner in again, behind the next one.
+    const path = `/v1/topics/${this.topic}/partitions/${this.partition}/fence`;
+    await this.#client.ask({
+      method: "PUT",
+      path,
+      body: { token: String(fence.epoch) },
+      repeatable: false,
+      signal,
+    });
     await this.#client.atomically([], { fence, signal });
     this.#fence = fence;
   }

@@ -19,8 +19,7 @@ const hugeKey = Uint8Array.of(tags.huge);
 
 /** The commits that make the epoch count, in order. */
 export function* commitsOf(epoch: Commit): Generator<Commit, void> {
-  const bytes = [epoch.outputs, epoch.rows].flat().reduce((sum, one) => sum + sizeOf(one), 0);
-  if (bytes <= commitBytesMax) {
+  if (bytesOf(epoch) <= commitBytesMax) {
     yield epoch;
     return;
   }
@@ -72,8 +71,11 @@ function partsOf({ rows, outputs }: Commit): Part[] {
   }));
 }
 
+export const bytesOf = ({ outputs, rows }: Commit): number =>
+  [...outputs, ...rows].reduce((sum, one) => sum + sizeOf(one), 0);
+
 /** About what a record counts for in a commit, bytes. */
-export function sizeOf({
+function sizeOf({
   key,
   value,
   headers,

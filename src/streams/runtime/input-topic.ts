@@ -154,8 +154,10 @@ export class InputTopic {
   read(doubtTick = 0): void {
     const { world, signal } = this.#around;
     if (signal.aborted) return;
-    if (world.monotonic() - this.#describedAt > (this.#topicId === null ? againMs : waitMs))
-      this.#inBackground(this.#describe());
+    const isDue =
+      world.monotonic() - this.#describedAt > (this.#topicId === null ? againMs : waitMs);
+    // Work that is done at once wakes the task, which would ask again and never let an answer in.
+    if (isDue && !this.#isDescribing) this.#inBackground(this.#describe());
     if (this.#isReading) return;
     const empty = this.partitions.filter((one) => one.head === undefined && !one.isOutOfReach);
     if (empty.some((one) => one.endSeenTick < doubtTick)) this.#inBackground(this.#readNow(empty));
@@ -240,7 +242,8 @@ export class InputTopic {
       } catch (error) {
         this.#throwIfLasting(error);
         if (hasCode(error, "unknown_topic_or_partition")) await this.#describe();
-        if (!signal.aborted) this.#around.warn(name, `Cannot read ${name}: ${String(error)}`);
+        if (!signal.aborted)
+          this.#around.warn(name, `Cannot read ${name}: ${(error as Error).message}`);
         await pause(world, againMs, signal);
       }
     }

@@ -4,7 +4,6 @@
 // Two may believe for a moment that they own a shard: the fence decides (changelog.ts), and the loser asks here again.
 
 import type { Client } from "../../../edge/client/client.ts";
-import { errorOfAnswer } from "../../../edge/client/errors.ts";
 import { namesOf } from "./changelog-format.ts";
 import { hasCode } from "./input-topic.ts";
 
@@ -52,17 +51,11 @@ export class Membership {
   }
 
   async #post(verb: "join" | "leave", wants: object, signal: AbortSignal): Promise<unknown> {
-    const answer = await this.#client.fetch(`/v1/groups/${namesOf(this.#app).owners}/${verb}`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({
-        ...wants,
-        ...(this.#token !== undefined && { token: this.#token, done: false }),
-      }),
-      signal,
-    });
-    const json: unknown = await answer.json().catch(() => null);
-    if (answer.ok) return json;
-    throw errorOfAnswer({ status: answer.status, headers: answer.headers, json });
+    const path = `/v1/groups/${namesOf(this.#app).owners}/${verb}`;
+    const body = {
+      ...wants,
+      ...(this.#token !== undefined && { token: this.#token, done: false }),
+    };
+    return await this.#client.ask({ method: "POST", path, body, repeatable: true, signal });
   }
 }

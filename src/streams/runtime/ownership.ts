@@ -15,11 +15,12 @@ import { openChangelog, topicOrNew, type Changelog, type Commit } from "./change
 import { checkShape, type Shape } from "./compatibility.ts";
 import { Epochs, isOurs, messageOf, placeOf, type Gathered } from "./epochs.ts";
 import { deadLetter, type Search } from "./failures.ts";
-import { commitsAfter, commitsOf } from "./huge-epoch.ts";
+import { bytesOf, commitsAfter, commitsOf } from "./huge-epoch.ts";
 import { Progress } from "./progress.ts";
 import type { StateFile } from "./state-file.ts";
 import type { Task } from "./task.ts";
 import { claimView, definitionOf, viewRecord } from "./view-row.ts";
+import { withDeadline } from "./waiting.ts";
 
 /** Nothing of the epoch counts; the search for the record at fault goes on. */
 export class EpochRefused extends Error {}
@@ -40,6 +41,8 @@ const refusals = new Set([
 ]);
 /** Failed records that are logged, of each epoch. */
 const loggedMax = 3;
+const commitMsMax = 8_000;
+const slowBytesPerMs = 100;
 
 export function shapeOf({ graph, layouts }: Task): Shape {
   return {
@@ -208,8 +211,16 @@ export class Ownership {
     const kept = [...own, jsonRecord(tags.end, end)];
     let offset = 0;
     for (const commit of commitsOf({ rows: [...rows, ...kept], outputs }))
-      offset = await this.#changelog.commit(commit, this.#parts.over);
+      offset = await this.#send(commit);
     this.#parts.file.acknowledged(kept, offset);
+  }
+
+  /** To give up on a node that hangs costs a new fence; the client would wait half a minute. */
+  #send(commit: Commit): Promise<number> {
+    const limit = { ms: commitMsMax + bytesOf(commit) / slowBytesPerMs, signal: this.#parts.over };
+    return withDeadline(this.#task.world, limit, (signal) =>
+      this.#changelog.commit(commit, signal),
+    );
   }
 
   #putAside(record: InputRecord, error: unknown): readonly OutputRecord[] | null {

@@ -2,7 +2,6 @@
 // topics, whose records are deleted once they were dealt with. Nothing depends on either, so a failure is only warned of.
 
 import type { Client } from "../../../edge/client/client.ts";
-import { errorOfAnswer } from "../../../edge/client/errors.ts";
 import type { World } from "../../world.ts";
 import { namesOf, type Positions } from "./changelog-format.ts";
 import { messageOf } from "./epochs.ts";
@@ -46,38 +45,32 @@ export class Progress {
   }
 
   async #tell(positions: Positions): Promise<void> {
-    const { world, signal, warn } = this.#parts;
+    const { client, app, world, signal, warn } = this.#parts;
     const offsets = Object.entries(positions).flatMap(([topic, position]) =>
       position.offsets.flatMap((offset, partition) =>
         offset < 0 ? [] : [{ topic, partition, offset }],
       ),
     );
-    const body = JSON.stringify({ offsets });
-    if (offsets.length === 0 || body === this.#told) return;
+    const text = JSON.stringify(offsets);
+    if (offsets.length === 0 || text === this.#told) return;
     try {
       await withDeadline(world, { ms: patienceMs, signal }, async (limited) => {
         await this.#purge(offsets, limited);
-        await this.#commit(body, limited);
+        const path = `/v1/groups/${namesOf(app).lagGroup}/offsets`;
+        await client.ask({
+          method: "POST",
+          path,
+          body: { offsets },
+          repeatable: true,
+          signal: limited,
+        });
       });
-      this.#told = body;
+      this.#told = text;
       warn("progress", null);
     } catch (error) {
       if (!signal.aborted)
         warn("progress", `Cannot tell how far the app has got: ${messageOf(error)}`);
     }
-  }
-
-  async #commit(body: string, signal: AbortSignal): Promise<void> {
-    const { client, app } = this.#parts;
-    const headers = { "content-type": "application/json" };
-    const answer = await client.fetch(`/v1/groups/${namesOf(app).lagGroup}/offsets`, {
-      method: "POST",
-      headers,
-      body,
-      signal,
-    });
-    const json: unknown = await answer.json().catch(() => null);
-    if (!answer.ok) throw errorOfAnswer({ status: answer.status, headers: answer.headers, json });
   }
 
   async #purge(

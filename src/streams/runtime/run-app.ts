@@ -24,7 +24,7 @@ interface Role {
   readonly done: Promise<void>;
 }
 
-const patienceMs = 5_000;
+const patienceMs = 10_000;
 
 /** See App.run(). */
 export async function runApp(

@@ -28,9 +28,10 @@ export async function withDeadline<T>(
 }
 
 const timedOut = (ms: number): RivuletError =>
-  new RivuletError(`No answer came within ${ms} ms`, {
+  new RivuletError(`No answer came within ${Math.round(ms)} ms`, {
     code: "attempt_timed_out",
     retryable: true,
+    sideEffects: "unknown",
   });
 
 /** Wakes those who wait now; a ring that nobody hears is forgotten. */

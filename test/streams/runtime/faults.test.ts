@@ -150,6 +150,18 @@ test("a task that slept between raising the fence and setting the token gives up
   await books.check({ hasOutputs: false });
 });
 
+test("a task works on while a question about its topic has no answer", async () => {
+  await using rig = await Rig.start();
+  const books = new Books(rig);
+  let asked = 0;
+  const network: Network = (_, send, { pathname }) =>
+    pathname === "/v1/topics/transfers" && ++asked > 1 ? new Promise(() => undefined) : send();
+  await books.send(10);
+  rig.run({ graph: bank({ hasOutputs: false }), network, world: hasty });
+  await until("the second question", () => asked > 1);
+  await books.check({ hasOutputs: false });
+});
+
 test("a skipped record leaves nothing of what it had changed", async () => {
   await using rig = await Rig.start();
   const books = new Books(rig);

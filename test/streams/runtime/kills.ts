@@ -1,6 +1,6 @@
 // Real nodes and real processes of an app are killed, paused and moved under load; then the books must be exact.
 //
-//   bun test/streams/runtime/kills.ts [--seconds 60] [--seed 1] [--shards 1] [--views-only] [--deployed]
+//   bun test/streams/runtime/kills.ts [--seconds 90] [--seed 1] [--shards 1] [--views-only] [--deployed]
 //
 // It compares each account's sum, count, minimum and maximum at every node, and that each transfer has one receipt. With one
 // shard also the bank test: every total that was committed, and every state that a live tail showed, sums to 0.
@@ -19,7 +19,7 @@ import { readAll, until } from "./rig.ts";
 
 const { values: given } = parseArgs({
   options: {
-    seconds: { type: "string", default: "60" },
+    seconds: { type: "string", default: "90" },
     seed: { type: "string", default: "1" },
     shards: { type: "string", default: "1" },
     "views-only": { type: "boolean", default: false },
@@ -44,6 +44,7 @@ const env = { ...process.env, RIVULET_URL: urls.join() };
 const client = connect(urls, { attemptMsMax: 3_000 });
 const transfers: Transfer[] = [];
 const done = new Map<string, number>();
+let [owner, struck] = [0, 0];
 const processes = given.deployed ? [] : [0, 1, 2].map(spawn);
 let isLoading = true;
 
@@ -59,12 +60,14 @@ try {
     },
   });
   const loading = send();
-  for (
-    const end = Date.now() + 1_000 * Number(given.seconds);
-    Date.now() < end;
-    await Bun.sleep(faults.between(1_000, 4_000))
-  )
+  for (const end = Date.now() + 1_000 * Number(given.seconds); Date.now() < end;) {
+    // Each fault meets an app at work.
+    const [before, began] = [sums.seen, Date.now()];
+    await until("the app to go on", () => sums.seen >= before + 10, 90_000);
+    console.log(`   at work after ${Date.now() - began} ms more`);
+    await Bun.sleep(faults.between(0, 1_500));
     await strike();
+  }
   isLoading = false;
   await loading;
   console.log(
@@ -91,7 +94,14 @@ try {
 function spawn(place: number) {
   const cwd = join(folder, String(place));
   mkdirSync(cwd, { recursive: true });
-  return Bun.spawn([process.execPath, appFile], { cwd, env, stdout: "inherit", stderr: "inherit" });
+  const child = Bun.spawn([process.execPath, appFile], { cwd, env, stderr: "pipe" });
+  const write = (bytes: Uint8Array): void => {
+    const text = Buffer.from(bytes).toString().trimEnd();
+    if (text.includes("Running")) owner = place;
+    console.log(text.replaceAll(/^/gm, `   ${place} `));
+  };
+  void child.stderr.pipeTo(new WritableStream({ write }));
+  return child;
 }
 
 async function deploy(): Promise<void> {
@@ -118,18 +128,15 @@ async function send(): Promise<void> {
   }
 }
 
-/** One of the app's faults strikes every process but one, so that it mostly meets an owner. */
+/** The faults take turns. Those of the app strike the process that has last begun to own a shard. */
 async function strike(): Promise<void> {
-  const [node, spared] = [faults.pick(cluster.nodes), faults.below(3)];
-  const places = [...processes.keys()].filter((place) => place !== spared);
+  const [node, place] = [faults.pick(cluster.nodes), owner];
   const replace = async (signal: NodeJS.Signals, isWiped: boolean): Promise<void> => {
-    for (const place of places) {
-      assert.equal(processes[place].exitCode, null, "A process of the app has ended by itself");
-      processes[place].kill(signal);
-      await processes[place].exited;
-      if (isWiped) rmSync(join(folder, String(place)), { recursive: true });
-      processes[place] = spawn(place);
-    }
+    assert.equal(processes[place].exitCode, null, "A process of the app has ended by itself");
+    processes[place].kill(signal);
+    await processes[place].exited;
+    if (isWiped) rmSync(join(folder, String(place)), { recursive: true });
+    processes[place] = spawn(place);
   };
   const ofNodes = {
     "node killed": () =>
@@ -147,17 +154,16 @@ async function strike(): Promise<void> {
     "app killed, its disk lost": () => replace("SIGKILL", true),
     "app stopped in order": () => replace("SIGTERM", false),
     "app paused beyond its session": async () => {
-      for (const place of places) processes[place].kill("SIGSTOP");
+      processes[place].kill("SIGSTOP");
       await Bun.sleep(9_000);
-      for (const place of places) processes[place].kill("SIGCONT");
+      processes[place].kill("SIGCONT");
     },
   };
   const all = Object.entries({
     ...ofNodes,
     ...(given.deployed ? { "deployed again": deploy } : ofProcesses),
   });
-  const [name, fault] =
-    all[(faults.below(2) + [...done.values()].reduce((sum, times) => sum + times, 0)) % all.length];
+  const [name, fault] = all[(Number(given.seed) + struck++) % all.length];
   console.log(`-- ${name}`);
   done.set(name, (done.get(name) ?? 0) + 1);
   await fault();
