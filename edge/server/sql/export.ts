@@ -11,7 +11,10 @@ import type { RouteContext } from "../route-context.ts";
 import { refusalOfSql, ScriptCall } from "./script-call.ts";
 
 export async function answerExport(call: RouteContext): Promise<HttpAnswer> {
-  const { to, source: name } = call.query as { to: "flink" | "risingwave"; source?: string };
+  const { to = "flink", source: name } = call.query as {
+    to?: "flink" | "risingwave";
+    source?: string;
+  };
   const { request, headers } = call.context;
   try {
     const { broker, jobs, rights, owner, signal } = await new ScriptCall(call).parts();

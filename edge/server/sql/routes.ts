@@ -35,7 +35,7 @@ export const sqlRoutes: readonly Route[] = [
     resource: "topic",
     of: "any",
     query: {
-      to: { required: true, schema: { type: "string", enum: ["flink", "risingwave"] } },
+      to: { schema: { type: "string", enum: ["flink", "risingwave"], default: "flink" } },
       source: {
         schema: { type: "string", description: "One stream or table; the default is all" },
       },
