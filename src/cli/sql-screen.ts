@@ -35,13 +35,15 @@ export class SqlScreen {
     if ("cursor" in line && line.warning !== undefined) this.#warn(printable(line.warning));
     await (this.#live === null ? this.#flush() : this.#draw(this.#live));
     if (!("done" in line)) return;
+    this.#live = null;
     if (line.message !== undefined) this.#terminal.say(printable(line.message, "\n"));
     else this.#terminal.say(`(${plural(line.count, "row")})`);
   }
 
   #begin(head: HeadLine): void {
-    // The same query, resumed.
     if (head.from === "cursor") return;
+    // The same query, which begins anew after a break.
+    if (this.#live !== null) return void (this.#live = new ShownRows(liveRowsMax));
     [this.#head, this.#page, this.#hasTitles, this.#linesDrawn] = [head, [], false, 0];
     this.#warning = "";
     const isInPlace = head.live !== undefined && this.#terminal.screen() !== null;

@@ -207,3 +207,18 @@ test("a record with a schema is read, also where its bytes happen to be UTF-8", 
     expect(await sql.rows(`${made}; ${inserted}; SELECT n FROM ${format}S`)).toEqual([[1], [1000]]);
   }
 });
+
+test("a push query over a table gives its rows first, unless it is told to begin at the latest; so it does after a restart", async () => {
+  await using broker = await startBroker();
+  const [sql, late] = [sqlAt(broker.url), sqlAt(broker.url)];
+  await sql.rows(`${orders} ${revenue} ${insert("'ann', 5")}`);
+  await sql.until("SELECT total FROM revenue", [[5]]);
+  await late.rows("SET 'auto.offset.reset' = 'latest'");
+  await using whole = await sql.follow("SELECT * FROM revenue EMIT CHANGES");
+  await using changes = await late.follow("SELECT * FROM revenue EMIT CHANGES");
+  expect(await whole.rows(1)).toEqual([["ann", 5]]);
+  await broker.restart();
+  await broker.send("orders", { key: "bob", value: { total: 7 } });
+  expect(await changes.rows(1)).toEqual([["bob", 7]]);
+  expect((await whole.rows(3)).map(String).sort()).toEqual(["ann,5", "ann,5", "bob,7"]);
+});

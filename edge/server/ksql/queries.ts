@@ -89,7 +89,9 @@ export async function closeQuery(call: RouteContext): Promise<object> {
 }
 
 async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer> {
-  const request = await requestOf(call);
+  const asked = await requestOf(call);
+  // As in ksqlDB, also over a table.
+  const request = { ...asked, properties: { "auto.offset.reset": "latest", ...asked.properties } };
   try {
     const scriptCall = new ScriptCall(call);
     const script = new Script(await scriptCall.parts(), request);
@@ -105,7 +107,7 @@ async function answerQuery(call: RouteContext, wanted: Form): Promise<HttpAnswer
     return await scriptCall.stream(textsOf(script.run(), { form, scriptCall }), {
       type: form.type,
       idle: "\n",
-      broken: (why) => `${form.broken(why)}${form.isArray ? "]" : "\n"}`,
+      broken: (why) => `${form.broken(why)}${form.isArray ? "]" : ""}\n`,
     });
   } catch (thrown) {
     const error = {
@@ -148,7 +150,7 @@ async function* textsOf(
       } else if (event.type === "rows") yield joined(event.rows.map((row) => form.row(row)));
       else if (event.type === "done") done = event;
     }
-    if (head !== undefined && form.isArray) yield `${form.end(head, done) ?? ""}]`;
+    if (head !== undefined && form.isArray) yield `${form.end(head, done) ?? ""}]\n`;
   } catch (thrown) {
     if (isOwed) yield behind;
     throw thrown;

@@ -7,11 +7,13 @@ import { Buffer } from "node:buffer";
 import type { TaskContext } from "../../jobs/task.ts";
 import type { Positions } from "../../streams/runtime/changelog-format.ts";
 import { runTransient } from "../../streams/runtime/transient.ts";
+import type { StreamingQuery } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import type { PushPlan } from "../plan.ts";
+import { startOf } from "../plan/properties.ts";
 import { pushedRow, transientGraph } from "../run.ts";
 import type { RunEnvironment } from "./environment.ts";
-import type { Head, ResultRow, Rows, SqlEvent } from "./events.ts";
+import type { Head, ResultRow, Rows, SqlEvent, Start } from "./events.ts";
 
 interface Push {
   readonly plan: PushPlan;
@@ -27,9 +29,18 @@ export async function* pushEvents(context: TaskContext, push: Push): AsyncGenera
   const { plan, text, environment } = push;
   const given = push.cursor === undefined ? undefined : readCursor(push.cursor);
   const resumes = plan.resumes && plan.yields === "stream";
+  const { graph, from } = transientGraph(wholeTables(plan.query), environment);
+  const topics = plan.query.reads.flatMap(({ kind, topic }) =>
+    topic === undefined ? [] : [{ kind, name: topic.name }],
+  );
+  const readAnew = topics
+    .filter(({ kind, name }) => kind !== "stream" && from(name) === "earliest")
+    .map(({ name }) => name);
+  const start = topics.every(({ name }) => from(name) === "earliest") ? "earliest" : "latest";
   const epochs = runTransient({
     ...context,
-    ...transientGraph(plan.query, environment),
+    graph,
+    from,
     changes: environment.changes,
     positions: given?.positions,
     until: plan.untilEnd ? "end" : undefined,
@@ -39,7 +50,7 @@ export async function* pushEvents(context: TaskContext, push: Push): AsyncGenera
   let first: Positions | undefined;
   for await (const { outputs, positions } of epochs) {
     if (first === undefined)
-      yield headOf(context, { ...push, isResumed: resumes && given !== undefined });
+      yield headOf(context, { ...push, from: resumes && given !== undefined ? "cursor" : start });
     first ??= positions;
     const rows = outputs.slice(0, (plan.limit ?? Infinity) - count).map(pushedRow);
     count += rows.length;
@@ -50,19 +61,22 @@ export async function* pushEvents(context: TaskContext, push: Push): AsyncGenera
     }
     const cursor = plan.untilEnd
       ? ""
-      : cursorOf(plan, { positions: resumes ? positions : first, count });
+      : cursorOf({ positions: resumes ? positions : first, count }, readAnew);
     const warning = environment.takeTrouble() ?? undefined;
     if (!plan.untilEnd || warning !== undefined) yield { type: "cursor", cursor, warning };
   }
   yield { type: "done", text };
 }
 
-function headOf(
-  { world }: TaskContext,
-  { plan, text, isResumed }: Push & { isResumed: boolean },
-): Head {
-  const isWhole = plan.query.reads.every(({ kind }) => kind !== "stream");
-  const from = isResumed ? "cursor" : isWhole ? "earliest" : plan.query.from;
+/** Who follows a table wants to see its rows, unless they have said otherwise. */
+function wholeTables(query: StreamingQuery): StreamingQuery {
+  const isOfTables = query.reads.every(({ kind }) => kind !== "stream");
+  return isOfTables && startOf(query.settings) === undefined
+    ? { ...query, from: "earliest" }
+    : query;
+}
+
+function headOf({ world }: TaskContext, { plan, text, from }: Push & { from: Start }): Head {
   const queryId = `transient_${Buffer.from(world.randomBytes(8)).toString("hex")}`;
   return {
     type: "head",
@@ -90,11 +104,8 @@ interface Place {
   readonly count: number;
 }
 
-function cursorOf({ query }: PushPlan, { positions, count }: Place): string {
-  const tables = query.reads
-    .filter(({ kind }) => kind !== "stream")
-    .map(({ topic }) => topic?.name);
-  const streams = Object.entries(positions).filter(([topic]) => !tables.includes(topic));
+function cursorOf({ positions, count }: Place, readAnew: readonly string[]): string {
+  const streams = Object.entries(positions).filter(([topic]) => !readAnew.includes(topic));
   const kept = streams.map(([topic, { topicId, offsets }]) => [topic, topicId, offsets]);
   return Buffer.from(JSON.stringify([count, ...kept])).toString("base64url");
 }

@@ -12,7 +12,7 @@ const format = /^\w{1,20}$/;
 const properties: Readonly<Record<string, readonly [values: RegExp, byDefault: string]>> = {
   "auto.offset.reset": [
     /^(?:earliest|latest)$/i,
-    "earliest for CREATE .. AS, latest for a push query",
+    "earliest for CREATE .. AS, latest for a push query over a stream",
   ],
   "cache.max.bytes.buffering": [count, "the net change of each commit; 0: every change"],
   "ksql.fail.on.production.error": [flag, "true"],
