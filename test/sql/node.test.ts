@@ -222,3 +222,18 @@ test("a push query over a table gives its rows first, unless it is told to begin
   expect(await changes.rows(1)).toEqual([["bob", 7]]);
   expect((await whole.rows(3)).map(String).sort()).toEqual(["ann,5", "ann,5", "bob,7"]);
 });
+
+test.each([
+  ["README.md", [1, 12]],
+  ["docs/sql.md", ["bob", 7]],
+])("the statements of %s run", async (page, row) => {
+  await using broker = await startBroker();
+  if (page === "README.md") await broker.send("orders", { value: { total: 12 } });
+  const text = await Bun.file(`${import.meta.dir}/../../${page}`).text();
+  const blocks = [...text.matchAll(/^```sql\n(.*?)^```/gms)].map(([, block]) => block);
+  await using pushed = await sqlAt(broker.url).follow(blocks.join(""));
+  await eventually(
+    () => pushed.rows(1),
+    (rows) => rows.some((one) => Bun.deepEquals(one, row)),
+  );
+});
