@@ -23,7 +23,9 @@ export interface AtomicOptions {
   readonly offsets?: {
     readonly group: string;
     readonly token?: string | undefined;
-    readonly offsets?: readonly (Place & { readonly offset: number })[] | undefined;
+    /** With `topicId`, a topic that was made anew under the name is `topic_recreated`. */
+    readonly offsets?:
+      readonly (Place & { readonly offset: number; readonly topicId?: string })[] | undefined;
   };
   /** Where these partitions' logs must end; else `expected_offset_mismatch`. */
   readonly conditions?: readonly (Place & { readonly expectedOffset: number })[];

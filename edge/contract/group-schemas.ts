@@ -150,7 +150,14 @@ export const groupShapes = {
       offsets: {
         ...listOf({
           type: "object",
-          properties: committed,
+          properties: {
+            ...committed,
+            topicId: {
+              type: "string",
+              maxLength: 64,
+              description: "If the topic has another, 410 topic_recreated",
+            },
+          },
           required: ["topic", "partition", "offset"],
           additionalProperties: false,
         }),
@@ -303,6 +310,7 @@ export interface GroupBodies {
     readonly offsets: readonly (PartitionOffset & {
       readonly leaderEpoch?: number;
       readonly metadata?: string;
+      readonly topicId?: string;
     })[];
     readonly token?: string;
   };

@@ -86,11 +86,15 @@ export async function checkOffsets(
 ): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
   const forbidden = offsets.find(({ topic }) => !mayRead(call, topic));
   if (forbidden !== undefined) return notReadable(call, forbidden.topic);
-  const isUnknown = ({ topic }: Offset): boolean =>
-    call.services.broker.topics.named(topic) === null;
-  if (offsets.some(isUnknown)) await call.services.broker.cluster.catchUp();
-  const unknown = offsets.find(isUnknown);
-  if (unknown !== undefined) return unknownTopic(call, unknown.topic);
+  const idOf = (topic: string) => call.services.broker.topics.named(topic)?.topicId;
+  const isStrange = ({ topic, topicId = idOf(topic) }: Offset): boolean =>
+    topicId === undefined || topicId !== idOf(topic);
+  if (offsets.some(isStrange)) await call.services.broker.cluster.catchUp();
+  const strange = offsets.find(isStrange)?.topic;
+  if (strange !== undefined)
+    return idOf(strange) === undefined
+      ? unknownTopic(call, strange)
+      : refuse("topic_recreated", `The offsets are of an earlier topic ${strange}`);
   const fault = await offsetFault(
     call,
     offsets.map(({ topic, partition, offset }) => ({ topic, partition, next: offset })),
@@ -100,7 +104,7 @@ export async function checkOffsets(
     Map.groupBy(offsets, ({ topic }) => topic),
     ([topic, ones]) => ({
       topic,
-      topicId: call.services.broker.topics.named(topic)?.topicId ?? "",
+      topicId: ones[0].topicId ?? idOf(topic) ?? "",
       partitions: ones.map(({ partition, offset, leaderEpoch = -1, metadata = "" }) => {
         return { partition, offset, leaderEpoch, metadata };
       }),

@@ -139,7 +139,7 @@ test.concurrent(
     await broker.send("poison", [...numbered(1, 13, 2), { value: "{no json" }, ...numbered(3)]);
     await put("poison", picky("poison", { refuses: 13 }));
     expect((await task("poison", ({ trace }) => trace !== null)).trace).toContain(
-      "poison-0 at offset 3",
+      "poison-0 at offset 1",
     );
     expect(await rivulet("status poison")).toMatchObject({
       out: expect.stringContaining("poison: sink picky"),
@@ -166,6 +166,61 @@ test.concurrent(
     ]);
   },
 );
+
+const committedBy = async (name: string) =>
+  (await ask(`GET /v1/groups/connect-${name}/offsets`)).json["items"];
+const logged = (name: string, text: RegExp) =>
+  eventually(
+    () => ask(`GET /v1/connectors/${name}/logs`),
+    (answer) => text.test(answer.text),
+  );
+
+test.concurrent.each([
+  ["refused", { value: { n: 13 } }],
+  ["unreadable", { value: "{no json" }],
+])("a sink stops just before a record that is %s, however often it tries", async (name, poison) => {
+  await broker.send(name, [...numbered(1, 2), poison, ...numbered(3)]);
+  await put(name, picky(name, { refuses: 13 }));
+  await logged(name, /at offset 2.*at offset 2/);
+  expect(await files.lines(name, 0)).toEqual([`${name} 1 0`, `${name} 2 0`]);
+  expect(await committedBy(name)).toMatchObject([{ offset: 2 }]);
+  await ask(`DELETE /connectors/${name}`);
+});
+
+test.concurrent(
+  "a sink that begins at the end keeps that place while its target is away",
+  async () => {
+    await broker.send("end", numbered(1));
+    await put(
+      "end",
+      picky("end", { "consumer.override.auto.offset.reset": "latest", opens: false }),
+    );
+    await task("end", ({ trace }) => trace !== null);
+    await broker.send("end", numbered(2));
+    await put("end", picky("end", { "consumer.override.auto.offset.reset": "latest" }));
+    await eventually(
+      () => committedBy("end"),
+      (items) => JSON.stringify(items).includes('"offset":2'),
+    );
+    expect(await files.lines("end", 0)).toEqual(["end 2 0"]);
+  },
+);
+
+test.concurrent("a sink's offsets in a deleted topic do not count in a new one", async () => {
+  writeFileSync(join(files.path, "anew.away"), "");
+  await broker.send("anew", numbered(1, 2));
+  await put("anew", picky("anew"));
+  // By then a commit is due.
+  await logged("anew", /Next try in 1600 ms/);
+  await ask("DELETE /v1/topics/anew");
+  await broker.send("anew", numbered(3, 4, 5));
+  rmSync(join(files.path, "anew.away"));
+  const lines = await eventually(
+    () => files.lines("anew", 0),
+    (all) => all.includes("anew 5 0"),
+  );
+  expect(lines).toEqual([1, 2, 3, 4, 5].map((n) => `anew ${n} 0`));
+});
 
 test.concurrent("a sink waits for its topic and its target, and can be rewound", async () => {
   writeFileSync(join(files.path, "late.away"), "");

@@ -21,6 +21,12 @@ export interface DeliveryParts {
   readonly bury: (letters: readonly AtomicRecord[]) => Promise<unknown>;
 }
 
+/** A record that can be neither written nor passed over. All before it are dealt with. */
+export interface Obstacle {
+  readonly origin: Origin;
+  readonly error: unknown;
+}
+
 type Pair = readonly [record: SinkRecord, letter: Letter];
 
 const retryMs = { first: 100, max: 30_000 } as const;
@@ -35,9 +41,11 @@ export class Delivery {
     this.#parts = parts;
   }
 
-  async deliver(letters: readonly Letter[]): Promise<void> {
+  /** null: all are dealt with. Rejects when the target fails, which may then have any of them. */
+  async deliver(letters: readonly Letter[]): Promise<Obstacle | null> {
     const { pipeline } = this.#parts.instance;
     const pairs: Pair[] = [];
+    let obstacle: Obstacle | null = null;
     for (const letter of letters) {
       try {
         const decoded = pipeline.decode(letter, {
@@ -48,11 +56,12 @@ export class Delivery {
         const record = pipeline.transform(decoded instanceof Promise ? await decoded : decoded);
         if (record !== null) pairs.push([record, letter]);
       } catch (thrown) {
-        this.#giveUp(letter, pipeline.stage, thrown);
+        obstacle = this.#giveUp(letter, pipeline.stage, thrown);
+        if (obstacle !== null) break;
       }
     }
     await this.#bury();
-    await this.#write(pairs);
+    return (await this.#write(pairs)) ?? obstacle;
   }
 
   /** The first record of each partition that is not stored yet. */
@@ -60,29 +69,36 @@ export class Delivery {
     return (await this.#persist(async () => await this.#parts.writer.flush?.({ closing }))) ?? [];
   }
 
-  async #write(pairs: readonly Pair[]): Promise<void> {
-    if (pairs.length === 0) return;
+  async #write(pairs: readonly Pair[]): Promise<Obstacle | null> {
+    if (pairs.length === 0) return null;
     const { writer, progress } = this.#parts;
     const records = pairs.map(([record]) => record);
     try {
       await this.#persist(() => writer.write(records));
       progress.done(records.length);
+      return null;
     } catch (thrown) {
       if (!isDataError(thrown)) throw thrown;
-      if (pairs.length === 1) {
-        this.#giveUp(pairs[0][1], "TASK_PUT", thrown);
-        return await this.#bury();
-      }
-      await this.#write(pairs.slice(0, pairs.length >> 1));
-      await this.#write(pairs.slice(pairs.length >> 1));
+      const half = pairs.length >> 1;
+      if (half > 0)
+        return (await this.#write(pairs.slice(0, half))) ?? (await this.#write(pairs.slice(half)));
+      const obstacle = this.#giveUp(pairs[0][1], "TASK_PUT", thrown);
+      await this.#bury();
+      return obstacle;
     }
   }
 
-  #giveUp(letter: Letter, stage: Stage, error: unknown): void {
+  /** null: it is passed over. */
+  #giveUp(letter: Letter, stage: Stage, thrown: unknown): Obstacle | null {
     const progress: Progress = this.#parts.progress;
-    progress.skip(error, `${placeOf(letter.first)} at offset ${letter.first.offset}`);
-    const dead = deadLetterOf(letter, { stage, error }, this.#parts);
+    try {
+      progress.skip(thrown, `${placeOf(letter.first)} at offset ${letter.first.offset}`);
+    } catch (error) {
+      return { origin: letter.origin, error };
+    }
+    const dead = deadLetterOf(letter, { stage, error: thrown }, this.#parts);
     if (dead !== null) this.#dead.push(dead);
+    return null;
   }
 
   /** Some at a time: their headers make them much larger than the page was. */

@@ -11,7 +11,16 @@ export interface Arrival {
   readonly topic: string;
   readonly letters: readonly Letter[];
   /** The next offsets behind them. */
-  readonly next: readonly Origin[];
+  readonly next: readonly SinkPartition[];
+}
+
+/** The next offsets when the record at `origin`, and all that arrived behind it, are left for later. */
+export function nextBefore({ letters, next }: Arrival, origin: Origin): SinkPartition[] {
+  const left = letters.slice(letters.findIndex((letter) => letter.origin === origin));
+  return next.map((place) => {
+    const first = left.find((letter) => letter.origin.partition === place.partition);
+    return { ...place, offset: first?.origin.offset ?? place.offset };
+  });
 }
 
 /** Of one topic. `until`: where reading stops; left out: nowhere. */

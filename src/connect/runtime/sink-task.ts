@@ -3,14 +3,15 @@
 //   raise the fence --> the group's offsets --> open(), which may know better --> deliver --> each second: flush(), commit
 //
 // Promise: an offset is committed only behind what the sink has stored, so every record arrives at least once. No fence reaches
-// the target: exactly once is the sink's own work, by `start` and by what its target refuses.
+// the target: exactly once is the sink's own work, by `start` and by what its target refuses. A task that fails on a record
+// commits up to that record first: its next tries repeat nothing, and whoever moves the offset past it loses nothing else.
 
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
 import type { Task } from "../../jobs/task.ts";
 import { parseConfig } from "../config.ts";
 import { groupOf, sinkSettings, type ConnectorSpec } from "../connector-spec.ts";
 import type { Origin } from "../data.ts";
-import type { Sink, SinkWriter } from "../plugin.ts";
+import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
 import { assign, describe, placeOf, shapeOf, topicsOf } from "./assignment.ts";
 import type { Assigned, SinkSettings } from "./assignment.ts";
 import { revived } from "./dead-letters.ts";
@@ -18,7 +19,7 @@ import { Delivery } from "./delivery.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
-import { SinkReader, type Arrival } from "./sink-reader.ts";
+import { nextBefore, SinkReader, type Arrival } from "./sink-reader.ts";
 
 const flushMs = 1_000;
 /** How often it looks whether its topics have changed, ms: while one is missing, and else. */
@@ -37,7 +38,7 @@ export class SinkSession {
   readonly #progress: Progress;
   readonly #settings: SinkSettings;
   /** Behind what was handed to the sink, and as the group has them; by placeOf(). */
-  readonly #delivered = new Map<string, Origin>();
+  readonly #delivered = new Map<string, SinkPartition>();
   readonly #committed = new Map<string, number>();
   #shape = "";
   #lookAt = 0;
@@ -57,13 +58,22 @@ export class SinkSession {
     const fence = await this.#task.raiseFence();
     const { rewinds } = await new StoredOffsets(client, spec.name).read();
     const partitions = [...(await this.#assign()), ...(await this.#assignDeadLetters())];
+    // Else each try would begin at a later end.
+    if (this.#settings["consumer.override.auto.offset.reset"] === "latest") {
+      this.#reach(partitions.filter(({ offset, end }) => offset === end));
+      await this.#commit([], fence);
+    }
     const over = new AbortController();
     const hurry = (): void => void world.setTimer(lastFlushMs, () => over.abort());
     signal.addEventListener("abort", hurry);
     let writer: SinkWriter | undefined;
     try {
       writer = await module.open({ ...context, signal: over.signal, partitions, rewinds });
-      await this.#deliverAll(writer, this.#starts(partitions, writer), fence);
+      const starts = this.#starts(partitions, writer);
+      this.#reach(starts);
+      // After a crash the target is ahead of the group, and a change of offsets goes on from the group's.
+      await this.#commit([], fence);
+      await this.#deliverAll(writer, starts, fence);
     } finally {
       signal.removeEventListener("abort", hurry);
       over.abort();
@@ -88,7 +98,7 @@ export class SinkSession {
           wake();
         });
         const goesOn = (): boolean => !isDue && !signal.aborted;
-        while (goesOn()) await this.#deliver(delivery, await reader.next());
+        while (goesOn()) await this.#deliver(delivery, await reader.next(), fence);
         await this.#commit(await delivery.flush(false), fence);
       } while (!signal.aborted && !(await this.#haveTopicsChanged()));
       await this.#commit(await delivery.flush(true), fence);
@@ -98,14 +108,22 @@ export class SinkSession {
     }
   }
 
-  async #deliver(delivery: Delivery, arrival: Arrival | null): Promise<void> {
+  async #deliver(delivery: Delivery, arrival: Arrival | null, fence: Fence): Promise<void> {
     if (arrival === null) return;
     const { topic, letters, next } = arrival;
     const areDead = topic === this.#settings["errors.deadletterqueue.topic.name"];
     const { name } = this.#task.spec;
-    await delivery.deliver(areDead ? letters.flatMap((one) => revived(one, name) ?? []) : letters);
-    for (const place of next) this.#delivered.set(placeOf(place), place);
+    const own = areDead ? letters.flatMap((one) => revived(one, name) ?? []) : letters;
+    const obstacle = await delivery.deliver(own);
+    this.#reach(obstacle === null ? next : nextBefore(arrival, obstacle.origin));
     if (letters.length > 0) this.#progress.used(topic);
+    if (obstacle === null) return;
+    await this.#commit(await delivery.flush(true), fence);
+    throw obstacle.error;
+  }
+
+  #reach(places: readonly SinkPartition[]): void {
+    for (const place of places) this.#delivered.set(placeOf(place), place);
   }
 
   async #commit(unstored: readonly Origin[], fence: Fence): Promise<void> {
@@ -115,9 +133,12 @@ export class SinkSession {
       this.#committed.clear();
     }
     const held = new Map(unstored.map((one) => [placeOf(one), one.offset]));
-    const offsets = Array.from(this.#delivered, ([place, { topic, partition, offset }]) => {
-      return { topic, partition, offset: Math.min(offset, held.get(place) ?? Infinity) };
-    }).filter((one) => one.offset !== this.#committed.get(placeOf(one)));
+    const offsets = Array.from(
+      this.#delivered,
+      ([place, { topic, topicId, partition, offset }]) => {
+        return { topic, topicId, partition, offset: Math.min(offset, held.get(place) ?? Infinity) };
+      },
+    ).filter((one) => one.offset !== this.#committed.get(placeOf(one)));
     if (offsets.length === 0) return;
     const group = groupOf(this.#task.spec.name);
     await this.#task.client.atomically([], { fence, offsets: { group, offsets } });
@@ -134,9 +155,7 @@ export class SinkSession {
         this.#task.warn(`gap ${place}`, gone);
         this.#task.log("warn", gone);
       }
-      const begun = { ...one, offset: Math.max(wanted, one.logStartOffset) };
-      this.#delivered.set(place, begun);
-      return begun;
+      return { ...one, offset: Math.max(wanted, one.logStartOffset) };
     });
   }
 
