@@ -268,6 +268,22 @@ function sourceTests(target: Target): void {
     },
   );
 
+  test("a row waits until its second is over, for a column of whole seconds may get more of it", async () => {
+    const whole = { postgres: "TIMESTAMPTZ(0)", mysql: "DATETIME", sqlite: "TEXT" }[target.kind];
+    const now = target.kind === "postgres" ? "date_trunc('second', now())" : "CURRENT_TIMESTAMP";
+    await target.query(`CREATE TABLE seconds (changed ${whole})`);
+    await target.query(`INSERT INTO seconds VALUES (${now})`);
+    const polled = { "table.whitelist": "seconds", "timestamp.column.name": "changed" };
+    const settings = {
+      ...target.connection,
+      ...polled,
+      mode: "timestamp",
+      "poll.interval.ms": "50",
+    };
+    await readSource(sqlSource, settings, { count: 1 });
+    expect(await target.query(`SELECT 1 FROM seconds WHERE changed >= ${now}`)).toHaveLength(0);
+  });
+
   test("a question mark in a query is the user's, and timestamp.initial skips what is older", async () => {
     await target.query(`CREATE TABLE marked (changed ${type})`);
     await target.query(

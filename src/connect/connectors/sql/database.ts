@@ -69,8 +69,8 @@ export interface Dialect {
   asText(expression: string): string;
   /** An expression by which times compare rightly, where a column may hold them in several forms. */
   comparable?(expression: string): string;
-  /** An expression for the database's clock, some ms ago. */
-  ago(ms: number): string;
+  /** An expression for the start of the database's present second, less so many whole seconds. */
+  ago(seconds: number): string;
 }
 
 export interface Server {

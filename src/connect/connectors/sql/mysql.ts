@@ -54,7 +54,7 @@ function dialectOf({ timeoutMs }: Server): Dialect {
     tables: `SELECT table_schema, table_name, COALESCE(table_schema = DATABASE(), 0), table_type FROM information_schema.tables
       WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`,
     asText: (expression) => `CAST(${expression} AS CHAR)`,
-    ago: (ms) => `NOW(6) - INTERVAL ${ms * 1_000} MICROSECOND`,
+    ago: (seconds) => `NOW() - INTERVAL ${seconds} SECOND`,
   };
 }
 

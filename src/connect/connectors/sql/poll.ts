@@ -94,7 +94,9 @@ export class Poll {
       typeof timestamp === "number"
         ? new Date(timestamp).toISOString().slice(0, -1).replace("T", " ")
         : timestamp;
-    const conditions = [`${time} < ${dialect.ago(config["timestamp.delay.interval.ms"])}`];
+    // Only seconds that are over: a column of whole seconds gives later rows of the present one the same time.
+    const delaySeconds = Math.ceil(config["timestamp.delay.interval.ms"] / 1_000);
+    const conditions = [`${time} < ${dialect.ago(delaySeconds)}`];
     if (since !== null && id === null) conditions.push(`${time} > ${literalOf(since)}`);
     if (since !== null && id !== null)
       conditions.push(

@@ -44,7 +44,7 @@ const dialect: Dialect = {
   tables: `SELECT table_schema, table_name, (table_schema = ANY (current_schemas(false)))::int, table_type
     FROM information_schema.tables WHERE table_schema NOT IN ('pg_catalog', 'information_schema')`,
   asText: (expression) => `(${expression})::text`,
-  ago: (ms) => `now() - interval '${ms} milliseconds'`,
+  ago: (seconds) => `date_trunc('second', now()) - interval '${seconds} seconds'`,
 };
 
 /** By the type's OID; all others are texts. */

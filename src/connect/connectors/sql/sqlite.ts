@@ -38,7 +38,7 @@ const dialect: Dialect = {
   tables: `SELECT 'main', name, 1, upper(type) FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`,
   asText: (expression) => `strftime('%Y-%m-%d %H:%M:%f', ${expression}, 'auto')`,
   comparable: (expression) => dialect.asText(expression),
-  ago: (ms) => `strftime('%Y-%m-%d %H:%M:%f', 'now', '-${ms / 1_000} seconds')`,
+  ago: (seconds) => `strftime('%Y-%m-%d %H:%M:%S.000', 'now', '-${seconds} seconds')`,
 };
 
 /** By what a declared type has in it, in SQLite's own order. */
