@@ -24,6 +24,7 @@ export interface AdminParts {
 }
 
 const kind = "connector";
+const deadLetters = "errors.deadletterqueue.topic.name";
 const triesMax = 5;
 
 export class ConnectorAdmin {
@@ -60,13 +61,19 @@ export class ConnectorAdmin {
     if (before !== null && before.config.type !== spec.type)
       throw new Fault("invalid_config", `A ${before.config.type} cannot become a ${spec.type}`);
     const { principal, narrowed } = this.#parts.caller;
-    const isSame = before?.principal === principal && before.tasks === tasks;
-    if (isSame && isDeepStrictEqual(before.config.settings, spec.settings)) return before;
+    const was = before && [
+      before.principal,
+      before.narrowed ?? null,
+      before.tasks,
+      before.config.settings,
+    ];
+    if (isDeepStrictEqual(was, [principal, narrowed ?? null, tasks, spec.settings])) return before!;
+    const keepsDeadLetters = before?.config.settings[deadLetters] === spec.settings[deadLetters];
     const region = settings["tasks.region"]?.trim();
     const job = {
       kind,
       name: settings["name"],
-      config: { ...spec, retryEnds: before?.config.retryEnds },
+      config: { ...spec, retryEnds: keepsDeadLetters ? before?.config.retryEnds : undefined },
       target: target ?? before?.target ?? "running",
       tasks,
       principal,

@@ -24,7 +24,7 @@ export interface TaskName extends JobName {
 export type Target = "running" | "paused" | "stopped";
 
 export interface NewJob<Config = unknown> extends JobName {
-  /** The kind's own: a JSON value of at most 512 KiB. */
+  /** The kind's own: a JSON value of at most 600 KiB. */
   readonly config: Config;
   /** How many tasks: 0 to 256. With none the spec is only stored. */
   readonly tasks: number;

@@ -61,10 +61,12 @@ export class JobsLog {
     let spec!: JobSpec;
     await this.#store([job], (table, offset) => {
       const before = ifRevision === null ? undefined : specOf(table, job);
-      if (before === undefined) checkRoom(table, job);
-      else if (before.revision !== ifRevision)
+      if (before === undefined && table.specs.has(jobKey(job)))
+        throw new Fault("job_already_exists", `The ${job.kind} ${job.name} already exists`);
+      if (before !== undefined && before.revision !== ifRevision)
         throw new Fault("precondition_failed", `The ${job.kind} ${job.name} was changed meanwhile`);
       spec = revised(job, { before, offset });
+      checkRoom(table, [spec]);
       return [specRecord(spec, spec)];
     });
     return spec;
@@ -76,11 +78,10 @@ export class JobsLog {
       const now = specsOf(table.specs.values(), kind);
       if (versionOf(now) !== versionOf(basis))
         throw new Fault("precondition_failed", `The jobs of kind ${kind} were changed meanwhile`);
-      const specs = put.map((job) => {
-        const before = table.specs.get(jobKey(job));
-        if (before === undefined) checkRoom(table, job);
-        return revised(job, { before, offset });
-      });
+      const specs = put.map((job, at) =>
+        revised(job, { before: table.specs.get(jobKey(job)), offset: offset + at }),
+      );
+      checkRoom(table, specs);
       const names = new Set([...remove, ...put.map(({ name }) => name)]);
       const kept = now.filter(({ name }) => !names.has(name));
       after = { specs: specsOf([...kept, ...specs], kind), offset: offset + 1 };
@@ -215,12 +216,17 @@ function checkJob({ kind, name, tasks, config }: NewJob): void {
   if (length > specBytesMax) throw refuse(`it may have ${specBytesMax} bytes, got ${length}`);
 }
 
-function checkRoom({ specs }: JobTable, job: NewJob): void {
+/** What adds neither a job nor a character is always taken, so that a full cluster can be tidied. */
+function checkRoom({ specs }: JobTable, put: readonly JobSpec[]): void {
   const { jobsMax, allSpecsCharsMax } = jobLimits;
-  if (specs.has(jobKey(job)))
-    throw new Fault("job_already_exists", `The ${job.kind} ${job.name} already exists`);
-  const chars = specs.values().reduce((sum, spec) => sum + JSON.stringify(spec).length, 0);
-  if (specs.size < jobsMax && chars < allSpecsCharsMax) return;
+  const replaced = put.flatMap((spec) => specs.get(jobKey(spec)) ?? []);
+  const [added, grown] = [put.length - replaced.length, charsOf(put) - charsOf(replaced)];
+  const fitsCount = added === 0 || specs.size + added <= jobsMax;
+  const fitsChars = grown <= 0 || charsOf([...specs.values()]) + grown <= allSpecsCharsMax;
+  if (fitsCount && fitsChars) return;
   const detail = `A cluster may have ${jobsMax} jobs, of ${allSpecsCharsMax} characters together`;
   throw new Fault("policy_violation", detail);
 }
+
+const charsOf = (all: readonly JobSpec[]): number =>
+  all.reduce((sum, { config }) => sum + JSON.stringify(config).length, 0);

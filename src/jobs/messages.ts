@@ -67,7 +67,11 @@ export type FromProcess =
 export function traceOf(thrown: unknown, depth = 0): string {
   if (!(thrown instanceof Error)) return String(thrown);
   const frames = (thrown.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
-  const inner: unknown = thrown instanceof AggregateError ? thrown.errors[0] : thrown.cause;
+  const inner = innerOf(thrown);
   const cause = inner === undefined || depth > 3 ? [] : [`Caused by: ${traceOf(inner, depth + 1)}`];
   return [`${thrown.name}: ${thrown.message}`, ...frames, ...cause].join("\n").slice(0, 16_384);
 }
+
+/** The cause that a trace shows. */
+export const innerOf = (error: Error): unknown =>
+  error instanceof AggregateError ? error.errors[0] : error.cause;

@@ -30,4 +30,9 @@ test("any node answers for any task, and a drained node hands its own over", asy
     () => jobs.status(name),
     ({ ok }) => !ok,
   );
+
+  // State folders and supervisors go by the first revision.
+  const twins = ["a", "b"].map((twin) => ({ ...spec, name: twin, tasks: 0 }));
+  const { specs } = granted(await jobs.change("connector", { basis: [], put: twins, remove: [] }));
+  expect(specs[0].firstRevision).not.toBe(specs[1].firstRevision);
 }, 120_000);

@@ -3,6 +3,7 @@
 // Promise: no secret leaves by a log line, a warning or an error.
 
 import { RivuletError } from "../../../edge/client/client.ts";
+import { innerOf } from "../../jobs/messages.ts";
 import type { Task, TaskContext } from "../../jobs/task.ts";
 import { parseConfig, type ConfigOf, type ConfigTable, type RawConfig } from "../config.ts";
 import type { ConnectorSpec } from "../connector-spec.ts";
@@ -61,7 +62,7 @@ export function redacted(thrown: unknown, redact: Revealed["redact"]): unknown {
   let error = thrown;
   for (let depth = 0; error instanceof Error && depth < 5; depth += 1) {
     Object.defineProperty(error, "message", { value: redact(error.message) });
-    error = error.cause;
+    error = innerOf(error);
   }
   return typeof thrown === "string" ? redact(thrown) : thrown;
 }
