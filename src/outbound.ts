@@ -60,7 +60,7 @@ const special = listOf(
 
 export class Outbound {
   readonly #options: OutboundOptions;
-  readonly #allowed: BlockList;
+  readonly #mayCall: Guard;
   readonly #agents = {
     "http:": new Agent({ keepAlive: true }),
     "https:": new TlsAgent({ keepAlive: true }),
@@ -68,7 +68,7 @@ export class Outbound {
 
   constructor(options: OutboundOptions) {
     this.#options = options;
-    this.#allowed = listOf(options.allowPrivate);
+    this.#mayCall = guardOf(options.allowPrivate);
   }
 
   /** `url`: http or https. Rejects with OutboundError. */
@@ -131,13 +131,9 @@ export class Outbound {
   }
 
   async #addressOf(name: string): Promise<string> {
-    const { allowPrivate, resolve = addressesOf } = this.#options;
+    const { resolve = addressesOf } = this.#options;
     const addresses = isIP(name) === 0 ? await resolve(name) : [name];
-    const isNamed = allowPrivate.some((allowed) => allowed.toLowerCase() === name);
-    const usable = addresses.filter((address) => {
-      const plain = plainOf(address);
-      return isNamed || isPublic(plain) || this.#allowed.check(plain, familyOf(plain));
-    });
+    const usable = addresses.filter((address) => this.#mayCall({ name, address }));
     // Many machines have an IPv6 address in the DNS and no route to it.
     if (usable.length > 0) return usable.find((address) => isIP(address) === 4) ?? usable[0];
     throw new OutboundError(
@@ -145,6 +141,19 @@ export class Outbound {
       `Cannot call ${name}: its address is not public. The nodes' operator allows it by --allow-private ${name}`,
     );
   }
+}
+
+/** Whether a host, as its URL names it, may be called at one of its addresses. */
+type Guard = (host: { readonly name: string; readonly address: string }) => boolean;
+
+/** Pure. */
+export function guardOf(allowPrivate: readonly string[]): Guard {
+  const names = new Set(allowPrivate.map((allowed) => allowed.toLowerCase()));
+  const networks = listOf(allowPrivate);
+  return ({ name, address }) => {
+    const plain = plainOf(address);
+    return names.has(name) || isPublic(plain) || networks.check(plain, familyOf(plain));
+  };
 }
 
 /** For a setting's `check`: what is wrong with a URL; null: nothing. */
@@ -193,7 +202,7 @@ function listOf(networks: readonly string[]): BlockList {
   const list = new BlockList();
   for (const [address, bits] of networks.map((network) => network.split("/")))
     if (isIP(address) !== 0)
-      list.addSubnet(address, Number(bits ?? (isIP(address) === 4 ? 32 : 128)), familyOf(address));
+      list.addSubnet(address, Number(bits || (isIP(address) === 4 ? 32 : 128)), familyOf(address));
   return list;
 }
 

@@ -1,11 +1,17 @@
+// Every request here leads to loopback, also if the guard lets it through. Other addresses meet the pure guard alone.
+
 import { afterAll, expect, test } from "bun:test";
-import { Outbound, type OutboundError, type OutboundOptions } from "../../src/outbound.ts";
+import { guardOf, Outbound, type OutboundError, type OutboundOptions } from "../../src/outbound.ts";
 import { issue, newAuthority, newKeyPair } from "../../src/tls/x509.ts";
 import { systemWorld } from "../../src/world.ts";
 
 const authority = await newAuthority(Date.now());
 const { publicKey, privateKey } = newKeyPair();
-const cert = await issue(authority, { nodeId: 1, publicKey, names: ["hook.example"] }, Date.now());
+const cert = await issue(
+  authority,
+  { nodeId: 1, publicKey, names: ["hook.localhost"] },
+  Date.now(),
+);
 
 function answer({ url, headers }: Request): Response {
   if (url.endsWith("/moved")) return Response.redirect("/");
@@ -43,47 +49,57 @@ async function get(url: string, options: Partial<OutboundOptions> = {}): Promise
 
 const loopback = { resolve: async () => ["127.0.0.1"], allowPrivate: ["127.0.0.0/8"] };
 
+const mayCall = (address: string, allowPrivate: string[] = []): boolean =>
+  guardOf(allowPrivate)({ name: "hook.localhost", address });
+
 test.each(
-  `127.0.0.1 127.1 2130706433 0x7f.0.0.1 0177.0.0.1 0.0.0.0 0 localhost 10.1.2.3 172.31.0.1 192.168.0.1 169.254.169.254 100.100.100.200
-  168.63.129.16 224.0.0.1 255.255.255.255 [::] [::1] [::127.0.0.1] [::ffff:127.0.0.1] [0:0:0:0:0:ffff:a00:1] [::ffff:0:a00:1]
-  [64:ff9b::7f00:1] [64:ff9b:1::1] [2002:7f00:1::] [2001::1] [fd00:ec2::254] [fe80::1] [ff02::1]`.split(
-    /\s+/,
-  ),
+  `0.0.0.0 10.1.2.3 172.31.0.1 192.168.0.1 169.254.169.254 100.100.100.200 168.63.129.16 224.0.0.1 255.255.255.255
+  :: ::127.0.0.1 0:0:0:0:0:ffff:a00:1 ::ffff:0:a00:1 64:ff9b::7f00:1 64:ff9b:1::1 2002:7f00:1:: 2001::1 fd00:ec2::254
+  fe80::1 ff02::1`.split(/\s+/),
+)("%s is not public", (address) => {
+  expect(mayCall(address)).toBe(false);
+});
+
+test("public addresses pass, and a network without its length allows one address", () => {
+  expect(["1.1.1.1", "2606:4700::1111"].map((address) => mayCall(address))).toEqual([true, true]);
+  expect(mayCall("169.254.169.254", ["10.0.0.0/"])).toBe(false);
+});
+
+test.each(
+  "127.0.0.1 127.1 2130706433 0x7f.0.0.1 0177.0.0.1 localhost [::1] [::ffff:127.0.0.1]".split(" "),
 )("%s is refused", async (host) => {
   expect(await get(`http://${host}:${plain.port}/`)).toBe("forbidden");
 });
 
 test("what is allowed is a name, an address or a network, and nothing beside it", async () => {
-  const url = `http://hook.example:${plain.port}/`;
-  for (const allowed of ["Hook.example", "127.0.0.1", "127.0.0.0/8"])
+  const url = `http://hook.localhost:${plain.port}/`;
+  for (const allowed of ["Hook.localhost", "127.0.0.1", "127.0.0.0/8"])
     expect(await get(url, { ...loopback, allowPrivate: [allowed] })).toBe(
-      `200 hook.example:${plain.port}`,
+      `200 hook.localhost:${plain.port}`,
     );
-  for (const allowed of ["example", "127.0.0.2", "10.0.0.0/8"])
+  for (const allowed of ["localhost", "127.0.0.2", "10.0.0.0/8"])
     expect(await get(url, { ...loopback, allowPrivate: [allowed] })).toBe("forbidden");
   expect(await get("file:///etc/passwd", loopback)).toBe("forbidden");
 });
 
 test("a name is resolved once, and of its addresses only one that is allowed is called", async () => {
-  const answers = [["10.0.0.1", "127.0.0.1"], ["10.0.0.1"]];
-  const resolve = async () => answers.shift()!;
-  expect(await get(`http://hook.example:${plain.port}/`, { ...loopback, resolve })).toStartWith(
-    "200",
-  );
+  const answers = [["127.0.0.2", "127.0.0.1"], ["127.0.0.2"]];
+  const options = { resolve: async () => answers.shift()!, allowPrivate: ["127.0.0.1"] };
+  expect(await get(`http://hook.localhost:${plain.port}/`, options)).toStartWith("200");
   expect(answers).toHaveLength(1);
 });
 
 test("a certificate must be of the name, and of a known authority", async () => {
   const trusting = { ...loopback, authority: authority.cert };
-  expect(await get(`https://hook.example:${secure.port}/`, trusting)).toStartWith("200");
-  expect(await get(`https://other.example:${secure.port}/`, trusting)).toBe("unreachable");
-  expect(await get(`https://hook.example:${secure.port}/`, loopback)).toBe("unreachable");
+  expect(await get(`https://hook.localhost:${secure.port}/`, trusting)).toStartWith("200");
+  expect(await get(`https://other.localhost:${secure.port}/`, trusting)).toBe("unreachable");
+  expect(await get(`https://hook.localhost:${secure.port}/`, loopback)).toBe("unreachable");
 });
 
 test("no redirect is followed, and answer and time are bounded", async () => {
   expect(await get(`${plain.url}moved`, loopback)).toBe("302 ");
   expect(await get(`${plain.url}large`, loopback)).toBe("too_large");
   expect(
-    await get("http://slow.example/", { resolve: () => new Promise(() => {}), timeoutMs: 10 }),
+    await get("http://slow.localhost/", { resolve: () => new Promise(() => {}), timeoutMs: 10 }),
   ).toBe("timeout");
 });

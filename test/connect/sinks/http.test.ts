@@ -99,7 +99,7 @@ test("a service that hangs, a key that would climb the path, and a placeholder i
   ]);
   expect(await failureOf(climbing)).toStartWith("DataError");
   expect(
-    await failureOf(writeSink(httpSink, { "http.api.url": "https://${key}.example.com" }, [])),
+    await failureOf(writeSink(httpSink, { "http.api.url": "https://${key}.localhost" }, [])),
   ).toContain("in its host");
 });
 
