@@ -1,16 +1,41 @@
-// The way into an operation of somebody else's API below /compat: the caller, its right, its quota.
+// The way into an operation of somebody else's API below /compat: its row, the caller, its right, its quota.
 
 import { Buffer } from "node:buffer";
 import { Fault, granted } from "../../src/errors.ts";
+import type { HttpAnswer } from "../http/message.ts";
 import { authenticate } from "./authenticate.ts";
+import { answerOptions } from "./gate.ts";
 import type { RequestContext } from "./request-context.ts";
 import { openRoute, type RouteContext } from "./route-context.ts";
 import type { Route } from "./route.ts";
 import type { Services } from "./services.ts";
 import { throttle } from "./throttling.ts";
 
-/** Throws a refusal as a Fault. */
-export async function openCompatRoute(
+export interface CompatApi {
+  /** Of those that fit a path and a method, the first counts. */
+  readonly table: readonly { readonly pattern: RegExp; readonly route: Route }[];
+  /** The message for a path that no row has. */
+  readonly notFound: string;
+}
+
+/** Throws a refusal as a Fault, and what the operation throws: each API has its own form for errors. */
+export async function answerCompat(
+  services: Services,
+  context: RequestContext,
+  { table, notFound }: CompatApi,
+): Promise<HttpAnswer> {
+  const routes = table.filter(({ pattern }) => pattern.test(context.path)).map((one) => one.route);
+  const method = context.request.method === "HEAD" ? "GET" : context.request.method;
+  const route = routes.find((one) => one.method === method);
+  if (route !== undefined) return await route.handle(await open(services, context, route));
+  if (routes.length === 0) throw new Fault("not_found", notFound);
+  const methods = routes.map((one) => one.method);
+  if (method === "OPTIONS") return answerOptions(context, methods);
+  context.ownHeaders["allow"] = methods.join(", ");
+  throw new Fault("method_not_allowed", "HTTP 405 Method Not Allowed");
+}
+
+async function open(
   services: Services,
   context: RequestContext,
   route: Route,

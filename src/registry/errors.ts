@@ -5,7 +5,6 @@
 const errorCodes = {
   bad_request: 400,
   not_found: 404,
-  method_not_allowed: 405,
   incompatible: 409,
   unsupported_media_type: 415,
   unprocessable: 422,

@@ -4,8 +4,7 @@
 
 import { codes, Fault, granted } from "../../../src/errors.ts";
 import type { HttpAnswer } from "../../http/message.ts";
-import { answerOptions } from "../gate.ts";
-import { openCompatRoute } from "../compat-route.ts";
+import { answerCompat } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
@@ -44,24 +43,15 @@ const table = operations.map(([line, right, handle]) => {
   return { pattern, route };
 });
 
+const notFound = "HTTP 404 Not Found";
+
 /** Rejects only for a bug. */
 export async function answerConnect(
   services: Services,
   context: RequestContext,
 ): Promise<HttpAnswer> {
   try {
-    const routes = table
-      .filter(({ pattern }) => pattern.test(context.path))
-      .map((one) => one.route);
-    const method = context.request.method === "HEAD" ? "GET" : context.request.method;
-    const route = routes.find((one) => one.method === method);
-    if (route !== undefined)
-      return await route.handle(await openCompatRoute(services, context, route));
-    if (routes.length === 0) throw new Fault("not_found", "HTTP 404 Not Found");
-    const methods = routes.map((one) => one.method);
-    if (method === "OPTIONS") return answerOptions(context, methods);
-    context.ownHeaders["allow"] = methods.join(", ");
-    throw new Fault("method_not_allowed", "HTTP 405 Method Not Allowed");
+    return await answerCompat(services, context, { table, notFound });
   } catch (thrown) {
     if (!(thrown instanceof Fault)) throw thrown;
     // Connect says 409 where one change has met another, and its clients then try again.

@@ -3,10 +3,8 @@
 // Like the registry's, its operations are not rows of the door's own table: their errors and their leniency are ksqlDB's.
 // Each wants the right to describe some topic; what a statement needs beyond that stands in src/sql/server/rights.ts.
 
-import { Fault } from "../../../src/errors.ts";
 import type { HttpAnswer } from "../../http/message.ts";
-import { openCompatRoute } from "../compat-route.ts";
-import { answerOptions } from "../gate.ts";
+import { answerCompat } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method, Route } from "../route.ts";
@@ -67,24 +65,13 @@ const table = operations.map(([line, handle, streams]) => {
   };
 });
 
+const notFound =
+  "HTTP 404 Not Found. For a query, POST to /query-stream or /query: /ws/query is not supported";
+
 /** Never rejects. */
 export async function answerKsql(services: Services, context: RequestContext): Promise<HttpAnswer> {
   try {
-    const routes = table
-      .filter(({ pattern }) => pattern.test(context.path))
-      .map((one) => one.route);
-    const method = context.request.method === "HEAD" ? "GET" : context.request.method;
-    const route = routes.find((one) => one.method === method);
-    if (route !== undefined)
-      return await route.handle(await openCompatRoute(services, context, route));
-    if (routes.length === 0)
-      throw new Fault(
-        "not_found",
-        "HTTP 404 Not Found. For a query, POST to /query-stream or /query: /ws/query is not supported",
-      );
-    if (method === "OPTIONS") return answerOptions(context, [routes[0].method]);
-    context.ownHeaders["allow"] = routes[0].method;
-    throw new Fault("method_not_allowed", "HTTP 405 Method Not Allowed");
+    return await answerCompat(services, context, { table, notFound });
   } catch (thrown) {
     return answerError(context, errorOf(refusalOfSql(thrown)));
   }

@@ -9,8 +9,7 @@ import { codes, Fault } from "../../../src/errors.ts";
 import { fail, RegistryError } from "../../../src/registry/errors.ts";
 import { changesSomething } from "../../../src/security/audit.ts";
 import type { HttpAnswer } from "../../http/message.ts";
-import { openCompatRoute } from "../compat-route.ts";
-import { answerOptions } from "../gate.ts";
+import { answerCompat } from "../compat-route.ts";
 import type { RequestContext } from "../request-context.ts";
 import { respond } from "../response-headers.ts";
 import type { RouteContext } from "../route-context.ts";
@@ -57,18 +56,17 @@ const table = operations.map((operation) => {
   return { pattern, route };
 });
 
+/** A plain 404 for /associations makes Confluent's clients fall back on topic names. */
+const notFound =
+  "HTTP 404 Not Found: no such operation. Associations, exporters and the DEK registry are not supported";
+
 /** Rejects only for a bug. */
 export async function answerRegistry(
   services: Services,
   context: RequestContext,
 ): Promise<HttpAnswer> {
   try {
-    const method = context.request.method === "HEAD" ? "GET" : context.request.method;
-    const route = table.find(
-      (one) => one.route.method === method && one.pattern.test(context.path),
-    )?.route;
-    if (route === undefined) return answerUnrouted(context);
-    return await route.handle(await openCompatRoute(services, context, route));
+    return await answerCompat(services, context, { table, notFound });
   } catch (thrown) {
     if (thrown instanceof RegistryError)
       return answerError(context, thrown.errorCode, thrown.message);
@@ -113,27 +111,13 @@ function paramsOf(path: string, pattern: RegExp): RegistryCall["params"] {
   }
 }
 
-/** A plain 404 for /associations makes Confluent's clients fall back on topic names. */
-function answerUnrouted(context: RequestContext): HttpAnswer {
-  const methods = table
-    .filter(({ pattern }) => pattern.test(context.path))
-    .map(({ route }) => route.method);
-  if (methods.length === 0)
-    fail(
-      "not_found",
-      "HTTP 404 Not Found: no such operation. Associations, exporters and the DEK registry are not supported",
-    );
-  if (context.request.method === "OPTIONS") return answerOptions(context, methods);
-  context.ownHeaders["allow"] = methods.join(", ");
-  return fail("method_not_allowed", "HTTP 405 Method Not Allowed");
-}
-
 function errorCodeOf({ code }: Fault): number {
   if (code === "request_timed_out") return 50002;
   if (code === "node_unreachable") return 50003;
   if (code === "not_leader_or_follower") return 50004;
   const { http } = codes[code];
   if (http === 403) return 40301;
+  if (code === "not_found" || code === "method_not_allowed") return http;
   return [400, 401, 408, 413, 415, 429, 503].includes(http) ? http : 50001;
 }
 
