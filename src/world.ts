@@ -33,6 +33,24 @@ export function sleep(world: Pick<World, "setTimer">, ms: number): Promise<void>
   return new Promise((resolve) => void world.setTimer(ms, resolve));
 }
 
+/** As sleep(), but resolves as soon as the signal aborts. */
+export function pause(
+  world: Pick<World, "setTimer">,
+  ms: number,
+  signal: AbortSignal,
+): Promise<void> {
+  if (signal.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = world.setTimer(ms, end);
+    signal.addEventListener("abort", end);
+  });
+}
+
 /** Resolves at the end of this turn of the event loop, so that others are served. */
 export function nextTurn(world: Pick<World, "defer">): Promise<void> {
   return new Promise((resolve) => world.defer(resolve));

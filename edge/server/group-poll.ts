@@ -8,12 +8,12 @@
 // who joined and hung up or was refused leaves at once, for nobody has its token. Left to others: membership
 // (group-member.ts), one page (group-page.ts).
 
+import { pause } from "../../src/world.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { codes, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember } from "./group-member.ts";
 import { readGroupPage, type GroupPage } from "./group-page.ts";
-import { pause } from "./group-requests.ts";
 import { placeAgain, placeNew } from "./group-start.ts";
 import { followingConsistency } from "./session.ts";
 import { LongPoll } from "./long-poll.ts";

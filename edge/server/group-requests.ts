@@ -2,7 +2,7 @@
 
 import type { AnswerOf, OfTopic, RequestKind, RequestOf } from "../../src/broker/groups.ts";
 import { codes, refuse, type Refusal } from "../../src/errors.ts";
-import type { World } from "../../src/world.ts";
+import { pause } from "../../src/world.ts";
 import type { RouteContext } from "./route-context.ts";
 
 /** How long a group without a coordinator is waited for, ms ... */
@@ -27,20 +27,6 @@ export async function askGroup<K extends RequestKind>(
 
 function isPassing({ code }: Refusal): boolean {
   return codes[code].retryable && codes[code].http >= 500 && code !== "region_cut_off";
-}
-
-/** Ends early when the signal aborts. */
-export function pause(world: World, ms: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = world.setTimer(ms, end);
-    signal.addEventListener("abort", end);
-  });
 }
 
 /** As the group's members show who they are. */

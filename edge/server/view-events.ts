@@ -5,9 +5,9 @@
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refusalOf } from "../../src/errors.ts";
 import type { TailEvent } from "../../src/views/tail.ts";
+import { pause } from "../../src/world.ts";
 import { tailTimes } from "../contract/names.ts";
 import type { LiveBody } from "../http/message.ts";
-import { pause } from "./group-requests.ts";
 import { problemOf } from "./problem.ts";
 import type { RouteContext } from "./route-context.ts";
 

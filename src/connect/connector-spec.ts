@@ -1,7 +1,16 @@
 // A connector as a job: what is stored of it, the settings that every connector has, and what the door asks its Workers.
 
 import { murmur2 } from "../bytes/murmur2.ts";
-import { bool, int, list, oneOf, text, type ConfigErrors, type RawConfig } from "./config.ts";
+import {
+  bool,
+  faultOf,
+  int,
+  list,
+  oneOf,
+  text,
+  type ConfigErrors,
+  type RawConfig,
+} from "./config.ts";
 import type { Position } from "./plugin.ts";
 
 export interface ConnectorSpec {
@@ -77,12 +86,7 @@ export const sinkSettings = {
 export const wholeNames = (pattern: string): RegExp => new RegExp(`^(?:${pattern})$`);
 
 function notRegex(pattern: string): string | null {
-  try {
-    wholeNames(pattern);
-    return null;
-  } catch {
-    return "must be a regular expression";
-  }
+  return faultOf(() => wholeNames(pattern)) && "must be a regular expression";
 }
 
 /** Kafka's ConfigKeyInfo. */

@@ -3,6 +3,7 @@
 //
 // Promise: exact; nothing is rounded.
 
+import { fromTwosComplement, toTwosComplement, withPoint } from "../bytes/decimal.ts";
 import { DataError } from "./data.ts";
 
 /** An exponent beyond this would let a few bytes stand for a huge number. PostgreSQL's widest numeric has 147,455. */
@@ -30,25 +31,15 @@ export function decimalText(unscaled: bigint, scale: number): string {
     throw new DataError(
       `Cannot read a decimal: its scale must be within ${digitsMax}, got ${scale}`,
     );
-  if (scale <= 0) return String(unscaled * 10n ** BigInt(-scale));
-  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, "0");
-  return `${unscaled < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+  return scale < 0 ? String(unscaled * 10n ** BigInt(-scale)) : withPoint(unscaled, scale);
 }
 
 /** Owned. Throws as unscaledOf(). */
 export function decimalToBytes(text: string, scale: number): Uint8Array {
-  let rest = unscaledOf(text, scale);
-  const bytes: number[] = [];
-  for (;;) {
-    const low = Number(rest & 0xffn);
-    bytes.push(low);
-    rest >>= 8n;
-    if (rest === (low < 0x80 ? 0n : -1n)) return new Uint8Array(bytes.toReversed());
-  }
+  return toTwosComplement(unscaledOf(text, scale));
 }
 
 export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
   if (bytes.length === 0) throw new DataError("Cannot read a decimal of no bytes");
-  const unsigned = BigInt(`0x${bytes.toHex()}`);
-  return decimalText(BigInt.asIntN(bytes.length * 8, unsigned), scale);
+  return decimalText(fromTwosComplement(bytes), scale);
 }

@@ -10,7 +10,7 @@
 //   RetriableError   of a sink's write() or flush(): the same call again, after a back-off, for as long as it takes
 //   anything else    the task starts anew from what was committed, after a back-off; its status shows the message
 
-import type { World } from "../world.ts";
+import { pause as pauseUnlessAborted, type World } from "../world.ts";
 import type { ConfigErrors, ConfigOf, ConfigTable, RawConfig } from "./config.ts";
 import type { ConnectRecord, Origin, SinkRecord } from "./data.ts";
 
@@ -152,16 +152,7 @@ export function pause(
   { world, signal }: Pick<ConnectorContext<unknown>, "world" | "signal">,
   ms: number,
 ): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = world.setTimer(ms, end);
-    signal.addEventListener("abort", end);
-  });
+  return pauseUnlessAborted(world, ms, signal);
 }
 
 /** The same text for the same members, in whatever order. */

@@ -12,7 +12,7 @@ export function lazyViews({ world, opened, options }: Parts, broker: Broker) {
     open: async (): Promise<Views> => {
       if (views !== null) return views;
       const { Views } = await import("../views/views.ts");
-      const plugins = (await import("../sql/server/function-files.ts")).functionFiles(
+      const plugins = (await import("../plugin-files.ts")).functionFiles(
         options.jobs?.plugins ?? null,
       );
       if (isClosed) throw new Fault("shutting_down", "The node is stopping");

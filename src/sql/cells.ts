@@ -5,8 +5,9 @@
 //   DOUBLE    NaN, which SQLite would take for NULL, as the text "NaN"
 //   ARRAY, MAP, STRUCT   the JSON of the value as types.ts holds it; bigints, bytes and doubles that JSON lacks in objects
 
+import { withPoint } from "../bytes/decimal.ts";
 import type { CellType, ViewColumn } from "../views/table.ts";
-import { scaled, unscaledOf } from "./decimal.ts";
+import { unscaledOf } from "./decimal.ts";
 import {
   BIGINT,
   BOOLEAN,
@@ -67,7 +68,7 @@ function presentValue(type: SqlType, isDeclared: boolean): (cell: NonNullable<Ce
     case "boolean":
       return (cell) => (typeof cell === "string" ? null : Number(cell) !== 0);
     case "integer":
-      if (type.kind === "DECIMAL") return (cell) => scaled(BigInt(cell as number), type.scale);
+      if (type.kind === "DECIMAL") return (cell) => withPoint(BigInt(cell as number), type.scale);
       return (cell) => (typeof cell === "number" ? cell : long(BigInt(cell as string)));
     case "real":
       return (cell) => (typeof cell !== "string" || isDeclared ? Number(cell) : null);

@@ -89,10 +89,3 @@ export function compareDecimals(one: string, other: string): number {
 
 /** "12.50" is 1250n. */
 export const unscaledOf = (value: string): bigint => BigInt(value.replace(".", ""));
-
-/** 1250n at scale 2 is "12.50". */
-export function scaled(unscaled: bigint, scale: number): string {
-  if (scale === 0) return String(unscaled);
-  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, "0");
-  return `${unscaled < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
-}

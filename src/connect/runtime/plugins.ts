@@ -1,9 +1,9 @@
 // Finds connectors and transforms by name: those that come with Rivulet, and the default exports of the files in --plugins.
 
-import { readdirSync } from "node:fs";
-import { join, parse } from "node:path";
+import { parse } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Fault } from "../../errors.ts";
+import { pluginFiles } from "../../plugin-files.ts";
 import { builtIn } from "../built-in.ts";
 import type { ConfigTable, RawConfig } from "../config.ts";
 import { sinkSettings, sourceSettings, type PluginInfo } from "../connector-spec.ts";
@@ -12,7 +12,7 @@ import type { OwnTransform } from "../transforms/chain.ts";
 
 /** A file that cannot be loaded is left out. */
 export async function allConnectors(folder: string | null): Promise<readonly Connector[]> {
-  const loading = Array.from(filesIn(folder).values(), (file) => load(file).catch(() => null));
+  const loading = pluginFiles(folder).map((file) => load(file).catch(() => null));
   return [...builtIn, ...(await Promise.all(loading)).filter(isConnector)];
 }
 
@@ -84,9 +84,7 @@ function isConnector(value: unknown): value is Connector {
 
 /** Paths by name without the ending. */
 function filesIn(folder: string | null): ReadonlyMap<string, string> {
-  if (folder === null) return new Map();
-  const modules = readdirSync(folder).filter((file) => /(?<!\.test|\.d)\.m?[jt]s$/.test(file));
-  return new Map(modules.toSorted().map((file) => [parse(file).name, join(folder, file)]));
+  return new Map(pluginFiles(folder).map((file) => [parse(file).name, file]));
 }
 
 async function load(file: string): Promise<unknown> {

@@ -1,6 +1,7 @@
 // Avro's binary encoding to the plain JSON that encode.ts takes. Time and memory are bounded whatever the bytes claim.
 
 import { Buffer } from "node:buffer";
+import { fromTwosComplement, withPoint } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { decodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, valueBytesMax, valueDepthMax } from "../codec.ts";
@@ -152,12 +153,7 @@ function binaryText(type: AvroType, bytes: Buffer): string {
   const scale = decimalOf(type)?.scale;
   if (scale === undefined) return JSON.stringify(bytes.toString("latin1"));
   if (bytes.length > 1_000) throw new Mismatch("has a decimal of more than 1000 bytes");
-  const unscaled = BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString("hex")}`));
-  if (scale === 0) return String(unscaled);
-  const digits = String(unscaled)
-    .replace("-", "")
-    .padStart(scale + 1, "0");
-  return `${unscaled < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+  return withPoint(fromTwosComplement(bytes), scale);
 }
 
 /** 0.1 rather than 0.10000000149011612. */

@@ -6,6 +6,7 @@
 // Why our own: a library needs a walk like this one before it (unions, longs, decimals, paths), and bounds no sizes.
 
 import { Buffer } from "node:buffer";
+import { toTwosComplement } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
 import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
@@ -284,14 +285,8 @@ function decimalBytes(type: AvroType, value: unknown): Buffer {
   const unscaled = scaled(digitsOf(value) ?? (value as string), scale);
   if (unscaled === null || String(unscaled).replace("-", "").length > precision)
     throw wrong(type, value);
-  let size = type.kind === "fixed" ? Math.min(type.size, 1_000) : 1;
-  while (BigInt.asIntN(8 * size, unscaled) !== unscaled) size += 1;
-  return Buffer.from(
-    BigInt.asUintN(8 * size, unscaled)
-      .toString(16)
-      .padStart(2 * size, "0"),
-    "hex",
-  );
+  const bytesMin = type.kind === "fixed" ? Math.min(type.size, 1_000) : 1;
+  return Buffer.from(toTwosComplement(unscaled, bytesMin));
 }
 
 /** The number times 10^scale; null unless that is an integer. */

@@ -4,6 +4,7 @@
 import { ScalarType, type DescField, type DescMessage, type DescOneof } from "@bufbuild/protobuf";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { fromTwosComplement, toTwosComplement } from "../../bytes/decimal.ts";
 import { digitsOf } from "../../registry/exact-json.ts";
 import type { SchemaSource } from "../../registry/format.ts";
 import { protobufCodec } from "../../registry/protobuf/codec.ts";
@@ -304,17 +305,12 @@ function decimalShape(field: DescField): Shape {
   return {
     type,
     toPlain({ value, scale }: { value: string; scale: number }) {
-      const bytes = Uint8Array.fromBase64(value);
-      return `${BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toHex()}`))}e${-scale}`;
+      return `${fromTwosComplement(Uint8Array.fromBase64(value))}e${-scale}`;
     },
     fromPlain(json: unknown) {
       const unscaled = unscaledOf(fitted(exactOf(digitsOf(json) ?? ""), type));
-      const length = Math.floor((unscaled < 0n ? ~unscaled : unscaled).toString(2).length / 8) + 1;
-      const hex = BigInt.asUintN(8 * length, unscaled)
-        .toString(16)
-        .padStart(2 * length, "0");
       return {
-        value: Uint8Array.fromHex(hex).toBase64(),
+        value: toTwosComplement(unscaled).toBase64(),
         precision: type.precision,
         scale: type.scale,
       };

@@ -1,12 +1,12 @@
 // What a query runs with in its Worker: the functions of plugins, its settings, and a count of the rows that went wrong.
 
 import { pathToFileURL } from "node:url";
+import { functionFiles } from "../../plugin-files.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import type { Settings } from "../catalogue.ts";
 import { builtIn, type Functions } from "../functions/catalogue.ts";
 import { functionsIn } from "../functions/define.ts";
 import type { Environment } from "../run.ts";
-import { functionFiles } from "./function-files.ts";
 
 export interface RunEnvironment extends Environment {
   readonly functions: Functions;
