@@ -88,6 +88,8 @@ export interface Credential {
   /** By what this node knows now. Asked twice a second for each open stream, so it must be cheap. */
   readonly isRevoked: () => boolean;
   readonly origin?: Origin;
+  /** Of a Worker's key: the address of the caller for whom it works, which counts in place of its own. */
+  readonly actsFrom?: string | undefined;
 }
 
 export interface Caller extends Credential {
@@ -114,7 +116,7 @@ export function callerOf(
   host: string,
   request?: Caller["request"],
 ): Caller {
-  return { ...credential, host, request };
+  return { ...credential, host: credential.actsFrom ?? host, request };
 }
 
 /** Whose idempotency keys and group tokens these are: two subjects of one principal must not share receipts. */

@@ -122,7 +122,8 @@ async function readView(call: RouteContext<typeof readFields>): Promise<HttpAnsw
   const { limit = usualRowsMax, ...choice } = call.query;
   const views = await viewsOf(call);
   const { signal } = call.context.request;
-  const { view, rows } = await views.rows(call.name, { ...choice, limit: limit + 1, signal });
+  const asked = { ...choice, limit: limit + 1, signal, principal: call.caller.principal };
+  const { view, rows } = await views.rows(call.name, asked);
   const columns = view.columns.map(({ name, type, key }) => ({ name, type, key }));
   const rest = JSON.stringify({
     name: view.name,
@@ -145,7 +146,8 @@ async function tailView(
   const views = await viewsOf(call);
   const cursor = call.header[headerNames.lastEventId] ?? call.query.cursor;
   // What is wrong with the request is told as an answer, which stops an EventSource from coming back.
-  const tail = await views.tail(call.name, { where, order, limit, cursor });
+  const { principal } = call.caller;
+  const tail = await views.tail(call.name, { where, order, limit, cursor, principal });
   call.setHeader("cache-control", "no-cache, no-transform");
   call.setHeader("x-accel-buffering", "no");
   const own = call as unknown as RouteContext;

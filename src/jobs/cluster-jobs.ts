@@ -22,6 +22,7 @@ import type {
   Specs,
   TaskName,
   TaskStatus,
+  Transient,
 } from "./job.ts";
 import { JobsLog, specOf } from "./jobs-log.ts";
 import type { JobKind } from "./kinds.ts";
@@ -29,6 +30,7 @@ import { Launcher, type LauncherParts } from "./launcher.ts";
 import { LocalTasks, type LocalTasksParts } from "./local-tasks.ts";
 import { jobVerb, messageCharsMax, stopMs } from "./messages.ts";
 import { Talks, talkWaitMs, type Fetched } from "./talks.ts";
+import { TransientPlaces } from "./transient-places.ts";
 
 export interface JobsParts extends LauncherParts, Pick<LocalTasksParts, "dir" | "warn"> {
   readonly broker: LocalBroker;
@@ -45,7 +47,6 @@ type Request =
     }
   | { readonly verb: "next" | "leave"; readonly id: string };
 
-const transientsMax = 64;
 const callMs = 3_000;
 const never = new AbortController().signal;
 
@@ -58,7 +59,7 @@ export class ClusterJobs implements Jobs {
   readonly #talks: Talks;
   readonly #watchers = new Set<() => void>();
   readonly #closing = new AbortController();
-  #transients = 0;
+  readonly #places = new TransientPlaces();
 
   constructor(parts: JobsParts) {
     const { world, broker } = parts;
@@ -147,20 +148,18 @@ export class ClusterJobs implements Jobs {
   }
 
   async *transient<Answer>(
-    of: Pick<NewJob, "kind" | "principal" | "narrowed">,
+    of: Transient,
     question: unknown,
     signal = never,
   ): AsyncGenerator<Answer> {
     checkSize(question);
-    if (this.#transients >= transientsMax)
-      throw new Fault("overloaded", `This node runs ${transientsMax} such requests at a time`);
-    this.#transients += 1;
+    const place = this.#places.take(of);
     const starting = this.#launcher.start({
       ...of,
       task: null,
       clientId: of.kind,
       // Anybody's query must not take the tasks' process down.
-      processName: "transient",
+      processName: place.processName,
       told: () => undefined,
       owns: () => Promise.resolve(false),
     });
@@ -169,7 +168,7 @@ export class ClusterJobs implements Jobs {
         yield JSON.parse(text) as Answer;
     } finally {
       const stopped = starting.then((run) => run.stop()).catch(() => undefined);
-      void stopped.then(() => (this.#transients -= 1));
+      void stopped.then(() => place.release());
     }
   }
 

@@ -82,6 +82,14 @@ export interface JobsChange {
   readonly remove: readonly string[];
 }
 
+/** For whom a Worker is started that answers one question. */
+export interface Transient extends Pick<NewJob, "kind" | "principal" | "narrowed"> {
+  /** The caller's, for ACLs by host. Left out: loopback, where the Worker is. */
+  readonly host?: string;
+  /** It goes on until its caller leaves. */
+  readonly isLasting?: boolean;
+}
+
 type Done<Members = unknown> = ({ readonly ok: true } & Members) | Refusal;
 
 /** Nothing here rejects; the iteration of answers throws Fault. */
@@ -116,12 +124,8 @@ export interface Jobs {
    *  between), and what the task throws as a Fault. */
   ask<Answer>(task: TaskName, question: unknown, signal?: AbortSignal): AsyncIterable<Answer>;
   /** The same, of a Worker that is started on this node for this question alone and ends with it: it runs the kind's
-   *  `transient` export. Also throws overloaded: 64 of them run here. */
-  transient<Answer>(
-    of: Pick<NewJob, "kind" | "principal" | "narrowed">,
-    question: unknown,
-    signal?: AbortSignal,
-  ): AsyncIterable<Answer>;
+   *  `transient` export. Also throws overloaded (transient-places.ts). */
+  transient<Answer>(of: Transient, question: unknown, signal?: AbortSignal): AsyncIterable<Answer>;
 }
 
 /** Of a question that has one answer. */

@@ -7,7 +7,7 @@ import { Fault } from "../errors.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
 import { Child, type Run, type RunEvents } from "./child.ts";
-import type { NewJob } from "./job.ts";
+import type { Transient } from "./job.ts";
 import type { WorkerSetup } from "./messages.ts";
 import type { Permissions } from "./task.ts";
 
@@ -25,7 +25,7 @@ export interface LauncherParts {
   listen(admits: (authorization: string | undefined) => boolean): Promise<Port>;
 }
 
-export interface Launch extends Pick<NewJob, "kind" | "principal" | "narrowed">, RunEvents {
+export interface Launch extends Omit<Transient, "isLasting">, RunEvents {
   readonly task: WorkerSetup["task"];
   /** For quotas and the audit log. */
   readonly clientId: string;
@@ -47,10 +47,10 @@ export class Launcher {
   /** Rejects when the node stops, or the system has no port or process to give. */
   async start(launch: Launch): Promise<Run> {
     const { security, permissions } = this.#parts;
-    const { kind, task, principal, narrowed = null, clientId } = launch;
+    const { kind, task, principal, narrowed = null, clientId, host } = launch;
     const { url } = await this.#listen();
     const child = this.#child(launch.processName);
-    const grant = security.grant({ principal, narrowed, clientId });
+    const grant = security.grant({ principal, narrowed, clientId, actsFrom: host });
     const authorization = `Bearer ${grant.key}`;
     this.#authorizations.add(authorization);
     const run = child.start({ kind, url, key: grant.key, permissions, task }, launch);

@@ -14,7 +14,7 @@ import { compileCondition } from "./compile.ts";
 import { fail } from "./errors.ts";
 import { builtIn } from "./functions/catalogue.ts";
 import { parseExpression, parseOrderings } from "./parser.ts";
-import { answer, type Answer, type Question } from "./pull/answer.ts";
+import { answer, answerBytesMax, type Answer, type Question } from "./pull/answer.ts";
 import { Child, tooSlow } from "./pull/child.ts";
 import { Frame, jsonColumn } from "./pull/frame.ts";
 import { glanceRowsMax, Scanner, TooMuch } from "./pull/scan.ts";
@@ -33,20 +33,38 @@ export interface Limits {
   readonly signal?: AbortSignal | undefined;
   /** With the wait for a process. Default 10,000. */
   readonly timeoutMs?: number | undefined;
+  /** Who asks. Nobody gets all processes, nor all places to wait for one. */
+  readonly principal?: string | undefined;
 }
 
-const childrenMax = 2;
-const waitingMax = 100;
+/** An answer whose rows are text. It counts against the node's memory until it is disposed of. */
+export interface Lines extends Omit<Answer, "rows">, Disposable {
+  /** Each has the JSON arrays of some rows, with line breaks between them. */
+  readonly pieces: readonly string[];
+}
+
+interface Turn extends PromiseWithResolvers<Child> {
+  readonly principal: string | undefined;
+}
+
+const childrenMax = { all: 3, each: 2 };
+const waitingMax = { all: 400, each: 100 };
+/** Of answers that their readers have not taken yet. One of a single small piece is always let in. */
+const heldCharsMax = 4 * answerBytesMax;
+const smallCharsMax = 256 * 1024;
 const idleMs = 30_000;
 const glanceMsMax = 10;
+const lightCostMax = 300;
 
 /** It starts no process before a query needs one, and keeps none that is idle for long. */
 export class Pulls {
   readonly #options: PullsOptions;
   readonly #scanner = new Scanner();
   readonly #idle = new Map<Child, Timer>();
-  readonly #busy = new Set<Child>();
-  readonly #waiting = new Set<PromiseWithResolvers<Child>>();
+  /** With the principal that it works for. */
+  readonly #busy = new Map<Child, string | undefined>();
+  readonly #waiting = new Set<Turn>();
+  #heldChars = 0;
   #isClosed = false;
 
   constructor(options: PullsOptions) {
@@ -57,7 +75,22 @@ export class Pulls {
    * `query` has its parameters put in, and can read `tables` alone. An answer has at most 32 MB.
    * Throws SqlError (limit_exceeded among others) and Fault (overloaded, shutting_down, those of the storage).
    */
-  async run(query: Query, tables: readonly ViewTable[], limits: Limits = {}): Promise<Answer> {
+  run(query: Query, tables: readonly ViewTable[], limits: Limits = {}): Promise<Answer> {
+    return this.#answer({ query, tables }, limits);
+  }
+
+  /** As run(), but the text is made where the query runs, within its limits. */
+  async lines(query: Query, tables: readonly ViewTable[], limits: Limits = {}): Promise<Lines> {
+    const { rows, ...rest } = await this.#answer({ query, tables, asLines: true }, limits);
+    const pieces = rows.map(([piece]) => piece as string);
+    const chars = pieces.reduce((sum, { length }) => sum + length, 0);
+    if (chars > smallCharsMax && this.#heldChars + chars > heldCharsMax)
+      throw new Fault("overloaded", "Too many large answers wait for their readers at this node");
+    this.#heldChars += chars;
+    return { ...rest, pieces, [Symbol.dispose]: () => void (this.#heldChars -= chars) };
+  }
+
+  async #answer({ tables, ...asked }: Question, limits: Limits): Promise<Answer> {
     if (this.#isClosed) throw stopping();
     limits.signal?.throwIfAborted();
     // What a reader of views hands out may hold more than can be sent.
@@ -69,7 +102,7 @@ export class Pulls {
       indexes,
       asOf,
     }));
-    const question = { query, tables: plain };
+    const question = { ...asked, tables: plain };
     return this.#glance(question) ?? (await this.#inChild(question, limits));
   }
 
@@ -107,7 +140,7 @@ export class Pulls {
     this.#isClosed = true;
     for (const turn of this.#waiting) turn.reject(stopping());
     for (const timer of this.#idle.values()) timer.cancel();
-    for (const child of [...this.#idle.keys(), ...this.#busy]) child.kill(stopping());
+    for (const child of [...this.#idle.keys(), ...this.#busy.keys()]) child.kill(stopping());
     this.#scanner.close();
   }
 
@@ -131,11 +164,13 @@ export class Pulls {
     }
   }
 
-  async #inChild(question: Question, { signal, timeoutMs = 10_000 }: Limits): Promise<Answer> {
+  async #inChild(question: Question, limits: Limits): Promise<Answer> {
+    const { signal, timeoutMs = 10_000, principal } = limits;
     const { world, memoryMbMax = 256 } = this.#options;
-    if (this.#waiting.size >= waitingMax)
-      throw new Fault("overloaded", `${waitingMax} pull queries are waiting already`);
-    const turn = Promise.withResolvers<Child>();
+    const own = [...this.#waiting].filter((one) => one.principal === principal);
+    if (this.#waiting.size >= waitingMax.all || own.length >= waitingMax.each)
+      throw new Fault("overloaded", `${this.#waiting.size} pull queries are waiting already`);
+    const turn = { ...Promise.withResolvers<Child>(), principal };
     let child: Child | undefined;
     const end = (reason: unknown) =>
       this.#waiting.delete(turn) ? turn.reject(reason) : child?.kill(reason);
@@ -156,14 +191,18 @@ export class Pulls {
     }
   }
 
+  /** To who has the fewest, and among those to who has waited longest. */
   #handOut(): void {
-    for (const turn of this.#waiting) {
-      if (this.#busy.size >= childrenMax || this.#isClosed) return;
+    const heldBy = ({ principal }: Turn): number =>
+      [...this.#busy.values()].filter((one) => one === principal).length;
+    while (this.#waiting.size > 0 && this.#busy.size < childrenMax.all && !this.#isClosed) {
+      const turn = this.#waiting.values().reduce((a, b) => (heldBy(b) < heldBy(a) ? b : a));
+      if (heldBy(turn) >= childrenMax.each) return;
       const child =
         this.#idle.keys().find(({ isDead }) => !isDead) ?? new Child(this.#options.plugins ?? []);
       this.#idle.get(child)?.cancel();
       this.#idle.delete(child);
-      this.#busy.add(child);
+      this.#busy.set(child, turn.principal);
       this.#waiting.delete(turn);
       turn.resolve(child);
     }
@@ -218,11 +257,19 @@ function isLight(tree: Query | Expression): boolean {
   JSON.stringify(tree, (name, value: unknown) => {
     if (name === "query" || (name === "kind" && value === "call")) cost = Infinity;
     if (name === "kind") cost += value === "cast" ? 20 : 1;
-    if (name === "pattern")
-      cost += (value as Expression & { value?: string }).value?.length ?? Infinity;
-    return value;
+    if (typeof value === "string") cost += value.length >> 6;
+    if ((value as Expression | null)?.kind === "like") cost += likeCost(value as Like);
+    return cost > lightCostMax ? undefined : value;
   });
-  return cost <= 300;
+  return cost <= lightCostMax;
+}
+
+type Like = Extract<Expression, { kind: "like" }>;
+
+/** It takes the text's length times the pattern's, and `a + a + a` is a longer text than any row has. */
+function likeCost({ operand, pattern }: Like): number {
+  const isPlain = operand.kind === "column" || operand.kind === "string";
+  return isPlain && pattern.kind === "string" ? 3 * pattern.value.length : Infinity;
 }
 
 const stopping = (): Fault => new Fault("shutting_down", "The node is stopping");

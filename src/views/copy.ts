@@ -106,7 +106,8 @@ export class Copy {
     });
   }
 
-  /** False: other definitions came after rows, which were laid out by the old ones. It is at the start again. */
+  /** False: other definitions came after rows, which were laid out by the old ones. It is at the start again.
+   *  Throws TooNarrow, and has then changed nothing: widen() first. */
   apply(shard: number, records: readonly LoggedRecord[], nextOffset: number): boolean {
     return this.#write(() => {
       const state = this.#state.shards[shard];
@@ -123,6 +124,21 @@ export class Copy {
       state.offset = nextOffset;
       return true;
     });
+  }
+
+  /** Adds the columns that these rows need, one a step. The copy is not whole until they are applied. */
+  *widen(shard: number, records: readonly LoggedRecord[]): Generator<void> {
+    for (const record of records.filter(({ key }) => key[0] === tags.view)) {
+      const { view, row } = readViewRecord(record);
+      const rows = this.#views.get(view);
+      for (const column of (row && rows?.lacking(row)) ?? []) {
+        this.#write(() => {
+          this.#state.shards[shard].isWhole = false;
+          rows!.add(column);
+        });
+        yield;
+      }
+    }
   }
 
   drop(): void {

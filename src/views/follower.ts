@@ -13,6 +13,7 @@ import { Bell, pause } from "../streams/runtime/waiting.ts";
 import { nextTurn, type World } from "../world.ts";
 import type { Copy, LoggedRecord } from "./copy.ts";
 import { readPages, type LogPage } from "./log-pages.ts";
+import { TooNarrow } from "./rows.ts";
 
 export interface FollowerParts {
   readonly broker: Broker;
@@ -149,14 +150,28 @@ export class Follower {
     const { world, closing } = this.#parts;
     for (let at = 0; this.copy.offsets[partition] < nextOffset;) {
       const slice = sliceOf(records, at);
-      at += slice.length;
-      const apply = (): boolean =>
-        !closing.aborted && this.copy.apply(partition, slice, records[at]?.offset ?? nextOffset);
-      if (!(isHarmless(slice) ? apply() : await this.#alone(apply))) return false;
+      const end = records[at + slice.length]?.offset ?? nextOffset;
+      const apply = (): boolean => !closing.aborted && this.copy.apply(partition, slice, end);
+      try {
+        if (!(isHarmless(slice) ? apply() : await this.#alone(apply))) return false;
+        at += slice.length;
+      } catch (error) {
+        if (!(error instanceof TooNarrow)) throw error;
+        await this.#widen(partition, slice);
+      }
       this.applied.ring();
       await nextTurn(world);
     }
     return true;
+  }
+
+  /** In the slice's own transaction, a row of 500 new members would hold the node for seconds. */
+  async #widen(partition: number, slice: readonly LoggedRecord[]): Promise<void> {
+    const { world, closing } = this.#parts;
+    for (const _ of this.copy.widen(partition, slice)) {
+      await nextTurn(world);
+      closing.throwIfAborted();
+    }
   }
 
   async #alone<T>(change: () => T): Promise<T> {

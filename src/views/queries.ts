@@ -10,7 +10,7 @@ import { ResultTail, RowTail, type Filter, type Tail } from "./tail.ts";
 type Asked = Parameters<Pulls["rows"]>[1];
 
 /** With `order` or `limit` a tail sends whole results, else single rows. */
-export interface TailChoice extends Pick<Asked, "where" | "order"> {
+export interface TailChoice extends Pick<Asked, "where" | "order" | "principal"> {
   readonly limit?: number | undefined;
   readonly cursor?: string | undefined;
 }
@@ -22,11 +22,11 @@ export function rowsOf(pulls: Pulls, view: ViewTable, asked: Asked): Promise<str
 
 /** Checks the choice against the view's columns so far. */
 export async function tailOf(pulls: Pulls, view: ViewTable, choice: TailChoice): Promise<Tail> {
-  const { where, order, limit, cursor } = choice;
+  const { where, order, limit, cursor, principal } = choice;
   if (order !== undefined || limit !== undefined) {
-    await rowsOf(pulls, view, { where, order, limit: 0 });
+    await rowsOf(pulls, view, { where, order, principal, limit: 0 });
     return new ResultTail((now) =>
-      rowsOf(pulls, now, { where, order, limit: limit ?? usualRowsMax }),
+      rowsOf(pulls, now, { where, order, principal, limit: limit ?? usualRowsMax }),
     );
   }
   const filter = where === undefined ? null : filterOf(where);

@@ -22,6 +22,10 @@ export interface RowChange {
   readonly offset: number;
 }
 
+export class TooNarrow extends Error {
+  override readonly name = "TooNarrow";
+}
+
 /** Further members of inferred rows are in their JSON alone. */
 const columnsMax = 500;
 const indexesMax = 16;
@@ -50,11 +54,14 @@ export class ViewRows {
   }
 
   static create(db: Connection, table: string, definition: ViewDefinition): ViewRows {
-    db.exec(`CREATE TABLE ${table} (_key BLOB PRIMARY KEY, _shard INTEGER, _offset INTEGER, _row TEXT);
+    const columns = definition.columns?.slice(0, columnsMax) ?? [];
+    const affinityOf = new Map(Object.entries(affinities));
+    const cells = columns.map(({ type }, at) => `, c${at} ${affinityOf.get(type) ?? ""}`).join("");
+    db.exec(`CREATE TABLE ${table} (_key BLOB PRIMARY KEY, _shard INTEGER, _offset INTEGER, _row TEXT${cells});
       CREATE INDEX ${table}_changes ON ${table} (_shard, _offset);
       CREATE TABLE ${table}_gone (_shard INTEGER, _offset INTEGER, _key BLOB, PRIMARY KEY (_shard, _offset)) WITHOUT ROWID`);
-    const rows = new ViewRows(db, { definition, table, columns: [] });
-    rows.#add(definition.columns ?? []);
+    const rows = new ViewRows(db, { definition, table, columns });
+    rows.#index();
     return rows;
   }
 
@@ -68,6 +75,22 @@ export class ViewRows {
     };
   }
 
+  /** The members of an inferred row that are to become columns. */
+  lacking({ json }: StoredRow): ViewColumn[] {
+    return this.state.definition.columns === undefined ? this.#lacking(parseExactly(json)) : [];
+  }
+
+  /** SQLite then reads the schema of the whole file anew, which takes a ms for each thousand columns in it. */
+  add(column: ViewColumn): void {
+    const { table, columns } = this.state;
+    this.#db.exec(`ALTER TABLE ${table} ADD COLUMN c${columns.length}`);
+    columns.push(column);
+    this.#names.add(column.name);
+    this.#index();
+    this.#insert = this.#insertText();
+  }
+
+  /** Throws TooNarrow while the row is lacking() a column. */
   apply({ key, row, shard, offset }: RowChange): void {
     const { table, columns, definition } = this.state;
     if (row === null) {
@@ -100,30 +123,22 @@ export class ViewRows {
 
   #inferred(json: string): Cell[] {
     const row = parseExactly(json);
-    const { columns } = this.state;
-    if (columns.length < columnsMax && Object.keys(row).some((name) => !this.#names.has(name))) {
-      const fresh = Object.entries(row).filter(
-        ([name, value]) => value !== null && !this.#names.has(name),
-      );
-      this.#add(
-        fresh.map(([name, value]) => ({ name, type: typeOf(value), key: inferredKeys.has(name) })),
-      );
-    }
-    return columns.map(({ name }) => (Object.hasOwn(row, name) ? cellOf(row[name]) : null));
+    if (this.#lacking(row).length > 0) throw new TooNarrow();
+    return this.state.columns.map(({ name }) =>
+      Object.hasOwn(row, name) ? cellOf(row[name]) : null,
+    );
   }
 
-  #add(fresh: readonly ViewColumn[]): void {
-    const { table, columns, definition } = this.state;
-    if (fresh.length === 0) return;
-    for (const column of fresh.slice(0, columnsMax - columns.length)) {
-      const affinity =
-        definition.columns === undefined
-          ? ""
-          : new Map(Object.entries(affinities)).get(column.type);
-      this.#db.exec(`ALTER TABLE ${table} ADD COLUMN c${columns.length} ${affinity ?? ""}`);
-      columns.push(column);
-      this.#names.add(column.name);
-    }
+  #lacking(row: Readonly<Record<string, unknown>>): ViewColumn[] {
+    return Object.keys(row)
+      .filter((name) => !this.#names.has(name) && row[name] !== null)
+      .slice(0, columnsMax - this.state.columns.length)
+      .map((name) => ({ name, type: typeOf(row[name]), key: inferredKeys.has(name) }));
+  }
+
+  /** Makes those indexes whose columns are there. */
+  #index(): void {
+    const { table, columns } = this.state;
     for (const names of this.#indexes) {
       const places = names.map((name) => columns.findIndex((column) => column.name === name));
       if (places.length === 0 || places.includes(-1)) continue;
@@ -132,7 +147,6 @@ export class ViewRows {
         `CREATE INDEX IF NOT EXISTS ${table}_${list.join("")} ON ${table} (${list.join(", ")})`,
       );
     }
-    this.#insert = this.#insertText();
   }
 
   #insertText(): string {

@@ -1,12 +1,16 @@
 // Every operation of ksqlDB's API with every kind of credential, and the rights that statements need.
 
 import { afterAll, expect, test } from "bun:test";
+import { connect } from "node:net";
+import process from "node:process";
 import { operations } from "../../edge/server/ksql/api.ts";
 import { granted } from "../../src/errors.ts";
+import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { aclNameOf } from "../../src/sql/server/stored-catalogue.ts";
 import { orders, revenue, sqlAt } from "../sql/node-sql.ts";
-import { startSecureNode } from "./secure-node.ts";
+import { aclOf, startSecureNode } from "./secure-node.ts";
 
 const node = await startSecureNode();
 afterAll(() => node.stop());
@@ -36,6 +40,9 @@ test.each([
   ["SHOW FUNCTIONS; INSERT INTO orders VALUES ('a', 1)", "describe topic orders"],
   ["DROP TABLE revenue", "describe topic REVENUE"],
   ["DROP TYPE secret", "alter topic sql.secret"],
+  ["CREATE TYPE secret AS INT", "describe topic sql.secret"],
+  ["EXPLAIN CREATE TYPE mine AS ARRAY<secret>", "describe topic sql.secret"],
+  ["EXPLAIN EXPLAIN DROP TABLE revenue", "describe topic REVENUE"],
   [
     "CREATE STREAM mine (a INT) WITH (KAFKA_TOPIC='eve-1', VALUE_FORMAT='JSON', PARTITIONS=1)",
     "alter topic sql.mine",
@@ -83,4 +90,26 @@ test("a push query ends with its caller's key", async () => {
   await revokeApiKey(node.security, theNode, id);
   await pushed.ended;
   expect(pushed.lines.at(-1)).toMatchObject({ error: { status: 401 } });
+});
+
+test("the right to one name is not the right to a longer or an odder one", () => {
+  const long = "a".repeat(70);
+  const names = [long, `${long}1`, `${long}2`, "a_b", "a.b", "a b"].map(aclNameOf);
+  expect(new Set(names).size).toBe(names.length);
+  expect(aclNameOf("shop.secret")).not.toStartWith("sql.shop_");
+});
+
+// Only Linux has all of 127.0.0.0/8.
+test.if(process.platform === "linux")("ACLs by host see the caller, not its Worker", async () => {
+  const acl = aclOf("dan", "read", "topic", "orders");
+  granted(await addAcls(node.security, theNode, [{ ...acl, host: "127.0.0.1" }]));
+  await node.allow("dan", "describe", "topic", "orders");
+  const headers = `authorization: Bearer ${await node.keyOf("dan")}\r\nconnection: close`;
+  const body = JSON.stringify({ sql: "SELECT * FROM orders" });
+  const { port } = new URL(node.url);
+  const socket = connect({ host: "127.0.0.1", port: Number(port), localAddress: "127.0.0.2" });
+  socket.write(
+    `POST /v1/sql HTTP/1.1\r\nhost: 127.0.0.1\r\n${headers}\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+  );
+  expect((await socket.toArray()).join("")).toContain("may not read topic orders");
 });

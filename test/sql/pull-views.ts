@@ -51,8 +51,10 @@ export class ViewFile {
     this.#db.exec("BEGIN");
     const view = ViewRows.create(this.#db, `v${this.tables.length}`, definition);
     let offset = 0;
-    for (const row of rows)
+    for (const row of rows) {
+      for (const column of view.lacking(row!)) view.add(column);
       view.apply({ key: Buffer.from(String(offset)), row, shard: 0, offset: offset++ });
+    }
     this.#db.exec("COMMIT");
     this.tables.push({ ...view.shape, path: this.#db.path, asOf: { time: null, offsets: {} } });
     return this.tables.at(-1)!;

@@ -150,6 +150,24 @@ describe("limits", () => {
     expect(await rowsOf("SELECT COUNT(*) FROM orders")).toEqual([[4]]);
   }, 60_000);
 
+  test("who asks many endless queries keeps nobody else waiting", async () => {
+    const stop = new AbortController();
+    const eve = { signal: stop.signal, principal: "User:eve" };
+    const hostile = Array.from({ length: 103 }, () => failure(ask(endless, eve)));
+    expect((await ask("SELECT COUNT(*) FROM orders", { principal: "User:bob" })).rows).toEqual([
+      [4],
+    ]);
+    stop.abort(new SqlError("unsupported", "gone"));
+    expect(await Promise.all(hostile)).toContainEqual(expect.stringContaining("overloaded"));
+  }, 60_000);
+
+  test("an answer's limit holds for its text, which repeats the names of fields", async () => {
+    const structs = queryOf(`SELECT STRUCT(${"a".repeat(900)} := 1) FROM many, orders a, orders b`);
+    expect(await failure(pulls.lines(structs, file.tables, { timeoutMs: 60_000 }))).toContain(
+      "An answer may have",
+    );
+  }, 60_000);
+
   test("a query that hoards memory is ended", async () => {
     const small = new Pulls({ world: systemWorld, memoryMbMax: 32 });
     const hoard = queryOf("SELECT COUNT(*) FROM many a, many b GROUP BY a.id, b.id");
@@ -185,6 +203,8 @@ describe("limits", () => {
     expect(await run("SELECT * FROM many WHERE name = 'name 5000'")).toContain("child");
     expect(await run("SELECT * FROM many ORDER BY name LIMIT 1")).toContain("child");
     expect(await run("SELECT * FROM wide")).toContain("child");
+    for (const text of ["customer + customer", `'${"a".repeat(50_000)}'`])
+      expect(await run(`SELECT id FROM orders WHERE ${text} LIKE '%ab%'`)).toContain("child");
     near.close();
   });
 });

@@ -5,6 +5,7 @@ import { limits } from "../../../src/limits.ts";
 import { isJsonObject, parseExact } from "../../../src/registry/exact-json.ts";
 import { sourceNamed, type Source } from "../../../src/sql/catalogue.ts";
 import { fail } from "../../../src/sql/errors.ts";
+import { rowsMax } from "../../../src/sql/plan/insert-values.ts";
 import { insertOf } from "../../../src/sql/server/json-rows.ts";
 import { Script, scriptCharsMax, type ScriptParts } from "../../../src/sql/server/script.ts";
 import { StoredCatalogue } from "../../../src/sql/server/stored-catalogue.ts";
@@ -52,7 +53,9 @@ function insertsOf(source: Source, lines: readonly string[]) {
   try {
     for (const line of lines) {
       const next = insertOf(source, jsonOf(line));
-      const last = String(inserts.at(-1)?.columns) === String(next.columns) ? inserts.pop()! : null;
+      const { columns, rows = [] } = inserts.at(-1) ?? {};
+      const fits = String(columns) === String(next.columns) && rows.length < rowsMax;
+      const last = fits ? inserts.pop()! : null;
       inserts.push(last === null ? next : { ...last, rows: [...last.rows, ...next.rows] });
     }
     return { inserts };

@@ -1,12 +1,16 @@
 // POST /ksql: statements that are no queries, and an entity for each. POST /ksql/terminate: an end to them all.
 
 import { Fault } from "../../../src/errors.ts";
+import { fail } from "../../../src/sql/errors.ts";
 import { Script } from "../../../src/sql/server/script.ts";
 import type { HttpAnswer } from "../../http/message.ts";
 import type { RouteContext } from "../route-context.ts";
 import { refusalOfSql, ScriptCall } from "../sql/script-call.ts";
 import { entityOf } from "./entities.ts";
 import { answerError, answerJson, bodyOf, errorOf, requestOf } from "./exchange.ts";
+
+/** Its entities are held until the last statement is done, and each may list the whole catalogue. */
+const answerCharsMax = 16 * 1024 * 1024;
 
 export async function statements(call: RouteContext): Promise<HttpAnswer> {
   const request = await requestOf(call);
@@ -26,9 +30,13 @@ export async function statements(call: RouteContext): Promise<HttpAnswer> {
       const message = "SELECT and PRINT go to the '/query' or '/query-stream' endpoint";
       return answerError(call.context, { error_code: 40002, message, ...failure(query.text) });
     }
+    let chars = 0;
     for await (const event of script.run()) {
       const entity = event.type === "done" ? entityOf(event) : null;
-      if (entity !== null) entities.push(entity);
+      if (entity === null) continue;
+      if ((chars += JSON.stringify(entity).length) > answerCharsMax)
+        fail("limit_exceeded", `An answer may have ${answerCharsMax} characters: ask for less`);
+      entities.push(entity);
     }
     if (call.services.closing.aborted) throw new Fault("shutting_down", "The node is stopping");
     return answerJson(call.context, 200, entities);

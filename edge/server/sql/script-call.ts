@@ -24,13 +24,13 @@ export class ScriptCall {
     const { broker, world, options, closing } = call.services;
     if (options.jobs === undefined || options.views === undefined)
       throw new Fault("not_found", "A door without a node runs no SQL");
-    const { principal, narrowed } = call.caller;
+    const { principal, narrowed, host } = call.caller;
     return {
       broker,
       world,
       jobs: await options.jobs(),
       views: options.views,
-      owner: { principal, narrowed },
+      owner: { principal, narrowed, host },
       rights: {
         may: (action, name) => call.may(action, { type: "topic", name }),
         demand: (action, name) =>

@@ -14,17 +14,26 @@ import { typeText } from "../types.ts";
 /** A list for `?` and `$1`, an object for `:name`. JSON values, bigints, bytes and Dates; an object is a STRUCT. */
 export type Parameters = readonly unknown[] | Readonly<Record<string, unknown>>;
 
+interface Bindings {
+  readonly parameters: Parameters;
+  readonly types: Catalogue["types"];
+  /** Of all that is put in: one name may be used many times, and a type may be made of two of the one before it. */
+  readonly charsMax?: number;
+}
+
 /** Throws SqlError: invalid_statement for a parameter without a value, limit_exceeded. */
 export function bind<T extends object>(
   tree: T,
-  { parameters, types }: { parameters: Parameters; types: Catalogue["types"] },
+  { parameters, types, charsMax = 4 * textLengthMax }: Bindings,
 ): T {
-  // One name may be used many times, and a type may be made of two of the one before it.
-  let room = 4 * textLengthMax;
+  let room = charsMax;
   const spend = (text: string): string =>
     (room -= text.length) >= 0
       ? text
-      : fail("limit_exceeded", "With its parameters and types, the statement is too long");
+      : fail(
+          "limit_exceeded",
+          `With its parameters and types, the statement is too long: they may add ${charsMax} characters`,
+        );
   const visit = (part: unknown): unknown => {
     if (typeof part !== "object" || part === null) return part;
     if (Array.isArray(part)) return part.map(visit);

@@ -18,7 +18,7 @@ export interface GivenRow {
   readonly time: number | undefined;
 }
 
-const rowsMax = 1_000;
+export const rowsMax = 1_000;
 
 export function insertValues(
   { target, columns, rows }: InsertValues,

@@ -68,7 +68,7 @@ export interface Output extends Column {
 }
 
 /** Of one statement, where a WITH counts each time that it is used. */
-const relationsMax = 64;
+export const relationsMax = 64;
 const keyPartsMax = 100;
 export const columnsMax = 2_000;
 

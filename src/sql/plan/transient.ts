@@ -6,7 +6,7 @@ import { printName, printQuery } from "../printer.ts";
 import type { Query, Relation } from "../syntax.ts";
 import { startOf } from "./properties.ts";
 import { outputsOf } from "./result.ts";
-import { analyse } from "./select.ts";
+import { analyse, relationsMax } from "./select.ts";
 import { readsOf, stepsOf } from "./steps.ts";
 
 export const planSelect = (query: Query, context: Planning): PushPlan | PullPlan =>
@@ -16,6 +16,8 @@ export const planSelect = (query: Query, context: Planning): PushPlan | PullPlan
 export function planPull(query: Query, catalogue: Planning["catalogue"]): PullPlan | null {
   if (query.emit !== undefined) return null;
   const views = [...new Set(namesRead(query, new Set()))];
+  if (views.length > relationsMax)
+    fail("limit_exceeded", `A query may read ${relationsMax} sources, found ${views.length}`);
   const sources = views.flatMap((name) => catalogue.sources.get(name) ?? []);
   if (sources.some(({ kind }) => kind === "stream")) return null;
   const bare = sources.find(({ view }) => view === undefined);

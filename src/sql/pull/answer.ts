@@ -3,6 +3,7 @@
 import type { SqlRow } from "../../journal/sqlite.ts";
 import type { ViewTable } from "../../views/table.ts";
 import { fail } from "../errors.ts";
+import { jsonTextWriter } from "../formats/json-values.ts";
 import type { Functions } from "../functions/catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { Row } from "../types.ts";
@@ -16,6 +17,8 @@ export interface Question {
   readonly query: Query;
   /** The views that it may read. */
   readonly tables: readonly ViewTable[];
+  /** Each row of the Answer is then one text: the JSON arrays of some rows, with line breaks between them. */
+  readonly asLines?: boolean;
 }
 
 export interface Answer {
@@ -28,6 +31,8 @@ export interface Answer {
 /** Of an answer, roughly as it is written. */
 export const answerBytesMax = 32 * 1_048_576;
 const errorsMax = 10;
+/** The node frames so much in one step. */
+const pieceChars = 64 * 1024;
 
 export interface Means {
   readonly functions: Functions;
@@ -37,7 +42,8 @@ export interface Means {
 }
 
 /** Throws SqlError, and what the means throw. */
-export function answer({ query, tables }: Question, { functions, scan, tick }: Means): Answer {
+export function answer(question: Question, { functions, scan, tick }: Means): Answer {
+  const { query, tables, asLines = false } = question;
   const errors = new Set<string>();
   const ends: unknown[] = [];
   const check = () => {
@@ -55,7 +61,7 @@ export function answer({ query, tables }: Question, { functions, scan, tick }: M
   });
   const rows: Row[] = [];
   let bytes = 0;
-  for (const row of selection.rows()) {
+  for (const row of asLines ? piecesOf(selection, check) : selection.rows()) {
     if ((bytes += sizeOf(row)) > answerBytesMax)
       fail(
         "limit_exceeded",
@@ -65,4 +71,18 @@ export function answer({ query, tables }: Question, { functions, scan, tick }: M
   }
   if (ends.length > 0) throw ends[0];
   return { columns: selection.columns, rows, errors: [...errors] };
+}
+
+/** A text may be far longer than its values, for each STRUCT repeats the names of its fields. */
+function* piecesOf(selection: ReturnType<typeof select>, tick: () => void): Generator<Row> {
+  const writers = selection.columns.map(({ type }) => jsonTextWriter(type));
+  let piece = "";
+  for (const row of selection.rows()) {
+    piece += `${piece && "\n"}[${writers.map((write, at) => write(row[at])).join()}]`;
+    if (piece.length < pieceChars) continue;
+    tick();
+    yield [piece];
+    piece = "";
+  }
+  if (piece !== "") yield [piece];
 }

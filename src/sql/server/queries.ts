@@ -5,11 +5,17 @@ import { granted } from "../../errors.ts";
 import { firstOf, type Jobs, type JobSpec } from "../../jobs/job.ts";
 import { namesOf } from "../../streams/runtime/changelog-format.ts";
 import { topicOfView } from "../../views/table.ts";
+import type { Views } from "../../views/views.ts";
 import type { Catalogue, CatalogueChange, PersistentQuery } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import { printName } from "../printer.ts";
 import type { QueryFacts } from "./events.ts";
 import { aclNameOf, appOf, jobOfQuery, StoredCatalogue } from "./stored-catalogue.ts";
+
+interface ViewParts {
+  readonly broker: Broker;
+  readonly views: () => Promise<Views>;
+}
 
 export async function factsOf(jobs: Jobs, spec: JobSpec<PersistentQuery>): Promise<QueryFacts> {
   const status = await jobs.status(spec);
@@ -75,9 +81,24 @@ export async function removeLeftovers(
   }
 }
 
-/** The topic by which a name finds its view. */
-export const removeViewName = (broker: Broker, name: string): Promise<void> =>
-  deleteTopic(broker, topicOfView(name));
+/** Throws SqlError (already_exists) while a Streams app has a view of that name. */
+export async function checkViewName({ broker, views }: ViewParts, name: string): Promise<void> {
+  if (broker.topics.named(topicOfView(name)) === null) return;
+  const app = await (await views()).appOf(name);
+  if (app === null || app.startsWith(`${aclNameOf(name)}.`)) return;
+  if (broker.topics.named(namesOf(app).changelog) !== null)
+    fail("already_exists", `A Streams app has a view called ${printName(name)} already`);
+}
+
+/** Deletes the topic by which a name finds its view, if it leads to that query: the node's rights reach other people's too. */
+export async function removeViewName(
+  { broker, views }: ViewParts,
+  spec: JobSpec<PersistentQuery>,
+): Promise<void> {
+  const { name } = spec.config.sink;
+  if ((await (await views()).appOf(name)) === appOf(spec))
+    await deleteTopic(broker, topicOfView(name));
+}
 
 async function deleteTopic(broker: Broker, name: string): Promise<void> {
   const deleted = await broker.topics.delete(name);

@@ -2,6 +2,7 @@
 // besides, so these checks guard the catalogue, and refuse at once what would fail later.
 //
 //   to name a source, or see it      describe   its topic; of a view, view.NAME
+//   to name a type, or see it        describe   sql.NAME
 //   to ask a view                    read       view.NAME
 //   to change NAME, or its queries   alter      sql.NAME
 //   to start a query                 read what it reads, write what it writes
@@ -32,10 +33,14 @@ export const showsQuery = (rights: Rights, { sink, reads }: PersistentQuery): bo
 export function demandToName(
   rights: Rights,
   statement: Statement,
-  { sources, queries }: Catalogue,
+  { sources, types, queries }: Catalogue,
 ): void {
+  if (statement.kind === "explain")
+    return demandToName(rights, statement.statement, { sources, types, queries });
+  for (const name of new Set(typeNamesIn(statement)))
+    if (types.has(name)) rights.demand("describe", aclNameOf(name));
   const explained = statement.kind === "explainQuery" ? queries.get(statement.id) : undefined;
-  const named = [...namesIn(statement)].flatMap((name) => sources.get(name) ?? []);
+  const named = [...new Set(namesIn(statement))].flatMap((name) => sources.get(name) ?? []);
   for (const source of explained === undefined ? named : [explained.sink, ...explained.reads])
     rights.demand("describe", topicOf(source));
 }
@@ -66,4 +71,12 @@ export function* namesIn(part: unknown): Generator<string> {
   if (typeof target === "string") yield target;
   if (typeof name === "string" && namingKinds.includes(kind)) yield name;
   for (const each of Object.values(part)) yield* namesIn(each);
+}
+
+/** Of types, at any depth: those of the language too. */
+export function* typeNamesIn(part: unknown): Generator<string> {
+  if (typeof part !== "object" || part === null) return;
+  const { kind, name } = part as { kind?: string; name?: unknown };
+  if (typeof name === "string" && (kind === "named" || kind === "createType")) yield name;
+  for (const each of Object.values(part)) yield* typeNamesIn(each);
 }

@@ -22,9 +22,16 @@ import { bind } from "../plan/bind.ts";
 import { planPull } from "../plan/transient.ts";
 import type { Statement } from "../syntax.ts";
 import type { Done, Listing, SqlEvent } from "./events.ts";
+import { excerptFor } from "./excerpt.ts";
 import { describeSource, listSources, listTopics, queriesOf } from "./listings.ts";
 import { pullEvents } from "./pull-events.ts";
-import { awaitStart, removeLeftovers, removeViewName, termination } from "./queries.ts";
+import {
+  awaitStart,
+  checkViewName,
+  removeLeftovers,
+  removeViewName,
+  termination,
+} from "./queries.ts";
 import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
 import { checkedSettings, hasEffect, propertiesOf, settingsAfter } from "./settings.ts";
 import { aclNameOf, StoredCatalogue, type Owner } from "./stored-catalogue.ts";
@@ -45,6 +52,8 @@ export interface ScriptParts {
 
 /** Parsing this much holds the thread for about 20 ms. */
 export const scriptCharsMax = 64 * 1024;
+/** What parameters and types may add to a pull query: they are put in on this thread. */
+const boundCharsMax = 128 * 1024;
 const conflictsMax = 20;
 const sourceKinds = { streams: "stream", tables: "table", views: "view" } as const;
 
@@ -92,8 +101,11 @@ export class Script {
         yield* this.#inWorker();
         continue;
       }
-      if (viewQuery !== null) yield* pullEvents(this.#parts, { ...viewQuery, text });
-      else {
+      if (viewQuery !== null) {
+        const { types } = this.#stored.catalogue;
+        const query = bind(viewQuery.query, { ...this.#inputs, types, charsMax: boundCharsMax });
+        yield* pullEvents(this.#parts, { ...viewQuery, query, text });
+      } else {
         const done = await this.#here(statement);
         if (done === null) continue;
         yield { type: "done", text, ...done };
@@ -106,11 +118,9 @@ export class Script {
     return { settings: this.#settings.properties, parameters: this.#request.params ?? [] };
   }
 
-  /** null: it is no pull query over views. */
+  /** Without its parameters. null: it is no pull query over views. */
   #viewQueryOf(statement: Statement): PullPlan | null {
-    if (statement.kind !== "select") return null;
-    const { catalogue } = this.#stored;
-    return planPull(bind(statement.query, { ...this.#inputs, types: catalogue.types }), catalogue);
+    return statement.kind === "select" ? planPull(statement.query, this.#stored.catalogue) : null;
   }
 
   /** null: it must be tried again. */
@@ -178,8 +188,9 @@ export class Script {
 
   async *#inWorker(): AsyncGenerator<SqlEvent> {
     const { jobs, owner, rights, signal } = this.#parts;
-    const { entries, sequence } = this.#stored;
-    const statements = this.statements.slice(this.#at);
+    const { catalogue, sequence } = this.#stored;
+    const { statements, entries } = excerptFor(this.statements.slice(this.#at), catalogue);
+    const isLasting = statements.some(({ statement }) => lasts(statement));
     const question: WorkerQuestion = {
       statements,
       entries,
@@ -190,14 +201,13 @@ export class Script {
     // The Worker goes on only when its next answer is asked for.
     let notes = "";
     for await (const answer of jobs.transient<WorkerAnswer>(
-      { ...owner, kind: "sql" },
+      { ...owner, kind: "sql", isLasting },
       question,
       signal,
     )) {
       if (answer.type === "refused")
         throw new SqlError(answer.code, answer.message, answer.position);
-      if (answer.type === "planned")
-        demandToChange(rights, answer.plan.changes, this.#stored.catalogue);
+      if (answer.type === "planned") await this.#allow(answer.plan);
       else if (answer.type === "prepared") {
         if (!(await this.#commit(answer.plan.changes))) return;
         notes = await this.#startsOf(answer.plan);
@@ -213,19 +223,26 @@ export class Script {
     }
   }
 
+  async #allow({ changes }: ChangePlan): Promise<void> {
+    demandToChange(this.#parts.rights, changes, this.#stored.catalogue);
+    for (const { of, name, value } of changes)
+      if (of === "sources" && value?.view !== undefined) await checkViewName(this.#parts, name);
+  }
+
   /** False: the catalogue is no longer the one that the changes were planned against. */
   async #commit(changes: readonly CatalogueChange[]): Promise<boolean> {
-    const { broker, owner } = this.#parts;
-    const before = this.#stored.catalogue;
+    const { owner } = this.#parts;
+    const before = this.#stored;
     const queries = changes.flatMap((one) => (one.of === "queries" ? [one] : []));
     for (const { value } of queries)
       if (value !== null) await removeLeftovers(this.#parts, value.sink.name);
     if (changes.length > 0 && !this.#took(await this.#stored.change(changes, owner))) return false;
     for (const { name, value } of queries) {
       if (value !== null) continue;
-      const { sink, role } = before.queries.get(name)!;
+      const spec = before.query(name);
+      const { sink, role } = spec.config;
       await removeLeftovers(this.#parts, sink.name);
-      if (role !== "insert" && sink.view !== undefined) await removeViewName(broker, sink.name);
+      if (role !== "insert" && sink.view !== undefined) await removeViewName(this.#parts, spec);
     }
     return true;
   }
@@ -248,6 +265,9 @@ export class Script {
     return notes;
   }
 }
+
+const lasts = (statement: Statement): boolean =>
+  statement.kind === "print" || (statement.kind === "select" && statement.query.emit !== undefined);
 
 function needsWorker(statement: Statement): boolean {
   if (statement.kind === "show") return /functions|connector/.test(statement.what);

@@ -5,8 +5,9 @@
 // Why not a topic of its own: a table and the query that fills it come and go in one write, so no crash can part them. And
 // since no statement is ever run again, none can keep the others from starting.
 
+import { createHash } from "node:crypto";
 import { granted } from "../../errors.ts";
-import type { Jobs, JobSpec, NewJob } from "../../jobs/job.ts";
+import type { Jobs, JobSpec, NewJob, Transient } from "../../jobs/job.ts";
 import {
   changed,
   emptyCatalogue,
@@ -16,18 +17,20 @@ import {
 } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 
-export type Owner = Pick<NewJob, "principal" | "narrowed">;
+export type Owner = Pick<Transient, "principal" | "narrowed" | "host">;
 
 const kind = "sql";
 
 export const jobOfQuery = (id: string) => ({ kind, name: `queries/${id}`, task: 0 }) as const;
 
-/** What stands for a source or a type in ACLs, as a topic's name. It also begins the names of its queries' own topics. */
-export const aclNameOf = (name: string): string =>
-  `sql.${name
-    .toLowerCase()
-    .replaceAll(/[^\w-]/g, "_")
-    .slice(0, 70)}`;
+/** What stands for a source or a type in ACLs, as a topic's name. It also begins the names of its queries' own topics.
+ *  A name that is too long or too odd for that ends in a hash, or the right to one name would be the right to others. */
+export function aclNameOf(name: string): string {
+  const lower = name.toLowerCase();
+  if (/^[\w-]{1,70}$/.test(name)) return `sql.${lower}`;
+  const hash = createHash("sha256").update(lower).digest("hex").slice(0, 20);
+  return `sql.${lower.replaceAll(/[^\w-]/g, "-").slice(0, 50)}-${hash}`;
+}
 
 /** The Streams app that runs a query. The number tells it from every earlier query of that sink. */
 export const appOf = ({ config, firstRevision }: JobSpec<PersistentQuery>): string =>
@@ -35,7 +38,6 @@ export const appOf = ({ config, firstRevision }: JobSpec<PersistentQuery>): stri
 
 /** One version of the catalogue; never changed. */
 export class StoredCatalogue {
-  readonly entries: readonly CatalogueChange[];
   readonly catalogue: Catalogue;
   /** No change that was committed has been planned with this number, or a higher one. */
   readonly sequence: number;
@@ -51,11 +53,11 @@ export class StoredCatalogue {
     this.#jobs = jobs;
     this.#specs = stored.specs;
     this.sequence = stored.offset;
-    this.entries = stored.specs.map(({ name, config: value }) => {
+    const entries = stored.specs.map(({ name, config: value }) => {
       const slash = name.indexOf("/");
       return { of: name.slice(0, slash), name: name.slice(slash + 1), value } as CatalogueChange;
     });
-    this.catalogue = changed(emptyCatalogue, this.entries);
+    this.catalogue = changed(emptyCatalogue, entries);
   }
 
   get queries(): JobSpec<PersistentQuery>[] {

@@ -1,0 +1,64 @@
+// What one caller of SQL must not be able to do to a node, or to the others.
+
+import { afterAll, expect, test } from "bun:test";
+import { pack } from "msgpackr";
+import { startBroker } from "../../src/testing/index.ts";
+import { orders, revenue, sqlAt } from "./node-sql.ts";
+
+const broker = await startBroker();
+afterAll(() => broker[Symbol.asyncDispose]());
+const sql = sqlAt(broker.url);
+await sql.rows(`${orders} ${revenue}`);
+
+const times = <T>(length: number, make: (at: number) => T): T[] =>
+  Array.from({ length }, (_none, at) => make(at));
+const ksql = (path: string, body: string): Promise<string> =>
+  fetch(`${broker.url}/compat/ksql/${path}`, { method: "POST", body }).then((one) => one.text());
+
+/** As an app leaves a view with this one row. */
+async function writeView(name: string, row: object): Promise<void> {
+  await broker.createTopic(`${name}-changelog`, { partitions: 1 });
+  await broker.send(`${name}-changelog`, [
+    { key: "d", value: [{ name, indexes: [] }] },
+    { key: `v${name}\0k`, value: new Uint8Array(pack([JSON.stringify(row), null])) },
+    { key: "e", value: { time: 1, inputs: {} } },
+  ]);
+  await broker.createTopic(`view.${name}`, { partitions: 1 });
+  await broker.send(`view.${name}`, { key: "app", value: { app: name } });
+}
+
+test("a catalogue that is larger than a question to a Worker stops no statement", async () => {
+  const fields = times(50, (at) => `${"n".repeat(990)}${at} INT`).join();
+  await sql.rows(`CREATE TYPE part AS STRUCT<${fields}>`);
+  const whole = `STRUCT<${times(11, (at) => `f${at} part`).join()}>`;
+  await sql.rows(times(9, (at) => `CREATE TYPE big${at} AS ${whole};`).join(""));
+  expect(await sql.refusal("SELECT CAST(NULL AS big0) FROM revenue")).toContain("too long");
+  const listed = await ksql("ksql", JSON.stringify({ ksql: "SHOW TYPES;".repeat(5) }));
+  expect(listed.slice(0, 200)).toContain("An answer may have");
+  await sql.rows(times(9, (at) => `DROP TYPE big${at};`).join(""));
+  expect(await sql.rows("SHOW TYPES")).toHaveLength(1);
+}, 60_000);
+
+test("a table neither takes the name of an app's view nor deletes it", async () => {
+  const table = (name: string) => `CREATE TABLE ${name} AS SELECT * FROM revenue`;
+  await writeView("taken", { key: "k" });
+  expect(await sql.refusal(table("taken"))).toContain("A Streams app has a view called TAKEN");
+
+  await sql.rows(table("lost"));
+  await broker.send("view.lost", { key: "app", value: { app: "taken" } });
+  await sql.rows("DROP TABLE lost");
+  expect((await broker.fetch("/v1/topics/view.lost")).status).toBe(200);
+}, 60_000);
+
+test("a view is shown once it has all the columns of its row, which are added one a turn", async () => {
+  await writeView("wide", Object.fromEntries(times(100, (at) => [`c${at}`, `${at}`])));
+  expect(await sql.rows("SELECT c0, c99 FROM wide")).toEqual([["0", "99"]]);
+}, 60_000);
+
+test("/inserts-stream takes more small rows at once than one INSERT does", async () => {
+  const acks = await ksql(
+    "inserts-stream",
+    `{"target":"orders"}\n${'{"total":1}\n'.repeat(1_500)}`,
+  );
+  expect(acks).toEndWith('{"status":"ok","seq":1499}\n');
+}, 60_000);
