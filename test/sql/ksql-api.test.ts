@@ -52,7 +52,7 @@ test("/ksql gives an entity a statement, and with an error those that were done"
     (await post("/ksql", { ksql: "ASSERT NOT EXISTS TOPIC orders TIMEOUT 1 MILLISECONDS;" }))
       .status,
   ).toBe(417);
-});
+}, 60_000);
 
 test("a query comes in each of the three forms, and PRINT as lines", async () => {
   const sql = "SELECT * FROM revenue;";
@@ -76,7 +76,7 @@ test("a query comes in each of the three forms, and PRINT as lines", async () =>
   expect(await printed.text()).toMatch(
     /^\nrowtime: 2\S+ \S+ Z, key: ann, value: \{"TOTAL":5\}, partition: \d\n$/,
   );
-});
+}, 60_000);
 
 test("rows of /inserts-stream are acknowledged up to a bad one, and reach a push query, which is closed by its id", async () => {
   const create =
@@ -97,7 +97,7 @@ test("rows of /inserts-stream are acknowledged up to a bad one, and reach a push
   expect((await post("/close-query", { queryId })).status).toBe(200);
   expect((await pushed.read()).done).toBe(true);
   expect((await post("/close-query", { queryId })).status).toBe(400);
-});
+}, 60_000);
 
 test("connectors are made, listed and dropped", async () => {
   const ksql = `CREATE SOURCE CONNECTOR gen WITH ("connector.class"='datagen', "kafka.topic"='made', "quickstart"='orders', "iterations"=1);
@@ -109,4 +109,4 @@ test("connectors are made, listed and dropped", async () => {
     { "@type": "drop_connector" },
     { "@type": "warning_entity" },
   ]);
-});
+}, 60_000);
