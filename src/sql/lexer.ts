@@ -42,6 +42,7 @@ const patterns: readonly (readonly [Token["kind"] | "space", RegExp])[] = [
 export function tokenize(text: string): Token[] {
   if (text.length > textLengthMax)
     fail("limit_exceeded", `SQL text may have ${textLengthMax} characters, found ${text.length}`);
+  if (!text.isWellFormed()) fail("syntax", "The text has half of a surrogate pair");
   const tokens: Token[] = [];
   let line = 1;
   let lineStart = 0;

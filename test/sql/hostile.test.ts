@@ -12,6 +12,7 @@ await sql.rows(`${orders} ${revenue}`);
 
 const times = <T>(length: number, make: (at: number) => T): T[] =>
   Array.from({ length }, (_none, at) => make(at));
+const table = (name: string): string => `CREATE TABLE ${name} AS SELECT * FROM revenue`;
 const ksql = (path: string, body: string): Promise<string> =>
   fetch(`${broker.url}/compat/ksql/${path}`, { method: "POST", body }).then((one) => one.text());
 
@@ -40,7 +41,6 @@ test("a catalogue that is larger than a question to a Worker stops no statement"
 }, 60_000);
 
 test("a table neither takes the name of an app's view nor deletes it", async () => {
-  const table = (name: string) => `CREATE TABLE ${name} AS SELECT * FROM revenue`;
   await writeView("taken", { key: "k" });
   expect(await sql.refusal(table("taken"))).toContain("A Streams app has a view called TAKEN");
 

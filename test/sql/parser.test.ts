@@ -164,3 +164,7 @@ describe("a variable", () => {
     );
   });
 });
+
+test("half of a surrogate pair is refused: no topic or subject could be asked for by it", () => {
+  expect(() => parseStatement("PRINT '\ud800'")).toThrow("half of a surrogate pair");
+});
