@@ -153,25 +153,33 @@ function map({ keys, values }: Schema, dialect: WriterDialect): Writer {
   };
 }
 
+const unwritten = Symbol("unwritten");
+
 function struct({ fields = [] }: Schema, dialect: WriterDialect): Writer {
   const names = fields.map(({ name }) => name);
   const heads = names.map((name, index) => `${index === 0 ? "" : ","}${quoted(name)}:`);
   const writers = fields.map(({ schema }) => nullable(schema, dialect));
   const isInherited = names.map((name) => name in Object.prototype);
+  // The last struct's members and their texts. Most of a change event's are those of the event before; and one join is
+  // cheaper than the hundred pieces that `+` leaves to be joined later.
+  const last: unknown[] = names.map(() => unwritten);
+  const texts = ["{", ...heads, "}"];
   return (value) => {
     if (typeof value !== "object" || Array.isArray(value)) throw wrong("a struct", value);
     const members = value as Record<string, unknown>;
-    let text = "{";
     let index = 0;
     try {
       for (; index < names.length; index++) {
         const isAbsent = isInherited[index] && !Object.hasOwn(members, names[index]);
-        text += heads[index] + writers[index](isAbsent ? null : members[names[index]]);
+        const member = isAbsent ? null : members[names[index]];
+        if (Object.is(member, last[index])) continue;
+        texts[index + 1] = heads[index] + writers[index](member);
+        last[index] = typeof member === "object" && member !== null ? unwritten : member;
       }
     } catch (thrown) {
       throw within(names[index], thrown);
     }
-    return `${text}}`;
+    return texts.join("");
   };
 }
 

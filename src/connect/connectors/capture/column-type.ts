@@ -63,7 +63,7 @@ export function decimalType(
 
 /** The same text. Throws DataError for NaN and the infinities. */
 export function finite(text: string): string {
-  if (!(text in specialDecimals)) return text;
+  if (!text.endsWith("N") && !text.endsWith("y")) return text;
   throw new DataError(`${text} is no decimal: set decimal.handling.mode to string or double`);
 }
 
@@ -149,7 +149,9 @@ export function microsOf(text: string): number {
 
 /** "2026-01-02 10:11:12.5" in UTC as ISO 8601, with so many digits behind the point. */
 export function isoTimestamp(text: string, precision: number): string {
-  const [seconds, fraction = ""] = text.replace(" ", "T").split(".");
+  const blank = text.indexOf(" ");
+  const seconds = `${text.slice(0, blank)}T${text.slice(blank + 1, blank + 9)}`;
+  const fraction = text.slice(blank + 10);
   return precision === 0
     ? `${seconds}Z`
     : `${seconds}.${fraction.padEnd(precision, "0").slice(0, precision)}Z`;
