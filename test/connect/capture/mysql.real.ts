@@ -83,6 +83,22 @@ function logSuite(subject: Subject): void {
     expect(await failureOf(reading.run())).toContain("snapshot.mode=when_needed");
   });
 
+  test.each(["RELOAD", "LOCK TABLES"])(
+    "a user with %s and the rights of a replica is enough",
+    async (right) => {
+      const user = { "database.user": `with ${right}`, "database.password": "secret" };
+      await using trial = await trialOf(
+        subject,
+        `${items}; CREATE USER 'with ${right}'@localhost IDENTIFIED BY 'secret';
+       GRANT SELECT, ${right}, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO 'with ${right}'@localhost`,
+        user,
+      );
+      const reading = await trial.reading.start();
+      await trial.run("INSERT INTO items VALUES (2, 0)");
+      await reading.until(() => story(reading).length === 2);
+    },
+  );
+
   test("a second reader of the same server id is named, and is no gap", async () => {
     await using trial = await trialOf(subject, items);
     const first = await trial.reading.start();

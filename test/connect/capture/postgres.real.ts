@@ -189,17 +189,40 @@ test("a filtered publication holds the captured tables alone, partitions under t
   ]);
 });
 
+test("a key that the log does not tell is not made up", async () => {
+  await using trial = await trialOf(
+    subject,
+    `CREATE TABLE items (id int PRIMARY KEY, code int NOT NULL UNIQUE); INSERT INTO items VALUES (1, 1);
+     ALTER TABLE items REPLICA IDENTITY USING INDEX items_code_key`,
+  );
+  const reading = await trial.reading.start();
+  await trial.run("UPDATE items SET code = 2; DELETE FROM items; INSERT INTO items VALUES (3, 3)");
+  await reading.until(() => story(reading).includes("c3"));
+  expect(reading.records.map(({ key }) => key)).toEqual([{ id: 1 }, { id: 1 }, null, { id: 3 }]);
+  expect(reading.warnings.get("key of public.items")).toContain("REPLICA IDENTITY FULL");
+});
+
+test("a role with the documented rights is enough, and one with fewer is told the cure", async () => {
+  await using trial = await trialOf(subject, `${items}; CREATE ROLE reader LOGIN REPLICATION`, {
+    "database.user": "reader",
+  });
+  const { reading, run } = trial;
+  expect(await failureOf(reading.run())).toContain("made by an administrator");
+  await run("GRANT SELECT ON items TO reader; CREATE PUBLICATION dbz_publication FOR TABLE items");
+  await reading.start();
+  await run("INSERT INTO items VALUES (2, 0)");
+  await reading.until(() => story(reading).length === 2);
+});
+
 test("the status names what a user would not expect", async () => {
   await using trial = await trialOf(
     subject,
     "CREATE TABLE odd (shape circle, n numeric(5), grid int[]); INSERT INTO odd VALUES ('<(0,0),1>', 'NaN', '{{1},{2}}')",
-    { "signal.data.collection": "public.signals" },
   );
   const reading = await trial.reading.start();
   expect(reading.events()[0].after).toEqual({ n: null, grid: null });
   const said = [...reading.warnings.values()].join("\n");
   for (const words of [
-    "signal.data.collection",
     "shape (circle)",
     "decimal.handling.mode",
     "one dimension",

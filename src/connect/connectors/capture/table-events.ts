@@ -136,7 +136,8 @@ export class TableEvents {
       if (config["skipped.operations"].includes(event.op)) continue;
       const record = this.#record(event);
       batch.add(record, bytes);
-      if (event.op === "d" && config["tombstones.on.delete"])
+      const isKeyKnown = event.key !== null || this.#keyMembers.length === 0;
+      if (event.op === "d" && isKeyKnown && config["tombstones.on.delete"])
         batch.add({ ...record, value: null, valueSchema: undefined });
     }
   }
@@ -192,6 +193,15 @@ export class TableEvents {
   }
 
   #key(row: Row | null): Struct | null {
+    if (row !== null && this.#keyMembers.some(({ index }) => row[index] === undefined)) {
+      // Zeros in its place might be the key of another row.
+      const { id } = this.table;
+      this.#context.warn(
+        `key of ${id}`,
+        `The log lacks the old keys of ${id}, so its deletes have none. Run ALTER TABLE ${id} REPLICA IDENTITY FULL`,
+      );
+      return null;
+    }
     return row === null || this.#keyMembers.length === 0
       ? null
       : this.#struct(this.#keyMembers, row);

@@ -81,6 +81,8 @@ export class Binlog {
       `SET @master_heartbeat_period = ${heartbeatNs}, @source_heartbeat_period = ${heartbeatNs}, ${patience}`,
       (error) => error && fail(error),
     );
+    // The library's second connection is idle, and its end would be told as the stream's.
+    reader.ctrlConnection?.query("SET wait_timeout = 2147483", () => {});
     reader.on("error", fail);
     reader.on("binlog", (event) => {
       try {
