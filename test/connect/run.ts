@@ -22,6 +22,7 @@ const proofs: readonly Proof[] = [
   { name: "mysql", command: ["capture/mysql.real.ts"], isQuick: false },
   { name: "mongodb", command: ["capture/mongodb.real.ts"], isQuick: true },
   { name: "beside-debezium", command: ["capture/beside-debezium.ts"], isQuick: false },
+  { name: "pipeline", command: ["pipeline.ts"], isQuick: false },
   { name: "sql", command: ["sql/servers.real.ts"], isQuick: true },
   { name: "s3", command: ["sinks/s3.real.ts"], isQuick: false },
   { name: "search", command: ["sinks/search.real.ts"], isQuick: false },

@@ -38,7 +38,7 @@ export interface Site {
 }
 
 export const postgresConfig = (
-  { host, port }: Pick<PostgresServer, "host" | "port">,
+  { host, port }: { readonly host: string; readonly port: number },
   database: string,
 ): RawConfig => ({
   "connector.class": "io.debezium.connector.postgresql.PostgresConnector",

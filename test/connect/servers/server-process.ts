@@ -24,6 +24,9 @@ const readyMsMax = 180_000;
 export const unprivileged: readonly string[] =
   process.getuid?.() === 0 ? ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] : [];
 
+// Or a test that is interrupted would leave its servers running.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+
 /** A new folder that the unprivileged user may write, and a free port. */
 export async function newPlace(name: string): Promise<Place> {
   const folder = mkdtempSync(join(tmpdir(), `rivulet-${name}-`));
