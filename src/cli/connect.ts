@@ -5,7 +5,7 @@ import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
-import { tableLines, timeText } from "./format.ts";
+import { tableLines } from "./format.ts";
 import { nameValues } from "./name-value.ts";
 
 interface Connector {
@@ -49,7 +49,7 @@ export async function showConnector(call: Invocation): Promise<number> {
 export async function showLogs(call: Invocation): Promise<number> {
   const lines = await itemsOf<LogLine & { task: number }>(call, `${pathOf(call)}/logs`);
   return await print(call, lines, ({ time, task, level, message }) =>
-    [timeText(time), `task ${task}`, level, message].join("  "),
+    [new Date(time).toISOString(), `task ${task}`, level, message].join("  "),
   );
 }
 

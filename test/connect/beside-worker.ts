@@ -10,7 +10,8 @@ import { java, needed, Program } from "../estate/program.ts";
 import { sparePort } from "../world/spare-port.ts";
 import { eventually, scratchFolder } from "./rest.ts";
 
-const classes = needed(programClasses("connect"));
+// The file connector is a release behind the worker, and wants a class of the older clients that come with Debezium.
+const classes = [needed(programClasses("connect")), needed(programClasses("debezium"))];
 using folder = scratchFolder();
 await using kafka = await startBroker();
 await using ours = await startBroker({ jobs: { files: folder.path } });
@@ -121,7 +122,9 @@ async function ask(url: string, line: string, body?: unknown) {
   const [method, path] = line.split(" ");
   const headers = { "content-type": "application/json" };
   const response = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
-  const json = JSON.parse((await response.text()) || "null", masked) as { tasks?: unknown } | null;
+  const text = await response.text();
+  if (response.status === 500) throw new Error(`${url}${path}: ${text}`);
+  const json = JSON.parse(text || "null", masked) as { tasks?: unknown } | null;
   // Kafka answers a change before or after it has made the tasks.
   if (method !== "GET" && !path.includes("restart")) delete json?.tasks;
   return { status: response.status, json };
@@ -130,7 +133,7 @@ async function ask(url: string, line: string, body?: unknown) {
 const main = "org.apache.kafka.connect.cli.ConnectDistributed";
 const worker = new Program(folder.path, {
   name: "worker",
-  command: [...java(classes), main, "worker.properties"],
+  command: [...java(...classes), main, "worker.properties"],
 });
 let differences = 0;
 try {
@@ -151,6 +154,9 @@ try {
       `${line}\n  Kafka   ${JSON.stringify(answers[0])}\n  Rivulet ${JSON.stringify(answers[1])}`,
     );
   }
+} catch (thrown) {
+  console.log(worker.output().slice(-4_000));
+  throw thrown;
 } finally {
   await worker.kill();
 }

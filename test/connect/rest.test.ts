@@ -102,7 +102,7 @@ test.concurrent(
     expect(shown["pin"]).toBe("********");
     await put("pin", { ...shown, trouble: null });
     await valuesOf("pin", 3);
-    expect((await rivulet("logs pin")).out).toContain("pin ******** of 10");
+    expect((await rivulet("logs pin")).out).toMatch(/^20\S+Z  task 0 .* pin \*{8} of 10$/m);
     expect(JSON.stringify(await broker.read("__jobs"))).not.toContain("s3cret");
     await put("pin", counter("pin", { pin: "${file:db.properties:pin}" }));
     await eventually(
