@@ -1,6 +1,6 @@
 // Bugs of the runtime, each planted alone: its tests must notice.
 //
-//   bun test/streams/runtime/mutants.ts
+//   bun test/streams/runtime/mutants.ts [part of a name]
 
 import { join } from "node:path";
 import type { Edit } from "../../levels/edited-source.ts";
@@ -73,13 +73,17 @@ const mutants: Readonly<Record<string, Edit & { readonly by: string }>> = {
 
 let survivors = 0;
 for (const [bug, { by, ...edit }] of Object.entries(mutants)) {
+  if (!bug.includes(process.argv[2] ?? "")) continue;
   const preload = join(import.meta.dirname, "../../levels/edited-source.ts");
   const victim = join(import.meta.dirname, `${by}.test.ts`);
-  const child = Bun.spawn([process.execPath, "test", "--bail", "--preload", preload, victim], {
-    env: { ...process.env, EDIT: JSON.stringify(edit) },
-    stdout: "ignore",
-    stderr: "pipe",
-  });
+  const child = Bun.spawn(
+    [process.execPath, "test", "--bail", "--timeout=30000", "--preload", preload, victim],
+    {
+      env: { ...process.env, EDIT: JSON.stringify(edit) },
+      stdout: "ignore",
+      stderr: "pipe",
+    },
+  );
   const failed = /^\(fail\) (.*)$/m.exec(await new Response(child.stderr).text())?.[1];
   console.log(failed === undefined ? `SURVIVED  ${bug}` : `killed    ${bug}: ${failed}`);
   if (failed === undefined) survivors += 1;

@@ -6,13 +6,14 @@ import { chromium } from "playwright-core";
 import { connect } from "../../../edge/client/client.ts";
 import { app, type App } from "../../../src/streams/index.ts";
 import { resetApp } from "../../../src/streams/runtime/reset.ts";
+import { viewRecord } from "../../../src/streams/runtime/view-row.ts";
 import { startCluster } from "../../../src/testing/index.ts";
 import { chromiumPath } from "../../console/browser/visit.ts";
 import { startSecureNode } from "../../security/secure-node.ts";
 import { Stream } from "../../world/random.ts";
 import { bank, transferOf, type Account } from "./bank.ts";
 import { LiveView } from "./live-view.ts";
-import { dealtWith, Rig, until } from "./rig.ts";
+import { dealtWith, readAll, Rig, until } from "./rig.ts";
 
 interface Product {
   readonly key: string;
@@ -162,6 +163,27 @@ test("whatever is read while large epochs come in sums to 0, also after the node
   }
   onWhole(((await (await fetch(`${url()}?limit=10000`)).json()) as { rows: Account[] }).rows);
   expect([...sums]).toEqual([0]);
+}, 30_000);
+
+test("a read waits for the end of an epoch of which the copy has a part", async () => {
+  await using rig = await Rig.start();
+  await rig.broker.send("products", priced({ mug: 5 }));
+  const task = rig.run({ graph: shop().graph });
+  await dealtWith(task, 1);
+  await task.stop();
+  await get(rig.broker.url, "/products");
+  const { key, value } = (await readAll(rig.client, "bank-changelog")).at(-1)!;
+  const rowOf = (key: string) =>
+    viewRecord(
+      { view: "products", id: key, row: { key, value: { price: 1 }, time: 0 } },
+      undefined,
+    );
+  await rig.client.send("bank-changelog", rowOf("first"));
+  const answer = get(rig.broker.url, "/products");
+  // Time enough for an answer that would not wait.
+  for (let trip = 0; trip < 20; trip++) await get(rig.broker.url, "");
+  await rig.client.send("bank-changelog", [rowOf("second"), { key, value }]);
+  expect(await answer).toMatchObject({ rows: { length: 3 } });
 }, 30_000);
 
 test("an app needs no more rights than the manual names, and a ticket for a view opens nothing else", async () => {
