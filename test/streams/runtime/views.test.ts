@@ -165,6 +165,9 @@ test("whatever is read while large epochs come in sums to 0, also after the node
   expect([...sums]).toEqual([0]);
 }, 30_000);
 
+const rowOf = (key: string) =>
+  viewRecord({ view: "products", id: key, row: { key, value: { price: 1 }, time: 0 } }, undefined);
+
 test("a read waits for the end of an epoch of which the copy has a part", async () => {
   await using rig = await Rig.start();
   await rig.broker.send("products", priced({ mug: 5 }));
@@ -173,11 +176,7 @@ test("a read waits for the end of an epoch of which the copy has a part", async 
   await task.stop();
   await get(rig.broker.url, "/products");
   const { key, value } = (await readAll(rig.client, "bank-changelog")).at(-1)!;
-  const rowOf = (key: string) =>
-    viewRecord(
-      { view: "products", id: key, row: { key, value: { price: 1 }, time: 0 } },
-      undefined,
-    );
+
   await rig.client.send("bank-changelog", rowOf("first"));
   const answer = get(rig.broker.url, "/products");
   // Time enough for an answer that would not wait.
