@@ -34,6 +34,9 @@ properties.push(
 );
 writeFileSync(join(folder.path, "worker.properties"), properties.join("\n"));
 writeFileSync(join(folder.path, "in"), "one\ntwo\n");
+// The sink does not read the source's topic: here that has transaction markers, which take offsets.
+for (const broker of [kafka, ours])
+  await broker.send("plain", [{ value: "one" }, { value: "two" }]);
 
 const file = "org.apache.kafka.connect.file.FileStream";
 const source = {
@@ -45,11 +48,11 @@ const source = {
 const sink = {
   "connector.class": `${file}SinkConnector`,
   file: "out",
-  topics: "lines",
+  topics: "plain",
   "value.converter": strings,
 };
 const at = (offset: object | null) => ({
-  offsets: [{ partition: { kafka_topic: "lines", kafka_partition: 0 }, offset }],
+  offsets: [{ partition: { kafka_topic: "plain", kafka_partition: 0 }, offset }],
 });
 
 /** A GET is asked until both agree: tasks take their time. */

@@ -188,7 +188,8 @@ async function restart(call: Call): Promise<Reply> {
     await call.connectors.restart(connector, task.id);
     return { id: task.id, state: "RESTARTING", worker_id: task.worker_id };
   });
-  return { status: 202, json: { ...status, tasks: await Promise.all(tasks) } };
+  const own = onlyFailed ? status.connector : { ...status.connector, state: "RESTARTING" };
+  return { status: 202, json: { ...status, connector: own, tasks: await Promise.all(tasks) } };
 }
 
 async function restartTask({ connectors, name, task }: Call): Promise<Reply> {
