@@ -29,6 +29,7 @@ import type { JobKind } from "./kinds.ts";
 import { Launcher, type LauncherParts } from "./launcher.ts";
 import { LocalTasks, type LocalTasksParts } from "./local-tasks.ts";
 import { jobVerb, messageCharsMax, stopMs } from "./messages.ts";
+import type { PieceWanted } from "./state-transfer.ts";
 import { Talks, talkWaitMs, type Fetched } from "./talks.ts";
 import { TransientPlaces } from "./transient-places.ts";
 
@@ -45,6 +46,7 @@ type Request =
       readonly id: string;
       readonly question: unknown;
     }
+  | { readonly verb: "piece"; readonly task: TaskName; readonly wanted: PieceWanted | null }
   | { readonly verb: "next" | "leave"; readonly id: string };
 
 const callMs = 3_000;
@@ -72,6 +74,7 @@ export class ClusterJobs implements Jobs {
       launcher: this.#launcher,
       nodeId: this.#nodeId,
       current: () => this.#log.current(),
+      askPiece: (task, from, wanted) => this.#call(from, { verb: "piece", task, wanted }, callMs),
       release: (task, from) =>
         this.#call<void>(from, { verb: "release", task }, stopMs + callMs).catch(() => undefined),
     });
@@ -218,6 +221,8 @@ export class ClusterJobs implements Jobs {
       return request.verb === "leave" ? this.#talks.end(request.id) : this.#talks.next(request.id);
     const { verb, task } = request;
     const spec = specOf(await this.#log.current(), task);
+    if (request.verb === "piece")
+      return await this.#local.readPiece(spec, task.task, request.wanted);
     if (verb === "release") return await this.#local.find(spec, task.task)?.done;
     const supervisor = this.#local.get(spec, task.task);
     if (verb === "restart") return supervisor.restart();

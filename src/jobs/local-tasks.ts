@@ -10,6 +10,7 @@ import type { World } from "../world.ts";
 import type { JobSpec, TaskName } from "./job.ts";
 import type { JobTable } from "./job-table.ts";
 import type { Launcher } from "./launcher.ts";
+import { copyFolder, incoming, readPiece, type Piece, type PieceWanted } from "./state-transfer.ts";
 import { Supervisor } from "./supervisor.ts";
 
 export interface LocalTasksParts {
@@ -21,6 +22,8 @@ export interface LocalTasksParts {
   readonly current: () => Promise<JobTable>;
   /** Asks a former owner to let go. Never rejects. */
   readonly release: (task: TaskName, from: number) => Promise<void>;
+  /** Asks a former owner for a piece of its state folder. */
+  readonly askPiece: (task: TaskName, from: number, wanted: PieceWanted | null) => Promise<Piece>;
   readonly warn: (message: string, more: Readonly<Record<string, unknown>>) => void;
 }
 
@@ -65,6 +68,13 @@ export class LocalTasks {
     throw new Fault("task_unavailable", `Task ${task} of ${spec.name} is moving to another node`);
   }
 
+  /** For the task's next node. Throws the Fault task_unavailable while it is placed here. */
+  readPiece(spec: JobSpec, task: number, wanted: PieceWanted | null): Promise<Piece> {
+    if (this.#dir === null || this.find(spec, task) !== undefined)
+      throw new Fault("task_unavailable", "The task's state is not at rest here");
+    return readPiece(join(this.#dir, folderOf(spec, task)), wanted);
+  }
+
   /** Settles when all have ended. Their folders stay, unless they are temporary. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -74,7 +84,7 @@ export class LocalTasks {
   }
 
   #supervise(spec: JobSpec, task: number, from: number | null): Supervisor {
-    const { world, launcher, nodeId, current, release, warn } = this.#parts;
+    const { world, launcher, nodeId, current, warn } = this.#parts;
     const name = { kind: spec.kind, name: spec.name, task };
     const folder = folderOf(spec, task);
     this.#dir ??= mkdtempSync(join(tmpdir(), "rivulet-jobs-"));
@@ -83,7 +93,7 @@ export class LocalTasks {
       launcher,
       index: task,
       stateFolder: join(this.#dir, folder),
-      released: async () => (from === null ? undefined : await release(name, from)),
+      released: async () => (from === null ? undefined : await this.#takeOver(spec, name, from)),
       owns: async ({ revision }: JobSpec) => (await current()).owns({ ...name, revision }, nodeId),
       failed: (detail: string) => warn("A task has failed", { ...name, detail }),
       gone: () => {
@@ -94,12 +104,25 @@ export class LocalTasks {
     return new Supervisor(parts, spec);
   }
 
+  /** Never rejects. */
+  async #takeOver(spec: JobSpec, task: TaskName, from: number): Promise<void> {
+    const { release, askPiece, nodeId } = this.#parts;
+    await release(task, from);
+    const ask = (wanted: PieceWanted | null): Promise<Piece> => {
+      const isWanted =
+        !this.#isClosed && this.#table?.placesOf(task).at(task.task)?.nodeId === nodeId;
+      return isWanted ? askPiece(task, from, wanted) : Promise.reject(new Error("It has left"));
+    };
+    // Without the copy, the task rebuilds its state from the log.
+    await copyFolder(join(this.#dir!, folderOf(spec, task.task)), ask).catch(() => undefined);
+  }
+
   #removeFolders(): void {
     if (this.#isClosed || this.#dir === null || this.#table === null) return;
     const jobs = new Set(this.#table.specs.values().map((spec) => folderOf(spec, "")));
     try {
       for (const folder of existsSync(this.#dir) ? readdirSync(this.#dir) : []) {
-        if (!jobs.has(folder.replace(/\d+$/, "")) && !this.#tasks.has(folder))
+        if (!jobs.has(folder.replace(/\d+$/, "")) && !this.#tasks.has(folder.replace(incoming, "")))
           remove(join(this.#dir, folder));
       }
     } catch (fault) {
