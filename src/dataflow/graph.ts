@@ -38,6 +38,8 @@ export interface Closing {
 export interface Operator<V> extends Named {
   readonly kind: string;
   readonly inputs: readonly Flow[];
+  /** An input whose changes it only keeps: they send nothing on, so their time means nothing behind it. */
+  readonly silentInput?: number;
   /** For people. */
   readonly detail?: string;
   /** Present if it keeps state: the settings under which that state can be read again. */

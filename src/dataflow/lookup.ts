@@ -22,6 +22,7 @@ export function lookup<L, R, V>(stream: Flow<L>, table: Flow<R>, spec: Lookup<L,
     kind: "lookup",
     name: spec.name,
     inputs: isGlobal ? [stream, table] : [byHash(stream), byHash(table)],
+    silentInput: 1,
     layout: "",
     detail: spec.type,
     start(context, send) {

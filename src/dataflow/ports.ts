@@ -5,8 +5,8 @@
 
 import type { Change, Header, Key, Payload, Window } from "./change.ts";
 import { Deadlines } from "./clock.ts";
-import type { Flow, Graph, Named } from "./graph.ts";
-import { rowBytes } from "./key-bytes.ts";
+import type { Context, Flow, Graph, Named } from "./graph.ts";
+import { rowBytes, type KeyBytes } from "./key-bytes.ts";
 
 export interface InputRecord {
   readonly topic: string;
@@ -84,11 +84,22 @@ export function sink<V>(input: Flow<V>, spec: Sink<V>): void {
     start: (context) => [
       (change: Change<V>) => {
         const { key, value, headers, partition, timestamp = change.time } = spec.encode(change);
-        context.write({ topic, timestamp, key, value, headers, partition });
+        context.write({
+          topic,
+          timestamp,
+          key: wellFormed(key),
+          value: wellFormed(value),
+          headers,
+          partition,
+        });
       },
     ],
   });
 }
+
+/** A text that was cut inside an emoji has no UTF-8, and the log would refuse it for ever. */
+const wellFormed = (payload: Payload): Payload =>
+  typeof payload === "string" ? payload.toWellFormed() : payload;
 
 export interface View {
   readonly name: string;
@@ -118,21 +129,29 @@ export function view<V>(table: Flow<V>, spec: View): void {
     inputs: [table],
     ...(retentionMs !== undefined && { layout: name }),
     start(context) {
-      const expiring = new Deadlines(context.rows<true>());
-      const clock = context.clock((now) => {
-        for (const [id] of expiring.takeDue(now)) context.show(name, id, undefined);
-      });
+      const keeps = retentionMs === undefined ? null : retaining(context, { name, retentionMs });
       const receive = (change: Change<V>): void => {
         const { key, window, after: value, time } = change;
         const id = rowBytes(change);
-        let isKept = value !== undefined;
-        if (window !== undefined && retentionMs !== undefined) {
-          isKept &&= clock.observe(time) < window.end + retentionMs;
-          expiring.set(window.end + retentionMs, id, isKept || undefined);
-        }
+        const isKept =
+          keeps === null || window === undefined ? value !== undefined : keeps(change, id);
         context.show(name, id, isKept ? { key, window, value, time } : undefined);
       };
       return [receive];
     },
   });
+}
+
+/** Deletes a view's rows as their time comes. Gives what tells whether a window's changed row is to be there until then. */
+function retaining(context: Context, { name, retentionMs }: { name: string; retentionMs: number }) {
+  const expiring = new Deadlines(context.rows<true>());
+  const clock = context.clock((now) => {
+    for (const [id] of expiring.takeDue(now)) context.show(name, id, undefined);
+  });
+  return ({ window, after, time }: Change, id: KeyBytes): boolean => {
+    const due = window!.end + retentionMs;
+    const isKept = after !== undefined && clock.observe(time) < due;
+    expiring.set(due, id, isKept || undefined);
+    return isKept;
+  };
 }

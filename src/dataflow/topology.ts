@@ -50,6 +50,7 @@ export class Topology {
   readonly #options: TopologyOptions;
   readonly #state: State;
   readonly #readers = new Map<string, ((record: InputRecord) => void)[]>();
+  readonly #sourceTopics = new Map<Flow, string>();
   // These three are in the order of the graph: what a node lets go reaches later nodes before their turn.
   readonly #onStreamTime: ((now: number) => void)[] = [];
   readonly #onWallClock: ((now: number) => void)[] = [];
@@ -57,6 +58,8 @@ export class Topology {
   readonly #held: Map<KeyBytes, unknown>[] = [];
   /** Nodes that hold changes until the epoch ends, and all behind them. */
   readonly #deferred = new Set<Flow>();
+  /** Nodes that have a clock, and all whose changes can reach one. */
+  readonly #timed = new Set<Flow>();
   /** The highest that `advance()` was told in this epoch. */
   #streamTime = -Infinity;
   #outputs: OutputRecord[] = [];
@@ -78,6 +81,10 @@ export class Topology {
       });
       node.operator.inputs.forEach((input, at) => followers.get(input)!.push(receivers[at]));
     }
+    // The walk of a Set takes in what is added on the way.
+    for (const { operator } of this.#timed)
+      for (const [at, input] of operator.inputs.entries())
+        if (at !== operator.silentInput) this.#timed.add(input);
   }
 
   /** The topics to read: those of the sources, and repartition topics. */
@@ -85,19 +92,24 @@ export class Topology {
     return [...this.#readers.keys()];
   }
 
+  /**
+   * Those whose records are to move stream time. Not a global table, nor one that is only looked up: a customer who is changed
+   * today must not close the windows of last week's orders.
+   */
+  get timedTopics(): string[] {
+    return [...this.#sourceTopics].flatMap(([node, topic]) =>
+      this.#timed.has(node) && node.placement !== "all" ? [topic] : [],
+    );
+  }
+
   /** Whether `advance()` has anything to move. */
   get needsStreamTime(): boolean {
-    return this.#onStreamTime.length > 0;
+    return this.#timed.size > 0;
   }
 
   /** Whether `punctuate()` has anything to call. */
   get needsWallClock(): boolean {
     return this.#onWallClock.length > 0;
-  }
-
-  /** Rows of the caller's own that go into the changelog with the epoch, such as input positions. `name`: printable ASCII. */
-  rows<V>(name: string): Rows<V> {
-    return this.#state.rows(`@${name}`);
   }
 
   /** Runs a record through the graph. Throws what a decoder, an encoder or a user's function throws. */
@@ -195,7 +207,10 @@ export class Topology {
       hold: (release) => this.#hold(release, node),
       onWallClock: (call) => this.#onWallClock.push(call),
       late: () => this.#late++,
-      read: (topic, read) => this.#readers.set(topic, [...(this.#readers.get(topic) ?? []), read]),
+      read: (topic, read) => {
+        this.#readers.set(topic, [...(this.#readers.get(topic) ?? []), read]);
+        if (operator.inputs.length === 0) this.#sourceTopics.set(node, topic);
+      },
       write: (record) => {
         check?.(record);
         this.#outputs.push(record);
@@ -206,6 +221,7 @@ export class Topology {
 
   /** Behind a node that holds changes, time too waits for the end of the epoch: or a long epoch would make them late. */
   #drive(clock: Clock, node: Flow): void {
+    this.#timed.add(node);
     const advance = (streamTime: number): void => clock.advance(streamTime - node.lagMs);
     if (this.#deferred.has(node)) this.#onEpochEnd.push(() => advance(this.#streamTime));
     else this.#onStreamTime.push(advance);

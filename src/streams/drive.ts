@@ -181,7 +181,7 @@ export class Driver {
       headers: written.headers ?? [],
     };
     const source = this.#app.graph.sources.find(({ topic }) => topic === record.topic)!;
-    if (this.#options.time !== "highest" && !source.global)
+    if (this.#options.time !== "highest" && this.#topology.timedTopics.includes(record.topic))
       this.#topology.advance(source.timeOf?.(record) ?? record.timestamp);
     this.#topology.process(record);
   }

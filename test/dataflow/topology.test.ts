@@ -34,13 +34,9 @@ describe("an epoch", () => {
       ["b", null],
     ])
       topology.process(record(key!, value));
-    topology.rows("positions").set("in-0", 4);
     const { outputs, state } = topology.endEpoch();
     expect(outputs).toMatchObject([{ key: "a", value: "2" }]);
-    expect(state.map(readStateRow)).toEqual([
-      { name: "t", key: "sa\0", value: 2 },
-      { name: "@positions", key: "in-0", value: 4 },
-    ]);
+    expect(state.map(readStateRow)).toEqual([{ name: "t", key: "sa\0", value: 2 }]);
     expect(topology.endEpoch()).toEqual({ outputs: [], state: [], views: [], late: 0 });
   });
 

@@ -124,6 +124,8 @@ export interface Commit {
   /** At least one. */
   readonly rows: readonly ChangelogRecord[];
   readonly outputs: readonly AtomicRecord[];
+  /** A part of a huge epoch that counts already, and cannot be run again. */
+  readonly isDecided?: true;
 }
 
 /** Makes the topic where it is missing. Throws Fault `state_mismatch` when it has another number of shards. */

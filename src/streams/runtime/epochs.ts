@@ -25,7 +25,7 @@ export interface Processing extends Pick<AppSettings, "changes" | "time" | "idle
 export interface EpochsOptions
   extends
     Processing,
-    Pick<InputsOptions, "client" | "world" | "signal" | "warn" | "shard" | "shards"> {
+    Pick<InputsOptions, "client" | "world" | "signal" | "warn" | "shard" | "shards" | "readAgain"> {
   readonly store: Store;
   readonly start: Pick<EpochEnd, "inputs" | "heard">;
   readonly repartitionTopic?: TopologyOptions["repartitionTopic"];
@@ -81,10 +81,11 @@ export class Epochs {
       repartitionTopic,
       check: (one) => this.#check(one),
     });
-    const { topics, needsStreamTime } = this.#topology;
+    const { topics, timedTopics, needsStreamTime } = this.#topology;
     this.inputs = new Inputs({
       ...options,
       topics,
+      timedTopics,
       positions: start.inputs,
       from: typeof from === "string" ? () => from : from,
     });

@@ -3,8 +3,22 @@
 // An encoder behind a net change throws at the epoch's end, and the log refuses a commit as a whole. Then the epoch is run
 // again in halves, until one record is left. That costs a restart of the task for each halving.
 
+import { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
 import { epochRecordsMax, messageOf, placeOf, recordFault, type Gathered } from "./epochs.ts";
+
+const refusals = new Set([
+  "message_too_large",
+  "invalid_record",
+  "invalid_timestamp",
+  "schema_violation",
+]);
+
+/** The log has refused a commit for the sake of a record. A door says "invalid_request", and of each record what is wrong. */
+export function isRefusal(error: unknown): error is RivuletError {
+  if (!(error instanceof RivuletError) || error.sideEffects !== "none") return false;
+  return [error, ...(error.problem?.errors ?? [])].some(({ code }) => refusals.has(code));
+}
 
 /** The record as it came, with Kafka Streams' headers (KIP-1034). */
 export function deadLetter(

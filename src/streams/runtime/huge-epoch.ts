@@ -48,7 +48,11 @@ interface Part {
 function* finishing(parts: readonly Part[]): Generator<Commit, void> {
   for (const { key, part } of parts) {
     const done = key === parts.at(-1)!.key ? [key, hugeKey] : [key];
-    yield { ...part, rows: [...done.map((one) => ({ key: one, value: null })), ...part.rows] };
+    yield {
+      ...part,
+      isDecided: true,
+      rows: [...done.map((one) => ({ key: one, value: null })), ...part.rows],
+    };
   }
 }
 

@@ -16,7 +16,6 @@ import type { InputRecord } from "../../dataflow/ports.ts";
 import { Fault } from "../../errors.ts";
 import { CursorWriter } from "../../records/cursor.ts";
 import type { World } from "../../world.ts";
-
 import { pause, withDeadline } from "./waiting.ts";
 
 export interface TimedRecord extends InputRecord {
@@ -24,11 +23,19 @@ export interface TimedRecord extends InputRecord {
   time: number;
 }
 
+interface Start {
+  readonly offset: number;
+  readonly time: number;
+  readonly readsAgain: boolean;
+}
+
 export class InputPartition {
   readonly topic: InputTopic;
   readonly partition: number;
   /** Behind the queue. -1: wherever the log starts. */
   readOffset: number;
+  /** An earlier run had got so far; -1: it goes on where that one was. */
+  readonly againEnd: number;
   /** When the last answer was asked for, if it reached the log's end; in the order of `Surroundings.tick`. -1: it did not. */
   endSeenTick = -1;
   /** When the queue came. */
@@ -43,10 +50,11 @@ export class InputPartition {
   #queue: readonly TimedRecord[] = [];
   #taken = 0;
 
-  constructor(topic: InputTopic, partition: number, at: { offset: number; time: number }) {
+  constructor(topic: InputTopic, partition: number, at: Start) {
     this.topic = topic;
     this.partition = partition;
-    this.readOffset = at.offset;
+    this.readOffset = at.readsAgain ? -1 : at.offset;
+    this.againEnd = at.readsAgain ? at.offset : -1;
     this.time = at.time;
   }
 
@@ -97,6 +105,8 @@ export interface TopicChoice {
   /** Where it begins without a position. */
   readonly from: "earliest" | "latest";
   readonly position: TopicPosition | undefined;
+  /** It begins at the log's start though it has a position. */
+  readonly readsAgain: boolean;
   readonly isOwn: (partition: number) => boolean;
   /** Sees each page before it is queued, and may set the times of its records. */
   readonly prepare: (records: readonly TimedRecord[]) => Promise<void>;
@@ -145,8 +155,8 @@ export class InputTopic {
     if (this.#topicId === null) return undefined;
     const offsets = Array.from({ length: this.#partitionCount }, () => -1);
     const times = [...offsets];
-    for (const { partition, position, time } of this.partitions)
-      [offsets[partition], times[partition]] = [position, time];
+    for (const { partition, position, againEnd, time } of this.partitions)
+      [offsets[partition], times[partition]] = [Math.max(position, againEnd), time];
     return { topicId: this.#topicId, offsets, times };
   }
 
@@ -193,12 +203,13 @@ export class InputTopic {
   }
 
   #grow(count: number): void {
-    const { position, isOwn } = this.#choice;
+    const { position, readsAgain, isOwn } = this.#choice;
     for (; this.#partitionCount < count; this.#partitionCount++) {
       const partition = this.#partitionCount;
       const at = {
         offset: position?.offsets[partition] ?? -1,
         time: position?.times[partition] ?? -1,
+        readsAgain,
       };
       if (isOwn(partition)) this.partitions.push(new InputPartition(this, partition, at));
     }

@@ -1,4 +1,4 @@
-// All input of a task as one sequence: global tables first, else the record with the lowest time.
+// All input of a task as one sequence: global tables and what is read again first, else the record with the lowest time.
 //
 // Promise: a record waits until every other partition has one to compare with, or has been seen at its end; for other topics,
 // seen after the record came. So what was written to one topic before a record of another is never overtaken by it. Only
@@ -28,7 +28,11 @@ export interface InputsOptions {
   readonly graph: Graph;
   /** Those of the graph's sources, and repartition topics. */
   readonly topics: readonly string[];
+  /** Those whose records move stream time. */
+  readonly timedTopics: readonly string[];
   readonly positions: Positions;
+  /** Topics whose state was not kept: what lies before their positions is read again, before any other input. */
+  readonly readAgain?: readonly string[] | undefined;
   /** Where a source without a position begins. */
   readonly from: (topic: string) => "earliest" | "latest";
   readonly shard: number;
@@ -44,8 +48,7 @@ export class Inputs {
   readonly #options: InputsOptions;
   readonly #topics: readonly InputTopic[];
   readonly #globals = new Set<InputTopic>();
-  /** Whose records move stream time. */
-  readonly #timed: InputTopic[] = [];
+  readonly #timed: readonly InputTopic[];
   readonly #bell: Bell;
   #failure: { readonly error: unknown } | null = null;
   #isHeldUp = false;
@@ -62,6 +65,7 @@ export class Inputs {
     };
     const around = { client, world, signal, warn, changed, failed, tick: () => ++tick };
     this.#topics = options.topics.map((name) => this.#topicOf(name, around));
+    this.#timed = this.#topics.filter(({ name }) => options.timedTopics.includes(name));
   }
 
   async open(): Promise<void> {
@@ -129,7 +133,7 @@ export class Inputs {
       for (const one of topic.partitions) {
         const { head } = one;
         if (head === undefined) continue;
-        if (this.#globals.has(topic)) return one;
+        if (this.#globals.has(topic) || head.offset < one.againEnd) return one;
         if (head.time < lowest) [first, lowest] = [one, head.time];
       }
     return first;
@@ -145,6 +149,7 @@ export class Inputs {
         name,
         from: sources.length === 0 || isGlobal ? "earliest" : from(name),
         position: Object.hasOwn(positions, name) ? positions[name] : undefined,
+        readsAgain: this.#options.readAgain?.includes(name) === true,
         isOwn: (partition) => isGlobal || partition % shards === shard,
         prepare: (records) =>
           prepare(records, { sources, registry, timeMax: world.now() + aheadMsMax }),
@@ -152,7 +157,6 @@ export class Inputs {
       around,
     );
     if (isGlobal) this.#globals.add(topic);
-    if (sources.some(({ global }) => !global)) this.#timed.push(topic);
     return topic;
   }
 }

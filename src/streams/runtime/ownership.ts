@@ -1,7 +1,8 @@
 // A task from one fencing to the next doubt: it restores, then commits epoch after epoch. Whatever it throws, it is over.
 
-import { RivuletError } from "../../../edge/client/client.ts";
+import type { RivuletError } from "../../../edge/client/client.ts";
 import type { InputRecord, OutputRecord } from "../../dataflow/ports.ts";
+import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import {
   jsonRecord,
@@ -14,7 +15,7 @@ import {
 import { openChangelog, topicOrNew, type Changelog, type Commit } from "./changelog.ts";
 import { checkShape, type Shape } from "./compatibility.ts";
 import { Epochs, isOurs, messageOf, placeOf, type Gathered } from "./epochs.ts";
-import { deadLetter, type Search } from "./failures.ts";
+import { deadLetter, isRefusal, type Search } from "./failures.ts";
 import { bytesOf, commitsAfter, commitsOf } from "./huge-epoch.ts";
 import { Progress } from "./progress.ts";
 import type { StateFile } from "./state-file.ts";
@@ -32,13 +33,6 @@ interface Parts {
   readonly over: AbortSignal;
 }
 
-/** The log refuses for the sake of a record. */
-const refusals = new Set([
-  "message_too_large",
-  "invalid_record",
-  "invalid_timestamp",
-  "schema_violation",
-]);
 /** Failed records that are logged, of each epoch. */
 const loggedMax = 3;
 const commitMsMax = 8_000;
@@ -68,12 +62,13 @@ export class Ownership {
 
   /** Resolves when the task's signal has aborted. */
   async run(): Promise<void> {
-    const { signal } = this.#task;
+    const { client, signal } = this.#task;
     const { file, search, over } = this.#parts;
     const reading = new AbortController();
     try {
-      await this.#restore();
+      this.#changelog = await openChangelog(client, this.#task, signal);
       const repartitionTopics = await this.#makeTopics();
+      await this.#restore();
       await this.#begin(AbortSignal.any([reading.signal, signal]));
       const progress = new Progress({ ...this.#task, repartitionTopics, signal: over });
       const { inputs } = this.#epochs;
@@ -92,14 +87,13 @@ export class Ownership {
   }
 
   async #restore(): Promise<void> {
-    const { client, signal, app } = this.#task;
+    const { signal, app } = this.#task;
     const { file } = this.#parts;
-    const changelog = await openChangelog(client, this.#task, signal);
-    this.#changelog = changelog;
+    const changelog = this.#changelog;
     await changelog.acquire(signal);
     this.#counts.restored = await file.catchUp(changelog, signal);
     const { parts } = file;
-    for (const commit of commitsAfter(parts)) await changelog.commit(commit, signal);
+    for (const commit of commitsAfter(parts)) await this.#send(commit);
     if (parts.length > 0) await file.catchUp(changelog, signal);
     file.write();
     const { end, views } = file;
@@ -170,9 +164,7 @@ export class Ownership {
     }
     if (gathered.count + commit.rows.length + commit.outputs.length === 0) return;
     await this.#commit(commit, []).catch((error: unknown) => {
-      const isOfRecord =
-        error instanceof RivuletError && error.sideEffects === "none" && refusals.has(error.code);
-      throw isOfRecord ? refused(error) : error;
+      throw isRefusal(error) ? refused(error) : error;
     });
     search.committed(gathered.count);
     this.#counts.epochs += 1;
@@ -216,11 +208,41 @@ export class Ownership {
   }
 
   /** To give up on a node that hangs costs a new fence; the client would wait half a minute. */
-  #send(commit: Commit): Promise<number> {
-    const limit = { ms: commitMsMax + bytesOf(commit) / slowBytesPerMs, signal: this.#parts.over };
-    return withDeadline(this.#task.world, limit, (signal) =>
-      this.#changelog.commit(commit, signal),
+  async #send(commit: Commit): Promise<number> {
+    for (;;) {
+      const limit = {
+        ms: commitMsMax + bytesOf(commit) / slowBytesPerMs,
+        signal: this.#parts.over,
+      };
+      try {
+        return await withDeadline(this.#task.world, limit, (signal) =>
+          this.#changelog.commit(commit, signal),
+        );
+      } catch (error) {
+        if (commit.isDecided !== true || !isRefusal(error)) throw error;
+        commit = this.#withoutRefused(commit, error);
+      }
+    }
+  }
+
+  /** The record that caused them cannot be taken back any more, so the results that the log names are put aside. */
+  #withoutRefused(commit: Commit, error: RivuletError): Commit {
+    const { app, onError = "stop" } = this.#task;
+    const named = new Set(error.problem?.errors?.map(({ index }) => index));
+    const refused = commit.outputs.filter(
+      ({ topic }, at) => named.has(at) && topic !== namesOf(app).deadLetters,
     );
+    if (onError === "stop" || refused.length === 0) {
+      const detail = `Cannot write a result of an epoch that is written in part: ${error.message}`;
+      throw new Fault("record_failed", detail, { cause: error });
+    }
+    const instead = (refused as OutputRecord[]).flatMap(({ headers = [], ...output }) =>
+      this.#putAside({ ...output, headers, partition: -1, offset: -1 }, error)!,
+    );
+    return {
+      ...commit,
+      outputs: [...commit.outputs.filter((one) => !refused.includes(one)), ...instead],
+    };
   }
 
   #putAside(record: InputRecord, error: unknown): readonly OutputRecord[] | null {

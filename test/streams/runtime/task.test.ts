@@ -118,6 +118,34 @@ test("a record that throws, and one whose result the log refuses, become dead le
   ]);
 });
 
+/** Sends `count` results of each number; the last of 2 has a time that the log refuses, that of 3 half a character. */
+const spoiling = (count: number) =>
+  graphOf<number>((input) => {
+    const many = map<number, string>(input, ({ after, time }, send) => {
+      for (let at = 1; at < count; at++) send({ key: null, after: "x".repeat(100_000), time });
+      send({
+        key: after === 3 ? "\ud83d" : null,
+        after: String(after),
+        time: after === 2 ? 2 ** 50 : time,
+      });
+    });
+    jsonSink(many, "out");
+  });
+
+for (const [epoch, count] of [
+  ["an epoch", 1],
+  ["one too large for one commit", 100],
+] as const)
+  test(`a result with a time that the log refuses is a dead letter, and half a character is mended, in ${epoch}`, async () => {
+    await using rig = await Rig.start();
+    await rig.broker.send("in", count === 1 ? eight.slice(0, 3) : eight[1]);
+    const { done } = rig.run({ graph: spoiling(count), onError: "dead-letter" });
+    const letters = () => readAll(rig.client, "bank-dead-letters").catch(() => []);
+    await Promise.race([done, until("a dead letter", async () => (await letters()).length === 1)]);
+    const wanted = count === 1 ? 2 : count - 1;
+    await until("the rest", async () => (await valuesOf(rig, "out")).length === wanted);
+  }, 60_000);
+
 // Of 3 parts: 3 writes of them, their number, and 3 commits.
 for (const [step, lostAt] of [
   ["among its parts", 2],
