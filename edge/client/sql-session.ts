@@ -1,6 +1,12 @@
 // A person's SQL session, in the shell or the console: what SET and DEFINE have left, and push queries that outlive a node.
 
-import type { SqlLine, SqlProblem, SqlRequest, SqlSettings } from "../contract/sql-lines.ts";
+import type {
+  HeadLine,
+  SqlLine,
+  SqlProblem,
+  SqlRequest,
+  SqlSettings,
+} from "../contract/sql-lines.ts";
 
 export interface SqlSessionOptions {
   /** POST /v1/sql. Rejects, with words for a person, when no node answers. */
@@ -18,30 +24,23 @@ export class SqlSession {
   }
 
   /** The lines of these statements, until all are done, one fails or `signal` is aborted. Never throws. A push query that
-   *  breaks off is resumed for as long as it takes, and no row of a stream comes twice. */
+   *  breaks off is resumed for as long as it takes: no row comes twice, unless a warning says that it begins anew. */
   async *run(sql: string, signal?: AbortSignal): AsyncGenerator<SqlLine> {
-    let resumption: SqlRequest = { sql };
+    const place = new Place(sql);
     for (;;) {
-      // Rows behind the last cursor come again after a break.
-      let held: SqlLine[] | null = null;
       let problem: SqlProblem | null = null;
-      for await (const line of this.#ask({ ...resumption, ...this.#settings }, signal)) {
+      for await (const line of this.#ask({ ...place.request(), ...this.#settings }, signal)) {
         if (signal?.aborted === true) return;
         if ("error" in line) {
           problem = line.error;
           break;
         }
-        if ("statement" in line && line.live !== undefined)
-          [resumption, held] = [{ ...resumption, sql: line.statement }, []];
-        if ("cursor" in line) resumption = { ...resumption, cursor: line.cursor || undefined };
-        if ("row" in line && held !== null) held.push(line);
-        else yield* [...(held?.splice(0) ?? []), line];
-        if (!("done" in line)) continue;
-        this.#settings = line.settings ?? this.#settings;
-        [resumption, held] = [{ sql }, null];
+        if ("done" in line) this.#settings = line.settings ?? this.#settings;
+        yield* place.take(line);
       }
-      if (problem === null) return;
-      if (!problem.retryable || resumption.cursor === undefined) {
+      if (problem === null && place.isAtEnd) return;
+      if (problem === null) continue;
+      if (!problem.retryable || !place.canResume) {
         yield { error: problem };
         return;
       }
@@ -69,6 +68,66 @@ export class SqlSession {
       if (thrown instanceof Error) detail = thrown.message;
     }
     yield { error: { status: 503, code: "unreachable", detail, retryable: true } };
+  }
+}
+
+/** What lies between two statements. */
+const between = /^(?:[\s;]+|--[^\r\n]*|\/\*[^]*?\*\/)*/;
+
+/** How far a script has got. */
+class Place {
+  /** The statements that have not begun. */
+  #rest: string;
+  #statement = "";
+  /** Of the push query that runs; "": none does, or it cannot be resumed. */
+  #cursor = "";
+  /** Its rows behind that cursor, which would come again after a break; null: no push query runs. */
+  #held: SqlLine[] | null = null;
+  /** The last request was for that query alone. */
+  #isResumed = false;
+
+  constructor(sql: string) {
+    this.#rest = sql;
+  }
+
+  get canResume(): boolean {
+    return this.#cursor !== "";
+  }
+
+  /** Asked when a request is done. */
+  get isAtEnd(): boolean {
+    return !this.#isResumed || this.#rest === "";
+  }
+
+  request(): SqlRequest {
+    this.#isResumed = this.canResume;
+    return this.#isResumed ? { sql: this.#statement, cursor: this.#cursor } : { sql: this.#rest };
+  }
+
+  /** Gives the lines that count now. */
+  take(line: SqlLine): SqlLine[] {
+    if ("statement" in line) return this.#begin(line);
+    if (this.#held === null) return [line];
+    this.#held.push(line);
+    if ("row" in line) return [];
+    const lines = this.#held;
+    this.#cursor = "cursor" in line ? line.cursor : "";
+    this.#held = "cursor" in line ? [] : null;
+    return lines;
+  }
+
+  #begin(head: HeadLine): SqlLine[] {
+    this.#held = head.live === undefined ? null : [];
+    if (!this.#isResumed) {
+      this.#statement = head.statement;
+      this.#rest = this.#rest
+        .replace(between, "")
+        .slice(head.statement.length)
+        .replace(between, "");
+    }
+    if (!this.#isResumed || head.from === "cursor") return [head];
+    const warning = "The query broke off and begins anew: the rows before this do not count";
+    return [head, { cursor: this.#cursor, warning }];
   }
 }
 

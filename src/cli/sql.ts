@@ -75,20 +75,29 @@ export function readScript(file: string): string {
 
 /** A long script, cut behind semicolons. Each part begins with the line breaks before it, so that errors name the script's lines. */
 function* requestsOf(sql: string): Generator<string> {
-  let [start, line] = [0, 1];
+  let begin = { offset: 0, line: 1 };
   const partTo = (end?: number): string =>
-    "\n".repeat(Math.min(line - 1, requestChars / 2)) + sql.slice(start, end);
+    "\n".repeat(Math.min(begin.line - 1, requestChars / 2)) + sql.slice(begin.offset, end);
+  const ends = sql.length > requestChars ? statementEndsOf(sql) : [];
+  for (const [at, end] of ends.entries()) {
+    const nextEnd = ends.at(at + 1)?.offset ?? sql.length;
+    if (nextEnd - begin.offset <= requestChars) continue;
+    yield partTo(end.offset);
+    begin = end;
+  }
+  yield partTo();
+}
+
+/** Behind the semicolon of each statement but the last. Throws Failure. */
+function statementEndsOf(sql: string): { offset: number; line: number }[] {
   try {
-    const tokens = sql.length > requestChars ? tokenize(sql).slice(0, -2) : [];
-    for (const token of tokens) {
-      if (token.raw !== ";" || token.offset - start < requestChars) continue;
-      yield partTo(token.offset + 1);
-      [start, line] = [token.offset + 1, token.line];
-    }
+    const semicolons = tokenize(sql)
+      .slice(0, -2)
+      .filter(({ raw }) => raw === ";");
+    return semicolons.map(({ offset, line }) => ({ offset: offset + 1, line }));
   } catch (thrown) {
     throw thrown instanceof SqlError ? new Failure(thrown.message) : thrown;
   }
-  yield partTo();
 }
 
 /** A row is an object by the columns' names; that of a deleted one has `"_deleted": true` besides. */

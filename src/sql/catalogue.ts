@@ -88,6 +88,8 @@ export interface PersistentQuery extends StreamingQuery {
   readonly sink: Source;
   /** "create": it made its sink. "keep": it only fills the view of a SOURCE TABLE. */
   readonly role: "create" | "insert" | "keep";
+  /** It has replaced one with other filters: its table may hold rows that its own would not have let through. */
+  readonly isRefiltered?: true;
 }
 
 export const emptyCatalogue: Catalogue = {

@@ -15,7 +15,14 @@ import { jsonTextWriter } from "./formats/json-values.ts";
 import { flowOf, type Wiring } from "./plan/flows.ts";
 import { rowTimeOf, topicWriter } from "./plan/records.ts";
 import { outputsOf, persistentResult, selectionOf, type Result } from "./plan/result.ts";
-import { scopeOf, sourcesOf, stepsOf, type Environment, type Step } from "./plan/steps.ts";
+import {
+  lastStepsOf,
+  scopeOf,
+  sourcesOf,
+  stepsOf,
+  type Environment,
+  type Step,
+} from "./plan/steps.ts";
 import type { Stored } from "./plan/storage.ts";
 import { layoutOf, type Layout } from "./plan/view-layout.ts";
 import { sameType, type Row, type SqlType } from "./types.ts";
@@ -33,8 +40,9 @@ export interface Runnable {
 
 /** Throws SqlError where the query cannot be planned any more, as when a function has gone. */
 export function persistentGraph(query: PersistentQuery, given: Environment = {}): Runnable {
-  const wiring = wiringOf(query, given);
-  const result = persistentResult(query, wiring.environment);
+  const plain = wiringOf(query, given);
+  const result = persistentResult(query, plain.environment);
+  const wiring = query.isRefiltered ? { ...plain, refiltered: lastStepsOf(result.step) } : plain;
   const target = query.sink;
   const rows = timed(projected(result, query, wiring), query, wiring);
   const flow = result.step.yields === "table" ? emit(rows) : rows;

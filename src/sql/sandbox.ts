@@ -2,7 +2,10 @@
 //
 // Promise: when a call has resolved, every query has dealt with every record, one at a time and in the order in which
 // they were written. By default each gives its results at once, as ksqlDB does with its cache off.
+// Unlike a node it has one partition a topic, does not order records by their times, and keeps stream time by Kafka's rule.
 
+import { Buffer, isUtf8 } from "node:buffer";
+import type { Payload } from "../dataflow/change.ts";
 import type { InputRecord, OutputRecord, Registry, ViewRow } from "../dataflow/ports.ts";
 import { MemoryStore } from "../dataflow/store/memory.ts";
 import { Topology, type TopologyOptions } from "../dataflow/topology.ts";
@@ -18,7 +21,9 @@ import {
   type PlanContext,
   type TopicFacts,
 } from "./plan.ts";
+import { change } from "./plan/change.ts";
 import { register } from "./plan/schemas.ts";
+import { canTerminate, termination } from "./plan/terminate.ts";
 import {
   persistentGraph,
   pushedRow,
@@ -84,7 +89,8 @@ export class Sandbox {
     parameters: PlanContext["parameters"] = [],
   ): Promise<Plan | undefined> {
     if (!isPlanned(statement)) {
-      this.#steer(statement);
+      if (statement.kind === "terminate") await this.#terminate(statement.id);
+      else this.#set(statement);
       return undefined;
     }
     const plan = await planStatement(statement, {
@@ -111,18 +117,20 @@ export class Sandbox {
     return anyTopic;
   }
 
-  #steer(statement: Statement): void {
+  #terminate(id: string | undefined): Promise<void> {
+    const { queries } = this.catalogue;
+    const ending =
+      id === undefined
+        ? [...queries.values()].filter(canTerminate)
+        : [queries.get(id) ?? fail("unknown_source", `No query has the id ${id}`)];
+    const changes = ending.flatMap((query) => termination(query, this.catalogue));
+    return this.#change(change("", { changes }));
+  }
+
+  #set(statement: Statement): void {
     if (statement.kind === "set") this.settings[statement.name] = statement.value;
     else if (statement.kind === "unset") delete this.settings[statement.name];
-    else if (statement.kind === "terminate") {
-      const ids = statement.id === undefined ? [...this.catalogue.queries.keys()] : [statement.id];
-      for (const id of ids)
-        if (!this.#queries.delete(id)) fail("unknown_source", `No query has the id ${id}`);
-      this.catalogue = changed(
-        this.catalogue,
-        ids.map((name) => ({ of: "queries", name, value: null })),
-      );
-    } else if (statement.kind !== "define" && statement.kind !== "undefine")
+    else if (statement.kind !== "define" && statement.kind !== "undefine")
       fail("unsupported", "This statement needs a server");
   }
 
@@ -136,7 +144,7 @@ export class Sandbox {
     }
     this.catalogue = changed(this.catalogue, plan.changes);
     for (const { of, name, value } of plan.changes) {
-      if (of === "sources" && value === null) this.views.delete(name);
+      if (of === "sources" && value?.view === undefined) this.views.delete(name);
       if (of !== "queries") continue;
       if (value === null) this.#queries.delete(name);
       else await this.#startPersistent(value);
@@ -203,7 +211,15 @@ export class Sandbox {
       fail("limit_exceeded", `Without a server, topics may hold ${recordsMax} records`);
     const offset = this.#ends.get(topic) ?? 0;
     this.#ends.set(topic, offset + 1);
-    this.#log.push({ topic, partition: 0, offset, timestamp, key, value, headers });
+    this.#log.push({
+      topic,
+      partition: 0,
+      offset,
+      timestamp,
+      key: asRead(key),
+      value: asRead(value),
+      headers,
+    });
   }
 
   async #epoch(running: Running): Promise<void> {
@@ -236,3 +252,7 @@ export class Sandbox {
     }
   }
 }
+
+/** As a node hands it over: what is UTF-8 comes as text, whatever its format. */
+const asRead = (payload: Payload): Payload =>
+  payload instanceof Uint8Array && isUtf8(payload) ? Buffer.from(payload).toString() : payload;

@@ -1,6 +1,8 @@
 // SQL on real nodes: statements, the life of their queries, and what a node's death does to them.
 
 import { expect, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
+import type { CursorLine } from "../../edge/contract/sql-lines.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runArgs } from "../cli/memory-terminal.ts";
 import { eventually, scratchFolder } from "../connect/rest.ts";
@@ -151,7 +153,10 @@ test("rivulet sql runs a script of any length, shows tables, and draws a push qu
   await using broker = await startBroker();
   const run = (args: string[], options = {}) =>
     runArgs(["sql", ...args, "--url", broker.url], options);
-  const long = `${orders}\n${revenue}\n${`-- ${"-".repeat(40_000)}\n${insert("'ann', 1")}\n`.repeat(3)}SELEKT;`;
+  const padded = [30_000, 40_000, 40_000].map(
+    (chars) => `-- ${"-".repeat(chars)}\n${insert("'ann', 1")}\n`,
+  );
+  const long = `${orders}\n${revenue}\n${padded.join("")}SELEKT;`;
   expect(await run([], { input: long })).toMatchObject({
     code: 1,
     err: expect.stringContaining("Line 9"),
@@ -217,11 +222,18 @@ test("a push query over a table gives its rows first, unless it is told to begin
   await using whole = await sql.follow("SELECT * FROM revenue EMIT CHANGES");
   await using changes = await late.follow("SELECT * FROM revenue EMIT CHANGES");
   expect(await whole.rows(1)).toEqual([["ann", 5]]);
+  await sql.rows("CREATE VIEW everything AS SELECT SUM(total) AS total FROM orders");
+  await using computed = await sql.follow("SELECT * FROM everything EMIT CHANGES");
+  await computed.rows(1);
   await broker.restart();
   await broker.send("orders", { key: "bob", value: { total: 7 } });
+  await eventually(
+    () => JSON.stringify(computed.lines),
+    (text) => text.includes('"row":[12]'),
+  );
   expect(await changes.rows(1)).toEqual([["bob", 7]]);
   expect((await whole.rows(3)).map(String).sort()).toEqual(["ann,5", "ann,5", "bob,7"]);
-});
+}, 120_000);
 
 test.each([
   ["README.md", [1, 12]],
@@ -237,3 +249,46 @@ test.each([
     (rows) => rows.some((one) => Bun.deepEquals(one, row)),
   );
 });
+
+const customers = `CREATE TABLE customers (name STRING PRIMARY KEY, country STRING) WITH (KAFKA_TOPIC='customers', VALUE_FORMAT='JSON', PARTITIONS=1);
+  INSERT INTO customers VALUES ('ann', 'de');`;
+const oldOrder = (total: number): string =>
+  `INSERT INTO orders (ROWTIME, customer, total) VALUES (${Date.now() - 3 * 86_400_000}, 'ann', ${total});`;
+
+test("a table that is only looked up closes no window of the stream, though its rows are younger", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await sql.rows(`${orders} ${customers} CREATE TABLE daily AS SELECT country, SUM(total) AS total
+    FROM orders JOIN customers ON customer = name WINDOW TUMBLING (SIZE 1 DAY) GROUP BY country`);
+  const counts = async () => (await sql.rows("SHOW QUERIES"))[0].slice(4, 7);
+  // A report takes the second after which the stream is idle.
+  await eventually(counts, ([records]) => records === 1);
+  await sql.rows("INSERT INTO customers VALUES ('bob', 'fr')");
+  await eventually(counts, ([records]) => records === 2);
+  await sql.rows(oldOrder(5));
+  expect(await eventually(counts, ([records]) => records === 3)).toEqual([3, 0, 0]);
+  expect(await sql.rows("SELECT total FROM daily")).toEqual([[5]]);
+}, 120_000);
+
+test("a resumed push query finds the rows that its table had, and tells of records that were deleted meanwhile", async () => {
+  await using broker = await startBroker();
+  const sql = sqlAt(broker.url);
+  await sql.rows(`${orders.replace("PARTITIONS=2", "PARTITIONS=1")} ${customers}`);
+  const query =
+    "SELECT total, country FROM orders LEFT JOIN customers ON customer = name EMIT CHANGES LIMIT 2";
+  const first = await sql.follow(query);
+  await sql.rows(insert("'ann', 1"));
+  await eventually(
+    () => first.lines,
+    (lines) => lines.some((line) => "row" in line) && "cursor" in lines.at(-1)!,
+  );
+  await first[Symbol.asyncDispose]();
+  await sql.rows(`${oldOrder(2)} ${oldOrder(3)}`);
+  // Each INSERT takes two offsets: its record, and the marker of its commit.
+  await connect(broker.url).admin.deleteRecords("orders", { partition: 0, before: 4 });
+
+  const { cursor } = first.lines.at(-1) as CursorLine;
+  const resumed = await (await sql.post({ sql: query, cursor })).text();
+  expect(resumed).toContain('{"row":[3,"de"]}');
+  expect(resumed).toContain(" to 3 of orders-0 were deleted before they were read");
+}, 120_000);

@@ -51,6 +51,9 @@ function columns({ catalogue }: Sandbox): string {
   return [keys, values].map((all) => all.map(({ name }) => name).join(" ")).join(" | ");
 }
 
+const filtered = (total: number): string =>
+  `CREATE OR REPLACE TABLE out AS SELECT id, SUM(paid) AS paid FROM payments GROUP BY id HAVING SUM(paid) > ${total};`;
+
 const refusalOf = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => "accepted",
@@ -315,6 +318,28 @@ describe("the catalogue", () => {
     expect(rows(sandbox)).toEqual(["[1] [de,null]", "[1] null"]);
   });
 
+  test("deletes a row that only the replaced query's filter let through, when it changes", async () => {
+    const sandbox = await shopWith(
+      `${filtered(5)} INSERT INTO payments VALUES (1, 7); ${filtered(10)} ${filtered(10)} INSERT INTO payments VALUES (1, -7)`,
+      { changes: "net" },
+    );
+    expect(rows(sandbox)).toEqual(["[1] [7]", "[1] null"]);
+    expect(sandbox.views.get("OUT")!.size).toBe(0);
+  });
+
+  test("says so when a new query writes to a topic that was there", async () => {
+    const create = "CREATE TABLE out AS SELECT * FROM customers";
+    const sandbox = await shopWith(create);
+    const plans = await sandbox.run(
+      `${create.replace("TABLE", "OR REPLACE TABLE")}; DROP TABLE out; ${create}`,
+    );
+    expect((plans as ChangePlan[]).map(({ message }) => message.includes("existed"))).toEqual([
+      false,
+      false,
+      true,
+    ]);
+  });
+
   test("keeps a query runnable when the type that it used is gone", async () => {
     const sandbox = await shopWith(
       "CREATE TYPE money AS DECIMAL(6, 2); CREATE STREAM out AS SELECT id, CAST(paid AS money) FROM payments; DROP TYPE money",
@@ -418,6 +443,19 @@ describe("a statement is refused", () => {
     [
       "same sources, joins, keys",
       "CREATE VIEW v AS SELECT SUM(paid) AS s FROM payments; CREATE OR REPLACE VIEW v AS SELECT SUM(id) AS s FROM payments",
+    ],
+    [
+      "would read its own results",
+      "CREATE STREAM s WITH (kafka_topic='payments') AS SELECT * FROM payments",
+    ],
+    [
+      "only its query writes to it",
+      "CREATE TABLE t AS SELECT * FROM customers; INSERT INTO t VALUES (1, 'de')",
+    ],
+    ["PAUSE it, or DROP", "CREATE VIEW v AS SELECT * FROM customers; TERMINATE CVAS_V_0"],
+    [
+      "No query keeps the rows",
+      "CREATE TABLE t AS SELECT * FROM customers; TERMINATE ALL; SELECT * FROM t",
     ],
     ["but this SELECT gives", "INSERT INTO payments SELECT id, total FROM orders"],
     ["needs a value for its primary key", "INSERT INTO customers (country) VALUES ('de')"],

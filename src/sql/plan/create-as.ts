@@ -19,8 +19,8 @@ import { change, putQuery, putSource } from "./change.ts";
 import { columnsText } from "./describe-steps.ts";
 import { dayMs, spanOf } from "./grouping.ts";
 import { invalid, readProperties, setting, startOf, type With } from "./properties.ts";
-import { checkName, checkSameState, checkUpgrade } from "./replace.ts";
-import { selectionOf, topicResult, viewResult, type Result } from "./result.ts";
+import { checkName, checkUpgrade, inheritance, replacedQuery } from "./replace.ts";
+import { topicResult, viewResult, type Result } from "./result.ts";
 import { analyse, type Dialect, type Output } from "./select.ts";
 import { readsOf, sourcesOf, stepsOf, type Step } from "./steps.ts";
 import {
@@ -65,16 +65,21 @@ export async function createAs(statement: CreateAs, context: Planning): Promise<
   };
   const view = viewOf(bare, statement, step);
   const made = { ...bare, ...(view && { view }) };
-  const { sink, ...needs } =
+  const { sink, ...needs }: { sink: Source } & Partial<Needs> =
     kind === "view"
       ? { sink: { ...made, definition: { select: planned.select, reads: planned.reads } } }
       : await stored(made, { statement, given, step }, context);
   checkUpgrade(sink, context.catalogue);
-  const replaced = replacedQuery(name, { step, dialect }, context);
+  const replaced = replacedQuery(name, context);
+  const inherited = replaced && inheritance(replaced, { step, dialect }, context);
   const prefix = { stream: "CSAS", table: "CTAS", view: "CVAS" }[kind];
-  const id = replaced?.id ?? `${prefix}_${name.toUpperCase()}_${context.sequence}`;
-  const query: PersistentQuery = { id, role: "create", sink, ...planned };
-  return change(`Created query with ID ${id}`, {
+  const id = `${prefix}_${name.toUpperCase()}_${context.sequence}`;
+  const query: PersistentQuery = { id, role: "create", sink, ...planned, ...inherited };
+  const note =
+    replaced === undefined && needs.createTopics?.length === 0
+      ? `. The topic ${sink.topic?.name} existed: who reads ${printName(name)} from its start gets what that held, too`
+      : "";
+  return change(`Created query with ID ${query.id}${note}`, {
     changes: [putSource(sink), putQuery(query)],
     ...needs,
   });
@@ -144,12 +149,14 @@ function viewOf(source: Source, { indexes }: CreateAs, step: Step): SourceView |
   };
 }
 
+type Needs = Pick<ChangePlan, "createTopics" | "registerSchemas">;
+
 /** The sink with its topic. What WITH leaves open is as in the first source. */
 async function stored(
   source: Source,
   { statement, given, step }: { statement: CreateAs; given: With; step: Step },
   context: Planning,
-): Promise<{ sink: Stored } & Pick<ChangePlan, "createTopics" | "registerSchemas">> {
+): Promise<{ sink: Stored } & Needs> {
   const model = sourcesOf(step)[0].topic!;
   const fallbacks = {
     KEY: keyFallback(source, { statement, given, inherited: model.keyFormat }, context),
@@ -169,6 +176,12 @@ async function stored(
   const name =
     given.KAFKA_TOPIC ??
     (setting(context.settings, "ksql.output.topic.name.prefix") ?? "") + source.name;
+  const input = sourcesOf(step).find(({ topic }) => topic?.name === name);
+  if (input !== undefined)
+    fail(
+      "invalid_statement",
+      `${printName(source.name)} would read its own results without end, for ${printName(input.name)} lies in the topic ${name} too: name another with KAFKA_TOPIC`,
+    );
   const sink: Stored = {
     ...source,
     topic: { name, keyFormat: formats.KEY, valueFormat: formats.VALUE, ...timestampOf(given) },
@@ -215,26 +228,6 @@ function checkFit(columns: readonly Column[], { columns: wanted, format }: Schem
       "invalid_format",
       `The schema ${format.schema?.id} begins with other columns: it has ${columnsText(wanted)}, found ${columnsText(columns)}`,
     );
-}
-
-function replacedQuery(
-  name: string,
-  { step, dialect }: { step: Step; dialect: Dialect },
-  context: Planning,
-): PersistentQuery | undefined {
-  const writers = [...context.catalogue.queries.values()].filter(({ sink }) => sink.name === name);
-  const inserting = writers.find(({ role }) => role === "insert");
-  if (inserting !== undefined)
-    fail(
-      "invalid_statement",
-      `${printName(name)} cannot be replaced while ${inserting.id} inserts into it`,
-    );
-  if (writers.length > 0)
-    checkSameState({
-      old: selectionOf(writers[0], { environment: context.environment, dialect }).step,
-      next: step,
-    });
-  return writers[0];
 }
 
 export function insertSelect(statement: InsertSelect, context: Planning): ChangePlan {

@@ -36,6 +36,8 @@ export interface Wiring {
   readonly settings: Settings;
   /** Of the record that is passing through the graph; each source sets it. */
   readonly current: { headers: readonly Header[] | undefined };
+  /** Filters that have replaced others: they cannot tell from a row whether it was let through. */
+  readonly refiltered?: readonly Step[];
 }
 
 type StepOf<Kind> = Extract<Step, { kind: Kind }>;
@@ -45,10 +47,7 @@ export function flowOf(step: Step, wiring: Wiring): Flow<Row> {
     case "read":
       return reading(step, wiring);
     case "filter":
-      return filter(
-        flowOf(step.input, wiring),
-        compileCondition(step.condition, scopeOf(step.input.slots, wiring.environment)),
-      );
+      return filtering(step, wiring);
     case "project":
       return mapValues(flowOf(step.input, wiring), rowOf(step.expressions, step.input, wiring));
     case "rekey":
@@ -84,6 +83,17 @@ function reading(step: StepOf<"read">, wiring: Wiring): Flow<Row> {
   return mapValues(toTable(records), (row) =>
     row.length < width ? [...row, ...nulls(width - row.length)] : row,
   );
+}
+
+function filtering(step: StepOf<"filter">, wiring: Wiring): Flow<Row> {
+  const input = flowOf(step.input, wiring);
+  const matches = compileCondition(step.condition, scopeOf(step.input.slots, wiring.environment));
+  if (wiring.refiltered?.includes(step) !== true) return filter(input, matches);
+  return map<Row, Row>(input, (change, send) => {
+    const after = change.after !== undefined && matches(change.after) ? change.after : undefined;
+    if (change.before !== undefined || after !== undefined)
+      send(withValues(change, change.before, after));
+  });
 }
 
 /** A record without a value keeps the parts of the new key that the old one alone decides. */

@@ -47,6 +47,11 @@ export function writableSource(source: Source): Stored {
   if (source.topic === undefined)
     fail("invalid_statement", `${name} is a view: only its query writes to it`);
   if (source.readOnly) fail("invalid_statement", `${name} is read-only`);
+  if (source.view !== undefined)
+    fail(
+      "invalid_statement",
+      `A query keeps the rows of ${name}, and would know nothing of this one: only its query writes to it`,
+    );
   if (source.window !== undefined)
     fail("invalid_statement", `${name} is windowed, and VALUES cannot name a window`);
   return { ...source, topic: source.topic };

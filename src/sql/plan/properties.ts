@@ -105,8 +105,6 @@ const settingReaders = {
   "ksql.timestamp.throw.on.invalid": flag,
 };
 
-export const settingNames = Object.keys(settingReaders);
-
 /** undefined where it is not set. Throws SqlError (invalid_property). */
 export function setting<Name extends keyof typeof settingReaders>(
   settings: Settings,

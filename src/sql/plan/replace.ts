@@ -1,14 +1,16 @@
 // IF NOT EXISTS and OR REPLACE: when a name may be used again. What has been written and stored must stay readable.
 
 import { isDeepStrictEqual } from "node:util";
-import type { Catalogue, Source } from "../catalogue.ts";
+import type { Catalogue, PersistentQuery, Source } from "../catalogue.ts";
 import { fail } from "../errors.ts";
-import type { ChangePlan } from "../plan.ts";
+import type { ChangePlan, Planning } from "../plan.ts";
 import { printName } from "../printer.ts";
 import type { CreateAs, CreateSource } from "../syntax.ts";
 import { change } from "./change.ts";
 import { describeStep } from "./describe-steps.ts";
-import { inputsOf, stepsOf, type Step } from "./steps.ts";
+import { selectionOf } from "./result.ts";
+import type { Dialect } from "./select.ts";
+import { inputsOf, lastStepsOf, stepsOf, type Step } from "./steps.ts";
 
 /** A plan to do nothing, where IF NOT EXISTS finds the name taken. Throws SqlError where that is an error. */
 export function checkName(
@@ -65,13 +67,34 @@ export function checkUpgrade(source: Source, { sources }: Catalogue): void {
       );
 }
 
-/** Throws SqlError unless the new steps can go on from the state that the old ones have left. */
-export function checkSameState(steps: { readonly old: Step; readonly next: Step }): void {
-  if (!isDeepStrictEqual(stateOf(steps.old), stateOf(steps.next)))
+/** The query that has made the source of that name, if it runs. Throws SqlError while another inserts into it. */
+export function replacedQuery(name: string, { catalogue }: Planning): PersistentQuery | undefined {
+  const writers = [...catalogue.queries.values()].filter(({ sink }) => sink.name === name);
+  const inserting = writers.find(({ role }) => role === "insert");
+  if (inserting !== undefined)
+    fail(
+      "invalid_statement",
+      `${printName(name)} cannot be replaced while ${inserting.id} inserts into it`,
+    );
+  return writers[0];
+}
+
+/** What a query takes over from the one that it replaces. Throws SqlError unless it can go on from that one's state. */
+export function inheritance(
+  replaced: PersistentQuery,
+  { step, dialect }: { step: Step; dialect: Dialect },
+  { environment }: Planning,
+): Pick<PersistentQuery, "id" | "isRefiltered"> {
+  const old = selectionOf(replaced, { environment, dialect }).step;
+  if (!isDeepStrictEqual(stateOf(old), stateOf(step)))
     fail(
       "invalid_statement",
       "A query can be replaced only by one with the same sources, joins, keys, windows and aggregates. To change those, drop it first",
     );
+  const [before, now] = [old, step].map((each) => lastStepsOf(each).map(describeStep));
+  const isRefiltered =
+    step.yields === "table" && (replaced.isRefiltered || !isDeepStrictEqual(before, now));
+  return { id: replaced.id, ...(isRefiltered && { isRefiltered }) };
 }
 
 function stateOf(top: Step): unknown[] {

@@ -155,6 +155,10 @@ function placesOf(slots: readonly Slot[]): Map<string, number[]> {
   return places.get(slots)!;
 }
 
+/** The filters and projections behind the last step that has state. */
+export const lastStepsOf = (step: Step): Step[] =>
+  step.kind === "filter" || step.kind === "project" ? [...lastStepsOf(step.input), step] : [];
+
 /** What a query is planned from: those that it reads, and the views between. */
 export function readsOf(step: Step, sources: Catalogue["sources"]): Source[] {
   const views = stepsOf(step).flatMap((each) => (each.kind === "project" ? (each.view ?? []) : []));

@@ -7,9 +7,7 @@ import { registryOf } from "../../streams/runtime/registry-calls.ts";
 import { sleep } from "../../world.ts";
 import { fail } from "../errors.ts";
 import type { Statement } from "../syntax.ts";
-import type { Done } from "./events.ts";
-
-type Outcome = Pick<Done, "message" | "listing">;
+import type { Outcome } from "./events.ts";
 
 /** ksqlDB's default. */
 const timeoutMsDefault = 1_000;
@@ -81,9 +79,14 @@ async function awaitFact({ world, signal }: TaskContext, fact: Fact): Promise<Ou
       if (error instanceof RivuletError && error.status === 404) return null;
       throw error;
     });
-    const found = `${what} ${differences === null ? "does not exist" : (exists && differences.join(" and ")) || "exists"}`;
-    if (exists ? differences?.length === 0 : differences === null)
-      return { message: found, listing: { of: "outcome", entity } };
+    const found = `${what} ${stateOf(differences)}`;
+    const holds = exists ? differences?.length === 0 : differences === null;
+    if (holds) return { message: found, listing: { of: "outcome", entity } };
     if (signal.aborted || world.monotonic() >= end) throw new Fault("assertion_failed", found);
   }
+}
+
+function stateOf(differences: readonly string[] | null): string {
+  if (differences === null) return "does not exist";
+  return differences.length === 0 ? "exists" : differences.join(" and ");
 }

@@ -4,9 +4,7 @@ import { Fault } from "../../errors.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import { fail } from "../errors.ts";
 import type { Statement } from "../syntax.ts";
-import type { ConnectorFacts, Done, PluginFacts } from "./events.ts";
-
-type Outcome = Pick<Done, "message" | "listing">;
+import type { ConnectorFacts, Outcome, PluginFacts } from "./events.ts";
 
 export async function connectorStatement(
   context: TaskContext,

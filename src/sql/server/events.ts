@@ -56,6 +56,8 @@ export interface Done {
   readonly listing?: Listing;
 }
 
+export type Outcome = Omit<Done, "type" | "text">;
+
 export type Listing =
   | {
       readonly of: "sources";

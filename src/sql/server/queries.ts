@@ -6,7 +6,7 @@ import { firstOf, type Jobs, type JobSpec } from "../../jobs/job.ts";
 import { namesOf } from "../../streams/runtime/changelog-format.ts";
 import { topicOfView } from "../../views/table.ts";
 import type { Views } from "../../views/views.ts";
-import type { Catalogue, CatalogueChange, PersistentQuery } from "../catalogue.ts";
+import type { PersistentQuery } from "../catalogue.ts";
 import { fail } from "../errors.ts";
 import { printName } from "../printer.ts";
 import type { QueryFacts } from "./events.ts";
@@ -41,19 +41,6 @@ export async function awaitStart(
     const trace = status.ok ? status.tasks[0].trace : null;
     return trace?.split("\n")[0] ?? (thrown as Error).message;
   }
-}
-
-/** TERMINATE: the sink stays, and so does its topic; the rows that were kept for pull queries go. */
-export function termination(query: PersistentQuery, { sources }: Catalogue): CatalogueChange[] {
-  const ended = { of: "queries", name: query.id, value: null } as const;
-  const { view, ...sink } = sources.get(query.sink.name) ?? query.sink;
-  if (query.role === "insert" || view === undefined) return [ended];
-  if (sink.kind !== "view" && query.role !== "keep")
-    return [ended, { of: "sources", name: sink.name, value: sink }];
-  return fail(
-    "invalid_statement",
-    `${query.id} keeps the rows of ${printName(sink.name)}: PAUSE it, or DROP that`,
-  );
 }
 
 /**

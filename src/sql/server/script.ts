@@ -19,19 +19,14 @@ import { fail, SqlError } from "../errors.ts";
 import { parseStatements, type ParsedStatement } from "../parser.ts";
 import type { ChangePlan, PullPlan } from "../plan.ts";
 import { bind } from "../plan/bind.ts";
+import { canTerminate, termination } from "../plan/terminate.ts";
 import { planPull } from "../plan/transient.ts";
 import type { Statement } from "../syntax.ts";
 import type { Done, Listing, SqlEvent } from "./events.ts";
 import { excerptFor } from "./excerpt.ts";
 import { describeSource, listSources, listTopics, queriesOf } from "./listings.ts";
 import { pullEvents } from "./pull-events.ts";
-import {
-  awaitStart,
-  checkViewName,
-  removeLeftovers,
-  removeViewName,
-  termination,
-} from "./queries.ts";
+import { awaitStart, checkViewName, removeLeftovers, removeViewName } from "./queries.ts";
 import { demandToChange, demandToName, showsQuery, type Rights } from "./rights.ts";
 import { checkedSettings, hasEffect, propertiesOf, settingsAfter } from "./settings.ts";
 import { aclNameOf, StoredCatalogue, type Owner } from "./stored-catalogue.ts";
@@ -166,9 +161,7 @@ export class Script {
     const { rights } = this.#parts;
     const stored = this.#stored;
     const all = stored.queries.filter(
-      ({ config }) =>
-        showsQuery(rights, config) &&
-        (kind !== "terminate" || (config.role !== "keep" && config.sink.kind !== "view")),
+      ({ config }) => showsQuery(rights, config) && (kind !== "terminate" || canTerminate(config)),
     );
     const specs = id === undefined ? all : [stored.query(id)];
     for (const { config } of specs) rights.demand("alter", aclNameOf(config.sink.name));

@@ -23,12 +23,12 @@ import {
   type PlanContext,
   type PlannedStatement,
 } from "../plan.ts";
-import { register } from "../plan/schemas.ts";
+import { register, subjectOf } from "../plan/schemas.ts";
 import type { Statement } from "../syntax.ts";
 import { assertSchema, assertTopic } from "./assertions.ts";
 import { connectorStatement } from "./connectors.ts";
 import { environmentOf, type RunEnvironment } from "./environment.ts";
-import type { Done, SqlEvent } from "./events.ts";
+import type { Outcome, SqlEvent } from "./events.ts";
 import { printEvents } from "./print.ts";
 import { pushEvents } from "./push.ts";
 
@@ -154,18 +154,31 @@ class Runner {
     };
     this.#catalogue = changed(this.#catalogue, plan.changes);
     if (plan.changes.length > 0) this.#sequence += 1;
-    for (const topic of plan.deleteTopics) {
-      await client.admin.deleteTopic(topic, { signal }).catch(unlessUnknownTopic);
-      for (const part of ["key", "value"])
-        await client.fetch(`/compat/registry/subjects/${encodeURIComponent(topic)}-${part}`, {
-          method: "DELETE",
-          signal,
-        });
-    }
-    yield { type: "done", text, message: plan.message, command };
+    const sentences = [plan.message];
+    for (const topic of plan.deleteTopics) sentences.push(...(await this.#deleteTopic(topic)));
+    yield { type: "done", text, message: sentences.join(". "), command };
   }
 
-  async #unplanned(statement: Statement): Promise<Omit<Done, "type" | "text">> {
+  /** With its subjects; resolves with a sentence for each that stays, whose schema the next topic of that name would get. */
+  async #deleteTopic(topic: string): Promise<string[]> {
+    const { client, signal } = this.#context;
+    await client.admin.deleteTopic(topic, { signal }).catch(unlessUnknownTopic);
+    const sentences: string[] = [];
+    for (const subject of [subjectOf(topic, "KEY"), subjectOf(topic, "VALUE")]) {
+      const answer = await client.fetch(
+        `/compat/registry/subjects/${encodeURIComponent(subject)}`,
+        { method: "DELETE", signal },
+      );
+      const body = (await answer.json().catch(() => null)) as { message?: string } | null;
+      if (!answer.ok && answer.status !== 404)
+        sentences.push(
+          `The subject ${subject} was not deleted: ${body?.message ?? answer.statusText}`,
+        );
+    }
+    return sentences;
+  }
+
+  async #unplanned(statement: Statement): Promise<Outcome> {
     const { functions } = this.#environment;
     if (statement.kind === "assertTopic") return await assertTopic(this.#context, statement);
     if (statement.kind === "assertSchema") return await assertSchema(this.#context, statement);
