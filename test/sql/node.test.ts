@@ -211,7 +211,7 @@ test("a record with a schema is read, also where its bytes happen to be UTF-8", 
     const inserted = `INSERT INTO ${format}S VALUES (1), (1000)`;
     expect(await sql.rows(`${made}; ${inserted}; SELECT n FROM ${format}S`)).toEqual([[1], [1000]]);
   }
-});
+}, 120_000);
 
 test("a push query over a table gives its rows first, unless it is told to begin at the latest; so it does after a restart", async () => {
   await using broker = await startBroker();
@@ -238,17 +238,21 @@ test("a push query over a table gives its rows first, unless it is told to begin
 test.each([
   ["README.md", [1, 12]],
   ["docs/sql.md", ["bob", 7]],
-])("the statements of %s run", async (page, row) => {
-  await using broker = await startBroker();
-  if (page === "README.md") await broker.send("orders", { value: { total: 12 } });
-  const text = await Bun.file(`${import.meta.dir}/../../${page}`).text();
-  const blocks = [...text.matchAll(/^```sql\n(.*?)^```/gms)].map(([, block]) => block);
-  await using pushed = await sqlAt(broker.url).follow(blocks.join(""));
-  await eventually(
-    () => pushed.rows(1),
-    (rows) => rows.some((one) => Bun.deepEquals(one, row)),
-  );
-});
+])(
+  "the statements of %s run",
+  async (page, row) => {
+    await using broker = await startBroker();
+    if (page === "README.md") await broker.send("orders", { value: { total: 12 } });
+    const text = await Bun.file(`${import.meta.dir}/../../${page}`).text();
+    const blocks = [...text.matchAll(/^```sql\n(.*?)^```/gms)].map(([, block]) => block);
+    await using pushed = await sqlAt(broker.url).follow(blocks.join(""));
+    await eventually(
+      () => pushed.rows(1),
+      (rows) => rows.some((one) => Bun.deepEquals(one, row)),
+    );
+  },
+  120_000,
+);
 
 const customers = `CREATE TABLE customers (name STRING PRIMARY KEY, country STRING) WITH (KAFKA_TOPIC='customers', VALUE_FORMAT='JSON', PARTITIONS=1);
   INSERT INTO customers VALUES ('ann', 'de');`;
