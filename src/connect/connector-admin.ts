@@ -7,16 +7,17 @@ import { isDeepStrictEqual } from "node:util";
 import type { Credential } from "../authorize.ts";
 import { Fault, granted } from "../errors.ts";
 import { firstOf, type Jobs, type JobSpec, type NewJob, type Target } from "../jobs/job.ts";
+import { isSealed } from "../sealed-secrets.ts";
 import type { RawConfig } from "./config.ts";
 import { mask, type Checked, type ConnectorOffset, type ConnectorSpec } from "./connector-spec.ts";
 import type { Questions } from "./connector-spec.ts";
 
 export type StoredConnector = JobSpec<ConnectorSpec>;
-type Holder = Pick<NewJob, "principal" | "narrowed">;
+type Holder = Pick<NewJob, "principal" | "narrowed"> & { readonly host?: string };
 
 export interface AdminParts {
   readonly jobs: Jobs;
-  readonly caller: Pick<Credential, "principal" | "narrowed">;
+  readonly caller: Pick<Credential, "principal" | "narrowed" | "host">;
   /** The caller has left, or has waited too long. */
   readonly signal: AbortSignal;
   /** The node can be reached from beyond its machine. */
@@ -26,6 +27,9 @@ export interface AdminParts {
 const kind = "connector";
 const deadLetters = "errors.deadletterqueue.topic.name";
 const triesMax = 5;
+/** Settings that say whom a connector calls, and how it knows that it is that one. */
+const placeName =
+  /^connector\.class$|(^|[._-])(ur[il]s?|host(name)?s?|port|servers?|address|endpoint|ssl\w*|tls|connection\.string)($|[._-])/i;
 
 export class ConnectorAdmin {
   readonly #parts: AdminParts;
@@ -159,10 +163,10 @@ export class ConnectorAdmin {
   async ask<Verb extends keyof Questions>(
     verb: Verb,
     of: Parameters<Questions[Verb]>[0],
-    { principal, narrowed = null }: Holder = this.#parts.caller,
+    { principal, narrowed = null, host }: Holder = this.#parts.caller,
   ): Promise<Awaited<ReturnType<Questions[Verb]>>> {
     const asked = this.#jobs.transient(
-      { kind, principal, narrowed },
+      { kind, principal, narrowed, ...(host !== undefined && { host }) },
       { verb, of },
       this.#parts.signal,
     );
@@ -197,13 +201,25 @@ export function settingsIn(given: unknown): RawConfig {
   return Object.fromEntries(entries.map(([name, value]) => [name, String(value)]));
 }
 
+/** A stored password goes only where it went before, and a sealed one is never taken from a caller: else whoever may
+ *  change a connector could have any password sent to a server of their own. */
 function unmasked(settings: RawConfig, before: StoredConnector | null): RawConfig {
+  const sealed = Object.keys(settings).find((name) => isSealed(settings[name]));
+  if (sealed !== undefined)
+    throw new Fault("invalid_config", `${sealed} must be given as it is, not sealed`);
   const masked = Object.keys(settings).filter((name) => settings[name] === mask);
   const unknown = masked.find((name) => before?.config.hidden.includes(name) !== true);
   if (unknown !== undefined)
     throw new Fault("invalid_config", `${unknown} is ${mask}, and no value is stored for it`);
-  const known = masked.map((name) => [name, before!.config.settings[name]] as const);
-  return { ...settings, ...Object.fromEntries(known) };
+  if (masked.length === 0) return settings;
+  const stored = before!.config.settings;
+  const whole = { ...settings, ...Object.fromEntries(masked.map((name) => [name, stored[name]])) };
+  const moved = Object.keys({ ...stored, ...whole }).find(
+    (name) => placeName.test(name) && whole[name] !== stored[name],
+  );
+  if (moved === undefined) return whole;
+  const detail = `${moved} has changed, so ${masked.join(", ")} must be given anew: ${mask} holds for the same server alone`;
+  throw new Fault("invalid_config", detail);
 }
 
 function valid(checked: Checked): Checked {

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { Outbound, OutboundError, type OutboundAnswer, type OutboundRequest } from "../outbound.ts";
 import { int, text, type ConfigErrors, type RawConfig } from "./config.ts";
 import { pause, RetriableError, type ConnectorContext } from "./plugin.ts";
+import { redactorOf } from "./redact.ts";
 
 export const authoritySetting = text({
   importance: "LOW",
@@ -20,6 +21,7 @@ export const timeoutSetting = (defaultMs: number) =>
   });
 
 const retryAfterMsMax = 300_000;
+const plainHeader = /^(accept|content-|user-agent|idempotency-key)/i;
 
 export class Remote {
   readonly #context: ConnectorContext<unknown>;
@@ -39,15 +41,17 @@ export class Remote {
     this.#outbound = new Outbound({ ...context, timeoutMs, authority });
   }
 
-  /** Rejects with RetriableError when the service is away, slow or busy, after the wait that it asks for. */
+  /** Rejects with RetriableError when the service is away, slow or busy, after the wait that it asks for. A refusal
+   *  comes without what it repeats of the request's headers, for it ends in a status or a dead letter. */
   async send(url: URL, request: OutboundRequest): Promise<OutboundAnswer> {
-    const answer = await this.#outbound.send(url, request).catch((cause: unknown) => {
+    const given = await this.#outbound.send(url, request).catch((cause: unknown) => {
       if (!(cause instanceof OutboundError)) throw cause;
       if (cause.reason === "unreachable") throw new RetriableError(cause.message, { cause });
       if (cause.reason !== "timeout") throw cause;
       const cure = `See that it runs; if it is only slow, raise ${this.#timeoutName}`;
       throw new RetriableError(`${cause.message}. ${cure}`, { cause });
     });
+    const answer = isOk(given) ? given : { ...given, text: withoutHeaders(given.text, request) };
     if (!isPassing(answer.status)) return answer;
     const asked = answer.headers["retry-after"] ?? "0";
     const waitMs = /^\d+$/.test(asked)
@@ -60,6 +64,12 @@ export class Remote {
   close(): void {
     this.#outbound.close();
   }
+}
+
+function withoutHeaders(said: string, { headers = {} }: OutboundRequest): string {
+  const sent = Object.entries(headers).filter(([name]) => !plainHeader.test(name));
+  // "Bearer TOKEN", and the token alone.
+  return redactorOf(sent.flatMap(([, value]) => [value, value.split(" ").at(-1)!]))(said);
 }
 
 /** The same request may be taken later. */

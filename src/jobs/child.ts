@@ -17,6 +17,8 @@ export interface Ending {
   readonly trace: string;
   /** The whole process died, which may have been another run's fault. */
   readonly withProcess: boolean;
+  /** It is known to have been this run's. */
+  readonly isToBlame?: boolean;
 }
 
 export interface RunEvents {
@@ -49,6 +51,7 @@ export class Child {
     this.#process.on("message", (told: FromProcess) => {
       this.#silentBeats = 0;
       if ("run" in told) this.#runs.get(told.run)?.hear(told.message);
+      else if ("stuckRun" in told) this.#giveUp(told);
       else if (told.memoryBytes > memoryBytesMax)
         this.kill(`took more than the ${memoryBytesMax / 2 ** 20} MB of --job-memory`);
     });
@@ -84,6 +87,13 @@ export class Child {
     for (const run of this.#runs.values())
       run.end({ trace: `Its process ${why}`, withProcess: true });
     this.#runs.clear();
+  }
+
+  #giveUp({ stuckRun, trace }: { readonly stuckRun: number; readonly trace: string }): void {
+    this.#runs.get(stuckRun)?.end({ trace, withProcess: true, isToBlame: true });
+    const others = "Its process was ended, for another task in it could not be stopped";
+    for (const run of this.#runs.values()) run.end({ trace: others, withProcess: false });
+    this.kill("held a Worker that could not be ended");
   }
 
   #look(): void {

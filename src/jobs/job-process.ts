@@ -13,6 +13,9 @@ import type { FromProcess, FromWorker, ToProcess } from "./messages.ts";
 /** Counted in beats, not by the clock: a machine that slept has no hanging Workers. */
 const silentBeatsMax = 30_000 / beatMs;
 
+const busyTrace =
+  "It has kept its thread busy for 30 s without a pause, and was ended. See to its regular expressions, its query or its own code";
+
 const runs = new Map<number, { readonly worker: Worker; silentBeats: number }>();
 
 /** Not exit(), which waits for a Worker in a native call. */
@@ -46,7 +49,10 @@ function end(run: number, trace: string): void {
   const worker = runs.get(run)?.worker;
   if (worker === undefined) return;
   runs.delete(run);
-  const lastResort = world.setTimer(stopMs, die);
+  const lastResort = world.setTimer(stopMs, () => {
+    tell({ stuckRun: run, trace });
+    world.setTimer(beatMs, die);
+  });
   void worker.terminate().finally(() => {
     lastResort.cancel();
     tell({ run, message: { type: "ended", trace } });
@@ -56,8 +62,7 @@ function end(run: number, trace: string): void {
 function beat(): void {
   tell({ memoryBytes: process.memoryUsage.rss() });
   for (const [run, state] of runs) {
-    if (++state.silentBeats > silentBeatsMax)
-      end(run, "It has kept its thread busy for 30 s without a pause, and was ended");
+    if (++state.silentBeats > silentBeatsMax) end(run, busyTrace);
   }
   world.setTimer(beatMs, beat);
 }

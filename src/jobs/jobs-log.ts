@@ -210,6 +210,7 @@ function checkJob({ kind, name, tasks, config }: NewJob): void {
   const refuse = (why: string) => new Fault("invalid_request", `Cannot store the ${kind}: ${why}`);
   if (!/^\P{C}+$/u.test(name) || name.length > nameCharsMax)
     throw refuse(`its name must have 1 to ${nameCharsMax} characters, none a control character`);
+  if (name === "." || name === "..") throw refuse(`no URL could name it ${name}`);
   if (!Number.isInteger(tasks) || tasks < 0 || tasks > tasksMax)
     throw refuse(`it may have up to ${tasksMax} tasks, got ${tasks}`);
   const { length } = new TextEncoder().encode(JSON.stringify(config));

@@ -60,6 +60,8 @@ export interface ToProcess {
 
 export type FromProcess =
   | { readonly run: number; readonly message: FromWorker }
+  /** Its Worker cannot be ended, so the process must be. */
+  | { readonly stuckRun: number; readonly trace: string }
   /** The process's own beat. */
   | { readonly memoryBytes: number };
 

@@ -34,6 +34,9 @@ const healedMs = 60_000;
 const trialMs = 5_000;
 const linesMax = 200;
 
+/** From then on it has a process of its own. */
+const processDeathsMax = 2;
+
 export class Supervisor {
   readonly lines: LogLine[] = [];
   /** Settles with gone(). */
@@ -119,7 +122,7 @@ export class Supervisor {
       ...spec,
       clientId,
       task: { spec, index, stateFolder },
-      processName: this.#processDeaths < 2 ? "tasks" : clientId,
+      processName: this.#processDeaths < processDeathsMax ? "tasks" : clientId,
       told: (message) => this.#hear(message),
       owns: () => owns(spec),
     });
@@ -129,6 +132,7 @@ export class Supervisor {
     this.#started = Promise.withResolvers();
     const ending = await Promise.race([changed, run.ended]);
     if (ending === null) await run.stop();
+    if ((await run.ended).isToBlame === true) this.#processDeaths = processDeathsMax;
     this.#run = null;
     this.#told = { ...this.#told, warnings: [] };
     if (world.monotonic() - since > healedMs) this.#failures = 0;

@@ -47,10 +47,13 @@ export class NodeJobs {
     broker.forJobs.calls.serve(jobVerb, async (call) => await (await this.open()).answer(call));
   }
 
-  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for --connect and --ksql. */
+  /** Once the door is open. The answer's stop() ends the tasks first. Throws the Fault invalid_config for a bad port or folder. */
   async start<Ports extends Served>(door: ServeOptions["door"], ports: Ports) {
     const own: Served[] = [];
     try {
+      const { opened, options } = this.#parts;
+      if (options.jobs?.files || options.jobs?.secrets)
+        (await import("../jobs/folders.ts")).checkApart({ ...options.jobs, data: opened.dir });
       for (const api of ["connect", "ksql"] as const)
         own.push(...(await this.#openPort(api, door)));
     } catch (fault) {

@@ -12,7 +12,7 @@ const [records, idlers, idleMs] = [500_000, 10, 20_000];
 using folder = scratchFolder();
 await using node = await startNodeProcess({
   data: `${folder.path}/data`,
-  args: ["--files", folder.path],
+  args: ["--files", `${folder.path}/files`],
 });
 const { ask, put, task } = connectAt(node.url);
 const read = (pid: number, file: string): string => readFileSync(`/proc/${pid}/${file}`, "utf8");

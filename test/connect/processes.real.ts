@@ -1,7 +1,7 @@
 // Jobs among real processes that are killed, stopped and starved: `bun test/connect/run.ts processes`.
 
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "../../edge/client/client.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 import { ClusterProcesses, untilThreeVoters } from "../node/cluster-processes.ts";
@@ -128,10 +128,33 @@ test("a task that crashes, hoards or spins is told of, and its neighbour goes on
   );
 });
 
+test("a query that cannot be broken off is named, and takes its neighbour down only once", async () => {
+  using data = scratchFolder();
+  using files = scratchFolder();
+  writeFileSync(`${files.path}/empty.db`, "");
+  const args = ["--plugins", plugins, "--files", files.path];
+  await using node = await startNodeProcess({ data: data.path, args });
+  const { ask, put, task } = connectAt(node.url);
+  await put("good", counter("good", { "pause.ms": 500 }));
+  await put("bad", {
+    "connector.class": "sql-source",
+    "connection.url": "jdbc:sqlite:empty.db",
+    mode: "bulk",
+    "topic.prefix": "never",
+    query: "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT max(x) FROM c",
+  });
+  expect((await task("bad", ({ trace }) => trace !== null)).trace).toContain("its query");
+  await task("bad", ({ state }) => state === "running");
+  const pid = await pidOf(node.url, "good");
+  await ask("PUT /connectors/bad/stop");
+  await task("bad", ({ state }) => state === "stopped");
+  expect(isAlive(pid)).toBe(true);
+});
+
 test("on Deno, with a port of its own", async () => {
   using data = scratchFolder();
   const own = `127.0.0.1:${await sparePort()}`;
-  const args = ["--plugins", plugins, "--files", data.path, "--connect", own];
+  const args = ["--plugins", plugins, "--files", `${data.path}/files`, "--connect", own];
   await using node = await startNodeProcess({ data: `${data.path}/data`, args, command: onDeno });
   await connectAt(node.url).put("n", counter("n"));
   await connectAt(node.url).put("out", {

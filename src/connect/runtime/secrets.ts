@@ -6,17 +6,25 @@
 //
 // Old versions of a spec live on in segments and backups, which is why passwords are sealed before they are stored.
 
-import { existsSync, lstatSync, readFileSync, realpathSync } from "node:fs";
-import { basename, dirname, join, resolve, sep } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import process from "node:process";
+import { isBelow, realOf } from "../../jobs/folders.ts";
 import { isSealed, keyFile, unseal } from "../../sealed-secrets.ts";
 import { ConfigError, type ConfigTable, type RawConfig } from "../config.ts";
-import { mask } from "../connector-spec.ts";
+import { redactorOf } from "../redact.ts";
 
-const reference = /\$\{(env|file):([^}]*)\}/g;
+const reference = /\$\{(env|file):([^{}]*)\}/g;
 /** For settings that no table has: pasted configurations hold all sorts. */
-const secretName = /(password|secret|token|(secret|access|api)\.key|user\.info|jaas\.config)$/i;
-const passwordInUrl = /:\/\/[^/@\s]*:[^/@\s]+@|[?&;](password|authToken)=/i;
+const secretName =
+  /(pass(word|wd|phrase)|secret|token|credentials(\.json)?|(secret|access|api|private|keystore|account)[._-]?key|user\.info|jaas\.config)$/i;
+/** Within any setting: a URL's password, a parameter or a header that is named as a secret. The group is the secret. */
+const secretsWithin = [
+  /:\/\/[^/@:\s]*:([^/@\s]+)@/g,
+  /[?&;][\w-]{0,30}(?:password|secret|auth_?token|access_token|api[_-]?key)=([^&;\s]+)/gi,
+  /[?&](?:token|sig|signature)=([^&$][^&]*)/gi,
+  /(?:authorization|api-?key|-token) ?: ?(?:(?:basic|bearer) )?(?!basic|bearer)([^\s|,]+)/gi,
+];
 
 /** Settings whose values must not be shown. One that only names a secret may be. */
 export function hiddenIn(table: ConfigTable, settings: RawConfig): string[] {
@@ -26,7 +34,7 @@ export function hiddenIn(table: ConfigTable, settings: RawConfig): string[] {
   return Object.keys(settings).filter((name) => {
     const literal = settings[name].replaceAll(reference, "");
     const isSecret = passwords.includes(name) || (!(name in table) && secretName.test(name));
-    return literal !== "" && (isSecret || passwordInUrl.test(literal) || isSealed(literal));
+    return literal !== "" && (isSecret || secretsIn(literal).length > 0 || isSealed(literal));
   });
 }
 
@@ -48,32 +56,25 @@ export function reveal(
         secrets.push(kind === "env" ? variable(where) : property(where, folder));
         return secrets.at(-1)!;
       });
-      if (hidden.includes(name)) secrets.push(value);
+      if (hidden.includes(name)) secrets.push(value, ...secretsIn(value));
       return [name, value] as const;
     } catch (thrown) {
       throw new ConfigError({ [name]: [`${name}: ${(thrown as Error).message}`] });
     }
   });
-  // Shorter ones would be found in every sentence.
-  const told = secrets.filter(({ length }) => length >= 4).toSorted((a, b) => b.length - a.length);
-  return {
-    raw: Object.fromEntries(entries),
-    redact: (text) => told.reduce((rest, secret) => rest.replaceAll(secret, mask), text),
-  };
+  return { raw: Object.fromEntries(entries), redact: redactorOf(secrets) };
 }
+
+const secretsIn = (value: string): string[] =>
+  secretsWithin.flatMap((form) => Array.from(value.matchAll(form), ([, secret]) => secret));
 
 /** The real path, of a file that need not be there yet. Throws unless it lies below the folder, links followed. */
 export function pathBelow(folder: string | null, path: string, flag: string): string {
   if (folder === null)
     throw new Error(`Cannot use the file ${path}: start the node with ${flag} DIR`);
   const real = realOf(resolve(folder, path));
-  if ((real + sep).startsWith(join(realOf(folder), sep))) return real;
+  if (isBelow(folder, real)) return real;
   throw new Error(`Cannot use the file ${path}: it is not below the node's ${flag} folder`);
-}
-
-function realOf(path: string): string {
-  const isThere = lstatSync(path, { throwIfNoEntry: false }) !== undefined;
-  return isThere ? realpathSync(path) : join(realOf(dirname(path)), basename(path));
 }
 
 function variable(name: string): string {

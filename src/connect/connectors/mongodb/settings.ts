@@ -7,7 +7,11 @@ import { captureSettings, nameFilter, patterns } from "../capture/settings.ts";
 /** Options that would make the node read its own files, or log in as the machine that it runs on. */
 function connectionFault(url: string): string | null {
   if (!/^mongodb(\+srv)?:\/\//.test(url)) return "must begin with mongodb:// or mongodb+srv://";
-  for (const [name, value] of new URLSearchParams(url.slice(url.indexOf("?") + 1))) {
+  // The driver drops tabs and line ends, and would find options that are not seen here.
+  if (/\p{Cc}/u.test(url.trimEnd())) return "must hold no control character";
+  const hosts = /\/\/(?:[^@]*@)?([^/?]*)/.exec(url)![1];
+  if (/%|\.sock(,|$)/i.test(hosts)) return "must name hosts, not a socket";
+  for (const [name, value] of new URLSearchParams(url.slice(url.indexOf("?") + 1).trimEnd())) {
     if (/file$|path$/i.test(name))
       return "must name no file: use mongodb.ssl.ca and mongodb.ssl.cert";
     if (

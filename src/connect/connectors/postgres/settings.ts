@@ -5,7 +5,12 @@ import type { SourceContext } from "../../plugin.ts";
 import { nameFilter, patterns, tableSettings } from "../capture/settings.ts";
 
 export const postgresSettings = {
-  "database.hostname": text({ required: true, doc: "The server's name or address." }),
+  "database.hostname": text({
+    required: true,
+    doc: "The server's name or address.",
+    // At a Unix socket the caller would be known as the node's own user.
+    check: (host) => (host.startsWith("/") ? "must be a name or an address, not a socket" : null),
+  }),
   "database.port": int({ default: 5_432, min: 1, max: 65_535, doc: "The server's port." }),
   "database.user": text({
     required: true,

@@ -95,9 +95,9 @@ export async function connect(server: Server): Promise<Database> {
 
 function databaseOf(client: Client, server: Server): Database {
   const close = () => void client.connection.stream.destroy();
-  const query = (text: string, cells: readonly Cell[] = []) =>
+  const query = (text: string, cells: readonly Cell[] = [], more = {}) =>
     inTime(
-      client.query<unknown[]>({ text, values: [...cells], rowMode: "array" }),
+      client.query<unknown[]>({ text, values: [...cells], rowMode: "array", ...more }),
       server,
       close,
     ).catch(explain);
@@ -107,7 +107,8 @@ function databaseOf(client: Client, server: Server): Database {
     async *scan(sql, cells, rowsMax) {
       // A reader may be held up by the log for any time, and locks no rows.
       await query("BEGIN READ ONLY; SET LOCAL idle_in_transaction_session_timeout = 0");
-      await query(`DECLARE scan NO SCROLL CURSOR FOR ${sql}`, cells);
+      // The extended protocol takes one statement alone: a query cannot COMMIT, and then write.
+      await query(`DECLARE scan NO SCROLL CURSOR FOR ${sql}`, cells, { queryMode: "extended" });
       for (let count = rowsMax; count === rowsMax;) {
         const { fields, rows } = await query(`FETCH ${rowsMax} FROM scan`);
         count = rows.length;

@@ -53,6 +53,11 @@ const declared: readonly (readonly [RegExp, Reading])[] = [
 /** TOOBIG, CONSTRAINT, MISMATCH. */
 const rowErrors = new Set<unknown>([18, 19, 20]);
 
+/** What libSQL has built in that reaches other files or raw memory, or runs a text as SQL. SQLite itself refuses these in a
+ *  file's views and triggers. A name has no escapes, so a query that does not spell one cannot use it. */
+const reachesOut =
+  /(?<![a-z_])(readfile|writefile|fsdir|sha3_query|load_extension|fts3_tokenizer|geopoly_debug|carray)\b/i;
+
 export function openFile(path: string, access: "read" | "write"): Database {
   let open: Connection | null = openSqlite(path, access === "read" ? "ro" : "rw");
   // A call on a closed connection would end the whole process, in native code.
@@ -74,6 +79,9 @@ export function openFile(path: string, access: "read" | "write"): Database {
       }
     },
     async *scan(sql, cells, rowsMax) {
+      const word = reachesOut.exec(sql)?.[0];
+      if (word !== undefined)
+        throw new Error(`Cannot run a query that names ${word}: it may read its database alone`);
       const result = stillOpen().scan(sql, cells.map(bound));
       const columns = result.columns.map(({ name, type }) => {
         const reading = declared.find(([form]) => form.test(type ?? ""))?.[1];

@@ -1,0 +1,120 @@
+// A caller who may change connectors, and wants a stored password or a file of the node's.
+
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseConfig } from "../../src/connect/config.ts";
+import { httpSource } from "../../src/connect/connectors/http/source.ts";
+import { mongodbSettings } from "../../src/connect/connectors/mongodb/settings.ts";
+import { postgresSettings } from "../../src/connect/connectors/postgres/settings.ts";
+import { sqlSource } from "../../src/connect/connectors/sql/source.ts";
+import { readSource } from "../../src/connect/harness.ts";
+import { hiddenIn, reveal } from "../../src/connect/runtime/secrets.ts";
+import { seal } from "../../src/sealed-secrets.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { connectAt, scratchFolder } from "./rest.ts";
+import { failureOf } from "./sinks/open-sink.ts";
+
+setDefaultTimeout(60_000);
+const folder = scratchFolder();
+afterAll(() => folder[Symbol.dispose]());
+writeFileSync(join(folder.path, "seal.key"), "k".repeat(40));
+const polling = { "connector.class": "http-source", topic: "t", "auth.type": "BASIC" };
+
+test("a stored password goes to no other server, by its mask or sealed", async () => {
+  await using broker = await startBroker({ jobs: { secrets: folder.path } });
+  const { ask } = connectAt(broker.url);
+  const config = { ...polling, url: "http://127.0.0.1:1", "connection.user": "ann" };
+  const given = { ...config, "connection.password": "s3cret" };
+  const create = (name: string) =>
+    ask("POST /connectors", { name, config: given, initial_state: "STOPPED" });
+  expect((await create("a")).status).toBe(201);
+  const moved = { url: "http://127.0.0.1:2" };
+  const anew = "url has changed, so connection.password must be given anew";
+  expect((await ask("PATCH /connectors/a/config", moved)).text).toContain(anew);
+  const preview = async (secret: string) => {
+    const own = { ...config, ...moved, name: "a", "connection.password": secret };
+    return (await ask("POST /v1/connectors/preview", { config: own })).text;
+  };
+  expect(await preview("********")).toContain(anew);
+  expect(await preview(seal("s3cret", folder.path))).toContain("not sealed");
+  expect((await ask("PATCH /connectors/a/config", { topic: "u" })).status).toBe(200);
+  expect((await create("..")).text).toContain("no URL could name it");
+});
+
+test.each([
+  ["url", "https://host/x?api_key=s3cret", true],
+  ["url", "jdbc:postgresql://host/db?sslpassword=s3cret", true],
+  ["headers", "Accept:text/csv|Authorization: Bearer s3cret", true],
+  ["snowflake.private.key", "s3cret", true],
+  ["gcs.credentials.json", "s3cret", true],
+  ["headers", "Authorization: Bearer ${env:RIVULET_SECRET_X}", false],
+  ["url", "https://host/x?token=${offset}&page_token=1", false],
+])("%s=%s is hidden: %p", (name, value, isHidden) => {
+  expect(hiddenIn(httpSource.config, { [name]: value })).toEqual(isHidden ? [name] : []);
+});
+
+test.each([":", "${env:", "?a", "authorization:"])(
+  "secrets are looked for in linear time: %s",
+  (part) => {
+    const settings = { url: `://${part.repeat(200_000)}` };
+    expect(reveal({ settings, hidden: hiddenIn({}, settings) }, null).raw).toEqual(settings);
+  },
+);
+
+test("a secret is redacted as JSON and URLs spell it", () => {
+  const { redact } = reveal({ settings: { pin: 'a"b&c d\n' }, hidden: ["pin"] }, null);
+  expect(redact(String.raw`a\"b&c d a%22b&c%20d a%22b%26c%20d`)).toBe("******** ******** ********");
+});
+
+test("a refusal that repeats the request's headers is told without them", async () => {
+  await using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ headers }) =>
+      new Response(`${headers.get("authorization")} ${headers.get("x-key")}`, { status: 400 }),
+  });
+  const secrets = { "connection.user": "ann", "sensitive.headers": "X-Key:s3cret|X-Team:shop" };
+  const read = readSource(
+    httpSource,
+    { ...polling, ...secrets, url: server.url.href },
+    { count: 1 },
+  );
+  expect(await failureOf(read)).toContain("400 ******** ********.");
+});
+
+test.each([
+  "SELECT readfile('PATH')",
+  `SELECT "WriteFile"('PATH', 'x')`,
+  "SELECT * FROM 'fsdir'('PATH')",
+  "SELECT sha3_query('SELECT write' || 'file(''PATH'', 1)')",
+])("a SQLite query reaches no other file: %s", async (given) => {
+  const [database, path] = [join(folder.path, "empty.db"), join(folder.path, "other")];
+  writeFileSync(database, "");
+  const query = given.replace("PATH", path);
+  const settings = {
+    "connection.url": `sqlite:${database}`,
+    mode: "bulk",
+    "topic.prefix": "t",
+    query,
+  };
+  expect(await failureOf(readSource(sqlSource, settings, { count: 1 }))).toContain(
+    "its database alone",
+  );
+  expect(existsSync(path)).toBe(false);
+});
+
+test("a driver is given no file and no socket of the node's", () => {
+  const mongodb = mongodbSettings["mongodb.connection.string"];
+  expect(() => mongodb.parse("mongodb://host/?tlsCAFil\te=/etc/passwd")).toThrow("control");
+  expect(() => mongodb.parse("mongodb://host/?auth\nMechanism=MONGODB-AWS")).toThrow("control");
+  expect(() => mongodb.parse("mongodb://u:p@%2Ftmp%2Fmongodb.sock")).toThrow("not a socket");
+  expect(mongodb.parse("mongodb://u:p%40@a:1,b:2/?replicaSet=rs0")).toBeString();
+  const socket = { "database.hostname": "/run/postgresql" };
+  expect(() => parseConfig(postgresSettings, socket)).toThrow("not a socket");
+});
+
+test("a node does not start with its secrets below --files", async () => {
+  const jobs = { files: folder.path, secrets: join(folder.path, "secrets") };
+  expect(await failureOf(startBroker({ jobs }))).toContain("Give --files a folder of its own");
+});
