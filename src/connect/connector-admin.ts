@@ -4,7 +4,7 @@
 // others: who may (the door), and all that needs a connector's code (runtime/connector-job.ts).
 
 import { isDeepStrictEqual } from "node:util";
-import type { Credential } from "../authorize.ts";
+import type { Caller } from "../authorize.ts";
 import { Fault, granted } from "../errors.ts";
 import { firstOf, type Jobs, type JobSpec, type NewJob, type Target } from "../jobs/job.ts";
 import { isSealed } from "../sealed-secrets.ts";
@@ -17,7 +17,7 @@ type Holder = Pick<NewJob, "principal" | "narrowed"> & { readonly host?: string 
 
 export interface AdminParts {
   readonly jobs: Jobs;
-  readonly caller: Pick<Credential, "principal" | "narrowed" | "host">;
+  readonly caller: Pick<Caller, "principal" | "narrowed" | "host">;
   /** The caller has left, or has waited too long. */
   readonly signal: AbortSignal;
   /** The node can be reached from beyond its machine. */

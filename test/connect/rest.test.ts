@@ -167,6 +167,28 @@ test.concurrent(
   },
 );
 
+test.concurrent(
+  "a record that is too large for its topic stops a source, or is passed over",
+  async () => {
+    await ask("POST /v1/topics", { name: "small", configs: { "max.message.bytes": "200" } });
+    writeFileSync(join(files.path, "small"), `one\n${"x".repeat(300)}\ntwo\n`);
+    await put("small", { "connector.class": "file-source", topic: "small", file: "small" });
+    const { trace } = await task("small", (now) => now.trace !== null);
+    expect(trace).toContain("Raise max.message.bytes of the topic small");
+    await ask("PATCH /connectors/small/config", { "errors.tolerance": "all" });
+    expect(await valuesOf("small", 2)).toEqual(["one", "two"]);
+  },
+);
+
+test.concurrent("the largest record has room for a dead letter's headers", async () => {
+  await broker.send("huge", [{ value: "{".padEnd(1_048_400, "x") }]);
+  const tolerant = { "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "huge-dead" };
+  await put("huge", picky("huge", tolerant));
+  expect((await broker.waitFor("huge-dead", 1, { timeoutMs: 45_000 }))[0].value).toHaveLength(
+    1_048_400,
+  );
+});
+
 const committedBy = async (name: string) =>
   (await ask(`GET /v1/groups/connect-${name}/offsets`)).json["items"];
 const logged = (name: string, text: RegExp) =>

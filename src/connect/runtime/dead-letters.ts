@@ -1,6 +1,7 @@
 // Dead letters: a record that a sink cannot take, byte for byte, with Kafka Connect's headers about where it was and why.
 
 import type { AtomicRecord, HeaderValue } from "../../../edge/client/client.ts";
+import { limits } from "../../limits.ts";
 import type { Wire } from "../converters/converter.ts";
 import type { Origin } from "../data.ts";
 import type { SinkSettings } from "./assignment.ts";
@@ -8,6 +9,9 @@ import type { Instance } from "./instance.ts";
 import type { Stage } from "./pipeline.ts";
 
 const prefix = "__connect.errors.";
+
+/** Room for the headers beside the largest usual record, or any producer could stop a tolerant sink. */
+export const deadLetterBytesMax = limits.messageBytesMax + 32 * 1024;
 
 /** A record as it lies in the log. */
 export interface Letter {

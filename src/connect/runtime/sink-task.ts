@@ -15,11 +15,13 @@ import type { Sink, SinkPartition, SinkWriter } from "../plugin.ts";
 import { assign, describe, placeOf, shapeOf, topicsOf } from "./assignment.ts";
 import type { Assigned, SinkSettings } from "./assignment.ts";
 import { revived } from "./dead-letters.ts";
+import { deadLetterBytesMax } from "./dead-letters.ts";
 import { Delivery } from "./delivery.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
 import { nextBefore, SinkReader, type Arrival } from "./sink-reader.ts";
+import { tooLargeAmong } from "./too-large.ts";
 
 const flushMs = 1_000;
 /** How often it looks whether its topics have changed, ms: while one is missing, and else. */
@@ -84,7 +86,10 @@ export class SinkSession {
   async #deliverAll(writer: SinkWriter, places: readonly Place[], fence: Fence): Promise<void> {
     const { client, world, signal } = this.#task;
     const [instance, settings, progress] = [this.#instance, this.#settings, this.#progress];
-    const bury = (letters: readonly AtomicRecord[]) => client.atomically(letters, { fence });
+    const bury = (letters: readonly AtomicRecord[]) =>
+      client.atomically(letters, { fence }).catch((thrown: unknown) => {
+        throw tooLargeAmong(letters, thrown).error;
+      });
     const delivery = new Delivery({ instance, settings, progress, writer, bury });
     const spans = Map.groupBy(places, ({ topic }) => topic).values();
     const reader = new SinkReader(client, spans, settings["consumer.override.max.poll.records"]);
@@ -173,7 +178,11 @@ export class SinkSession {
     if (name === null) return [];
     const replicationFactor =
       this.#settings["errors.deadletterqueue.topic.replication.factor"] ?? 0;
-    await createTopic(client, name, replicationFactor > 0 ? { replicationFactor } : {});
+    const configs = { "max.message.bytes": String(deadLetterBytesMax) };
+    await createTopic(client, name, {
+      configs,
+      ...(replicationFactor > 0 && { replicationFactor }),
+    });
     const { retryEnds } = spec.config;
     if (retryEnds === undefined) return [];
     const of = { topics: await describe(client, [name]), reset: "earliest" } as const;

@@ -7,11 +7,13 @@
 import type { AtomicRecord, Fence } from "../../../edge/client/client.ts";
 import type { Task } from "../../jobs/task.ts";
 import { nextTurn, sleep } from "../../world.ts";
+import { offsetsTopicOf } from "../connector-spec.ts";
 import { pause, type Source, type SourceBatch } from "../plugin.ts";
 import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
+import { tooLargeAmong } from "./too-large.ts";
 import { creationOf } from "./topic-creation.ts";
 
 const turnMs = 50;
@@ -36,7 +38,7 @@ export class SourceSession {
     const fence = await this.#takeOver();
     const over = new AbortController();
     const signal = AbortSignal.any([task.signal, over.signal]);
-    const commit = (records: readonly AtomicRecord[]) => task.client.atomically(records, { fence });
+    const commit = (records: readonly AtomicRecord[]) => this.#commit(records, fence);
     const queue = new CommitQueue(commit, () => over.abort());
     const reading = this.#read(queue, signal).catch((thrown: unknown) => {
       if (!signal.aborted) throw thrown;
@@ -70,6 +72,23 @@ export class SourceSession {
       fence,
     });
     return await this.#takeOver();
+  }
+
+  /** A record that is too large for its topic is one that cannot be stored. An offset is never left out. */
+  async #commit(records: readonly AtomicRecord[], fence: Fence): Promise<void> {
+    const { client, spec } = this.#task;
+    const progress: Progress = this.#progress;
+    for (let left = records; left.length > 0;) {
+      try {
+        await client.atomically(left, { fence });
+        return;
+      } catch (thrown) {
+        const { record, error } = tooLargeAmong(left, thrown);
+        if (record.topic === offsetsTopicOf(spec.name)) throw error;
+        progress.skip(error, `for ${record.topic}`);
+        left = left.filter((one) => one !== record);
+      }
+    }
   }
 
   async #read(queue: CommitQueue, signal: AbortSignal): Promise<void> {

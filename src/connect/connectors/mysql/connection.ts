@@ -14,6 +14,8 @@ export const patience = "net_write_timeout = 86400";
 
 /** What to do about the driver's codes. */
 const cures: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "See that it runs, and to database.hostname and database.port",
+  ETIMEDOUT: "See that it runs; if it is only slow, raise connect.timeout.ms",
   ER_ACCESS_DENIED_ERROR: "See to database.user and database.password",
   ER_SPECIFIC_ACCESS_DENIED_ERROR:
     "Run GRANT SELECT, RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO the user",

@@ -92,6 +92,7 @@ export class Connection {
       throw explained(
         `connect to PostgreSQL at ${config["database.hostname"]}:${config["database.port"]}`,
         cause,
+        "See that it runs, and to database.hostname, database.port and database.sslmode",
       );
     }
   }
@@ -140,7 +141,7 @@ export class Connection {
 }
 
 /** With the server's words, the cure if there is one, and the same `code`. */
-export function explained(action: string, cause: unknown): Error {
+export function explained(action: string, cause: unknown, usualCure = ""): Error {
   const {
     message,
     code = "",
@@ -149,7 +150,7 @@ export function explained(action: string, cause: unknown): Error {
   const sentences = [
     `Cannot ${action}: ${message || code}`,
     detail?.replace(/\.$/, ""),
-    cures[code],
+    cures[code] ?? usualCure,
   ];
   return Object.assign(new Error(sentences.filter(Boolean).join(". "), { cause }), { code });
 }
