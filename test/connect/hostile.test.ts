@@ -68,7 +68,7 @@ test("a secret is redacted as JSON and URLs spell it", () => {
 });
 
 test("a refusal that repeats the request's headers is told without them", async () => {
-  await using server = Bun.serve({
+  using server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     fetch: ({ headers }) =>
