@@ -195,12 +195,15 @@ test("rivulet sql test needs no node, and a node takes functions from its plugin
     `import { defineFunction } from ${JSON.stringify(define)};
      export const twice = defineFunction({ name: "TWICE", args: ["INTEGER"], returns: "INTEGER", call: (n) => 2 * n });`,
   );
+  await Bun.write(`${folder.path}/functions/broken.ts`, 'import "./missing.ts";');
   await using broker = await startBroker({ jobs: { plugins: folder.path } });
   const sql = sqlAt(broker.url);
   await sql.rows(
     `${orders} CREATE VIEW v AS SELECT SUM(TWICE(total)) AS n FROM orders; ${insert("'a', 2")}`,
   );
   await sql.until("SELECT TWICE(n) FROM v", [[8]]);
+  for (const query of ["SELECT THRICE(n) FROM v", "SELECT THRICE(total) FROM orders"])
+    expect(await sql.rows(query).catch(String)).toContain("Cannot load the plugin broken.ts");
 }, 120_000);
 
 test("a record with a schema is read, also where its bytes happen to be UTF-8", async () => {

@@ -29,11 +29,14 @@ type Families = Readonly<Record<string, readonly Definition[]>>;
 /** Never changed. Names match without regard to case. */
 export class Functions {
   readonly #families: Families;
+  /** Why some may be missing. */
+  readonly #notes: readonly string[];
   readonly #byName = new Map<string, Definition>();
 
   /** Throws SqlError (already_exists) where two have one name. */
-  constructor(families: Families) {
+  constructor(families: Families, notes: readonly string[] = []) {
     this.#families = families;
+    this.#notes = notes;
     for (const definition of Object.values(families).flat()) {
       if (this.#byName.has(definition.name))
         fail(
@@ -46,10 +49,13 @@ export class Functions {
 
   /** These, and those of plugins. */
   with(...definitions: readonly Definition[]): Functions {
-    return new Functions({
-      ...this.#families,
-      Plugins: [...(this.#families.Plugins ?? []), ...definitions],
-    });
+    const Plugins = [...(this.#families.Plugins ?? []), ...definitions];
+    return new Functions({ ...this.#families, Plugins }, this.#notes);
+  }
+
+  /** The same, with one more line in the error for a name that is unknown. */
+  noting(note: string): Functions {
+    return new Functions(this.#families, [...this.#notes, note]);
   }
 
   kindOf(name: string): Definition["kind"] | undefined {
@@ -62,7 +68,10 @@ export class Functions {
       this.#byName.get(name.toUpperCase()) ??
       fail(
         "unknown_function",
-        `Can't find any functions with the name '${name}'. SHOW FUNCTIONS lists them.`,
+        [
+          `Can't find any functions with the name '${name}'. SHOW FUNCTIONS lists them.`,
+          ...this.#notes,
+        ].join("\n"),
       )
     );
   }

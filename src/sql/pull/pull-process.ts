@@ -6,7 +6,6 @@
 import { Buffer } from "node:buffer";
 import { writeSync } from "node:fs";
 import process from "node:process";
-import { pathToFileURL } from "node:url";
 import { isMainThread, Worker, workerData } from "node:worker_threads";
 import { pack } from "msgpackr";
 import { workerUrl } from "../../program-files.ts";
@@ -48,17 +47,13 @@ async function serve(): Promise<void> {
   watcher.on("error", die);
   process.on("disconnect", die);
   // The second thread loads none of these.
-  const [{ answer }, { Scanner }, { builtIn }, { functionsIn }, { SqlError }] = await Promise.all([
+  const [{ answer }, { Scanner }, { loadFunctions }, { SqlError }] = await Promise.all([
     import("./answer.ts"),
     import("./scan.ts"),
-    import("../functions/catalogue.ts"),
-    import("../functions/define.ts"),
+    import("../functions/plugins.ts"),
     import("../errors.ts"),
   ]);
-  const modules = await Promise.all(
-    process.argv.slice(2).map((path) => import(pathToFileURL(path).href) as Promise<object>),
-  );
-  const functions = builtIn.with(...modules.flatMap(functionsIn));
+  const functions = await loadFunctions(process.argv.slice(2));
   const scanner = new Scanner();
   const idleMb = megabytes();
   let count = 0;

@@ -1,11 +1,10 @@
 // What a query runs with in its Worker: the functions of plugins, its settings, and a count of the rows that went wrong.
 
-import { pathToFileURL } from "node:url";
 import { functionFiles } from "../../plugin-files.ts";
 import type { TaskContext } from "../../jobs/task.ts";
 import type { Settings } from "../catalogue.ts";
-import { builtIn, type Functions } from "../functions/catalogue.ts";
-import { functionsIn } from "../functions/define.ts";
+import type { Functions } from "../functions/catalogue.ts";
+import { loadFunctions } from "../functions/plugins.ts";
 import type { Environment } from "../run.ts";
 
 export interface RunEnvironment extends Environment {
@@ -19,20 +18,14 @@ export interface RunEnvironment extends Environment {
   readonly takeTrouble: () => string | null;
 }
 
-/** Rejects when a plugin cannot be loaded. */
 export async function environmentOf(
   { folders, world }: TaskContext,
   settings: Settings,
 ): Promise<RunEnvironment> {
-  const modules = await Promise.all(
-    functionFiles(folders.plugins).map(
-      (file) => import(pathToFileURL(file).href) as Promise<object>,
-    ),
-  );
   let count = 0;
   let last: unknown = null;
   return {
-    functions: modules.length === 0 ? builtIn : builtIn.with(...modules.flatMap(functionsIn)),
+    functions: await loadFunctions(functionFiles(folders.plugins)),
     clock: world,
     changes: Number(settings["cache.max.bytes.buffering"]) === 0 ? "every" : "net",
     onError:
