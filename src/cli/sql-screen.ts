@@ -9,7 +9,8 @@ import type { Terminal } from "./terminal.ts";
 const pageRows = 1_000;
 const liveRowsMax = 10_000;
 /** Lines of the screen that a live table leaves to its head, its foot and the statement. */
-const spareLines = 6;
+const spareLines = 5;
+const warningLinesMax = 4;
 
 export class SqlScreen {
   readonly #terminal: Terminal;
@@ -69,11 +70,12 @@ export class SqlScreen {
 
   async #draw({ rows, isCut }: ShownRows): Promise<void> {
     const screen = this.#terminal.screen()!;
-    const shown = rows.slice(-Math.max(1, screen.rows - spareLines));
+    const warning = wrapped(this.#warning, screen.columns).slice(0, warningLinesMax);
+    const shown = rows.slice(-Math.max(1, screen.rows - spareLines - warning.length));
     const lines = this.#table(shown);
     if (shown.length < rows.length)
       lines.push(`(the last ${shown.length} of ${isCut ? "over " : ""}${rows.length} rows)`);
-    if (this.#warning !== "") lines.push(this.#warning);
+    lines.push(...warning);
     const back = this.#linesDrawn === 0 ? "" : `\x1b[${this.#linesDrawn}F`;
     this.#linesDrawn = lines.length;
     // Without wrapping, so that a row is one line however wide its characters are.
@@ -88,6 +90,9 @@ export class SqlScreen {
     return [...tableLines([titles, rule, ...cells])];
   }
 }
+
+const wrapped = (text: string, width: number): string[] =>
+  text.match(new RegExp(`.{1,${width}}`, "gsu")) ?? [];
 
 /** What a stranger wrote into a record must not steer the terminal. */
 export const printable = (text: string, kept = ""): string =>

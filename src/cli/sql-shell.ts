@@ -1,17 +1,15 @@
-// The prompt of `rivulet sql`: statements over several lines, history, completion, Ctrl-C that ends a query and not the shell.
+// The shell of `rivulet sql`: statements over several lines, and what Tab completes.
 
-import { readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { createInterface } from "node:readline";
 import type { SqlSession } from "../../edge/client/sql-session.ts";
 import { SqlError } from "../sql/errors.ts";
 import { tokenize } from "../sql/lexer.ts";
 import { Failure } from "./failure.ts";
+import { SqlPrompt, type Tty } from "./sql-prompt.ts";
 import type { Terminal } from "./terminal.ts";
 
-const historyMax = 500;
 const keywords =
   `ALTER AND ARRAY AS ASSERT BETWEEN BIGINT BOOLEAN BY BYTES CASCADE CASE CAST CHANGES CONNECTOR CONNECTORS CREATE DATE
   DECIMAL DEFINE DELETE DESC DESCRIBE DISTINCT DOUBLE DROP ELSE EMIT END EXISTS EXPLAIN EXTENDED FINAL FROM FULL FUNCTION
@@ -37,53 +35,35 @@ interface Shell {
 }
 
 /** Resolves when the person leaves. Throws Failure when no node answers at first. */
-export async function runShell({ session, terminal, run }: Shell): Promise<void> {
-  const historyFile = terminal.env.RIVULET_SQL_HISTORY ?? join(homedir(), ".rivulet_sql_history");
+export async function runShell(
+  { session, terminal, run }: Shell,
+  tty: Tty = process,
+): Promise<void> {
   let names = await namesOf(session);
-  let pending = "";
-  let running: AbortController | null = null;
-  const prompt = createInterface({
-    input: process.stdin,
-    output: process.stdout,
-    prompt: "sql> ",
-    history: readHistory(historyFile),
-    historySize: historyMax,
-    completer: (line: string) => completions(line, names),
-  });
-  const ask = (): void => {
-    prompt.setPrompt(pending === "" ? "sql> " : "  -> ");
-    prompt.prompt();
-  };
-  prompt.on("history", (lines) => writeHistory(historyFile, lines));
-  prompt.on("close", () => running?.abort());
-  prompt.on("SIGINT", () => {
-    if (running !== null) return running.abort();
-    pending = "";
-    prompt.write(null, { ctrl: true, name: "e" });
-    prompt.write(null, { ctrl: true, name: "u" });
-    ask();
-  });
   terminal.say('Type "help" for first steps.');
-  ask();
-  for await (const line of prompt) {
+  using prompt = new SqlPrompt(tty, {
+    historyFile: terminal.env.RIVULET_SQL_HISTORY ?? join(homedir(), ".rivulet_sql_history"),
+    complete: (line) => completions(line, names),
+  });
+  for (let pending = ""; ;) {
+    const entry = await prompt.read(pending === "" ? "sql> " : "  -> ");
+    if (entry === null) return;
+    const { line, signal } = entry;
     const word = pending === "" ? line.trim().replace(/;$/, "").toLowerCase() : "";
-    if (word === "exit" || word === "quit") break;
-    if (word === "help") terminal.say(help);
+    if (word === "exit" || word === "quit") return;
+    if (signal.aborted) pending = "";
+    else if (word === "help") terminal.say(help);
     else if (pending !== "" || line.trim() !== "") pending += `${line}\n`;
-    if (isWhole(pending)) {
-      running = new AbortController();
-      try {
-        await run(pending, running.signal);
-        if (/\b(?:create|drop|alter)\b/i.test(pending)) names = await namesOf(session);
-      } catch (thrown) {
-        if (!(thrown instanceof Failure)) throw thrown;
-        terminal.say(thrown.message);
-      }
-      [pending, running] = ["", null];
+    if (!isWhole(pending)) continue;
+    try {
+      await run(pending, signal);
+      if (/\b(?:create|drop|alter)\b/i.test(pending)) names = await namesOf(session);
+    } catch (thrown) {
+      if (!(thrown instanceof Failure)) throw thrown;
+      terminal.say(thrown.message);
     }
-    ask();
+    pending = "";
   }
-  prompt.close();
 }
 
 /** It ends with a semicolon that is in no string or comment. What the lexer refuses for another reason, the node explains. */
@@ -120,22 +100,4 @@ async function namesOf(session: SqlSession): Promise<string[]> {
     if ("row" in line) names.push(...wanted.map((i) => String(line.row[i])));
   }
   return names;
-}
-
-function readHistory(file: string): string[] {
-  try {
-    return readFileSync(file, "utf8").split("\n").filter(Boolean);
-  } catch {
-    return [];
-  }
-}
-
-/** A connector's password is not kept. */
-function writeHistory(file: string, lines: readonly string[]): void {
-  const kept = lines.filter((line) => !/password|secret|token|:\/\/[^/]*@/i.test(line));
-  try {
-    writeFileSync(file, kept.join("\n"), { mode: 0o600 });
-  } catch {
-    // A shell without a home works all the same.
-  }
 }
