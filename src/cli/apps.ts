@@ -1,6 +1,6 @@
 // rivulet apps: deploy, list, status, logs, reset, delete.
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../edge/client/client.ts";
@@ -10,7 +10,7 @@ import { keepProcessAlive, systemWorld } from "../world.ts";
 import { Client, segment, urlsOf } from "./client.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, reasonOf, WrongUsage } from "./failure.ts";
-import { plural, tableLines, timeText } from "./format.ts";
+import { plural, tableLines } from "./format.ts";
 
 interface App {
   readonly name: string;
@@ -70,7 +70,7 @@ export async function showAppLog({
   for (const line of (
     json as { items: { shard: number; time: number; level: string; message: string }[] }
   ).items) {
-    const text = `${timeText(line.time)} ${line.level} shard ${line.shard}: ${line.message}`;
+    const text = `${new Date(line.time).toISOString()} ${line.level} shard ${line.shard}: ${line.message}`;
     await terminal.out(`${options.json ? JSON.stringify(line) : text}\n`);
   }
   return 0;
@@ -123,6 +123,7 @@ export async function deleteApp(call: Invocation): Promise<number> {
 async function packed(file: string): Promise<{ name: string; code: string; shards: number }> {
   if (!("Bun" in globalThis))
     throw new Failure("Packing an app needs Bun; the nodes that run it do not");
+  if (!existsSync(file)) throw new Failure(`Cannot deploy ${file}: there is no such file`);
   const { loadApp, packApp } = await import("../streams/runtime/deployed.ts");
   const folder = mkdtempSync(join(tmpdir(), "rivulet-app-"));
   const letExit = keepProcessAlive();
@@ -162,7 +163,9 @@ async function show({ options, terminal }: Invocation, status: Status): Promise<
     [task, state, nodeId, ...counts.map((name) => report[name])].map((cell) => String(cell ?? "-")),
   );
   const notes = status.tasks.flatMap(({ task, trace, warnings }) =>
-    [trace ?? [], warnings].flat().map((note) => `Shard ${task}: ${note}`),
+    [trace === null ? [] : withoutOurStack(trace), warnings]
+      .flat()
+      .map((note) => `Shard ${task}: ${note}`),
   );
   const lines = [
     `${status.name}, as ${status.principal}`,
@@ -172,6 +175,10 @@ async function show({ options, terminal }: Invocation, status: Status): Promise<
   await terminal.out(`${options.json ? JSON.stringify(status) : lines.join("\n")}\n`);
   return status.tasks.some(({ trace }) => trace !== null) ? 1 : 0;
 }
+
+/** A Fault says all in its words. The stack of anything else may be in the app's own code. */
+const withoutOurStack = (trace: string): string =>
+  trace.replace(/^Fault: (.*?)(?:\n +at [^\n]*)+$/s, "$1");
 
 async function tell({ options, terminal }: Invocation, json: unknown, words: string): Promise<0> {
   if (options.json) await terminal.out(`${JSON.stringify(json)}\n`);

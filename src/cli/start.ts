@@ -106,7 +106,7 @@ function warnOfUnknownVariables(env: Invocation["terminal"]["env"], log: Log): v
   const known = Object.values<Option>(optionTable).flatMap(({ env: name }) => name ?? []);
   for (const name of Object.keys(env)) {
     if (!name.startsWith("RIVULET_") || known.includes(name)) continue;
-    if (name === "RIVULET_LAUNCHER_PIPE" || name === "RIVULET_TOKEN") continue;
+    if (["RIVULET_LAUNCHER_PIPE", "RIVULET_TOKEN", "RIVULET_SQL_HISTORY"].includes(name)) continue;
     if (name.startsWith("RIVULET_SECRET_")) continue;
     log.write("warn", "Unknown variable has no effect", {
       name,

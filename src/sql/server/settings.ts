@@ -4,21 +4,25 @@ import type { SqlRequest, SqlSettings } from "../../../edge/contract/sql-lines.t
 import { fail } from "../errors.ts";
 import type { Statement } from "../syntax.ts";
 
-const flag = /^(?:true|false)$/i;
-const count = /^-?\d{1,15}$/;
-const format = /^\w{1,20}$/;
+interface Values {
+  readonly pattern: RegExp;
+  readonly words: string;
+}
+
+const flag = { pattern: /^(?:true|false)$/i, words: "'true' or 'false'" };
+const count = { pattern: /^-?\d{1,15}$/, words: "a whole number" };
+const format = { pattern: /^\w{1,20}$/, words: "a format such as 'JSON'" };
+const start = { pattern: /^(?:earliest|latest)$/i, words: "'earliest' or 'latest'" };
+const prefix = { pattern: /^[\w.-]{0,100}$/, words: "the start of a topic's name" };
 
 /** "ksql.streams." may stand before a name, as in ksqlDB. */
-const properties: Readonly<Record<string, readonly [values: RegExp, byDefault: string]>> = {
-  "auto.offset.reset": [
-    /^(?:earliest|latest)$/i,
-    "earliest for CREATE .. AS, latest for a push query over a stream",
-  ],
+const properties: Readonly<Record<string, readonly [values: Values, byDefault: string]>> = {
+  "auto.offset.reset": [start, "earliest for CREATE .. AS, latest for a push query over a stream"],
   "cache.max.bytes.buffering": [count, "the net change of each commit; 0: every change"],
   "ksql.fail.on.production.error": [flag, "true"],
   "ksql.functions.collect_list.limit": [count, "none"],
   "ksql.functions.collect_set.limit": [count, "none"],
-  "ksql.output.topic.name.prefix": [/^[\w.-]{0,100}$/, "none"],
+  "ksql.output.topic.name.prefix": [prefix, "none"],
   "ksql.persistence.default.format.key": [format, "KAFKA"],
   "ksql.persistence.default.format.value": [format, "none"],
   "ksql.persistence.wrap.single.values": [flag, "by the format"],
@@ -61,8 +65,12 @@ export function checkedSettings({
   const kept = Object.entries(given).flatMap(([name, value]) => {
     checkName(name);
     if (!hasEffect(name)) return [];
-    if (properties[plain(name)][0].test(value)) return [[plain(name), value]];
-    return fail("invalid_property", `The property ${name} cannot be '${value.slice(0, 100)}'`);
+    const [{ pattern, words }] = properties[plain(name)];
+    if (pattern.test(value)) return [[plain(name), value]];
+    return fail(
+      "invalid_property",
+      `The property ${name} cannot be '${value.slice(0, 100)}': it takes ${words}`,
+    );
   });
   return { properties: Object.fromEntries(kept) as Record<string, string>, variables };
 }

@@ -121,9 +121,11 @@ test("a deployed app runs on the node, says when its state does not fit, and is 
   await until("its log", async () =>
     (await apps("logs words")).out.includes("info shard 0: saw b"),
   );
+  expect((await apps("logs words")).out).toMatch(/^\d{4}-\d\d-\d\dT/);
 
   const other = await deploy(rig, '.count({ name: "other" }).mapValues((count) => 10 * count)');
   expect(other).toEqual({ code: 1, said: expect.stringContaining("rivulet apps reset words") });
+  expect(other.said).not.toMatch(/^ +at /m);
   expect((await apps("reset words")).err).toContain(
     "Deleted view.counts, words-changelog. It begins anew.",
   );
