@@ -102,7 +102,7 @@ function ResultTable(props: { readonly result: Result; readonly isLive: boolean 
                 <tr key={place}>
                   {row.map((cell, i) => (
                     <td key={i} class={classes[i]}>
-                      {cell === null ? <i>null</i> : cellText(cell)}
+                      {cell === null ? <i>null</i> : <span>{cellText(cell)}</span>}
                     </td>
                   ))}
                 </tr>

@@ -229,7 +229,11 @@ test.skipIf(chromiumPath === null)(
     const page = await browser.newPage();
     const path = join(import.meta.dir, "../../../edge/client/examples/view.html");
     await page.route("**/view.html?*", (route) => route.fulfill({ path }));
+    // As a node that is starting answers.
+    const starting = { status: 503, json: { detail: "Not yet" } };
+    await page.route("**/tail?*", (route) => route.fulfill(starting), { times: 2 });
     await page.goto(`${rig.broker.url}/view.html?view=products&order=price desc`);
+    await page.getByText("Not yet").waitFor();
     await page.getByText("live, 2 rows").waitFor();
     await rig.broker.send("products", priced({ pan: 20 }));
     await page.getByText("live, 3 rows").waitFor();
