@@ -119,8 +119,10 @@ export function sourceNamed(sources: Catalogue["sources"], name: string): Source
   if (found !== undefined) return found;
   const near = [...sources.keys()].find((other) => other.toUpperCase() === name.toUpperCase());
   const hint =
-    near === undefined ? "" : ` Did you mean ${printName(near)}? A name in quotes keeps its case.`;
-  return fail("unknown_source", `${printName(name)} does not exist.${hint}`);
+    near === undefined
+      ? "SHOW STREAMS, TABLES and VIEWS list the names; CREATE STREAM gives a topic one."
+      : `Did you mean ${printName(near)}? A name in quotes keeps its case.`;
+  return fail("unknown_source", `${printName(name)} does not exist. ${hint}`);
 }
 
 /** The keys, the values and the headers. */

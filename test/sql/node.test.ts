@@ -136,6 +136,9 @@ test("parameters are values; a refusal has its code and place; events carry the 
     { sql: "SELECT * FROM orders EMIT CHANGES", cursor: "WzEsWzFdXQ" },
   ])
     expect(await (await sql.post(request)).json()).toMatchObject({ code: "invalid_sql" });
+  expect(await sql.rows("SELECT * FROM ordres").catch(String)).toContain(
+    "invalid_sql: ORDRES does not exist. SHOW STREAMS",
+  );
   const events = await fetch(`${broker.url}/v1/sql`, {
     method: "POST",
     headers: { accept: "text/event-stream", "content-type": "application/json" },

@@ -1,17 +1,27 @@
 // A pull query over views, from this node's copies of them.
 
 import { topicOfView } from "../../views/table.ts";
+import { sourceNamed, type Catalogue } from "../catalogue.ts";
 import type { Query } from "../syntax.ts";
 import type { SqlEvent } from "./events.ts";
 import type { ScriptParts } from "./script.ts";
 
+interface Pull extends Pick<Catalogue, "sources"> {
+  readonly query: Query;
+  readonly views: readonly string[];
+  readonly text: string;
+}
+
 /** Throws SqlError or Fault. */
 export async function* pullEvents(
   { rights, views, step, signal, owner: { principal } }: ScriptParts,
-  { query, views: names, text }: { query: Query; views: readonly string[]; text: string },
+  { query, views: names, text, sources }: Pull,
 ): AsyncGenerator<SqlEvent> {
   for (const name of names) rights.demand("read", topicOfView(name));
   const reader = await views();
+  // The catalogue does not hold the views of apps. A name that is neither is refused as by any other statement.
+  for (const name of names)
+    if (!sources.has(name) && (await reader.appOf(name)) === null) sourceNamed(sources, name);
   using result = await reader.read(names, (tables) =>
     reader.pulls.lines(query, tables, { signal, principal }),
   );

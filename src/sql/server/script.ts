@@ -97,9 +97,9 @@ export class Script {
         continue;
       }
       if (viewQuery !== null) {
-        const { types } = this.#stored.catalogue;
+        const { types, sources } = this.#stored.catalogue;
         const query = bind(viewQuery.query, { ...this.#inputs, types, charsMax: boundCharsMax });
-        yield* pullEvents(this.#parts, { ...viewQuery, query, text });
+        yield* pullEvents(this.#parts, { ...viewQuery, query, text, sources });
       } else {
         const done = await this.#here(statement);
         if (done === null) continue;
