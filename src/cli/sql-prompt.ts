@@ -55,6 +55,7 @@ export class SqlPrompt implements Disposable {
       .on("line", (line) => (this.#reader === null ? this.#ahead.push(line) : this.#give(line)))
       .on("SIGINT", () => this.#dropAll())
       .on("close", () => {
+        if (this.#reader !== null) stdout.write("\n");
         this.#isClosed = true;
         this.#interrupt.abort();
         this.#give(null);
