@@ -9,7 +9,7 @@ import type { Terminal } from "./terminal.ts";
 const pageRows = 1_000;
 const liveRowsMax = 10_000;
 /** Lines of the screen that a live table leaves to its head, its foot and the statement. */
-const spareLines = 5;
+const spareLines = 6;
 const warningLinesMax = 4;
 
 export class SqlScreen {
