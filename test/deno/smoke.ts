@@ -27,3 +27,21 @@ for (const storage of ["memory", "disk"] as const) {
   const values = records.map(({ value }) => value).join(" ");
   expect(values === '{"n":1} two three', `a restart keeps everything (${storage})`);
 }
+
+{
+  await using broker = await startBroker();
+  const run = async (sql: string): Promise<string> => {
+    const headers = { "content-type": "application/json" };
+    return (
+      await broker.fetch("/v1/sql", { method: "POST", headers, body: JSON.stringify({ sql }) })
+    ).text();
+  };
+  const pushed =
+    await run(`CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+    CREATE TABLE t AS SELECT n, COUNT(*) AS seen FROM s GROUP BY n; INSERT INTO s VALUES (7);
+    SELECT * FROM t EMIT CHANGES LIMIT 1`);
+  expect(pushed.includes('{"row":[7,1],'), "a query keeps a table, and another follows it");
+  let pulled = "";
+  while (pulled === "" || pulled.includes('"count":0')) pulled = await run("SELECT ABS(-n) FROM t");
+  expect(pulled.includes('{"row":[7]}'), "a pull query asks it, in a process of its own");
+}
