@@ -3,7 +3,16 @@
 
 import { fail } from "./errors.ts";
 import { namesOf, numberOf, partOf, piecesOf, type Field, type Piece } from "./time-pattern.ts";
-import { dayMs, daysInMonth, daysOf, offsetIn, utc, zoneOf, type Zone } from "./time-text.ts";
+import {
+  dayMs,
+  daysInMonth,
+  daysOf,
+  offsetIn,
+  regionOf,
+  utc,
+  zoneOf,
+  type Zone,
+} from "./time-text.ts";
 import { quoted } from "./values.ts";
 
 export interface Reading {
@@ -65,32 +74,6 @@ const ranges: Readonly<Record<string, readonly [number, number]>> = {
   n: [0, 1e9 - 1],
   A: [0, dayMs - 1],
 };
-
-/** The abbreviations that have one common meaning. As in Java they name a region, whose clocks decide. */
-const regions = Object.entries({
-  "America/Los_Angeles": "PST PDT PT",
-  "America/Denver": "MST MDT MT",
-  "America/Chicago": "CST CDT CT",
-  "America/New_York": "EST EDT ET",
-  "America/Anchorage": "AKST AKDT",
-  "America/Halifax": "AST ADT",
-  "America/Sao_Paulo": "BRT",
-  "Pacific/Honolulu": "HST",
-  "Pacific/Auckland": "NZST NZDT",
-  "Europe/London": "BST",
-  "Europe/Lisbon": "WET WEST",
-  "Europe/Paris": "CET CEST",
-  "Europe/Bucharest": "EET EEST",
-  "Europe/Moscow": "MSK",
-  "Africa/Johannesburg": "SAST",
-  "Asia/Kolkata": "IST",
-  "Asia/Singapore": "SGT",
-  "Asia/Hong_Kong": "HKT",
-  "Asia/Seoul": "KST",
-  "Asia/Tokyo": "JST",
-  "Australia/Sydney": "AEST AEDT",
-}).flatMap(([region, names]) => names.split(" ").map((name) => [name, region] as const));
-const regionOf = new Map(regions);
 
 class Reader {
   at = 0;

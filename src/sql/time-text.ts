@@ -89,10 +89,36 @@ export interface Zone {
   instantOf(localMs: number): number;
 }
 
+/** The abbreviations that have one common meaning. As in Java they name a region, whose clocks decide. */
+const regions = Object.entries({
+  "America/Los_Angeles": "PST PDT PT",
+  "America/Denver": "MST MDT MT",
+  "America/Chicago": "CST CDT CT",
+  "America/New_York": "EST EDT ET",
+  "America/Anchorage": "AKST AKDT",
+  "America/Halifax": "AST ADT",
+  "America/Sao_Paulo": "BRT",
+  "Pacific/Honolulu": "HST",
+  "Pacific/Auckland": "NZST NZDT",
+  "Europe/London": "BST",
+  "Europe/Lisbon": "WET WEST",
+  "Europe/Paris": "CET CEST",
+  "Europe/Bucharest": "EET EEST",
+  "Europe/Moscow": "MSK",
+  "Africa/Johannesburg": "SAST",
+  "Asia/Kolkata": "IST",
+  "Asia/Singapore": "SGT",
+  "Asia/Hong_Kong": "HKT",
+  "Asia/Seoul": "KST",
+  "Asia/Tokyo": "JST",
+  "Australia/Sydney": "AEST AEDT",
+}).flatMap(([region, names]) => names.split(" ").map((name) => [name, region] as const));
+export const regionOf = new Map(regions);
+
 const zoned = (ms: number, zone: string) =>
   Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO(zone);
 
-/** An IANA name or an offset. Throws SqlError (invalid_value). */
+/** An IANA name, an offset, or an abbreviation such as PST, which stands for its region. Throws SqlError (invalid_value). */
 export const zoneOf = remembering((id: string): Zone => {
   const offset = offsetIn(id);
   if (offset !== undefined)
@@ -100,7 +126,7 @@ export const zoneOf = remembering((id: string): Zone => {
   try {
     zoned(0, id);
   } catch {
-    fail("invalid_value", `Unknown time zone ${quoted(id)}`);
+    return zoneOf(regionOf.get(id) ?? fail("invalid_value", `Unknown time zone ${quoted(id)}`));
   }
   return {
     id,

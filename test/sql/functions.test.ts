@@ -42,6 +42,13 @@ const cases = casesOf(String.raw`
   REGEXP_REPLACE('ab ab', '(a)(b)', '$2$10\$') ==> ba0$ ba0$
   ARRAY[REGEXP_SPLIT_TO_ARRAY('1a2a', 'a'), REGEXP_SPLIT_TO_ARRAY('ab', '')] ==> [[1, 2, ], [a, b]]
   REGEXP_EXTRACT('(', 'a') ==> null!
+  REGEXP_EXTRACT_ALL('\p{Alpha}+|[\p{Punct}\d]', 'ab 1!') ==> [ab, 1, !]
+  REGEXP_REPLACE('a' + CHR(233) + CHR(160) + 'b' + CHR(13) + CHR(10), '\P{ASCII}\h|\R', '_') ==> a_b_
+  REGEXP_EXTRACT('\p{IsLatin}\p{IsDigit}\u002e\Q[\h\E', 'a1x[\h b2.[\h') ==> b2.[\h
+  REGEXP_EXTRACT_ALL('[a[-x]]+|[][:digit:]]', 'ab-x]1') ==> [a, -x, ], 1]
+  REGEXP_EXTRACT('[a-z&&[^h]]+', 'hello') ==> null!
+  FORMAT_TIMESTAMP('2021-07-01T12:00', 'HH z', 'PST') ==> 05 PDT
+  CONVERT_TZ('2021-07-01T12:00', 'PDT', 'JST') ==> 2021-07-02T04:00:00.000
 
   FROM_BYTES(CONCAT(TO_BYTES('${"é"}', 'utf8'), SUBSTRING(TO_BYTES('AAE=', 'base64'), 2)), 'hex') ==> C3A901
   ENCODE('0x1', 'hex', 'base64') + ENCODE('${"é"}', 'utf8', 'hex') ==> AQ==c3a9

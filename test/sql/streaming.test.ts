@@ -490,6 +490,29 @@ DROP STREAM s;`;
   ]);
 });
 
+test.each(["JSON", "AVRO"])(
+  "a DECIMAL that rounds up to one more digit reaches the next query in %s",
+  async (format) => {
+    const sandbox = await shopWith(`
+    CREATE STREAM prices (price DECIMAL(4, 2)) WITH (kafka_topic='prices', value_format='${format}', partitions=1);
+    CREATE STREAM rounded AS SELECT ROUND(price), ROUND(price, 1), CEIL(price), FLOOR(-price) FROM prices;
+    CREATE STREAM out WITH (value_format='JSON') AS SELECT * FROM rounded;
+    INSERT INTO prices VALUES (99.99);`);
+    expect(rows(sandbox).join()).toEndWith("[100,100.00,100.00,-100.00]");
+  },
+);
+
+test("JSON may begin with a byte order mark", async () => {
+  const sandbox = await shopWith("CREATE STREAM out AS SELECT * FROM payments;");
+  await sandbox.write([{ ...record("payments", 1, null), value: '\ufeff{"paid":5}' }]);
+  expect(rows(sandbox)).toEqual(["[1] [5]"]);
+});
+
+test("a misspelled aggregate is told as an unknown function", async () => {
+  const work = shopWith("CREATE TABLE out AS SELECT id, SUMM(paid) FROM payments GROUP BY id;");
+  expect(await refusalOf(work)).toContain("'SUMM'");
+});
+
 test("the samples of docs/sql-language.md run", async () => {
   const page = await Bun.file(new URL("../../docs/sql-language.md", import.meta.url)).text();
   const [first, view, script] = [...page.matchAll(/```sql\n(.*?)```/gs)].map(

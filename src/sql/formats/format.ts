@@ -257,7 +257,9 @@ function json(type: SqlType): ValueCodec<string> {
     read(bytes) {
       if (bytes[0] === 0)
         fail("invalid_record", "it begins with a schema's id: is its format JSON_SR or AVRO?");
-      return read(textOfBytes(bytes));
+      // .NET and Windows tools begin a text with a byte order mark, which is no JSON.
+      const text = textOfBytes(bytes);
+      return read(text.startsWith("\ufeff") ? text.slice(1) : text);
     },
     write,
   };

@@ -104,7 +104,7 @@ export const numbers = [
 function toWhole(round: (x: number) => number, mode: Decimal.Rounding): Computations {
   return {
     ...forTypes("INTEGER BIGINT", "x # -> #", (x: Long) => x),
-    "x DECIMAL -> DECIMAL": { returns: likeFirst, make: decimalRounding(mode) },
+    "x DECIMAL -> DECIMAL": { returns: withCarry(likeFirst, mode), make: decimalRounding(mode) },
     "x DOUBLE -> DOUBLE": round,
   };
 }
@@ -112,9 +112,12 @@ function toWhole(round: (x: number) => number, mode: Decimal.Rounding): Computat
 function toPlaces(round: (x: number) => number, mode: Decimal.Rounding): Computations {
   return {
     "x BIGINT -> BIGINT": (x: Long) => x,
-    "x DECIMAL -> DECIMAL": { returns: wholeType, make: decimalRounding(mode) },
+    "x DECIMAL -> DECIMAL": { returns: withCarry(wholeType, mode), make: decimalRounding(mode) },
     "x DOUBLE -> BIGINT": (x: number) => truncated(round(x)),
-    "x DECIMAL, places INTEGER -> DECIMAL": { returns: likeFirst, make: decimalRounding(mode) },
+    "x DECIMAL, places INTEGER -> DECIMAL": {
+      returns: withCarry(likeFirst, mode),
+      make: decimalRounding(mode),
+    },
     "x DOUBLE, places INTEGER -> DOUBLE": (x: number, places: number) =>
       new Exact(x).toNearest(unitAt(places), mode).toNumber() + 0,
   };
@@ -123,6 +126,15 @@ function toPlaces(round: (x: number) => number, mode: Decimal.Rounding): Computa
 function wholeType([type]: readonly SqlType[]) {
   const { precision, scale } = type as DecimalType;
   return decimal(Math.max(1, precision - scale), 0);
+}
+
+/** One digit more, since 99.99 rounds to 100: a value beyond its type can be neither written as AVRO nor read by the next query. */
+function withCarry(typeOf: (types: readonly SqlType[]) => SqlType, mode: Decimal.Rounding) {
+  if (mode === Exact.ROUND_DOWN) return typeOf;
+  return (types: readonly SqlType[]) => {
+    const { precision, scale } = typeOf(types) as DecimalType;
+    return decimal(Math.min(precisionMax, precision + 1), scale);
+  };
 }
 
 function decimalRounding(mode: Decimal.Rounding): (site: Site) => Computation {

@@ -6,6 +6,7 @@ import { compilePattern } from "../../name-pattern.ts";
 import { fail } from "../errors.ts";
 import { checkItems, checkLength, quoted, remembering } from "../values.ts";
 import { scalar } from "./definition.ts";
+import { asRe2 } from "./java-pattern.ts";
 
 export const patterns = [
   scalar("REGEXP_EXTRACT", "The first match, or a group of it.", {
@@ -43,7 +44,9 @@ const patternSizeMax = 1_000;
 /** States times characters: about a second. */
 const stepsMax = 50_000_000;
 
-const compiledOrWhyNot = remembering((pattern) => compilePattern(pattern, patternSizeMax));
+const compiledOrWhyNot = remembering((pattern) =>
+  compilePattern(pattern.length > patternSizeMax ? pattern : asRe2(pattern), patternSizeMax),
+);
 
 function compiled(pattern: string): RE2JS {
   const result = compiledOrWhyNot(pattern);

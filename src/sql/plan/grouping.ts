@@ -23,7 +23,7 @@ import {
 /** Without GRACE PERIOD, a window takes records until this long after its start, as in ksqlDB. */
 export const dayMs = 86_400_000;
 
-/** The calls of aggregate or of table functions, each once. Throws SqlError where one is inside another. */
+/** The calls of aggregate or of table functions, each once. Throws SqlError where one is inside another, or a function is unknown. */
 export function callsIn(
   expressions: readonly Expression[],
   kind: "aggregate" | "table",
@@ -32,7 +32,9 @@ export function callsIn(
   const within = (all: readonly Expression[]): Call[] =>
     all
       .flatMap(nodesOf)
-      .filter((node): node is Call => node.kind === "call" && functions.kindOf(node.name) === kind);
+      .filter(
+        (node): node is Call => node.kind === "call" && functions.get(node.name).kind === kind,
+      );
   const calls = distinct(within(expressions));
   const nested = calls.find((call) => within(call.args).length > 0);
   if (nested !== undefined)

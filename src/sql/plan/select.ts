@@ -286,7 +286,10 @@ function refuseCalls(
 ): void {
   const [call] = callsIn([expression], kind, environment);
   if (call !== undefined)
-    fail("invalid_statement", `The ${kind} function ${call.name} cannot stand in ${place}`);
+    fail(
+      "invalid_statement",
+      `The ${kind} function ${call.name} cannot stand in ${place}: select it in a subquery`,
+    );
 }
 
 /** The bounds of the query's own WINDOW, not those of a source. */
