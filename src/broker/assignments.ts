@@ -6,6 +6,7 @@
 import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
+import type { Survivor } from "../cluster/recovery.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { replicasOf } from "../cluster/topic-state.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
@@ -15,8 +16,15 @@ export class Assignments {
   readonly nodeId: number;
   readonly #cluster: () => ClusterState;
   readonly #quarantine: Quarantine | null;
+  readonly #survivor: Survivor | null;
 
-  constructor(cluster: () => ClusterState, nodeId: number, quarantine: Quarantine | null = null) {
+  constructor(
+    cluster: () => ClusterState,
+    nodeId: number,
+    quarantine: Quarantine | null = null,
+    survivor: Survivor | null = null,
+  ) {
+    this.#survivor = survivor;
     this.#quarantine = quarantine;
     this.#cluster = cluster;
     this.nodeId = nodeId;
@@ -75,9 +83,11 @@ export class Assignments {
     return this.#quarantine?.holds(logId) === true;
   }
 
-  /** A committed record says that this node's replica of that incarnation is out of the log for good. */
+  /** A committed record says that this node's replica of that incarnation is out of the log for good, and no recovery is
+   *  about to take it back. */
   isGone(logId: string, incarnation: number): boolean {
-    return isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation });
+    if (!isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation })) return false;
+    return this.of(logId).length === 0 || this.#survivor?.keeps(logId) !== true;
   }
 
   /** Without its zone; "" when it told none. */

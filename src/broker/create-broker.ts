@@ -207,7 +207,7 @@ async function openMetadata(
   const isRecovering = () => access?.survivor?.isRecovering === true;
   const guarded = { ...starting, host, controller, isRecovering };
   const quarantine = access && (await Quarantine.open(guarded));
-  const assignments = new Assignments(() => controller.state, nodeId, quarantine);
+  const assignments = new Assignments(() => controller.state, nodeId, quarantine, access?.survivor);
   return { listen, controller, assignments, quarantine };
 }
 

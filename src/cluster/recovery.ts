@@ -72,6 +72,8 @@ type Told = ReadonlyMap<number, Copies>;
 export interface Survivor {
   /** It has started by an order, whose second half is not done yet. */
   readonly isRecovering: boolean;
+  /** That order has chosen the log's copy here. The metadata may call it gone until the second half takes it back. */
+  keeps(logId: string): boolean;
   /** For a while its replicas say nothing to those of other nodes, so that they commit nothing. */
   halt(): void;
   /** Writes the order down, to be obeyed when a node calls that has obeyed its own. */

@@ -40,6 +40,10 @@ export class SurvivingNode implements Survivor {
     return this.#order !== null;
   }
 
+  keeps(logId: string): boolean {
+    return this.#order?.alone.some(([chosen]) => chosen === logId) === true;
+  }
+
   get isHalted(): boolean {
     return this.#halt !== null;
   }

@@ -78,6 +78,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     const initialMembers = isBorn ? null : this.#initialMembers;
     const survivor = {
       isRecovering: order !== null,
+      keeps: () => false,
       halt: () => undefined,
       expect: () => undefined,
       obey: (given: RecoveryOrder) => void (this.order = given),

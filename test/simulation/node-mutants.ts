@@ -126,6 +126,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
+    id: "a chosen copy is deleted before the recovery has taken it back",
+    file: "src/broker/assignments.ts",
+    find: " || this.#survivor?.keeps(logId) !== true",
+    replace: " || true",
+    test: recovery,
+  },
+  {
     id: "a recovery passes over replicas that are leaving",
     file: "src/cluster/recovery-order.ts",
     find: "replica, lost: true }",
