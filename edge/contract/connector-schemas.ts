@@ -13,6 +13,10 @@ export const connectorShapes = {
     class: text,
     target: { ...text, enum: targets },
     principal: { ...text, description: "Whose rights its tasks have" },
+    leaves: {
+      type: ["string", "null"],
+      description: "What its server keeps for it while it does not run, and how to end that",
+    },
     tasks: listOf(
       answer({
         task: integer,
@@ -33,6 +37,7 @@ export const connectorShapes = {
   ]),
   ConnectorPreview: answer({
     items: listOf(answer({ topic: text, key: {}, value: {}, headers: { type: "array" } })),
+    warnings: listOf(text),
   }),
   ConnectBody: { type: "object", description: "Of a request below /compat/connect" },
 } as const satisfies Record<string, Schema>;

@@ -1,6 +1,7 @@
 // rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
 
 import { readFileSync } from "node:fs";
+import type { Preview } from "../connect/connector-spec.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
@@ -12,6 +13,8 @@ interface Connector {
   readonly name: string;
   readonly type: string;
   readonly class: string;
+  readonly target: string;
+  readonly leaves: string | null;
   readonly tasks: readonly TaskStatus[];
 }
 
@@ -27,9 +30,12 @@ export async function createConnector(call: Invocation): Promise<number> {
 
 export async function previewConnector(call: Invocation): Promise<number> {
   const body = { config: settingsOf(call, call.positionals[0]) };
-  const records = await itemsOf<object>(call, "/preview", { method: "POST", body });
-  if (records.length === 0) call.terminal.say("The settings are right, but no record has come");
-  return await print(call, records, (record) => JSON.stringify(record));
+  const ask: Ask = { method: "POST", body };
+  const { json } = await new Client(call.options).ask("/v1/connectors/preview", ask);
+  const { items, warnings } = json as Preview;
+  if (items.length === 0) call.terminal.say("No record has come");
+  for (const warning of warnings) call.terminal.say(warning);
+  return await print(call, items, (record) => JSON.stringify(record));
 }
 
 export async function listConnectors(call: Invocation): Promise<number> {
@@ -40,8 +46,7 @@ export async function listConnectors(call: Invocation): Promise<number> {
 }
 
 export async function showConnector(call: Invocation): Promise<number> {
-  const connector = (await new Client(call.options).ask(`/v1/connectors${pathOf(call)}`))
-    .json as Connector;
+  const connector = await connectorOf(call);
   await print(call, [connector], (one) => statusLines(one).join("\n"));
   return Number(connector.tasks.some(({ trace }) => trace !== null));
 }
@@ -78,15 +83,19 @@ export async function retry(call: Invocation): Promise<number> {
 export function change(verb: "pause" | "stop" | "resume" | "delete"): Run {
   return async (call) => {
     const [name] = call.positionals;
+    // Who may change connectors need not be allowed to look at them.
+    const before = verb === "resume" ? null : await connectorOf(call).catch(() => null);
     if (verb === "delete") await askConnect(call, "", { method: "DELETE" });
     else await askConnect(call, `/${verb}`, { method: "PUT" });
     const done = { pause: "Paused", stop: "Stopped", resume: "Resumed", delete: "Deleted" }[verb];
-    return await tell(call, { name }, `${done} ${name}`);
+    await tell(call, { name }, `${done} ${name}`);
+    if (before?.leaves) call.terminal.say(before.leaves);
+    return 0;
   };
 }
 
 function statusLines(connector: Connector): string[] {
-  const { name, type, tasks } = connector;
+  const { name, type, target, leaves, tasks } = connector;
   const rows = tasks.map(({ task, state, nodeId, report: { records = 0, skipped = 0 } }) =>
     [task, state, nodeId ?? "-", records, skipped].map(String),
   );
@@ -94,6 +103,7 @@ function statusLines(connector: Connector): string[] {
     const reasons = trace?.split("\n").filter((line) => !/^\s+at /.test(line)) ?? [];
     return [...reasons, ...warnings].map((line) => `task ${task}: ${line}`);
   });
+  if (target !== "running" && leaves !== null) troubles.push(leaves);
   return [
     `${name}: ${type} ${connector.class}, ${stateOf(connector)}`,
     "",
@@ -157,8 +167,12 @@ async function askConnect(call: Invocation, below: string, ask: Ask) {
   throw new Failure(message ?? detail ?? `The node answered with status ${answer.status}`);
 }
 
-async function itemsOf<Item>({ options }: Invocation, below: string, ask: Ask = {}) {
-  const { json } = await new Client(options).ask(`/v1/connectors${below}`, ask);
+async function connectorOf(call: Invocation): Promise<Connector> {
+  return (await new Client(call.options).ask(`/v1/connectors${pathOf(call)}`)).json as Connector;
+}
+
+async function itemsOf<Item>({ options }: Invocation, below: string) {
+  const { json } = await new Client(options).ask(`/v1/connectors${below}`);
   return (json as { readonly items: readonly Item[] }).items;
 }
 

@@ -19,6 +19,8 @@ export interface ConnectorSpec {
   readonly settings: RawConfig;
   /** Names of the settings whose values are never shown. */
   readonly hidden: readonly string[];
+  /** What its server keeps for it while it does not run, and how to end that. */
+  readonly leaves?: string | undefined;
   /** Dead letters are tried again up to these offsets, by partition. */
   readonly retryEnds?: readonly number[] | undefined;
 }
@@ -134,6 +136,12 @@ export interface PreviewRecord {
   readonly headers: readonly (readonly [string, string | null])[];
 }
 
+export interface Preview {
+  readonly items: readonly PreviewRecord[];
+  /** As a task's status would have them. */
+  readonly warnings: readonly string[];
+}
+
 interface Stored {
   readonly name: string;
   readonly spec: ConnectorSpec;
@@ -145,7 +153,7 @@ export interface Questions {
   plugins(of: object): Promise<readonly PluginInfo[]>;
   plugin(of: { readonly class: string }): Promise<PluginInfo>;
   check(of: { readonly settings: RawConfig }): Promise<Checked>;
-  preview(of: { readonly settings: RawConfig }): Promise<readonly PreviewRecord[]>;
+  preview(of: { readonly settings: RawConfig }): Promise<Preview>;
   offsets(of: Stored): Promise<readonly ConnectorOffset[]>;
   /** null: all are forgotten. */
   alterOffsets(of: Stored & { readonly offsets: readonly ConnectorOffset[] | null }): Promise<null>;

@@ -108,6 +108,8 @@ export interface Source<Table extends ConfigTable = ConfigTable> extends Definit
   /** Is asked for the next batch while earlier ones are being committed. When it ends, the task rests. When the task ends,
    *  `signal` is aborted first. */
   read(context: SourceContext<ConfigOf<Table>>): AsyncIterable<SourceBatch>;
+  /** What its server keeps for it while it does not run, and how to end that: told to whoever pauses or deletes it. No I/O. */
+  leaves?(config: ConfigOf<Table>): string | null;
 }
 
 export interface Sink<Table extends ConfigTable = ConfigTable> extends Definition<Table> {

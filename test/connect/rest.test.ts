@@ -124,9 +124,10 @@ const tmpRoot = (): string => join(files.path, "..");
 
 test.concurrent("a preview shows records behind their transforms, and writes nothing", async () => {
   const transform = "--set transforms=t --set transforms.t.type=times --set transforms.t.factor=10";
-  const { out } = await rivulet(
-    `preview --set connector.class=counter --set topic=seen --set until=99 ${transform}`,
+  const { out, err } = await rivulet(
+    `preview --set connector.class=counter --set topic=seen --set until=99 --set untl=1 ${transform}`,
   );
+  expect(err).toBe("These settings have no effect: untl");
   const records = out.trim().split("\n");
   expect(records).toHaveLength(10);
   expect(JSON.parse(records[2])).toEqual({ topic: "seen", key: "0", value: 20, headers: [] });
@@ -179,6 +180,34 @@ test.concurrent(
     expect(await valuesOf("small", 2)).toEqual(["one", "two"]);
   },
 );
+
+test.concurrent("a record with a wrong time, key or partition is passed over too", async () => {
+  await ask("POST /v1/topics", { name: "spoilt", configs: { "cleanup.policy": "compact" } });
+  await put(
+    "spoilt",
+    counter("spoilt", { until: 5, transforms: "s", "transforms.s.type": "spoils" }),
+  );
+  const { trace } = await task("spoilt", (now) => now.trace !== null);
+  expect(trace).toMatch(/message\.timestamp\.after\.max\.ms.*errors\.tolerance=all/);
+  await ask("PATCH /connectors/spoilt/config", { "errors.tolerance": "all" });
+  expect(await valuesOf("spoilt", 2)).toEqual([0, 4].map((n) => ({ part: 0, n })));
+});
+
+test.concurrent("whoever stops or deletes a PostgreSQL connector hears of its slot", async () => {
+  const config = {
+    "connector.class": "postgres",
+    "topic.prefix": "p",
+    "slot.name": "kept",
+    "database.hostname": "127.0.0.1",
+    "database.user": "u",
+    "database.dbname": "d",
+  };
+  await ask("POST /connectors", { name: "slot", config, initial_state: "STOPPED" });
+  for (const verb of ["status", "stop", "delete"]) {
+    const { out, err } = await rivulet(`${verb} slot`);
+    expect(out + err).toContain("SELECT pg_drop_replication_slot('kept')");
+  }
+});
 
 test.concurrent("the largest record has room for a dead letter's headers", async () => {
   await broker.send("huge", [{ value: "{".padEnd(1_048_400, "x") }]);

@@ -16,6 +16,9 @@ interface Definition {
   readonly documentation: string;
 }
 
+/** Not required, yet nearly always needed; and a password is not to be typed in the open. */
+const alsoAsked = /^(topics|connection\.user(name)?|mongodb\.user|\w+\.password)$/;
+
 export function CreateConnector() {
   const plugins =
     useAnswer<{ class: string; type: string }[]>(connectPath(["connector-plugins"]), Infinity)
@@ -26,7 +29,7 @@ export function CreateConnector() {
   const type = chosen || plugins.at(0)?.class;
   const path = type === undefined ? null : connectPath(["connector-plugins", type, "config"]);
   const asked = (useAnswer<Definition[]>(path, Infinity).value ?? []).filter(
-    ({ name, required }) => (required && name !== "connector.class") || name === "topics",
+    ({ name, required }) => (required ? name !== "connector.class" : alsoAsked.test(name)),
   );
   const given = asked.flatMap(({ name }) => (values[name] ? [[name, values[name]] as const] : []));
   const config = { "connector.class": type, ...Object.fromEntries(given), ...settingsIn(more) };
@@ -96,9 +99,12 @@ export function EditConnector({
 export function ChangeConnector({
   name,
   action,
+  leaves,
 }: {
   readonly name: string;
   readonly action: string;
+  /** What its server keeps for it while it does not run. */
+  readonly leaves: string | null;
 }) {
   const at = (...parts: string[]): string => connectPath(["connectors", name, ...parts]);
   const actions: Record<string, [title: string, effect: string, ApiRequest] | undefined> = {
@@ -129,7 +135,8 @@ export function ChangeConnector({
   const isGone = action === "delete";
   return (
     <ActionDialog
-      {...{ title, effect, request }}
+      {...{ title, request }}
+      effect={leaves !== null && (isGone || action === "pause") ? `${effect} ${leaves}` : effect}
       confirm={isGone ? name : undefined}
       done={() =>
         isGone ? { text: `Deleted ${name}.`, next: href("connectors") } : { text: "Done." }

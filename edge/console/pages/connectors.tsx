@@ -35,6 +35,7 @@ interface Connector {
   readonly type: string;
   readonly class: string;
   readonly target: string;
+  readonly leaves: string | null;
   readonly tasks: readonly Task[];
 }
 
@@ -102,7 +103,7 @@ export function ConnectorPage({ name }: { readonly name: string }) {
   const { value: connector, problem } = useAnswer<Connector>(v1(["connectors", name]));
   const settings = useAnswer<Settings>(connectPath(["connectors", name, "config"]), 10_000).value;
   if (connector === null) return <Missing title={name}>{problem?.message ?? "Loading"}</Missing>;
-  const { tasks, target } = connector;
+  const { tasks, target, leaves } = connector;
   const hasDeadLetters = Boolean(settings?.["errors.deadletterqueue.topic.name"]);
   const actions = [
     target === "running" ? "Pause" : "Resume",
@@ -144,11 +145,12 @@ export function ConnectorPage({ name }: { readonly name: string }) {
           </p>
         )),
       )}
+      {target !== "running" && leaves !== null && <p class="problem">{leaves}</p>}
       <h2>Settings</h2>
       <Lines lines={linesOf(settings ?? {}).split("\n")} />
       <Log name={name} />
       {settings && param("do") === "edit" && <EditConnector name={name} settings={settings} />}
-      <ChangeConnector name={name} action={param("do")} />
+      <ChangeConnector name={name} action={param("do")} leaves={leaves} />
     </div>
   );
 }

@@ -50,9 +50,7 @@ export const connectorRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("PreviewConnector");
       if (!body.ok) return call.refuse(body);
-      return await answer(call, async (admin) => ({
-        items: await admin.preview(body.value.config),
-      }));
+      return await answer(call, (admin) => admin.preview(body.value.config));
     },
   }),
   route({
@@ -75,5 +73,6 @@ async function answer(call: RouteContext, work: (admin: ConnectorAdmin) => Promi
 async function describe(admin: ConnectorAdmin, connector: StoredConnector) {
   const { name, config, target, principal } = connector;
   const about = { name, type: config.type, class: config.settings["connector.class"] };
-  return { ...about, target, principal, tasks: await admin.tasksOf(connector) };
+  const { leaves = null } = config;
+  return { ...about, target, principal, leaves, tasks: await admin.tasksOf(connector) };
 }

@@ -17,13 +17,18 @@ export async function check(settings: RawConfig, folders: Folders): Promise<Chec
     throw new Fault("invalid_config", "The configuration has no connector.class");
   const module = await connectorNamed(settings["connector.class"], folders.plugins);
   const hidden = hiddenIn(module.config, settings);
-  const { errors, tasks } = await examine(module, { settings, hidden }, folders);
+  const { errors, tasks, leaves } = await examine(module, { settings, hidden }, folders);
   const sealed = hidden.map((name) => [name, seal(settings[name], folders.secrets)] as const);
   return {
     plugin: infoOf(module),
     errors,
     tasks,
-    spec: { type: module.type, settings: { ...settings, ...Object.fromEntries(sealed) }, hidden },
+    spec: {
+      type: module.type,
+      settings: { ...settings, ...Object.fromEntries(sealed) },
+      hidden,
+      leaves,
+    },
     unsealed: sealed.filter(([, value]) => !isSealed(value)).map(([name]) => name),
   };
 }
@@ -45,6 +50,7 @@ async function examine(module: Connector, given: Parameters<typeof reveal>[0], f
   };
   const revealed = attempt(() => reveal(given, folders.secrets));
   let tasks = 0;
+  let leaves: string | undefined;
   if (revealed !== null) {
     const { raw } = revealed;
     const shared = attempt(() => parseConfig(frameworkSettingsOf(module), raw));
@@ -58,13 +64,15 @@ async function examine(module: Connector, given: Parameters<typeof reveal>[0], f
       const tasksMax = parseConfig(sharedSettings, raw)["tasks.max"];
       const planned = module.plan?.(config, tasksMax) ?? (module.type === "sink" ? tasksMax : 1);
       tasks = Math.min(Math.max(planned, 1), tasksMax);
+      const left = module.type === "source" ? module.leaves?.(config) : null;
+      if (left) leaves = revealed.redact(left);
     }
   }
   const errors = Array.from(
     Map.groupBy(found, ([key]) => key),
     ([key, own]) => [key, own.map(([, message]) => revealed?.redact(message) ?? message)] as const,
   );
-  return { errors: Object.fromEntries(errors), tasks };
+  return { errors: Object.fromEntries(errors), tasks, leaves };
 }
 
 function subscriptionErrors(raw: RawConfig): ConfigErrors {

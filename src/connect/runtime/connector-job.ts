@@ -45,11 +45,14 @@ function answers(host: TaskContext): Questions {
     check: ({ settings }) => check(settings, folders),
     async preview({ settings }) {
       const { spec } = await check(settings, folders);
-      const instance = await instanceOf({ ...host, warn: ignore, report: ignore }, spec);
-      return await preview(instance, host).catch((thrown: unknown) => {
+      const warnings = new Map<string, string | null>();
+      const warn: Task["warn"] = (name, message) => void warnings.set(name, message);
+      const instance = await instanceOf({ ...host, warn, report: ignore }, spec);
+      const items = await preview(instance, host).catch((thrown: unknown) => {
         const why = thrown instanceof Error ? thrown.message || thrown.name : String(thrown);
         throw new Fault("invalid_config", `The preview has failed: ${instance.redact(why)}`);
       });
+      return { items, warnings: [...warnings.values()].filter((message) => message !== null) };
     },
     offsets: (of) => offsetsOf(client, of),
     alterOffsets: (of) => alterOffsets(client, of).then(() => null),

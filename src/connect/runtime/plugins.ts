@@ -91,8 +91,13 @@ async function load(file: string): Promise<unknown> {
   try {
     return ((await import(pathToFileURL(file).href)) as { readonly default?: unknown }).default;
   } catch (cause) {
-    const { message = cause } = Object(cause) as { readonly message?: string };
-    const detail = `Cannot load the plugin ${parse(file).base}: ${String(message)}`;
+    const { message = cause, code } = Object(cause) as Record<string, unknown>;
+    // A process remembers that it has not found a package.
+    const cure =
+      code === "ERR_MODULE_NOT_FOUND"
+        ? ". Install what it imports in the folder --plugins or above it, and start the node anew"
+        : "";
+    const detail = `Cannot load the plugin ${parse(file).base}: ${String(message)}${cure}`;
     throw new Fault("invalid_config", detail, { cause });
   }
 }

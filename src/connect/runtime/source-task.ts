@@ -13,7 +13,7 @@ import { CommitQueue, type EncodedBatch } from "./commit-queue.ts";
 import type { Instance } from "./instance.ts";
 import { createTopic, StoredOffsets } from "./offsets.ts";
 import type { Progress } from "./progress.ts";
-import { tooLargeAmong } from "./too-large.ts";
+import { refusedAmong } from "./refused-records.ts";
 import { creationOf } from "./topic-creation.ts";
 
 const turnMs = 50;
@@ -74,7 +74,7 @@ export class SourceSession {
     return await this.#takeOver();
   }
 
-  /** A record that is too large for its topic is one that cannot be stored. An offset is never left out. */
+  /** A record that its topic refuses is one that cannot be stored. An offset is never left out. */
   async #commit(records: readonly AtomicRecord[], fence: Fence): Promise<void> {
     const { client, spec } = this.#task;
     const progress: Progress = this.#progress;
@@ -83,10 +83,12 @@ export class SourceSession {
         await client.atomically(left, { fence });
         return;
       } catch (thrown) {
-        const { record, error } = tooLargeAmong(left, thrown);
-        if (record.topic === offsetsTopicOf(spec.name)) throw error;
-        progress.skip(error, `for ${record.topic}`);
-        left = left.filter((one) => one !== record);
+        const refused = refusedAmong(left, thrown);
+        for (const [{ topic }, error] of refused) {
+          if (topic === offsetsTopicOf(spec.name)) throw error;
+          progress.skip(error, `for ${topic}`);
+        }
+        left = left.filter((one) => !refused.has(one));
       }
     }
   }

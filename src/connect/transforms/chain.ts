@@ -66,6 +66,15 @@ export const transforms: Readonly<Record<string, Definition<Transform>>> = {
 const packages =
   /^(org\.apache\.kafka\.connect\.transforms\.(predicates\.)?|io\.debezium\.transforms\.(?=ExtractNew))/;
 
+/** Classes that pasted configurations often name, and what does their work here. */
+const substitutes: Readonly<Record<string, string | undefined>> = {
+  "io.debezium.transforms.UnwrapFromEnvelope": "its name is ExtractNewRecordState now",
+  "io.debezium.transforms.ByLogicalTableRouter":
+    "RegexRouter renames topics, but adds nothing to the keys",
+  "io.confluent.connect.transforms.TombstoneHandler":
+    "use Filter with the predicate RecordIsTombstone",
+};
+
 const stepSettings = {
   type: text({ required: true, doc: "The class." }),
   predicate: text({ doc: "The transform is only for records that this predicate holds for." }),
@@ -129,8 +138,12 @@ function make<Made>(
   const { prefix } = place;
   const { type } = parseConfig(stepSettings, config, prefix);
   const [name, side] = type.replace(packages, "").split("$");
-  if (!Object.hasOwn(known, name))
-    refuse(`${prefix}type`, `must be one of ${Object.keys(known).join(", ")}, got ${type}`);
+  if (Object.hasOwn(substitutes, type))
+    refuse(`${prefix}type`, `cannot be ${type}: ${substitutes[type]}`);
+  if (!Object.hasOwn(known, name)) {
+    const own = prefix.startsWith("transforms.") ? ", or a file in --plugins" : "";
+    refuse(`${prefix}type`, `must be one of ${Object.keys(known).join(", ")}${own}, got ${type}`);
+  }
   const definition = known[name];
   if (definition.sided ? side !== "Key" && side !== "Value" : side !== undefined)
     refuse(`${prefix}type`, `must be ${definition.sided ? `${name}$Key or ${name}$Value` : name}`);

@@ -214,6 +214,15 @@ test("a role with the documented rights is enough, and one with fewer is told th
   await reading.until(() => story(reading).length === 2);
 });
 
+test("the status tells of a list that names no table, and of others that the publication hurts", async () => {
+  await using trial = await trialOf(subject, "CREATE TABLE bystander (n int)", {
+    "table.include.list": "items",
+  });
+  const { warnings } = await trial.reading.start();
+  expect(warnings.get("tables")).toContain("public.orders");
+  expect(warnings.get("unidentified")).toContain("public.bystander");
+});
+
 test("the status names what a user would not expect", async () => {
   await using trial = await trialOf(
     subject,

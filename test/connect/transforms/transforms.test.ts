@@ -62,6 +62,7 @@ test.each([
     { type: "io.confluent.connect.transforms.Filter$Value" },
     "transforms.t.type must be one of Cast,",
   ],
+  [{ type: "io.debezium.transforms.UnwrapFromEnvelope" }, "transforms.t.type cannot be io."],
   [{ type: "io.debezium.transforms.Filter" }, "transforms.t.type must be one of Cast,"],
   [{ type: "Filter", predicate: "p" }, "transforms.t.predicate must be named in predicates"],
   [

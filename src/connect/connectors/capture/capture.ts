@@ -140,22 +140,27 @@ async function* follow(
 
 async function viewOf(context: SourceContext<CaptureConfig>, database: Database): Promise<View> {
   const view = await database.view();
-  if (view.tables.length === 0)
-    context.log(
-      "warn",
-      "The snapshot finds nothing to read: see to the include lists and the user's rights",
-    );
+  const warning =
+    "The snapshot finds nothing to read. See to the user's rights, and to the include lists: a table stands there with its schema or database, as in public.orders";
+  context.warn("tables", view.tables.length === 0 ? warning : null);
   return view;
 }
 
 async function* withHeartbeats(
-  { config, world }: SourceContext<CaptureConfig>,
+  context: SourceContext<CaptureConfig>,
   database: Database,
   batches: AsyncIterable<SourceBatch>,
 ): AsyncGenerator<SourceBatch> {
+  const { config, world } = context;
   const intervalMs = config["heartbeat.interval.ms"];
   let lastMs = -Infinity;
+  let hasChanges = false;
   for await (const batch of batches) {
+    if (!hasChanges && batch.records.length > 0) {
+      // A table may be made after the snapshot.
+      context.warn("tables", null);
+      hasChanges = true;
+    }
     if (batch.offset !== undefined) yield batch;
     if (intervalMs === 0 || world.monotonic() - lastMs < intervalMs) continue;
     lastMs = world.monotonic();

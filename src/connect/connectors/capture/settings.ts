@@ -114,7 +114,8 @@ export type TableConfig = ConfigOf<typeof tableSettings>;
 /** To go on without these would publish what was meant to be hidden, or other records than were asked for. */
 const refused: readonly (readonly [name: RegExp, cure: string])[] = [
   [/^column\.(mask|truncate)\./, "leave the column out with column.exclude.list"],
-  [/\.(white|black)list$/, "write include.list or exclude.list"],
+  [/\.whitelist$/, "write .include.list for .whitelist"],
+  [/\.blacklist$/, "write .exclude.list for .blacklist"],
   [/^snapshot\.select\.statement\.overrides/, "a snapshot reads whole tables"],
   [/^snapshot\.collection\.filter\.overrides/, "a snapshot reads whole collections"],
   [/^(converters|post\.processors|sourceinfo\.struct\.maker)$/, "use a transform"],

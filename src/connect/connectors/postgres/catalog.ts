@@ -53,7 +53,11 @@ export class Catalog {
 
   /** The tables that the include and exclude lists let through. */
   async tables(): Promise<CatalogTable[]> {
-    const tables = await this.#json<CatalogTable>(`
+    return (await this.allTables()).filter((table) => isCaptured(this.#config, table));
+  }
+
+  allTables(): Promise<CatalogTable[]> {
+    return this.#json<CatalogTable>(`
       SELECT c.oid::int8, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned",
         c.relispartition AS "isPartition", to_json(p) AS published,
         c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid
@@ -62,7 +66,6 @@ export class Catalog {
       LEFT JOIN pg_publication_tables p ON (p.pubname, p.schemaname, p.tablename)
         = (${quoteText(this.#config["publication.name"])}, n.nspname, c.relname)
       WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname NOT IN ('pg_catalog', 'information_schema')`);
-    return tables.filter((table) => isCaptured(this.#config, table));
   }
 
   /** With the columns that its changes will have. */

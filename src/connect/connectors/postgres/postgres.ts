@@ -10,6 +10,11 @@ export const postgres = defineSource({
   doc: "The rows of PostgreSQL tables and all their changes, as Debezium's events.",
   config: postgresSettings,
   validate: (_, raw) => settingErrors(raw),
+  leaves(config) {
+    if (config["snapshot.mode"] === "initial_only") return null;
+    const { "slot.name": slot, "database.dbname": database } = config;
+    return `PostgreSQL keeps its log for the replication slot ${slot}, until its disk is full. If no connector is to go on from there, run in the database ${database}: SELECT pg_drop_replication_slot('${slot}')`;
+  },
   async *read(context) {
     const { capture } = await import("../capture/capture.ts");
     const { PostgresDatabase } = await import("./database.ts");

@@ -2,7 +2,7 @@
 
 import type { Catalog, CatalogTable } from "./catalog.ts";
 import { quoteName, quoteTable, quoteText, type Connection } from "./connection.ts";
-import type { PostgresContext } from "./settings.ts";
+import { isCaptured, type PostgresContext } from "./settings.ts";
 
 /** Makes it as publication.autocreate.mode asks, and warns of tables that will not behave as the user expects. */
 export async function preparePublication(
@@ -40,7 +40,7 @@ export async function preparePublication(
   }
   warnOfTables(
     context,
-    (await catalog.tables()).filter((table) => isSent(table, { viaRoot })),
+    (await catalog.allTables()).filter((table) => isSent(table, { viaRoot })),
   );
 }
 
@@ -49,6 +49,7 @@ export function isSent(table: CatalogTable, { viaRoot }: { readonly viaRoot: boo
   return viaRoot ? !table.isPartition : !table.isPartitioned;
 }
 
+/** Of all tables: a publication also hurts those that are not captured. */
 function warnOfTables(context: PostgresContext, tables: readonly CatalogTable[]): void {
   const publication = quoteName(context.config["publication.name"]);
   const warn = (
@@ -64,7 +65,7 @@ function warnOfTables(context: PostgresContext, tables: readonly CatalogTable[])
   };
   warn(
     "unpublished",
-    tables.filter(({ published }) => published === null),
+    tables.filter((table) => table.published === null && isCaptured(context.config, table)),
     (names) =>
       `Not captured, for the publication lacks them: ${names}. Run ALTER PUBLICATION ${publication} ADD TABLE …`,
   );
@@ -72,6 +73,6 @@ function warnOfTables(context: PostgresContext, tables: readonly CatalogTable[])
     "unidentified",
     tables.filter(({ published, isIdentified }) => published !== null && !isIdentified),
     (names) =>
-      `PostgreSQL refuses UPDATE and DELETE on published tables without a key: ${names}. Run ALTER TABLE … REPLICA IDENTITY FULL`,
+      `PostgreSQL refuses UPDATE and DELETE on published tables without a key: ${names}. Run ALTER TABLE … REPLICA IDENTITY FULL, or publish fewer tables`,
   );
 }
