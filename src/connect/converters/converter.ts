@@ -8,7 +8,7 @@ import { Mismatch } from "../../registry/codec.ts";
 import { bool, oneOf, oneOfClasses, parseConfig, type RawConfig } from "../config.ts";
 import { DataError, type Header } from "../data.ts";
 import { problemsOf, warnOfOthers, type Problem, type Warn } from "../problems.ts";
-import { jsonConverter } from "./json.ts";
+import { jsonConverter, type JsonOptions } from "./json.ts";
 import { bytesConverter, primitiveConverter, stringConverter } from "./plain.ts";
 import { registryConverter, registrySettings, type AskRegistry } from "./registry.ts";
 import { parseValueText, valueText } from "./value-text.ts";
@@ -124,14 +124,34 @@ function localConverter(side: Side, config: RawConfig, { warn }: ConverterContex
   if (kind !== "json") return plain[kind];
   const unnamed = named === null && { [`${prefix}schemas.enable`]: "false" };
   const settings = parseConfig(jsonSettings, { ...unnamed, ...config }, prefix);
-  const json = jsonConverter({
+  const options = {
     schemas: settings["schemas.enable"],
     decimals: settings["decimal.format"],
     defaults: settings["replace.null.with.default"],
     isKey: side === "key",
-  });
+  };
+  const isSaid = named !== null || `${prefix}schemas.enable` in config;
+  const json = isSaid ? jsonConverter(options) : plainOrEnvelope(options);
   const isBare = named === null && side === "key" && !settings["schemas.enable"];
   return isBare ? textsOrJson(json) : json;
+}
+
+/** A pasted configuration often names no converter, since its worker's was Kafka's default, which has schemas. Taken as plain
+ *  JSON, its records would become rows of two columns, "schema" and "payload". */
+function plainOrEnvelope(options: JsonOptions): Converter {
+  const [bare, enveloped] = [false, true].map((schemas) => jsonConverter({ ...options, schemas }));
+  return {
+    ...bare,
+    decode(topic, wire) {
+      const text = wire === null ? null : textOf(wire);
+      try {
+        if (text !== null && /^\s*\{\s*"schema"/.test(text)) return enveloped.decode(topic, text);
+      } catch (thrown) {
+        if (!(thrown instanceof Mismatch)) throw thrown;
+      }
+      return bare.decode(topic, text);
+    },
+  };
 }
 
 /** Most keys are bare texts, which JSON alone would refuse. */

@@ -94,9 +94,7 @@ export function registryConverter(format: Format, options: Options): Converter {
       if (wire === null) return { value: null };
       const bytes = bytesOf(wire);
       if (bytes.length < 5 || bytes[0] !== 0)
-        throw new Mismatch(
-          "does not begin with a schema's id: was it written by another converter?",
-        );
+        throw new Mismatch("does not begin with a schema's id. Name the converter that wrote it");
       const id = new DataView(bytes.buffer, bytes.byteOffset).getInt32(1);
       const payload = bytes.subarray(5);
       const read = readers.get(id);

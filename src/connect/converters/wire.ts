@@ -21,8 +21,8 @@ export interface Converter {
 /** Throws Mismatch. */
 export function textOf(wire: string | Uint8Array): string {
   const text = typeof wire === "string" ? wire : decodeUtf8(wire);
-  if (text === null) throw new Mismatch("is not UTF-8: was it written by another converter?");
-  return text;
+  if (text !== null) return text;
+  throw new Mismatch("is not UTF-8. Name the converter that wrote it, such as AvroConverter");
 }
 
 export const bytesOf = (wire: string | Uint8Array): Uint8Array =>
