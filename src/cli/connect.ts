@@ -1,7 +1,6 @@
 // rivulet connect: Kafka Connect's REST API and /v1/connectors, for a terminal.
 
 import { readFileSync } from "node:fs";
-import type { Preview } from "../connect/connector-spec.ts";
 import type { LogLine, TaskStatus } from "../jobs/job.ts";
 import { Client, isObject, segment, type Ask } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
@@ -16,6 +15,11 @@ interface Connector {
   readonly target: string;
   readonly leaves: string | null;
   readonly tasks: readonly TaskStatus[];
+}
+
+interface Preview {
+  readonly items: readonly object[];
+  readonly warnings: readonly string[];
 }
 
 const worstFirst = ["failed", "restarting", "unassigned", "paused", "stopped", "running"] as const;
