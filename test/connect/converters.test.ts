@@ -227,14 +227,16 @@ test("an unknown converter and a wrong setting are refused by name", () => {
   ]);
 });
 
+async function readValue(text: string, config = {}) {
+  return await (await converterOf("value", config)).decode("t", text);
+}
+
 test("where no converter is named, Kafka's envelope is read as one", async () => {
-  const read = async (text: string, config = {}) =>
-    await (await converterOf("value", config)).decode("t", text);
   const envelope = '{"schema":{"type":"int32"},"payload":1}';
-  expect(await read(envelope)).toEqual({ schema: { type: "int32" }, value: 1 });
+  expect(await readValue(envelope)).toEqual({ schema: { type: "int32" }, value: 1 });
   for (const text of ['{"schema":"public","payload":1}', '{"schema":null,"payload":1,"id":2}'])
-    expect(await read(text)).toEqual({ value: JSON.parse(text) });
-  expect(await read(envelope, { "value.converter.schemas.enable": "false" })).toEqual({
+    expect(await readValue(text)).toEqual({ value: JSON.parse(text) });
+  expect(await readValue(envelope, { "value.converter.schemas.enable": "false" })).toEqual({
     value: JSON.parse(envelope),
   });
 });
