@@ -8,6 +8,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { RecoveryOrder } from "../cluster/recovery-order.ts";
+import { syncFolder } from "../journal/file-sync.ts";
 import { becomeMember, readOrNull, writeWhole, type Identity } from "./data-folder.ts";
 
 const orderFile = (dir: string): string => join(dir, "recovery.json");
@@ -53,4 +54,6 @@ export function orderObeyed(dir: string, order: RecoveryOrder): void {
 
 export function forgetOrder(dir: string): void {
   for (const file of [noticeFile(dir), orderFile(dir)]) rmSync(file, { force: true });
+  // An order that came back after a power cut would be carried out again.
+  syncFolder(dir);
 }
