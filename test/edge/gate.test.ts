@@ -209,6 +209,7 @@ describe("routes", () => {
         .replace("{topic}", "t")
         .replace("{partition}", "0")
         .replace("{node}", "1")
+        .replace("{name}", "t")
         .replace("{topicId}", id);
       const query = Object.entries(route.query).flatMap(([name, field]) =>
         field.required === true ? [`${name}=0`] : [],
