@@ -1,4 +1,4 @@
-// A Python with one package in it, for clients that nobody here wrote: made once, below node_modules.
+// A Python with the packages of one client in it, which nobody here wrote: made once, below node_modules.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -6,15 +6,15 @@ import { join } from "node:path";
 const root = join(import.meta.dir, "../../node_modules/.cache/python");
 
 /** Path of the interpreter, or why there is none: no Python here, or the package cannot be had. */
-export function pythonWith(requirement: string): string | { readonly why: string } {
-  const folder = join(root, requirement.replaceAll(/[^\w.-]+/g, "-"));
+export function pythonWith(...requirements: string[]): string | { readonly why: string } {
+  const folder = join(root, requirements.join().replaceAll(/[^\w.-]+/g, "-"));
   const python = join(folder, "bin/python");
   const done = join(folder, "installed");
   if (existsSync(done)) return python;
   if (Bun.which("python3") === null) return { why: "python3 is not installed" };
   for (const command of [
     ["python3", "-m", "venv", folder],
-    [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", requirement],
+    [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", ...requirements],
     ["touch", done],
   ]) {
     const { exitCode, stderr } = Bun.spawnSync(command, { stdout: "ignore", stderr: "pipe" });
