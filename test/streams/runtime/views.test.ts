@@ -227,7 +227,7 @@ test.skipIf(chromiumPath === null)(
       args: ["--disable-gpu"],
     });
     const page = await browser.newPage();
-    const path = join(import.meta.dir, "../../../edge/client/examples/view.html");
+    const path = join(import.meta.dir, "../../../docs/view.html");
     await page.route("**/view.html?*", (route) => route.fulfill({ path }));
     // As a node that is starting answers.
     const starting = { status: 503, json: { detail: "Not yet" } };
