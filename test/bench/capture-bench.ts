@@ -5,7 +5,6 @@
 // Both write JSON without schemas. Debezium only makes it and throws it away; ours is sent to the node and stored. Each
 // has had as many rows before to warm up.
 
-import { parseArgs } from "node:util";
 import { connect } from "../../edge/client/client.ts";
 import { programClasses } from "../clients/java-programs.ts";
 import { Debezium } from "../connect/capture/debezium.ts";
@@ -17,9 +16,10 @@ import { needed } from "../estate/program.ts";
 import { until } from "../world/real-time.ts";
 import { printConditions } from "./conditions.ts";
 import { usageOf } from "./process-usage.ts";
+import { flagOf, skipSmoke } from "./report.ts";
 
-const { values } = parseArgs({ options: { rows: { type: "string", default: "300000" } } });
-const rows = Number(values.rows);
+skipSmoke("PostgreSQL and a JVM");
+const rows = Number(flagOf(process.argv, "rows") ?? 300_000);
 const topic = "shop.public.orders";
 
 printConditions();
@@ -41,7 +41,8 @@ await insert(rows);
 const began = performance.now();
 await connectAt(node.url).put("orders", config);
 await untilStored(rows);
-const task = Number(Bun.spawnSync(["pgrep", "-P", String(node.pid)]).stdout.toString());
+// The other child, which has checked the settings, may not have ended yet.
+const task = Number(Bun.spawnSync(["pgrep", "--newest", "-P", String(node.pid)]).stdout.toString());
 console.log(
   `snapshot, with the start of the task: ${rate(rows, (performance.now() - began) / 1_000)} rows a second, ${rate(rows, cpuOf(task))} a CPU second of the task`,
 );

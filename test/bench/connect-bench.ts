@@ -7,7 +7,9 @@ import { loadavg } from "node:os";
 import { connectAt, eventually, scratchFolder } from "../connect/rest.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 
-const [records, idlers, idleMs] = [500_000, 10, 20_000];
+const [records, idlers, idleMs] = process.argv.includes("--smoke")
+  ? [5_000, 2, 500]
+  : [500_000, 10, 20_000];
 
 using folder = scratchFolder();
 await using node = await startNodeProcess({

@@ -71,3 +71,10 @@ export function quantile(values: readonly number[] | Float64Array, part: number)
   const sorted = Float64Array.from(values).sort();
   return sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? Number.NaN;
 }
+
+/** For a bench that installs and starts other people's servers: a smoke run ends here. */
+export function skipSmoke(needs: string): void {
+  if (!process.argv.includes("--smoke")) return;
+  console.log(`skipped in a smoke run: it needs ${needs}`);
+  process.exit(0);
+}

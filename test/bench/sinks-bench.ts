@@ -11,7 +11,9 @@ import { isFound } from "../connect/servers/packages.ts";
 import { postgresPrograms, startPostgres } from "../connect/servers/postgres.ts";
 import { seaweedPrograms, startSeaweed } from "../connect/servers/s3.ts";
 import { openSink, partitionOf, placed } from "../connect/sinks/open-sink.ts";
+import { skipSmoke } from "./report.ts";
 
+skipSmoke("PostgreSQL and an S3 server");
 const [count, fileRecords] = [200_000, 50_000];
 const values = Array.from({ length: count }, (_, id) => ({
   id,

@@ -12,7 +12,7 @@ import { persistentGraph } from "../../src/sql/run.ts";
 import { Sandbox } from "../../src/sql/sandbox.ts";
 import { printConditions } from "./conditions.ts";
 
-const count = Number(process.argv[2] ?? 1_000_000);
+const count = Number(process.argv[2]) || (process.argv.includes("--smoke") ? 50_000 : 1_000_000);
 const [epochRecords, customers] = [10_000, 10_000];
 
 const sources = `
