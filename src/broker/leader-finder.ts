@@ -87,7 +87,9 @@ export class LeaderFinder {
   /** Like now(), for a person: also a leader that was passed over for a moment. */
   known(): number | null {
     const leaderId = this.here?.replica.role.leaderId ?? 0;
-    return leaderId === 0 ? this.#leaderHint : leaderId;
+    if (leaderId !== 0) return leaderId;
+    // Whether this node leads, only its replica can say: a hint outlives the term.
+    return this.#leaderHint === this.#nodeId ? null : this.#leaderHint;
   }
 
   /** A leader's node id as soon as one is known; not_leader_or_follower when time is over, unknown_topic_or_partition
