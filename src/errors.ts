@@ -79,6 +79,12 @@ export const codes = {
   unsupported_assignor: row(112, 400, false, "Unsupported assignor"),
   stale_member_epoch: row(113, 409, true, "The member's epoch is over"),
   invalid_regular_expression: row(128, 400, false, "Invalid regular expression"),
+  // Share groups.
+  invalid_record_state: row(121, 409, false, "The lease is over"),
+  share_session_not_found: row(122, 409, true, "Unknown share session"),
+  invalid_share_session_epoch: row(123, 409, true, "The share session is in another epoch"),
+  fenced_state_epoch: row(124, 409, true, "The group's offsets were set anew"),
+  share_session_limit_reached: row(133, 503, true, "No room for another share session"),
   // Transactions.
   invalid_producer_id_mapping: row(49, 409, false, "The transactional id has another producer"),
   invalid_transaction_timeout: row(50, 400, false, "Invalid transaction timeout"),

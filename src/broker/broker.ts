@@ -29,6 +29,7 @@ import type { ControllerStatus, LogStatus } from "../partition/report.ts";
 import type { GroupVerbs } from "./groups.ts";
 import type { MovingPartition, WantedReplicas } from "./reassignments.ts";
 import type { Registry } from "./registry/registry.ts";
+import type { ShareVerbs } from "./shares.ts";
 import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TransactionVerbs } from "./transactions.ts";
 import type { SchemaSettings } from "../cluster/topic-settings.ts";
@@ -590,6 +591,8 @@ export interface Broker {
   readonly stats: StatsVerbs;
   /** The schema registry, loaded at the first call. */
   readonly schemas: () => Promise<Registry>;
+  /** Share groups and their leases, loaded at the first call. */
+  readonly shares: () => Promise<ShareVerbs>;
   status(): BrokerStatus;
   metrics(): Readonly<Record<string, number>>;
   /** Stops taking appends, drains, closes. Idempotent. */

@@ -3,7 +3,7 @@
 // Promise: after close() has begun, nothing new is taken and what is under way is answered. Left to others: the verbs
 // (verbs.ts) and everything behind them.
 
-import type { Refusal } from "../errors.ts";
+import { Fault, type Refusal } from "../errors.ts";
 import { AtomicCommits } from "./atomic/atomic-commits.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -96,6 +96,8 @@ export class LocalBroker implements Broker {
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
   readonly schemas: Broker["schemas"] = () => this.#registry.open();
+  readonly shares: Broker["shares"] = () =>
+    Promise.reject(new Fault("unsupported_version", "This program has no share groups"));
   readonly #registry: LazyRegistry;
   readonly #parts: BrokerParts;
   readonly #startedAt: number;

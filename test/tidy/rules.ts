@@ -36,10 +36,12 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     ".",
   ],
   "src/groups": ["src/coordinator", "src/schema", "src/bytes", "."],
+  "src/shares": ["src/coordinator", "src/schema", "src/bytes", "."],
   "src/transactions": ["src/coordinator", "src/schema", "."],
   "src/registry": ["src/journal", "src/records", "src/bytes", "."],
   "src/tier": ["src/partition", "src/journal", "src/records", "src/bytes", "."],
   "src/broker": [
+    "src/shares",
     "src/tier",
     "src/registry",
     "src/transactions",

@@ -1,0 +1,130 @@
+// Share groups (KIP-932) as the doors call them: records are leased one by one, by more workers than there are partitions.
+//
+//   available --lease--> acquired --ack--------------------------> acknowledged
+//       ^                  |   \--reject, or delivered too often--> dead letter, then archived
+//       \--nack, time up---/
+//
+// Promise: a record that a group has begun before is acknowledged, delivered again or given up, whichever node dies; only
+// retention takes one away. Leases, delays and the order of keys lie in the memory of the partition's leader: with another
+// leader every lease is over, and its record comes again at once. Left to others: authorize() (the doors), the rules
+// (src/shares).
+
+import type { Refusal } from "../errors.ts";
+import type { ReadRecord } from "../records/record-iterator.ts";
+
+/** Bounds of one request, inclusive; beyond them it is `invalid_request`. */
+export const leaseLimits = {
+  topicsMax: 100,
+  recordsMax: 2_000,
+  leaseMsMin: 100,
+  leaseMsMax: 12 * 3_600_000,
+  delayMsMax: 12 * 3_600_000,
+  deliveryLimitMax: 1_000,
+  settlementsMax: 10_000,
+  /** What is longer of a reason is cut off, in characters. */
+  reasonLengthMax: 1_000,
+} as const;
+
+/** "key": no record is leased while an earlier one of its key is not done; those without a key have no order. "partition":
+ *  one caller at a time has the partition's oldest records that are not done, in order. All of a group should ask alike. */
+export type LeaseOrder = "none" | "key" | "partition";
+
+/** What becomes of the records of one request, in place of the group's configs. */
+export interface GivingUp {
+  /** A record is given up when so many deliveries have failed; left out: `share.delivery.count.limit`. */
+  readonly deliveryLimit?: number | undefined;
+  /** Where it goes then; left out: `errors.deadletterqueue.topic.name`, and without that it is dropped. The topic is made
+   *  as for any write; while it cannot be written the record waits. The door has checked the right to write there. */
+  readonly deadLetterTopic?: string | undefined;
+}
+
+export interface LeaseRequest extends GivingUp {
+  /** Made when there is none. */
+  readonly groupId: string;
+  /** Names. */
+  readonly topics: readonly string[];
+  readonly maxRecords: number;
+  /** Of the batches that are read; one record comes however large it is. */
+  readonly maxBytes: number;
+  /** How long to wait for a first record, ms, at most a day. A waiter has one timer and is woken by what it waits for. */
+  readonly waitMs: number;
+  /** Left out: `share.record.lock.duration.ms`. */
+  readonly leaseMs?: number | undefined;
+  /** "none" when left out. */
+  readonly order?: LeaseOrder | undefined;
+  /** Where the group begins in a partition that it has never read; left out: `share.auto.offset.reset`. */
+  readonly from?: "earliest" | "latest" | undefined;
+  /** The node itself waits, and bounds how often: it does not count among the long polls. */
+  readonly internal?: true;
+  /** Ends the wait at once; what was leased meanwhile is handed back and counts as no delivery. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Its bytes are the garbage collector's. */
+export interface LeasedRecord extends ReadRecord {
+  readonly topic: string;
+  readonly partition: number;
+  /** Names this delivery of this record to this group, and cannot be guessed; URL-safe, under 100 characters. */
+  readonly lease: string;
+  /** From 1. A delivery that a leader did not live to see the end of may go uncounted. */
+  readonly deliveryCount: number;
+}
+
+export interface Leased {
+  readonly ok: true;
+  /** Those of one partition stand together, by offset. None: the wait is over. */
+  readonly records: readonly LeasedRecord[];
+  /** For how long they are leased, ms. */
+  readonly leaseMs: number;
+}
+
+export type Settlement = { readonly lease: string } & (
+  | { readonly type: "ack" }
+  /** It comes again, after `delayMs` at the earliest; or is given up, if this was its last delivery. `reason`: for the
+   *  headers of the dead letter. */
+  | { readonly type: "nack"; readonly delayMs?: number; readonly reason?: string }
+  /** It is given up now. */
+  | { readonly type: "reject"; readonly reason?: string }
+  /** The lease ends `leaseMs` from now; left out: as long as it was given for. */
+  | { readonly type: "extend"; readonly leaseMs?: number }
+);
+
+export interface SettleRequest {
+  readonly groupId: string;
+  /** Of any topics and partitions. */
+  readonly settlements: readonly Settlement[];
+  /** Leases of other topics are refused with `topic_authorization_failed`; left out: every topic. */
+  readonly allows?: ((topic: string) => boolean) | undefined;
+}
+
+export interface Settled {
+  readonly ok: true;
+  /** In the order asked for. null: done, and committed where it must outlive a leader. `invalid_record_state`: that lease
+   *  is over (time was up, it was settled before, another node leads). `invalid_request`: it is no lease. */
+  readonly outcomes: readonly (Refusal | null)[];
+}
+
+/** How far a group is in one partition. */
+export interface ShareProgress {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+  /** All before it is done. */
+  readonly startOffset: number;
+  /** Offsets from there to the high watermark that are not done; -1: the partition's leader did not tell. */
+  readonly lag: number;
+}
+
+export interface ShareVerbs {
+  /** Leases what is available, of partitions in turn; on any node. Partitions without a leader are passed over, and waited
+   *  for. Refuses: inconsistent_group_protocol (a group of another kind), invalid_group_id, invalid_request,
+   *  unknown_topic_or_partition, overloaded (too many wait), unsupported_version (the cluster's level), and as
+   *  coordinators do. */
+  lease(request: LeaseRequest): Promise<Leased | Refusal>;
+  /** Each by itself; on any node. Cost: one write for each partition, shared with whoever settles meanwhile. */
+  settle(request: SettleRequest): Promise<Settled | Refusal>;
+  /** Of the partitions that the group has begun, by topic and partition. Refuses group_id_not_found. */
+  progress(
+    groupId: string,
+  ): Promise<{ readonly ok: true; readonly partitions: readonly ShareProgress[] } | Refusal>;
+}
