@@ -6,10 +6,13 @@
 // What is written for other nodes or for a later start stands in a table beside its codec, each row with `since: level`:
 // commands (cluster/commands.ts), columns of snapshots (cluster/cluster-snapshot.ts), packets (consensus/wire/
 // packet-kinds.ts). A row above the committed level is not written, so every member understands what it is sent, and a
-// node may go back to the program before until the level is raised.
+// node may go back to the program before until the level is raised. Routes and Kafka's APIs have a `since` too, so that a
+// half-upgraded cluster answers alike at each node; anything else asks `levels.refusal("share groups", 3)`.
 //
 // To add something, give it `since` the newest level here; when a release can do that one already, begin the next.
 // test/tidy/formats.test.ts holds what each level writes, byte for byte, and fails when a row was forgotten.
+
+import { refuse, type Refusal } from "./errors.ts";
 
 /** Levels that a program can do, both inclusive. */
 export type LevelRange = readonly [oldest: number, newest: number];
@@ -23,7 +26,7 @@ export interface Program {
 }
 
 /** Level 1 was a node alone, before there was a release; nobody reads it any more. */
-export const thisProgram: Program = { levels: [2, 2] };
+export const thisProgram: Program = { levels: [2, 3] };
 
 export interface Level {
   readonly level: number;
@@ -71,6 +74,14 @@ export class Levels implements LevelsTold {
   /** Whether what its table has since that level may be written now. */
   writes(name: string, since: number): boolean {
     return sinceOf(this.program, name, since) <= this.written;
+  }
+
+  /** Why `what` ("share groups", for a person) cannot be used yet: unsupported_version; null: it can. */
+  refusal(what: string, since: number): Refusal | null {
+    if (this.writes(what, since)) return null;
+    const [level, wanted] = [this.written, sinceOf(this.program, what, since)];
+    const detail = `Cannot use ${what}: the cluster works in level ${level}, and ${wanted} is wanted. Finish its upgrade first: rivulet cluster upgrade`;
+    return refuse("unsupported_version", detail, { members: { level, wanted } });
   }
 
   /** Whether this program knows it at all. */

@@ -266,6 +266,8 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
   };
   try {
     if (services.closing.aborted && route.resource !== "public") return told({ refused: stopping });
+    const early = route.since === undefined ? null : refuseLevel(services, route, route.since);
+    if (early !== null) return told({ refused: early });
     const call = openRoute(services, context, route);
     if (!wantsMore(services, context, call)) return handle(call, told);
     return openRouteBehind(services, context, { route, first: call }).then(
@@ -275,6 +277,10 @@ function answerRouted(services: Services, context: RequestContext, route: Route)
   } catch (thrown) {
     return told({ thrown });
   }
+}
+
+function refuseLevel({ broker }: Services, { method, path }: Route, since: number): Refusal | null {
+  return broker.levels.refusal(`${method} ${path}`, since);
 }
 
 /** That it was allowed is in the audit log already; this says that it was done. */

@@ -55,6 +55,8 @@ export interface RouteDeclaration<Q extends Fields, H extends Fields> {
   /** "{topic}", "{topicId}", "{partition}", "{group}", "{id}", "{name}" and "{node}" are parameters. */
   readonly path: string;
   readonly summary: string;
+  /** The first level that has it (src/levels.ts): refused with unsupported_version below. Left out: every level. */
+  readonly since?: number;
   readonly action: Action;
   /** "named_in_body": the handler asks about each resource that it finds there. */
   readonly resource: Exclude<Resource["type"], "user" | "delegation_token"> | "named_in_body";

@@ -13,7 +13,8 @@ import type { NodeState } from "../cluster/node-registry.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
 import type { RecoveryPlan } from "../cluster/recovery.ts";
 import type { Refusal } from "../errors.ts";
-import type { LevelRange } from "../levels.ts";
+import type { LevelRange, Levels } from "../levels.ts";
+import type { BrokerStatus } from "./broker-status.ts";
 import type { AbortedTransaction } from "../partition/aborted-transactions.ts";
 import type {
   Acks,
@@ -372,25 +373,6 @@ export interface PartitionLeader {
   readonly http: string | null;
 }
 
-export interface BrokerStatus {
-  readonly nodeId: number;
-  readonly clusterId: string;
-  readonly version: string;
-  /** Confirmed term of the controller. */
-  readonly term: number;
-  readonly ready: boolean;
-  /** It answers local reads, with a majority or without. */
-  readonly readyForReads: boolean;
-  readonly region: string | null;
-  /** Why the node is not ready, or null. */
-  readonly reason: string | null;
-  /** What somebody should look after though the node works. */
-  readonly warnings: readonly string[];
-  readonly topics: number;
-  readonly partitions: number;
-  readonly uptimeMs: number;
-}
-
 export interface CheckOnly {
   /** Nothing is changed: the answer is what it would be, as far as this node knows (a topic's id is all zeros). */
   readonly validateOnly?: boolean;
@@ -593,6 +575,8 @@ export interface Broker {
   readonly schemas: () => Promise<Registry>;
   /** Share groups and their leases, loaded at the first call. */
   readonly shares: () => Promise<ShareVerbs>;
+  /** What the cluster's level allows, as far as this node has heard. It can rise while the node runs. */
+  readonly levels: Pick<Levels, "written" | "writes" | "refusal">;
   status(): BrokerStatus;
   metrics(): Readonly<Record<string, number>>;
   /** Stops taking appends, drains, closes. Idempotent. */

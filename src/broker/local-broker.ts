@@ -19,7 +19,8 @@ import type { LargeBatches } from "../partition/large-batches.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import { appendAudit } from "./audit-topic.ts";
-import type { Broker, BrokerStatus, ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
+import type { Broker, ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts";
+import type { BrokerStatus } from "./broker-status.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { groupVerbs } from "./coordinators.ts";
@@ -152,6 +153,10 @@ export class LocalBroker implements Broker {
   /** One round of retention now; settles when it is done. For tests and operators. */
   runRetention(): Promise<void> {
     return this.#parts.retention.run();
+  }
+
+  get levels(): Broker["levels"] {
+    return this.#parts.host.levels;
   }
 
   status(): BrokerStatus {

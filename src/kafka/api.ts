@@ -14,7 +14,7 @@ import type { Services } from "./services.ts";
 /** One request, beside what it says. */
 export interface Call {
   readonly services: Services;
-  /** All that are answered here. */
+  /** All that this program has, of whatever level. */
   readonly apis: readonly Api[];
   readonly api: Api;
   readonly version: number;
@@ -59,6 +59,8 @@ export interface ApiOf<Q extends Fields, S extends Fields> {
   readonly versionTold?: number;
   /** First version with compact lengths and tagged fields; Infinity: none. */
   readonly flexible: number;
+  /** The first level that has it (src/levels.ts): below, it is neither told nor answered. Left out: every level. */
+  readonly since?: number;
   /** Answered to a client that has not logged in. */
   readonly beforeLogin?: true;
   readonly request: Q;
@@ -72,6 +74,14 @@ export type Api = ApiOf<Fields, Fields>;
 /** Checks the handler against the tables. */
 export function api<const Q extends Fields, const S extends Fields>(row: ApiOf<Q, S>): Api {
   return row;
+}
+
+/** Whether the cluster's level has an API or a feature. */
+export function isInLevel(
+  { name, since }: { readonly name: string; readonly since?: number },
+  { broker }: Services,
+): boolean {
+  return since === undefined || broker.levels.writes(name, since);
 }
 
 /** Thrown by a handler: the connection ends without an answer, as Kafka's would. */

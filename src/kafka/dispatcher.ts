@@ -21,7 +21,7 @@ import type { Fields, Write } from "../schema/field.ts";
 import { WireReader } from "../schema/wire-reader.ts";
 import { WireWriter } from "../schema/wire-writer.ts";
 import type { AnswerRoom } from "./answer-room.ts";
-import { ConnectionEnd, type Api, type Call } from "./api.ts";
+import { ConnectionEnd, isInLevel, type Api, type Call } from "./api.ts";
 import { apis } from "./api-table.ts";
 import { apiVersions, unknownVersionAnswer } from "./apis/18-api-versions.ts";
 import type { HostPort } from "./addresses.ts";
@@ -130,11 +130,15 @@ export class Dispatcher {
     const { api, version, clientId, correlationId } = head;
     const { budget, session, handedOver: ahead } = client;
     session.admit(api, wasHeldBack);
+    const early =
+      api.since === undefined ? null : this.#services.broker.levels.refusal(api.name, api.since);
+    if (early !== null) throw new ConnectionEnd(early.detail);
     const { caller } = session;
     const { security } = this.#services;
     if (version < 0) {
+      const answered = apis.filter((one) => isInLevel(one, this.#services));
       const oldest = { api, version: 0, correlationId };
-      const parts = await budget.run(written(oldest, unknownVersionAnswer(apis)));
+      const parts = await budget.run(written(oldest, unknownVersionAnswer(answered)));
       return { parts, release: () => undefined };
     }
     const { promise, resolve: handedOver } = Promise.withResolvers<void>();

@@ -268,7 +268,7 @@ function snapshot(at: number): Uint8Array {
   });
   for (const [kind, fields] of Object.entries(commands))
     if (kind !== "raiseLevel" && kind !== "formatCluster")
-      state.apply({ kind, ...fields } as unknown as Command, 1_000);
+      state.apply({ kind, ...fields, levels: [2, at] } as unknown as Command, 1_000);
   return encodeState(state);
 }
 

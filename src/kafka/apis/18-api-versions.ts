@@ -1,7 +1,7 @@
 // Which APIs and versions there are. The first thing that a client asks, before it says who it is.
 
 import { errorCodes } from "../errors.ts";
-import { api, type Api } from "../api.ts";
+import { api, isInLevel, type Api } from "../api.ts";
 import { array, bool, int16, int32, int64, string } from "../../schema/field.ts";
 
 export const apiVersions = api({
@@ -44,10 +44,13 @@ export const apiVersions = api({
       (clusterId !== null && clusterId !== here.clusterId);
     if (isMistaken) return { errorCode: errorCodes.rebootstrapRequired, apiKeys: [] };
     const hasTransactions = services.broker.transactions.isEnabled;
-    const told = features.slice(0, hasTransactions ? undefined : 1);
+    const told = features
+      .slice(0, hasTransactions ? undefined : 1)
+      .filter((one) => isInLevel(one, services));
+    const answered = apis.filter((one) => isInLevel(one, services));
     return {
       errorCode: 0,
-      apiKeys: keysOf(apis.filter(({ key }) => hasTransactions || !transactionKeys.has(key))),
+      apiKeys: keysOf(answered.filter(({ key }) => hasTransactions || !transactionKeys.has(key))),
       // Version 3 cannot say that a feature may be off (KAFKA-17011).
       supportedFeatures: told.map(({ name, level }) => {
         return { name, minVersion: version < 4 ? 1 : 0, maxVersion: level };
@@ -61,10 +64,10 @@ export const apiVersions = api({
   },
 });
 
-/** In the order in which they came: consumer groups of KIP-848, transactions of KIP-890. */
+/** In the order in which they came: consumer groups of KIP-848, transactions of KIP-890. `level` is Kafka's, `since` ours. */
 const features = [
-  { name: "group.version", level: 1 },
-  { name: "transaction.version", level: 2 },
+  { name: "group.version", level: 1, since: 2 },
+  { name: "transaction.version", level: 2, since: 2 },
 ];
 /** Told once the cluster's level has transactions, so that every node of a half-upgraded cluster answers alike. */
 const transactionKeys: ReadonlySet<number> = new Set([24, 25, 26, 27, 28, 65, 66]);
