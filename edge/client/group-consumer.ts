@@ -30,6 +30,8 @@ export interface GroupOptions {
   readonly isolation?: "committed" | "uncommitted" | undefined;
   /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
   readonly schema?: boolean | undefined;
+  /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
+  readonly fields?: readonly string[] | undefined;
   /** Stops it as stop() does. */
   readonly signal?: AbortSignal;
 }

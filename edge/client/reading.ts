@@ -27,6 +27,8 @@ export interface ReadOptions {
   readonly isolation?: "committed" | "uncommitted" | undefined;
   /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
   readonly schema?: boolean | undefined;
+  /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
+  readonly fields?: readonly string[] | undefined;
   /** What counts as the end of the log. "leader" (default): the leader's word. "local": what the node has. "bounded=5s": that, if
    *  it is no older, else as "linearizable". "linearizable": all that was acknowledged before. */
   readonly consistency?:
@@ -76,13 +78,9 @@ type Place = Start | { readonly before: string | number };
  *  which the node would take for all. */
 export function startQuery(
   from: Place,
-  {
-    partitions,
-    where,
-    isolation,
-    schema,
-  }: Pick<ReadOptions, "schema" | "partitions" | "where" | "isolation">,
+  options: Pick<ReadOptions, "schema" | "fields" | "partitions" | "where" | "isolation">,
 ): URLSearchParams {
+  const { partitions, where, isolation } = options;
   if (partitions?.length === 0) {
     const message = "Cannot read: partitions is an empty list; leave it out for all";
     throw new RivuletError(message, { code: "invalid_option" });
@@ -92,13 +90,13 @@ export function startQuery(
     partition: partitions,
     where,
     isolation,
-    ...decoding({ schema }),
+    ...decoding(options),
   });
 }
 
 /** As text, so that a long keeps its digits. */
-export const decoding = ({ schema }: Pick<ReadOptions, "schema">) =>
-  schema && { decode: true, as: "auto" };
+export const decoding = ({ schema, fields }: Pick<ReadOptions, "schema" | "fields">) =>
+  (schema || fields) && { decode: schema, fields: fields?.join(), as: "auto" };
 
 export function readAsk(
   topic: string,

@@ -37,6 +37,8 @@ export interface ConsumeOptions {
   readonly isolation?: "committed" | "uncommitted" | undefined;
   /** true: the node decodes Avro, Protobuf and JSON Schema records, for json() and text(). */
   readonly schema?: boolean | undefined;
+  /** Only these members of JSON values, cut out at the node: `["id", "address.city"]`. */
+  readonly fields?: readonly string[] | undefined;
   readonly signal?: AbortSignal;
   /** Retention passed the position. Absent: next() rejects with `gap`. A function: it is told, and reading goes on. */
   readonly onGap?: (gap: Gap) => void;

@@ -26,6 +26,12 @@ export const timestampSchema = {
   description: "ms since the Unix epoch",
 } as const satisfies Schema;
 
+export const fieldsSchema = {
+  type: "string",
+  description:
+    "Only these members of JSON values, like id,address.city,items.sku; `as` defaults to json",
+} as const satisfies Schema;
+
 export const decodeSchema = {
   type: "boolean",
   default: false,

@@ -2,7 +2,7 @@
 
 import { limits } from "../../src/limits.ts";
 import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
-import { offsetSchema, partitionSchema, decodeSchema } from "./basic-schemas.ts";
+import { offsetSchema, partitionSchema, decodeSchema, fieldsSchema } from "./basic-schemas.ts";
 import { isolationSchema } from "./isolation.ts";
 
 const text: Schema = { type: "string" };
@@ -259,6 +259,7 @@ export const groupShapes = {
     },
     as: { type: "string", enum: ["auto", "base64", "json"], default: "auto" },
     decode: decodeSchema,
+    fields: fieldsSchema,
   }),
   GroupRecords: answer(
     {
@@ -336,5 +337,6 @@ export interface GroupBodies {
     readonly waitMs?: number;
     readonly as?: "auto" | "base64" | "json";
     readonly decode?: boolean;
+    readonly fields?: string;
   };
 }

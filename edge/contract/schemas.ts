@@ -58,7 +58,7 @@ const schemaRead: Schema = {
 };
 const decodeError: Schema = {
   ...text,
-  description: "decode=true: why it is shown as it is stored",
+  description: "decode=true or fields: why it is shown as it is stored",
 };
 const decoded = {
   keyJson: { description: "decode=true" },

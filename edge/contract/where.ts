@@ -138,7 +138,7 @@ function field(path: readonly string[], test: Test<string>): Test<WhereRecord> {
 }
 
 /** At each of the separators that stands outside quotes; null: a quote is not closed. */
-function split(text: string, separators: string): readonly string[] | null {
+export function split(text: string, separators: string): readonly string[] | null {
   const parts: string[] = [];
   let start = 0;
   for (let at = 0; at < text.length; at = text[at] === '"' ? stringEnd(text, at) : at + 1) {
@@ -151,7 +151,7 @@ function split(text: string, separators: string): readonly string[] | null {
 }
 
 /** Without its quotes, all of which are closed. */
-function plain(text: string): string {
+export function plain(text: string): string {
   const start = text.indexOf('"');
   if (start < 0) return text;
   const end = stringEnd(text, start);

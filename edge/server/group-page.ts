@@ -5,6 +5,7 @@
 
 import { readEnd, type FetchResponse, type Isolation } from "../../src/broker/broker.ts";
 import type { Refusal } from "../../src/errors.ts";
+import { storedBytes } from "./filter-ahead.ts";
 import type { Held } from "./group-member.ts";
 import { fetchInTurn, takeFairly, type PageRoom } from "./page.ts";
 import { RecordReader } from "./record-reader.ts";
@@ -59,7 +60,8 @@ export async function readGroupPage(
       : fetched.partitions;
     if ("ok" in partitions) return partitions;
     const page = pageOf(partitions, held, request);
-    services.security.quotas.charge(context.caller, "consumer_byte_rate", page.bytes);
+    const bytes = typeof request.as === "string" ? page.bytes : storedBytes(fetched);
+    services.security.quotas.charge(context.caller, "consumer_byte_rate", bytes);
     return page;
   } finally {
     fetched.release();

@@ -19,9 +19,9 @@ import { followingConsistency } from "./session.ts";
 import { LongPoll } from "./long-poll.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
-import { usualForm } from "./record-text.ts";
+import { shownAs, type ShownAs } from "./record-text.ts";
 
-type Poll = BodyTypes["GroupPoll"];
+type Poll = Omit<BodyTypes["GroupPoll"], "as"> & { readonly as: ShownAs };
 
 /** Text that is made in one go. */
 const pageBytes = 131_072;
@@ -49,9 +49,11 @@ export async function memberOf(
 export async function handlePoll(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("GroupPoll");
   if (!body.ok) return call.refuse(body);
+  const shown = shownAs(body.value);
+  if (!shown.ok) return call.refuse(shown);
   const member = await memberOf(call, body.value);
   if ("ok" in member) return call.refuse(member);
-  const poll = new GroupPolling(call, body.value, member);
+  const poll = new GroupPolling(call, { ...body.value, as: shown.as }, member);
   const unreadable = () =>
     call.forbiddenTopics(
       "read",
@@ -109,7 +111,7 @@ class GroupPolling {
 
   /** Pages until there is enough; for the first record it waits, at most until the member has to be heard again. */
   async #read(): Promise<Refusal | null> {
-    const { maxRecords = 500, maxBytes = 1_048_576, decode, as = usualForm(decode) } = this.#poll;
+    const { maxRecords = 500, maxBytes = 1_048_576, decode, as } = this.#poll;
     const consistency = await followingConsistency(this.#call, this.#member.assignment);
     for (;;) {
       const { missing, heartbeatMs } = this.#member;
@@ -141,6 +143,7 @@ class GroupPolling {
       }
       const isFull = this.#records.length >= maxRecords || this.#bytes >= maxBytes;
       if (page.records.length === 0 || isFull || page.lag === 0) return null;
+      if (typeof as !== "string") await this.#call.step();
     }
   }
 

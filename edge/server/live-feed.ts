@@ -64,7 +64,8 @@ export class LiveFeeds {
     // Who shares decoded events must have the same rights on schemas.
     const host = services.security.mode === "off" ? "" : decodeFor?.host;
     const decode = decodeFor && JSON.stringify([decodeFor.principal, host, decodeFor.narrowed]);
-    const key = `${topicId} ${as} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
+    const form = typeof as === "string" ? as : JSON.stringify([as.form, as.fields.text]);
+    const key = `${topicId} ${form} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
     const known = this.#feeds.get(key);
     if (known !== undefined) return known;
     const feed = new LiveFeed(services, subject, () => void this.#feeds.delete(key));
@@ -245,6 +246,8 @@ export class LiveFeed {
     }
     if ("over" in taken) return this.#finish(taken);
     this.#publish(taken);
+    // Few bytes of events may have been much work.
+    if (typeof this.#subject.as !== "string") await this.#services.steps.next(this.#address);
     return true;
   }
 

@@ -23,7 +23,12 @@ import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import { RecordReader } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
-import { recordTextOrBytes, type ShownAs } from "./record-text.ts";
+import {
+  projectedBytes,
+  projectedBytesMax,
+  recordTextOrBytes,
+  type ShownAs,
+} from "./record-text.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
 import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -115,6 +120,8 @@ export async function readPage(services: Services, request: PageRequest): Promis
       readers.push(new RecordReader(part, rotated[i].offset));
     }
     const { address } = context.request;
+    // A small batch may unpack to much, and few bytes of it be shown.
+    if (typeof request.as !== "string" && request.likelyBytes) await services.steps.next(address);
     if (context.turn === null) await services.pageBudget.take(address, costOf(fetched, request));
     const filter =
       request.filter &&
@@ -278,7 +285,8 @@ function refusedPart(
   return { ...refusal, members };
 }
 
-/** Each partition gives its share in turn, then what is left of the room goes round again. */
+/** Each partition gives its share in turn, then what is left of the room goes round again. It may end before the room
+ *  does, when much was projected. */
 export function takeFairly<Text extends Utf8Text>(
   readers: readonly RecordReader[],
   room: PageRoom,
@@ -287,7 +295,7 @@ export function takeFairly<Text extends Utf8Text>(
   const { maxRecords, maxBytes, as, filter } = room;
   const records: Text[] = [];
   const share = Math.max(1, Math.floor(maxRecords / Math.max(1, readers.length)));
-  let bytes = 0;
+  let [bytes, projected] = [0, 0];
   for (let before = -1; before < records.length;) {
     before = records.length;
     for (const reader of readers) {
@@ -295,6 +303,8 @@ export function takeFairly<Text extends Utf8Text>(
         const cursor = reader.peekWanted(filter);
         if (cursor === null) break;
         if (records.length >= maxRecords) return { records, bytes, full: true };
+        if (projected >= projectedBytesMax) return { records, bytes, full: false };
+        projected += projectedBytes(cursor, as);
         const text = textOf(cursor, reader, as);
         const more = utf8Length(text) + 1;
         if (records.length > 0 && bytes + more > maxBytes) return { records, bytes, full: true };

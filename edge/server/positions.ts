@@ -13,7 +13,7 @@ import {
 } from "../../src/broker/broker.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import { decodeSchema } from "../contract/basic-schemas.ts";
+import { decodeSchema, fieldsSchema } from "../contract/basic-schemas.ts";
 import { isolationSchema } from "../contract/isolation.ts";
 import { offsetSchema, partitionSchema } from "../contract/schemas.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -59,6 +59,7 @@ export const readFields = {
   partition: { schema: partitionSchema, repeated: true },
   isolation: { schema: isolationSchema },
   decode: { schema: decodeSchema },
+  fields: { schema: fieldsSchema },
   ...filterFields,
 } as const satisfies Fields;
 

@@ -172,10 +172,8 @@ export class ReadAnswer {
       this.#scannedBytes += page.scannedBytes;
       this.#lastScannedBytes = page.scannedBytes;
       metrics.recordsRead += page.records.length;
-      this.#call.charge(
-        "consumer_byte_rate",
-        this.#request.filter === null ? page.bytes : page.scannedBytes,
-      );
+      const isWhole = this.#request.filter === null && typeof this.#request.as === "string";
+      this.#call.charge("consumer_byte_rate", isWhole ? page.bytes : page.scannedBytes);
       const over = this.#isOver(page, waitMs === 0 || this.wait.signal.aborted);
       if (over || page.records.length > 0) {
         if (page.historyAgeMs !== undefined) setAgeHeader(context, page.historyAgeMs);

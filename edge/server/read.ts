@@ -26,7 +26,7 @@ import { filterOf } from "./record-filter.ts";
 import { respond } from "./response-headers.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { streamed } from "./streamed.ts";
-import { usualForm } from "./record-text.ts";
+import { shownAs } from "./record-text.ts";
 
 const pageFields = {
   ...readFields,
@@ -171,8 +171,11 @@ function readFrom(
 ): Answering {
   const { query } = call;
   if (!start.ok) return call.refuse(start);
-  const { decode, as = usualForm(decode) } = query;
-  if (as === "raw") return readRawValue(call, view, start.positions[0]);
+  if (query.as === "raw") return readRawValue(call, view, start.positions[0]);
+  const { decode, fields } = query;
+  const shown = shownAs({ as: query.as, decode, fields });
+  if (!shown.ok) return call.refuse(shown);
+  const { as } = shown;
   if (query.before !== undefined) {
     const { last = Infinity, maxBytes = Infinity } = query;
     const { maximum, default: usual } = pageFields.maxRecords.schema;

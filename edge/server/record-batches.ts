@@ -182,7 +182,16 @@ export function wantsBatches({ context }: RouteContext): boolean {
 }
 
 /** What chooses single records has no meaning for whole batches. */
-const ofRecords = ["maxRecords", "as", "decode", "key", "keyPrefix", "header", "where"] as const;
+const ofRecords = [
+  "maxRecords",
+  "as",
+  "decode",
+  "fields",
+  "key",
+  "keyPrefix",
+  "header",
+  "where",
+] as const;
 
 /** One fetch; the first batch comes whole, also when it begins before the position. */
 export async function readBatches(call: RouteContext, wanted: BatchesWanted): Promise<HttpAnswer> {

@@ -5,15 +5,38 @@
 
 import { Buffer, isUtf8 } from "node:buffer";
 import { cutUtf8, decodeUtf8, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
+import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { escapedLength, escapeInto } from "./json-escape.ts";
 import { isJson } from "./json-reader.ts";
+import { parseProjection, type Projection } from "./projection.ts";
 
-export type ShownAs = "auto" | "base64" | "json" | "preview";
+type Form = "auto" | "base64" | "json" | "preview";
 
-/** How records are shown where a request does not say. */
-export const usualForm = (decode: boolean | undefined): ShownAs => (decode ? "json" : "auto");
+/** A form, for all of a value or for some of its fields. */
+export type ShownAs = Form | { readonly form: Form; readonly fields: Projection };
+
+/** How a request wants its records shown, or what is wrong with its `fields`. */
+export function shownAs(asked: {
+  readonly as?: Form | undefined;
+  readonly decode?: boolean | undefined;
+  readonly fields?: string | undefined;
+}): { readonly ok: true; readonly as: ShownAs } | Refusal {
+  if (asked.fields === undefined)
+    return { ok: true, as: asked.as ?? (asked.decode ? "json" : "auto") };
+  const fields = parseProjection(asked.fields);
+  return "ok" in fields ? fields : { ok: true, as: { form: asked.as ?? "json", fields } };
+}
+
+/** Bytes of values that are projected in one go: the size of what comes out does not bound that work. */
+export const projectedBytesMax = 262_144;
+
+/** What the record counts towards projectedBytesMax. */
+export function projectedBytes(cursor: RecordCursor, as: ShownAs): number {
+  if (typeof as === "string") return 0;
+  return cursor.decoded?.value?.json?.length ?? Math.max(0, cursor.valueLength);
+}
 
 /** Of a value with as=preview: more would stall a page that shows it. */
 const previewBytesMax = 200_000;
@@ -27,6 +50,8 @@ interface Source {
 
 /** The record that the cursor stands on; with its topic's name, unless that is null. */
 export function recordText(cursor: RecordCursor, source: Source, as: ShownAs): string {
+  if (typeof as !== "string")
+    return beforeValue(cursor, source, as.form) + projectedMembers(cursor, as) + afterValue(cursor);
   const value = cursor.decoded?.value
     ? decodedMembers("value", cursor, as)
     : valueMember(cursor.value, as);
@@ -36,7 +61,7 @@ export function recordText(cursor: RecordCursor, source: Source, as: ShownAs): s
 /** The same, but a record with a large text comes as owned bytes. As a string it is copied three times, and only a full
  *  collection gives that memory back. */
 export function recordTextOrBytes(cursor: RecordCursor, source: Source, as: ShownAs): Utf8Text {
-  if (cursor.decoded?.value) return recordText(cursor, source, as);
+  if (cursor.decoded?.value || typeof as !== "string") return recordText(cursor, source, as);
   const { value } = cursor;
   const [before, after] = [beforeValue(cursor, source, as), afterValue(cursor)];
   if (as !== "auto" || value === null || value.length < largeValueBytesMin || !isUtf8(value))
@@ -49,7 +74,7 @@ export function recordTextOrBytes(cursor: RecordCursor, source: Source, as: Show
   return bytes;
 }
 
-function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: ShownAs): string {
+function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: Form): string {
   const type =
     cursor.batch.timestampType === "LogAppendTime" ? ',"timestampType":"LogAppendTime"' : "";
   const start = topic === null ? "{" : `{"topic":${JSON.stringify(topic)},`;
@@ -61,7 +86,7 @@ function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: Sho
 }
 
 /** Its JSON is shown as if that were stored. */
-function decodedMembers(name: "key" | "value", cursor: RecordCursor, as: ShownAs): string {
+function decodedMembers(name: "key" | "value", cursor: RecordCursor, as: Form): string {
   const { json, schemaId, error } = cursor.decoded![name]!;
   const note =
     json === undefined
@@ -72,11 +97,31 @@ function decodedMembers(name: "key" | "value", cursor: RecordCursor, as: ShownAs
   return `${name === "key" ? bytesMember(name, bytes, as) : valueMember(bytes, as)},${note}`;
 }
 
+/** A value that has no fields comes as it is, and says so: without it the record would look like a tombstone. */
+function projectedMembers(
+  { value, decoded }: RecordCursor,
+  { form, fields }: Exclude<ShownAs, Form>,
+): string {
+  if (value === null) return valueMember(null, form);
+  const { json, schemaId, error = notProjected } = decoded?.value ?? {};
+  const isRead = decoded?.value === undefined && value.length <= limits.jsonValueCharsMax;
+  const text = isRead ? decodeUtf8(value) : (json ?? null);
+  const kept = text === null ? null : fields.apply(text);
+  const note = schemaId === undefined ? "" : `,"valueSchemaId":${schemaId}`;
+  if (kept !== null)
+    return (form === "json" ? `"valueJson":${kept}` : valueMember(encodeUtf8(kept), form)) + note;
+  const whole = valueMember(json === undefined ? value : encodeUtf8(json), form);
+  return `${whole}${note},"valueError":${JSON.stringify(error)}`;
+}
+
+const notProjected =
+  "The value is shown whole: fields needs a JSON object or list of at most 4 MiB";
+
 function afterValue(cursor: RecordCursor): string {
   return cursor.headerCount === 0 ? ',"headers":[]}' : `,"headers":${headersText(cursor)}}`;
 }
 
-function valueMember(bytes: Uint8Array | null, as: ShownAs): string {
+function valueMember(bytes: Uint8Array | null, as: Form): string {
   if (as === "preview" && bytes !== null && bytes.length > previewBytesMax) {
     return `${bytesMember("value", cutUtf8(bytes, previewBytesMax), as)},"valueBytes":${bytes.length}`;
   }
@@ -87,7 +132,7 @@ function valueMember(bytes: Uint8Array | null, as: ShownAs): string {
   return bytesMember("value", bytes, as);
 }
 
-function bytesMember(name: "key" | "value", bytes: Uint8Array | null, as: ShownAs): string {
+function bytesMember(name: "key" | "value", bytes: Uint8Array | null, as: Form): string {
   if (as === "base64") return `"${name}Base64":${bytes === null ? "null" : base64Text(bytes)}`;
   if (bytes === null) return `"${name}":null`;
   const text = decodeUtf8(bytes);

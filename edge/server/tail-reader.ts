@@ -21,7 +21,7 @@ import { filterAhead } from "./filter-ahead.ts";
 import { outOfRange, tooManyToTail } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
-import { recordText, type ShownAs } from "./record-text.ts";
+import { projectedBytes, projectedBytesMax, recordText, type ShownAs } from "./record-text.ts";
 import type { Services } from "./services.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 
@@ -176,7 +176,7 @@ export class TailReader {
   /** Moves on over what look() found, up to where another reader stands (null: over all of it). */
   take({ indexes, fetched, filter }: Found, end: TailReader | null): Taken {
     if ("ok" in fetched) return { over: fetched };
-    const written = { text: "", records: 0 };
+    const written = { text: "", records: 0, projected: 0 };
     let hasMoved = false;
     try {
       for (const [i, part] of fetched.partitions.entries()) {
@@ -227,7 +227,7 @@ export class TailReader {
 
   /** Events of the records that are wanted, each with the cursor behind it. */
   #write(
-    written: { text: string; records: number },
+    written: { text: string; records: number; projected: number },
     place: Place,
     {
       part,
@@ -239,7 +239,8 @@ export class TailReader {
     const log = new RecordReader(part, place.offset);
     let record = log.peekWanted(filter);
     for (; record !== null && record.offset < endOffset; record = log.peekWanted(filter)) {
-      if (written.text.length >= eventCharsMax) break;
+      if (written.text.length >= eventCharsMax || written.projected >= projectedBytesMax) break;
+      written.projected += projectedBytes(record, as);
       const data = dataLines(recordText(record, { topic: null, partition: place.partition }, as));
       place.offset = record.offset + 1;
       written.text += `id: ${this.id}\n${data}\n`;

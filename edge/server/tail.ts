@@ -17,7 +17,7 @@ import { route, type Fields, type Route } from "./route.ts";
 import { followingConsistency } from "./session.ts";
 import { TailConnection, type TailStart } from "./tail-connection.ts";
 import { whileAllowed } from "./while-allowed.ts";
-import { usualForm } from "./record-text.ts";
+import { shownAs } from "./record-text.ts";
 
 const tailHeaders = {
   [headerNames.lastEventId]: {
@@ -79,6 +79,8 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   }
   const filter = filterOf(call);
   if (filter !== null && "ok" in filter) return call.refuse(filter);
+  const shown = shownAs(call.query);
+  if (!shown.ok) return call.refuse(shown);
   const resumed = lastEventId === undefined || lastEventId === "" ? null : lastEventId;
   const start = await resolveStart(services, {
     view,
@@ -97,9 +99,9 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { name: topic, topicId } = view;
   const { positions } = start;
   const partitions = start.all ? null : positions.map(({ partition }) => partition);
-  const { decode = false, as = usualForm(decode), isolation = "committed" } = call.query;
+  const { decode = false, isolation = "committed" } = call.query;
   const decodeFor = decode ? call.caller : undefined;
-  const subject = { topic, topicId, as, decodeFor, isolation, filter, partitions };
+  const subject = { topic, topicId, as: shown.as, decodeFor, isolation, filter, partitions };
   return events(call, { subject, positions });
 }
 

@@ -53,6 +53,8 @@ test.each(["AVRO", "PROTOBUF", "JSON"] as const)(
       { valueJson: order, valueSchemaId: id },
       { value: null },
     ]);
+    const [some] = (await client.read(type, { schema: true, fields: ["lines.count"] })).records;
+    expect(some.json()).toEqual({ lines: order.lines.map(({ count }) => ({ count })) });
   },
 );
 
