@@ -29,6 +29,8 @@ export interface RecoveryOrder {
   readonly stay: Readonly<Record<string, ReplicaIdentity>> | null;
   /** Of the others: the incarnation of the metadata's replica here, which stands aside. */
   readonly aside?: number;
+  /** Of a notice: the recovery takes place once all these nodes have theirs. Left out when it is known not to. */
+  readonly survivors?: readonly number[] | undefined;
   /** Single partitions are recovered: the other replicas here go on as they are. */
   readonly othersStay?: true;
   /** The first half is done. */

@@ -2,7 +2,8 @@
 //
 //   every survivor halts its replicas and tells its copies --> the best of each log --> orders: "you are its only voter"
 //       --> each survivor writes down a notice of its order: from then on the recovery needs nobody to drive it
-//       --> each starts anew by its order (node/recovering.ts), when told to or when another one that has done so calls
+//       --> each starts anew by its order (node/recovering.ts): when told to, when another one that has done so calls, or
+//           when it has asked all others and each has its notice
 //       --> the one with the controller replaces all other replicas: they begin with nothing, as learners
 //
 // A person asks for it, with the cluster's id: what was answered and lies on lost nodes alone is gone. The cluster goes
@@ -31,6 +32,7 @@ const verbs = {
   copies: "recovery-copies",
   halt: "recovery-halt",
   notice: "recovery-notice",
+  hasNotice: "recovery-has-notice",
   order: "recovery-order",
 } as const;
 
@@ -68,6 +70,9 @@ interface Copies {
 /** By node id. */
 type Told = ReadonlyMap<number, Copies>;
 
+/** Of a recovery whose order does not come. */
+export type Outcome = "takes place" | "called off" | "unknown";
+
 /** What a recovery asks of the node as a whole. */
 export interface Survivor {
   /** It has started by an order, whose second half is not done yet. */
@@ -76,8 +81,12 @@ export interface Survivor {
   keeps(logId: string): boolean;
   /** For a while its replicas say nothing to those of other nodes, so that they commit nothing. */
   halt(): void;
-  /** Writes the order down, to be obeyed when a node calls that has obeyed its own. */
+  /** Writes the order down as a notice, and stays halted until the outcome is known. Throws Fault where the halt is over. */
   expect(order: RecoveryOrder): void;
+  /** After a no it never takes that notice. */
+  hasNotice(recovery: number): boolean;
+  /** Set by who can ask the other survivors. */
+  outcomeOf: (notice: RecoveryOrder) => Promise<Outcome>;
   /** Writes the order down and starts the node anew. */
   obey(order: RecoveryOrder): void;
 }
@@ -113,6 +122,10 @@ export class Recovery {
       survivor.expect(head as RecoveryOrder);
       return Promise.resolve({ head: null });
     });
+    calls.serve(verbs.hasNotice, ({ head }) =>
+      Promise.resolve({ head: survivor.hasNotice(head as number) }),
+    );
+    survivor.outcomeOf = (notice) => this.#outcomeOf(notice);
     calls.serve(verbs.order, ({ head }) => {
       const order = head as RecoveryOrder;
       if (order.othersStay !== true && parts.controller.reachesLeader) throw stillLed;
@@ -173,6 +186,20 @@ export class Recovery {
     const own = orders.get(nodeId);
     if (own !== undefined) survivor.obey(own);
     return plan;
+  }
+
+  /** Nobody obeys before all have their notice, so one no calls it off. So does a controller with a leader: halted nodes elect
+   *  none, so those that counted as lost are back and have gone on. */
+  async #outcomeOf({ recovery, survivors = [] }: RecoveryOrder): Promise<Outcome> {
+    const { calls, controller, nodeId } = this.#parts;
+    const ask = (to: number) =>
+      calls.call({ to, verb: verbs.hasNotice, head: recovery, timeoutMs: askMs }).then(
+        ({ head }) => head === true,
+        () => null,
+      );
+    const answers = await Promise.all(survivors.filter((to) => to !== nodeId).map(ask));
+    if (answers.includes(false) || controller.reachesLeader) return "called off";
+    return answers.includes(null) ? "unknown" : "takes place";
   }
 
   async #tell(to: number, verb: string, head: unknown): Promise<void> {
@@ -360,7 +387,7 @@ function clusterOrders(
   const stay = keptOf([controller!, ...partitions]);
   const orders = new Map<number, RecoveryOrder>();
   for (const [nodeId, { copies }] of told) {
-    const own = { recovery, alone: keptOn(nodeId, stay) };
+    const own = { recovery, survivors: [...told.keys()], alone: keptOn(nodeId, stay) };
     const aside = copies.get(controllerLogId)?.replica.incarnation ?? 0;
     const leads = stay[controllerLogId].nodeId === nodeId;
     orders.set(nodeId, leads ? { ...own, stay } : { ...own, stay: null, aside });

@@ -174,7 +174,9 @@ export class PeerSide {
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
     const onResume = () => this.#connected().forEach((other) => this.#host?.onUp(other));
     const restart = (why: Fault) => this.end({ why, next: "restart" });
-    this.survivor = dir === null ? null : new SurvivingNode({ world, dir, onResume, restart });
+    const { recovery = 0 } = this.#identity;
+    this.survivor =
+      dir === null ? null : new SurvivingNode({ world, dir, recovery, onResume, restart });
   }
 
   /** Why this node may be cut off from the others; null: nobody has refused it. */

@@ -81,6 +81,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       keeps: () => false,
       halt: () => undefined,
       expect: () => undefined,
+      hasNotice: () => false,
+      outcomeOf: () => Promise.resolve("unknown" as const),
       obey: (given: RecoveryOrder) => void (this.order = given),
     };
     const broker = await createBroker({

@@ -118,6 +118,72 @@ test.each([
   60_000,
 );
 
+test.each(["go on running", "restart"])(
+  "survivors that are cut off between notice and order, and %s, acknowledge nothing",
+  (then) => {
+    using site = new Site(1);
+    const { node, write, lose, recover, check } = formed(site, 7, [1, 6, 7]);
+    site.await(write(1));
+    site.run(1_000);
+    lose([3, 4, 5]);
+    intercept(site, node(1), "recovery-order", () => {
+      for (const near of [1, 2])
+        for (const far of [6, 7]) {
+          site.network.cut(near, far);
+          site.network.cut(far, near);
+        }
+      return false;
+    });
+    site.await(recover(1));
+    if (then === "restart")
+      for (const nodeId of [6, 7]) {
+        node(nodeId).kill();
+        node(nodeId).start();
+      }
+    site.run(45_000);
+    expect(site.await(write(6))).toMatchObject({ ok: false });
+    check();
+  },
+  60_000,
+);
+
+test("survivors that all have their notice finish a recovery whose orders never came", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
+  site.await(write(2));
+  lose([3, 4, 5]);
+  intercept(site, node(1), "recovery-order", () => (node(1).kill(), true));
+  void recover(1);
+  site.run(2_000);
+  node(1).start();
+  site.run(15_000);
+  expect(node(2).broker!.controller.reachesLeader).toBe(true);
+  check();
+}, 60_000);
+
+test.each([
+  ["one has no notice", "recovery-notice"],
+  ["the lost nodes are back", "recovery-order"],
+])(
+  "survivors go on as before where %s",
+  (_, verb) => {
+    using site = new Site(1);
+    const { node, write, lose, recover, check } = formed(site, 6, [2, 6]);
+    site.await(write(2));
+    lose([3, 4, 5]);
+    const isLast = (to: number) => verb === "recovery-order" || to === 6;
+    intercept(site, node(1), verb, (to) => isLast(to) && (node(1).kill(), true));
+    void recover(1);
+    site.run(2_000);
+    if (verb === "recovery-order") for (const nodeId of [3, 4, 5]) node(nodeId).start();
+    site.run(45_000);
+    // A recovery would have moved the offsets far on.
+    expect(site.await(write(2))).toMatchObject({ offset: 1 });
+    check();
+  },
+  60_000,
+);
+
 test("survivors do not begin an unused partition beside its chosen copy", () => {
   using site = new Site(1);
   const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
