@@ -483,13 +483,13 @@ describe("a bit that flips in the rows", () => {
 });
 
 /** Node 1, which leads in the log's first term, lets so many records go; every replica saves its state for that. */
-async function deleteFirst(cluster: TestCluster, records: number): Promise<void> {
+async function deleteFirst(
+  cluster: TestCluster,
+  records: number,
+  prevTerm = cluster.on(1).replica.role.term,
+): Promise<void> {
   const { replica } = cluster.on(1);
-  const start = {
-    index: logIndex(records + 2),
-    prevTerm: replica.role.term,
-    offset: offset(records),
-  };
+  const start = { index: logIndex(records + 2), prevTerm, offset: offset(records) };
   expect(await cluster.until(replica.advanceLogStart(start))).toEqual({ ok: true });
 }
 
@@ -523,4 +523,27 @@ test("a log that begins with a damaged record, where retention stops, can get a 
   await cluster.until(cluster.on(1).replica.changeMembers({ voters: [a.id], learners: [b.id] }));
   await write(cluster, 20, 3);
   await cluster.heard(words(0, 23));
+});
+
+test("so can one that begins in the middle of a flat file that is lost", async () => {
+  const cluster = new TestCluster();
+  cluster.journal.cacheBytesMax = 0;
+  Object.assign(cluster.journal, { fileBytesMax: 400_000, fileRowsMax: 30 });
+  await cluster.add(2);
+  const [a, b] = cluster.nodes;
+  for (let i = 0; i < 100; i += 1) a.store.segments.failNext("write", "storage_full");
+  cluster.group("g", [a]);
+  void cluster.on(1).replica.lead();
+  await write(cluster, 0, 25);
+  const { term: written } = cluster.on(1).replica.role;
+  a.crash();
+  const { files } = a.store.disk;
+  files.delete([...files.keys()].sort()[0]);
+  await a.start();
+  await cluster.until(cluster.on(1).replica.lead());
+  await deleteFirst(cluster, 3, written);
+  b.create("g", { incarnation: 1, voters: [] });
+  await cluster.until(cluster.on(1).replica.changeMembers({ voters: [a.id], learners: [b.id] }));
+  await write(cluster, 25, 3);
+  await cluster.heard(cluster.on(1).machine.said);
 });

@@ -475,3 +475,20 @@ test("a disk that is full while the next file begins stops the journal until the
   expect(journal.healthState).toBe("ok");
   await journal.close();
 });
+
+test("a flush that a start has found, though it was never synced, survives a power cut", async () => {
+  for (let seed = 0; seed < 8; seed++) {
+    const world = new StillWorld(seed);
+    const one = await rig(new SimulatedStore({ random: () => world.random() }));
+    const replica = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
+    await write(one, replica, [planAt(1)]);
+    // The process is killed between the write and its sync.
+    const { disk } = one.store;
+    const append = disk.append.bind(disk);
+    disk.append = (given) => append({ ...given, sync: false });
+    await write(one, replica, [planAt(2)]);
+    const started = await rig(one.store.crash("process"));
+    expect(await read(started, replica, 2)).toEqual([2]);
+    expect(await read(await rig(started.store.crash("power")), replica, 2)).toEqual([2]);
+  }
+});

@@ -216,6 +216,6 @@ export const journalMutants: readonly Mutant[] = [
     return { table: this.#table, rows: [], files: await this.#locate(files), lastFrame: nextFrame - 1, nextFrame,
       nextFile: spare.number, spareReady: true, unsynced: this.#relaxed, notes: this.#notes };
     const last = this.#last;`,
-    test: "test/journal/journal-model.test.ts",
+    test: "test/journal/journal-faults.test.ts",
   },
 ];
