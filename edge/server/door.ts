@@ -33,6 +33,7 @@ import { Deadlines } from "./deadlines.ts";
 import { Encoders } from "./content-encoding.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import { clusterRoutes } from "./cluster.ts";
+import { durableStreamsPath } from "./compat/durable-streams/path.ts";
 import { connectPath } from "./connect/path.ts";
 import { connectorRoutes } from "./connect/routes.ts";
 import { answerConsole, isConsolePath } from "./console.ts";
@@ -216,6 +217,11 @@ const otherApis: readonly OtherApi[] = [
     id: "registry",
     path: registryPath,
     load: async () => (await import("./registry/api.ts")).answerRegistry,
+  },
+  {
+    id: "durable-streams",
+    path: durableStreamsPath,
+    load: async () => (await import("./compat/durable-streams/api.ts")).answerDurableStreams,
   },
   {
     id: "connect",

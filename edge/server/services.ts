@@ -2,6 +2,7 @@
 
 import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
+import type { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
 import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
@@ -51,6 +52,8 @@ export interface DoorOptions {
   readonly jobs?: () => Promise<Jobs>;
   /** Likewise. */
   readonly views?: () => Promise<Views>;
+  /** Likewise. */
+  readonly durableStreams?: () => Promise<DurableStreams>;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
   /** Its port is bound beyond loopback. */

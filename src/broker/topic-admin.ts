@@ -14,6 +14,7 @@ import type { ReplicaHost } from "../consensus/replica.ts";
 import {
   auditTopic,
   collisionKey,
+  durableStreamsTopic,
   isInternalTopic,
   jobsTopic,
   topicNameFault,
@@ -203,7 +204,11 @@ export class TopicAdmin {
   async #makeInternal(name: string): Promise<Topic | Refusal> {
     const created = await this.#submitNew({
       name,
-      ...({ [auditTopic]: auditShape, [jobsTopic]: jobsShape }[name] ?? internalShape),
+      ...({
+        [auditTopic]: auditShape,
+        [durableStreamsTopic]: durableStreamsShape,
+        [jobsTopic]: jobsShape,
+      }[name] ?? internalShape),
     });
     if (!("ok" in created) || !isOvertaken(created)) return created;
     return this.#parts.topics.byName(name) ?? unknownTopic(name);
@@ -399,6 +404,12 @@ const jobsShape = {
   partitions: 1,
   factor: null,
   configs: { "cleanup.policy": "compact", "max.message.bytes": "1048588" },
+};
+
+/** One batch holds a subscription's cursors in all streams. */
+const durableStreamsShape = {
+  ...jobsShape,
+  configs: { ...jobsShape.configs, "max.message.bytes": "8388608" },
 };
 
 /** Kept for 90 days whatever its size, so that no flood pushes events out. No default of the node changes that. */

@@ -24,6 +24,7 @@ export function collisionKey(name: string): string {
 }
 
 export const auditTopic = "__audit_log";
+export const durableStreamsTopic = "__durable_streams";
 export const jobsTopic = "__jobs";
 
 const internalNames: ReadonlySet<string> = new Set([
@@ -31,6 +32,7 @@ const internalNames: ReadonlySet<string> = new Set([
   "__transaction_state",
   "__share_group_state",
   auditTopic,
+  durableStreamsTopic,
   jobsTopic,
 ]);
 

@@ -7,6 +7,7 @@ import { registryPath } from "../../edge/server/registry/path.ts";
 import type { DoorLogLine } from "../../edge/server/services.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
+import { lazyDurableStreams } from "../durable-streams/lazy-streams.ts";
 import type { Jobs } from "../jobs/job.ts";
 import { schemasTopic } from "../registry/topic.ts";
 import type { Security } from "../security/security.ts";
@@ -60,13 +61,10 @@ async function openDoor(
   const advertised = options.peer?.advertiseHttp ?? null;
   const peer = options.peer?.advertisePeer ?? options.peer?.listen;
   const own = [http, peer ?? http].map(({ host }) => host.toLowerCase());
-  const mirrors = new LazyMirrors({
-    world,
-    broker,
-    security,
-    secrets: options.jobs?.secrets,
-    warn: (message, more) => log.write("warn", message, more),
-  });
+  const warn = (message: string, more: Record<string, unknown>) => log.write("warn", message, more);
+  const { secrets, allowPrivate = [] } = options.jobs ?? {};
+  const mirrors = new LazyMirrors({ world, broker, security, secrets, warn });
+  const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
   const door = createDoor({
     broker,
     slabs,
@@ -79,6 +77,7 @@ async function openDoor(
       mirrors: () => mirrors.open(),
       jobs: () => jobs.open(),
       views: views.open,
+      durableStreams: durableStreams.open,
       allowDeploy: options.jobs?.allowDeploy ?? false,
       tls: told,
       peer: peer && addressText(peer),
@@ -97,8 +96,10 @@ async function openDoor(
     onKafkaClient,
   });
   mirrors.start();
+  durableStreams.start();
   const stop: Served["stop"] = (how) => {
     mirrors.close();
+    durableStreams.close();
     views.close();
     return served.stop(how);
   };

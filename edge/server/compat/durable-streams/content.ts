@@ -1,0 +1,61 @@
+// Between bodies and records: a stream of JSON has a record for each message, any other has one for each append.
+
+import { Buffer } from "node:buffer";
+import { joinBytes } from "../../../../src/bytes/join.ts";
+import { decodeUtf8, decodeUtf8Lenient, encodeUtf8 } from "../../../../src/bytes/unicode.ts";
+import { streamLimits } from "../../../../src/durable-streams/limits.ts";
+import { isJsonType, mediaTypeOf } from "../../../../src/durable-streams/names.ts";
+import { invalid, Rejection } from "../../../../src/durable-streams/rejection.ts";
+import { isJson, JsonFault, JsonReader } from "../../json-reader.ts";
+
+/** None for an empty body, and for an empty list. Messages keep their text, so no number loses a digit. */
+export function valuesOf(body: Uint8Array, contentType: string): Uint8Array[] {
+  const { appendBytesMax } = streamLimits;
+  if (body.length > appendBytesMax) throw tooLarge(`${appendBytesMax} bytes, got ${body.length}`);
+  if (body.length === 0) return [];
+  if (!isJsonType(contentType)) return [body];
+  const text = decodeUtf8(body);
+  if (text === null) throw invalid("The body is not valid UTF-8");
+  try {
+    return messagesOf(new JsonReader(text)).map(encodeUtf8);
+  } catch (thrown) {
+    throw thrown instanceof JsonFault ? invalid(`The body is not JSON: ${thrown.message}`) : thrown;
+  }
+}
+
+function messagesOf(reader: JsonReader): string[] {
+  const messages: string[] = [];
+  if (reader.kind() === "list") {
+    reader.open("list");
+    while (reader.more("list", messages.length === 0))
+      if (messages.push(reader.raw()) > streamLimits.appendMessagesMax)
+        throw tooLarge(`${streamLimits.appendMessagesMax} messages`);
+  } else messages.push(reader.raw());
+  reader.finish();
+  return messages;
+}
+
+const tooLarge = (most: string) => new Rejection("PAYLOAD_TOO_LARGE", `An append may have ${most}`);
+
+export function bodyOf(values: readonly Uint8Array[], contentType: string): string | Uint8Array {
+  return isJsonType(contentType) ? listOf(values) : joinBytes(values);
+}
+
+/** What another door wrote that is not JSON becomes a string: one such record must not stop every reader for good. */
+function listOf(values: readonly Uint8Array[]): string {
+  const texts = values.map(decodeUtf8Lenient);
+  return `[${texts.map((text) => (isJson(text) ? text : JSON.stringify(text))).join(",")}]`;
+}
+
+/** Server-sent events can carry only text. */
+export const needsBase64 = (contentType: string): boolean =>
+  !isJsonType(contentType) && !mediaTypeOf(contentType).startsWith("text/");
+
+/** For one connection: the text of each page's event. */
+export function eventTexts(contentType: string): (values: readonly Uint8Array[]) => string {
+  if (isJsonType(contentType)) return listOf;
+  if (needsBase64(contentType)) return (values) => Buffer.concat(values).toString("base64");
+  // An append may end in the middle of a character.
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  return (values) => decoder.decode(joinBytes(values), { stream: true });
+}

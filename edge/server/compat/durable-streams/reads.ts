@@ -1,0 +1,180 @@
+// HEAD and GET of a stream: catching up, long polls and server-sent events (the protocol's sections 5.5 to 5.8, and 10).
+
+import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
+import { offsetText, parseOffset, topicOf } from "../../../../src/durable-streams/names.ts";
+import { invalid } from "../../../../src/durable-streams/rejection.ts";
+import type { Extent, Page } from "../../../../src/durable-streams/streams.ts";
+import { granted } from "../../../../src/errors.ts";
+import type { World } from "../../../../src/world.ts";
+import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
+import { LongPoll } from "../../long-poll.ts";
+import { respond } from "../../response-headers.ts";
+import { payDebt, throttle } from "../../throttling.ts";
+import { bare, demand, setEnd, type Call } from "./call.ts";
+import { bodyOf, eventTexts, needsBase64 } from "./content.ts";
+
+/** The protocol leaves it to the server. Proxies end what is silent for 30 s, and the protocol's suite waits for 20. */
+const longPollMs = 15_000;
+/** Then the reader comes back, and a CDN can join it with others. */
+const eventsMs = 60_000;
+/** Cursors count intervals of 20 s from this day on. */
+const cursorEpoch = Date.UTC(2024, 9, 9);
+const cursorMs = 20_000;
+
+interface Read extends Call {
+  readonly from: number;
+  /** The one that the reader was given last. */
+  readonly cursor: string | null;
+}
+
+export async function describeStream({ http, durable, path }: Call): Promise<HttpAnswer> {
+  const stream = await durable.streams.find(path);
+  setEnd(http, await durable.streams.extentOf(stream));
+  http.setHeader("rivulet-topic", topicOf(path));
+  if (stream.ttlSeconds !== null) http.setHeader("stream-ttl", String(stream.ttlSeconds));
+  if (stream.expiresAt !== null) http.setHeader("stream-expires-at", stream.expiresAt);
+  return bare(http, 200, stream.contentType);
+}
+
+export async function readStream(call: Call): Promise<HttpAnswer> {
+  const { http, durable, path } = call;
+  const { offset, live, cursor } = queryOf(http.context.search);
+  granted((await throttle(http, "consumer_byte_rate")) ?? {});
+  let extent = await durable.streams.extentOf(await durable.streams.use(path));
+  const from = offset === "now" ? extent.tail : offset === "start" ? extent.start : offset;
+  const read = { ...call, from, cursor };
+  if (live === "sse") return events(read, extent, await pageOf(read, extent, from));
+  if (live !== null && from === extent.tail && !extent.isClosed) {
+    const [poll, before] = [new LongPoll(http, longPollMs), extent];
+    extent = await poll.during(() => durable.streams.grown(before, poll), rightOf(call));
+    demand(http, "read", path);
+  }
+  const page = await pageOf(read, extent, from);
+  const { isUpToDate, isEnd } = standing(extent, page);
+  setEnd(http, { tail: page.next, isClosed: isEnd });
+  if (isUpToDate) http.setHeader("stream-up-to-date", "true");
+  if (live !== null && !isEnd)
+    http.setHeader("stream-cursor", nextCursor(http.services.world, cursor));
+  if (live !== null && page.next === from) return bare(http, 204);
+  if (offset !== "now" && isKnown(read, extent, { page, isLive: live !== null }))
+    return bare(http, 304);
+  const type = extent.stream.contentType;
+  return respond(http.context, { status: 200, type }, bodyOf(page.values, type));
+}
+
+function queryOf(search: string) {
+  const query = new URLSearchParams(search);
+  const [text, live] = [query.get("offset"), query.get("live")];
+  if (query.getAll("offset").length > 1) throw invalid("offset may be given once");
+  if (live !== null && live !== "long-poll" && live !== "sse")
+    throw invalid("live must be long-poll or sse");
+  if (live !== null && text === null) throw invalid(`live=${live} needs an offset`);
+  const offset =
+    text === null || text === "-1" ? "start" : text === "now" ? text : parseOffset(text);
+  return { offset, live, cursor: query.get("cursor") } as const;
+}
+
+async function pageOf({ http, durable }: Call, extent: Extent, from: number): Promise<Page> {
+  const page = await durable.streams.read(extent, from);
+  http.charge(
+    "consumer_byte_rate",
+    page.values.reduce((sum, { length }) => sum + length, 0),
+  );
+  return page;
+}
+
+function standing({ tail, isClosed }: Extent, { next }: Page) {
+  return { isUpToDate: next === tail, isEnd: next === tail && isClosed };
+}
+
+/** Sets the headers for caches; true: the caller has this very answer. */
+function isKnown(
+  { http, from }: Read,
+  extent: Extent,
+  { page, isLive }: { page: Page; isLive: boolean },
+) {
+  const { isUpToDate, isEnd } = standing(extent, page);
+  const tag = `"${extent.stream.topicId}:${from}:${page.next}${isEnd ? ":c" : ""}"`;
+  const scope = http.services.security.mode === "off" ? "public" : "private";
+  // "Up to date" from a cache would hide newer appends from a reader that does not go on live.
+  const age = isUpToDate && !isLive ? "no-cache" : "max-age=60, stale-while-revalidate=300";
+  http.setHeader("etag", tag);
+  http.setHeader("cache-control", `${scope}, ${age}`);
+  return http.context.headers["if-none-match"]?.includes(tag) ?? false;
+}
+
+/** Always beyond the one that was sent, so that a cache cannot answer a reader with its own last answer. */
+function nextCursor(world: World, sent: string | null): string {
+  const current = Math.floor((world.now() - cursorEpoch) / cursorMs);
+  if (sent === null || !/^\d{1,15}$/.test(sent) || Number(sent) < current) return String(current);
+  return String(Number(sent) + 1 + Math.floor(world.random() * (3_600_000 / cursorMs)));
+}
+
+const rightOf =
+  ({ http, path }: Call) =>
+  () =>
+    http.may("read", { type: "topic", name: topicOf(path) })
+      ? null
+      : http.forbiddenTopics("read", [topicOf(path)]);
+
+/** Whatever goes wrong after the first page ends the answer: the reader comes back, and hears it as a status. */
+function events(read: Read, extent: Extent, page: Page): HttpAnswer {
+  const { http } = read;
+  const body: LiveBody = (line) => {
+    const poll = new LongPoll(http, eventsMs);
+    let isThere = true;
+    let goOn: (() => void) | undefined;
+    poll.signal.addEventListener("abort", () => goOn?.());
+    const send = async (): Promise<void> => {
+      for await (const text of eventsOf(read, poll, { extent, page })) {
+        if (poll.signal.aborted) return;
+        if (!line.write(encodeUtf8(text))) await new Promise<void>((resolve) => (goOn = resolve));
+      }
+    };
+    const end = (): void => (isThere ? line.end() : undefined);
+    poll.during(send, rightOf(read)).then(end, end);
+    return {
+      drained: () => goOn?.(),
+      left() {
+        isThere = false;
+        poll.drop();
+      },
+    };
+  };
+  if (needsBase64(extent.stream.contentType)) http.setHeader("stream-sse-data-encoding", "base64");
+  http.setHeader("cache-control", "no-cache, no-transform");
+  http.setHeader("x-accel-buffering", "no");
+  return respond(http.context, { status: 200, type: "text/event-stream" }, body);
+}
+
+async function* eventsOf(read: Read, poll: LongPoll, first: { extent: Extent; page: Page }) {
+  const { http, durable } = read;
+  let { extent, page } = first;
+  const textOf = eventTexts(extent.stream.contentType);
+  // Within one answer it must not go back, as a fresh jitter could make it.
+  const least = Number(nextCursor(http.services.world, read.cursor));
+  for (;;) {
+    const { isUpToDate, isEnd } = standing(extent, page);
+    const streamCursor = String(Math.max(least, Number(nextCursor(http.services.world, null))));
+    const control = {
+      streamNextOffset: offsetText(page.next),
+      ...(isEnd ? { streamClosed: true } : { streamCursor }),
+      ...(isUpToDate && { upToDate: true }),
+    };
+    const data = page.values.length === 0 ? "" : eventText("data", textOf(page.values));
+    yield data + eventText("control", JSON.stringify(control));
+    if (isEnd) return;
+    await payDebt(http, "consumer_byte_rate");
+    if (isUpToDate) extent = await durable.streams.grown(extent, poll);
+    if (poll.leftMs === 0 || poll.signal.aborted) return;
+    page = await pageOf(read, extent, page.next);
+  }
+}
+
+/** Every kind of line end in the data begins a new field, so none can end the event. Readers drop one leading space. */
+function eventText(name: string, data: string): string {
+  const lines = data
+    .split(/\r\n|\r|\n/)
+    .map((line) => `data:${line.startsWith(" ") ? " " : ""}${line}\n`);
+  return `event: ${name}\n${lines.join("")}\n`;
+}

@@ -1,0 +1,175 @@
+// What the topic __durable_streams holds: all that is true of streams and subscriptions beside the streams' records.
+//
+//   key                       value, as JSON
+//   stream/PATH               Stream
+//   subscription/ID           Subscription
+//   cursor/ID/TOPIC-ID        the offset up to which the subscription's workers have acknowledged the stream
+//   key                       the seed from which webhooks' signatures and workers' tokens are made
+
+import type { Caller } from "../authorize.ts";
+import type { TextRecord } from "../broker/folded-log.ts";
+import { matches } from "./names.ts";
+
+export interface Stream {
+  readonly path: string;
+  readonly topicId: string;
+  /** "creating": its first content is not written yet. "deleted": it stays while forks read its records. */
+  readonly state: "creating" | "live" | "deleted";
+  readonly contentType: string;
+  /** Stream-TTL and Stream-Expires-At; at most one of both is set. */
+  readonly ttlSeconds: number | null;
+  readonly expiresAt: string | null;
+  /** When it expires unless it is used, or its creation is given up; ms since the epoch. */
+  readonly deadline: number | null;
+  readonly fork: Fork | null;
+}
+
+export interface Fork {
+  /** Its path, which no other stream can have while the fork lives. */
+  readonly source: string;
+  /** As they were asked for. */
+  readonly offset: number;
+  readonly subOffset: number;
+  /** Offsets below are the source's; offset 0 of the fork's own topic is this one. */
+  readonly base: number;
+}
+
+export interface SubscriptionConfig {
+  readonly pattern: string | null;
+  /** Paths, sorted. */
+  readonly streams: readonly string[];
+  readonly delivery:
+    | { readonly type: "webhook"; readonly url: string }
+    | { readonly type: "pull-wake"; readonly stream: string };
+  readonly leaseMs: number;
+  readonly description: string | null;
+}
+
+export interface Subscription {
+  readonly id: string;
+  /** Tells it from an earlier one of the same id. */
+  readonly nonce: string;
+  readonly createdAt: number;
+  readonly config: SubscriptionConfig;
+  /** config.streams, and what was added and removed since. */
+  readonly named: readonly string[];
+  /** With whose rights it looks at streams. */
+  readonly owner: Pick<Caller, "principal" | "narrowed" | "host">;
+  /** Of the root of streams, as the owner reached it. */
+  readonly rootUrl: string;
+  /** Of the newest wake. */
+  readonly generation: number;
+  /** null: it is idle. */
+  readonly wake: Wake | null;
+}
+
+/** Times are ms since the epoch. */
+export interface Wake {
+  /** When to tell of it, or to tell again; null: it was told. */
+  readonly dueAt: number | null;
+  readonly failures: number;
+  /** null: no worker has it yet. */
+  readonly leaseUntil: number | null;
+  readonly holder: string | null;
+}
+
+export class CatalogTable {
+  readonly streams = new Map<string, Stream>();
+  readonly subscriptions = new Map<string, Subscription>();
+  /** Those of all streams. */
+  readonly topicIds = new Set<string>();
+  seed: string | null = null;
+  /** By subscription and topic id. */
+  readonly #cursors = new Map<string, Map<string, number>>();
+  /** By the source's path. */
+  readonly #forkCounts = new Map<string, number>();
+  /** By subscription: the paths that its pattern finds. */
+  readonly #found = new Map<string, Set<string>>();
+
+  apply({ key, value }: TextRecord): void {
+    const [kind, id, topicId] = key.split("/", 3);
+    const row: unknown = JSON.parse(value ?? "null");
+    if (kind === "stream") this.#setStream(key.slice("stream/".length), row as Stream | null);
+    else if (kind === "subscription") this.#setSubscription(id, row as Subscription | null);
+    else if (kind === "cursor") this.#setCursor(id, topicId, row as number | null);
+    else if (kind === "key") this.seed = row as string | null;
+  }
+
+  hasForks(path: string): boolean {
+    return this.#forkCounts.has(path);
+  }
+
+  /** By topic id. A stream without a cursor came after the subscription, and all of it is new. */
+  cursorsOf(id: string): ReadonlyMap<string, number> {
+    return this.#cursors.get(id) ?? new Map();
+  }
+
+  /** The paths of streams that its pattern finds, in whichever state. */
+  foundBy(id: string): ReadonlySet<string> {
+    return this.#found.get(id) ?? new Set();
+  }
+
+  #setStream(path: string, stream: Stream | null): void {
+    const before = this.streams.get(path);
+    if (before !== undefined) this.#count(before, -1);
+    if (stream === null) {
+      this.streams.delete(path);
+      for (const found of this.#found.values()) found.delete(path);
+      return;
+    }
+    this.#count(stream, 1);
+    this.streams.set(path, stream);
+    if (before !== undefined) return;
+    for (const { id, config } of this.subscriptions.values())
+      if (finds(config, path)) this.#found.get(id)?.add(path);
+  }
+
+  #count({ topicId, fork }: Stream, change: 1 | -1): void {
+    if (change === 1) this.topicIds.add(topicId);
+    else this.topicIds.delete(topicId);
+    if (fork === null) return;
+    const count = (this.#forkCounts.get(fork.source) ?? 0) + change;
+    if (count === 0) this.#forkCounts.delete(fork.source);
+    else this.#forkCounts.set(fork.source, count);
+  }
+
+  #setSubscription(id: string, subscription: Subscription | null): void {
+    if (subscription === null) {
+      this.subscriptions.delete(id);
+      this.#found.delete(id);
+      return;
+    }
+    this.subscriptions.set(id, subscription);
+    if (this.#found.has(id)) return;
+    const paths = [...this.streams.keys()].filter((path) => finds(subscription.config, path));
+    this.#found.set(id, new Set(paths));
+  }
+
+  #setCursor(id: string, topicId: string, offset: number | null): void {
+    const cursors = this.#cursors.get(id) ?? new Map<string, number>();
+    if (offset === null) cursors.delete(topicId);
+    else cursors.set(topicId, offset);
+    if (cursors.size === 0) this.#cursors.delete(id);
+    else this.#cursors.set(id, cursors);
+  }
+}
+
+/** Never the stream that its own wakes go to: each would cause the next. */
+export function finds({ pattern, delivery }: SubscriptionConfig, path: string): boolean {
+  const isOwn = delivery.type === "pull-wake" && delivery.stream === path;
+  return pattern !== null && !isOwn && matches(pattern, path);
+}
+
+const record = (key: string, row: unknown): TextRecord => ({
+  key,
+  value: row === null ? null : JSON.stringify(row),
+});
+
+/** The records that set a row, or with null remove it. */
+export const rows = {
+  stream: (path: string, stream: Stream | null) => record(`stream/${path}`, stream),
+  subscription: (id: string, row: Subscription | null) => record(`subscription/${id}`, row),
+  cursor: ({ id }: Pick<Subscription, "id">, topicId: string, offset: number | null) =>
+    record(`cursor/${id}/${topicId}`, offset),
+  seed: (seed: string) => record("key", seed),
+};

@@ -1,0 +1,116 @@
+// Durable Streams on one node: who is made from what, and the round in which the catalog's leader does what nobody asks for.
+//
+//   creation, streams, subscriptions      any node, for the door (edge/server/compat/durable-streams)
+//   catalog (__durable_streams)           settings, forks, deadlines, cursors, leases
+//   a topic for each stream               its records, and in their headers its writers' state
+//
+// Source: the Durable Streams Protocol (durable-streams/durable-streams on GitHub), as of June 2026.
+
+import { durableStreamsTopic } from "../cluster/topic-names.ts";
+import { Fault, granted } from "../errors.ts";
+import { Outbound } from "../outbound.ts";
+import { pause } from "../world.ts";
+import type { CatalogTable } from "./catalog-table.ts";
+import { Catalog } from "./catalog.ts";
+import { create, type Wish } from "./creation.ts";
+import type { DurableStreamsParts } from "./lazy-streams.ts";
+import { Lifetimes } from "./lifetimes.ts";
+import type { StreamLog } from "./stream-log.ts";
+import { Streams, type StreamParts } from "./streams.ts";
+import { Subscriptions } from "./subscriptions.ts";
+import { Waker } from "./waker.ts";
+import { attemptMs } from "./wakes.ts";
+
+/** Between rounds: so many changes are taken together. */
+const roundMsMin = 20;
+/** No change of the catalog tells of a right that was given, or of a topic that another door deleted. */
+const roundMsMax = 10_000;
+const retryMs = 1_000;
+
+export class DurableStreams {
+  readonly streams: Streams;
+  readonly lifetimes: Lifetimes;
+  readonly subscriptions: Subscriptions;
+  readonly catalog: Catalog;
+  /** --allow-private */
+  readonly allowPrivate: readonly string[];
+  readonly #parts: DurableStreamsParts & StreamParts;
+  readonly #waker: Waker;
+
+  constructor(parts: DurableStreamsParts, signal: AbortSignal) {
+    const { world, broker, allowPrivate } = parts;
+    const catalog = (this.catalog = new Catalog(world, broker));
+    const lifetimes = (this.lifetimes = new Lifetimes({ world, broker, catalog }));
+    this.#parts = { ...parts, catalog, lifetimes };
+    const streams = (this.streams = new Streams(this.#parts));
+    const subscriptions = (this.subscriptions = new Subscriptions({ ...this.#parts, streams }));
+    const outbound = new Outbound({ world, allowPrivate, signal, timeoutMs: attemptMs });
+    this.allowPrivate = allowPrivate;
+    this.#waker = new Waker({ ...this.#parts, streams, subscriptions, outbound });
+    void this.#keepHouse(signal).finally(() => outbound.close());
+  }
+
+  create(wish: Wish): ReturnType<typeof create> {
+    return create({ ...this.#parts, streams: this.streams }, wish);
+  }
+
+  async #keepHouse(signal: AbortSignal): Promise<void> {
+    const { world, warn } = this.#parts;
+    while (!signal.aborted) {
+      this.streams.forgetDeleted();
+      let restMs = retryMs;
+      try {
+        if (this.catalog.isLedHere) restMs = await this.#round(signal);
+      } catch (cause) {
+        // A Fault is the cluster's trouble, of which others tell.
+        if (!(cause instanceof Fault)) warn("A round of Durable Streams failed", { cause });
+      }
+      await pause(world, restMs, signal);
+    }
+  }
+
+  /** Does what is due, and waits for a deadline, a change of the catalog, or a record for an idle subscription. Answers the
+   *  ms to rest after it. */
+  async #round(signal: AbortSignal): Promise<number> {
+    const { world, broker } = this.#parts;
+    const { state: table, offset } = await this.catalog.current();
+    // Taken before the step, so that what comes during it ends the wait.
+    const watched = this.#watched(table).map((log) => ({ log, offset: log.known.end }));
+    const dueAt = nextDeadline(table);
+    await Promise.all([this.lifetimes.sweep(table), this.#waker.step()]);
+    const positions = [
+      { topic: durableStreamsTopic, offset },
+      ...watched.map((one) => ({ topic: one.log.topic, offset: one.offset })),
+    ].map((place) => ({ ...place, partition: 0, maxBytes: 1 }));
+    const maxWaitMs = Math.max(0, Math.min(dueAt - world.now(), roundMsMax));
+    const wanted = { positions, maxBytes: 1, minBytes: 1, maxWaitMs, signal };
+    const fetched = granted(await broker.records.fetch(wanted));
+    fetched.release();
+    const [catalog, ...others] = fetched.partitions;
+    const grown = watched.filter(
+      (one, at) => !others[at].ok || others[at].lastStableOffset > one.offset,
+    );
+    const heads = await Promise.allSettled(grown.map(({ log }) => log.head()));
+    const hasMoved =
+      granted(catalog).lastStableOffset > offset ||
+      heads.some(({ status }) => status === "fulfilled");
+    // What is overdue or cannot be read must not keep a core busy.
+    return hasMoved || (maxWaitMs > 0 && grown.length === 0) ? roundMsMin : retryMs;
+  }
+
+  #watched({ subscriptions }: CatalogTable): StreamLog[] {
+    const idle = [...subscriptions.values()].filter(({ wake }) => wake === null);
+    const links = idle.flatMap((subscription) => this.subscriptions.linksOf(subscription));
+    return [
+      ...new Set(links.flatMap(({ stream }) => (stream ? [this.streams.logOf(stream)] : []))),
+    ];
+  }
+}
+
+function nextDeadline({ streams, subscriptions }: CatalogTable): number {
+  let next = Infinity;
+  for (const { deadline } of streams.values()) next = Math.min(next, deadline ?? next);
+  for (const { wake } of subscriptions.values())
+    next = Math.min(next, wake?.dueAt ?? next, wake?.leaseUntil ?? next);
+  return next;
+}

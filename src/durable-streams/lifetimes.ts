@@ -1,0 +1,121 @@
+// How streams end: by DELETE, by their time, or because their topic was deleted through another door.
+//
+//   live --> deleted (in the catalog) --> once no fork reads it: its topic is deleted --> its row is removed
+//
+// Promise: nobody hears that a stream is over before the catalog says so, so it never comes back at a node with another clock.
+// Whoever meets a stream on that way takes it further; a crash leaves nothing behind.
+
+import type { LocalBroker } from "../broker/local-broker.ts";
+import { faultOf, granted } from "../errors.ts";
+import { limits } from "../limits.ts";
+import type { World } from "../world.ts";
+import { rows, type CatalogTable, type Stream } from "./catalog-table.ts";
+import type { Catalog } from "./catalog.ts";
+import { sharedRun } from "./shared-run.ts";
+
+/** A stream may outlive its TTL by a tenth, and so its deadline is written at most ten times in each. */
+const slackShare = 0.1;
+
+/** Of a stream that is made or used now. */
+export function deadlineOf(
+  { ttlSeconds, expiresAt }: Pick<Stream, "ttlSeconds" | "expiresAt">,
+  now: number,
+): number | null {
+  if (ttlSeconds !== null) return now + Math.ceil(ttlSeconds * 1_000 * (1 + slackShare));
+  return expiresAt === null ? null : Date.parse(expiresAt);
+}
+
+export class Lifetimes {
+  readonly #world: World;
+  readonly #broker: LocalBroker;
+  readonly #catalog: Catalog;
+  /** Paths whose deadlines go into the next change. */
+  readonly #used = new Set<string>();
+  readonly #renewUsed = sharedRun(() => this.#renew());
+
+  constructor(parts: { world: World; broker: LocalBroker; catalog: Catalog }) {
+    this.#world = parts.world;
+    this.#broker = parts.broker;
+    this.#catalog = parts.catalog;
+  }
+
+  /** The row of a path, once all is done that is due. A deleted one has forks. */
+  async settled(path: string): Promise<Stream | undefined> {
+    for (;;) {
+      const table = await this.#catalog.table();
+      const stream = table.streams.get(path);
+      if (stream === undefined || !this.#needsWork(table, stream)) return stream;
+      // Its topic may only seem to be gone.
+      granted(await this.#broker.cluster.catchUp());
+      if (stream.state === "deleted") await this.#remove(stream);
+      else await this.#mark(stream, (current) => this.#isOver(current));
+    }
+  }
+
+  async delete(stream: Stream): Promise<void> {
+    await this.#mark(stream, () => true);
+    await this.settled(stream.path);
+  }
+
+  /** It is read or written: it lives for its TTL from now on. */
+  async use({ path, ttlSeconds, deadline }: Stream): Promise<void> {
+    if (ttlSeconds === null || deadline! >= this.#world.now() + ttlSeconds * 1_000) return;
+    this.#used.add(path);
+    await this.#renewUsed();
+  }
+
+  /** Ends what nobody asks for. One that cannot be ended now does not hold up the others. */
+  async sweep(table: CatalogTable): Promise<void> {
+    const due = [...table.streams.values()].filter((stream) => this.#needsWork(table, stream));
+    await Promise.allSettled(due.slice(0, 20).map(({ path }) => this.settled(path)));
+  }
+
+  #needsWork(table: CatalogTable, stream: Stream): boolean {
+    return stream.state === "deleted" ? !table.hasForks(stream.path) : this.#isOver(stream);
+  }
+
+  #isOver({ topicId, deadline }: Stream): boolean {
+    const { topics, cluster, forJobs } = this.#broker;
+    if (topics.withId(topicId) === null) return true;
+    if (deadline === null || deadline > this.#world.now()) return false;
+    const own = cluster.nodes().find(({ nodeId }) => nodeId === forJobs.nodeId);
+    return (own?.clockAheadMs ?? 0) <= limits.clockMsMax;
+  }
+
+  #mark({ path, topicId }: Stream, isWanted: (current: Stream) => boolean): Promise<boolean> {
+    return this.#catalog.change(({ streams }) => {
+      const current = streams.get(path);
+      if (current?.topicId !== topicId || current.state === "deleted" || !isWanted(current))
+        return [];
+      return [rows.stream(path, { ...current, state: "deleted", deadline: null })];
+    });
+  }
+
+  async #remove({ path, topicId, fork }: Stream): Promise<void> {
+    const { topics } = this.#broker;
+    const topic = topics.withId(topicId);
+    const deleted = topic === null ? null : await topics.delete(topic.name);
+    if (deleted?.ok === false && topics.withId(topicId) !== null) throw faultOf(deleted);
+    await this.#catalog.change((table) => {
+      if (table.streams.get(path)?.topicId !== topicId) return [];
+      const readers = [...table.subscriptions.values()].filter(({ id }) =>
+        table.cursorsOf(id).has(topicId),
+      );
+      return [rows.stream(path, null), ...readers.map((one) => rows.cursor(one, topicId, null))];
+    });
+    if (fork !== null) await this.settled(fork.source);
+  }
+
+  #renew(): Promise<boolean> {
+    const paths = [...this.#used];
+    this.#used.clear();
+    return this.#catalog.change(({ streams }) =>
+      paths.flatMap((path) => {
+        const stream = streams.get(path);
+        if (stream?.state !== "live" || stream.ttlSeconds === null) return [];
+        const deadline = Math.max(stream.deadline!, deadlineOf(stream, this.#world.now())!);
+        return [rows.stream(path, { ...stream, deadline })];
+      }),
+    );
+  }
+}

@@ -1,0 +1,23 @@
+// Every size, count and wait of Durable Streams that a caller controls.
+
+const MiB = 1024 * 1024;
+
+export const streamLimits = {
+  pathCharsMax: 1_000,
+  /** Of a content type, a Stream-Seq, a Producer-Id, a worker's name. */
+  textCharsMax: 256,
+  /** One append is one batch ... */
+  appendBytesMax: 4 * MiB,
+  appendMessagesMax: 100_000,
+  /** ... which this max.message.bytes holds, with the records' own bytes and the writers' state. */
+  batchBytesMax: 8 * MiB,
+  /** A read ends with the append in which it gets so far. */
+  pageBytes: 1 * MiB,
+  /** Of one stream. Beyond it, the one that has been silent longest is forgotten. */
+  producersMax: 1_000,
+  /** Forks of forks. */
+  forkDepthMax: 100,
+  subscriptionsMax: 1_000,
+  /** That one subscription names; its pattern may find any number. */
+  namedStreamsMax: 100,
+} as const;

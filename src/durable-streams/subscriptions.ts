@@ -1,0 +1,252 @@
+// Subscriptions: cursors over streams, and the lease by which one worker at a time works them off (the protocol's 6 and 7).
+//
+// Promise: all of it lies in the catalog, so any node answers; a worker whose wake is over moves no cursor. A subscription
+// sees only streams that its owner may read now. Left to others: waking (waker.ts), who may ask (the door).
+
+import { Buffer } from "node:buffer";
+import { anonymous, type Action } from "../authorize.ts";
+import type { TextRecord } from "../broker/folded-log.ts";
+import { Fault } from "../errors.ts";
+import type { Security } from "../security/security.ts";
+import { finds, rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
+import { streamLimits } from "./limits.ts";
+import { topicOf } from "./names.ts";
+import { invalid, Rejection } from "./rejection.ts";
+import { Signer } from "./signing.ts";
+import type { StreamParts, Streams } from "./streams.ts";
+import { idle, isPending, leased, wakeAt, wakeIdOf, woken } from "./wakes.ts";
+import type { Link, TailedLink } from "./wakes.ts";
+
+type Parts = StreamParts & { readonly streams: Streams; readonly security: Security };
+
+export type NewSubscription = Pick<Subscription, "id" | "config" | "owner" | "rootUrl">;
+
+/** What a worker says of its wake. */
+export interface Report {
+  readonly token: string;
+  readonly wakeId: string;
+  readonly generation: number;
+  /** By path. */
+  readonly acks: ReadonlyMap<string, number>;
+  /** False: its lease begins anew. */
+  readonly isDone: boolean;
+}
+
+/** Streams whose tails are asked for at once. */
+const askedAtOnce = 64;
+
+export class Subscriptions {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  async find(id: string): Promise<Subscription> {
+    return rowOf(await this.#parts.catalog.table(), id);
+  }
+
+  /** Streams that are there are linked at their tails. False: it was there already, with that configuration. */
+  async create(wish: NewSubscription): Promise<boolean> {
+    const { catalog, world } = this.#parts;
+    const { id, config } = wish;
+    const made = { nonce: this.#randomText(12), createdAt: world.now(), named: config.streams };
+    const subscription: Subscription = { ...wish, ...made, generation: 0, wake: null };
+    const known = await catalog.table();
+    const found = [...known.streams.keys()].filter((path) => finds(config, path));
+    const paths = known.subscriptions.has(id) ? [] : [...config.streams, ...found];
+    const links = await this.withTails(this.#links(subscription, paths));
+    return await catalog.change((table) => {
+      const before = table.subscriptions.get(id);
+      if (before !== undefined && JSON.stringify(before.config) === JSON.stringify(config))
+        return [];
+      if (before !== undefined)
+        throw new Rejection("SUBSCRIPTION_EXISTS", `${id} exists with another configuration`);
+      const { subscriptionsMax } = streamLimits;
+      if (table.subscriptions.size >= subscriptionsMax)
+        throw new Fault("policy_violation", `A cluster may have ${subscriptionsMax} subscriptions`);
+      return [
+        ...(table.seed === null ? [rows.seed(this.#randomText(32))] : []),
+        rows.subscription(id, subscription),
+        ...toTails(table, subscription, links),
+      ];
+    });
+  }
+
+  async delete(id: string): Promise<void> {
+    await this.#parts.catalog.change((table) => {
+      if (!table.subscriptions.has(id)) return [];
+      const cursors = [...table.cursorsOf(id).keys()];
+      return [rows.subscription(id, null), ...cursors.map((one) => rows.cursor({ id }, one, null))];
+    });
+  }
+
+  /** Those that were not linked yet are linked at their tails. */
+  async addStreams(id: string, paths: readonly string[]): Promise<void> {
+    const links = await this.withTails(this.#links(await this.find(id), paths));
+    await this.#parts.catalog.change((table) => {
+      const before = rowOf(table, id);
+      const named = [...new Set([...before.named, ...paths])];
+      if (named.length > streamLimits.namedStreamsMax)
+        throw invalid(`A subscription may name ${streamLimits.namedStreamsMax} streams`);
+      const fresh = links.filter(
+        ({ path }) => !before.named.includes(path) && !finds(before.config, path),
+      );
+      return [rows.subscription(id, { ...before, named }), ...toTails(table, before, fresh)];
+    });
+  }
+
+  async removeStream(id: string, path: string): Promise<void> {
+    await this.#parts.catalog.change((table) => {
+      const before = rowOf(table, id);
+      if (!before.named.includes(path)) return [];
+      const named = before.named.filter((one) => one !== path);
+      const unlinked = finds(before.config, path) ? undefined : table.streams.get(path);
+      const cursors = unlinked === undefined ? [] : [rows.cursor(before, unlinked.topicId, null)];
+      return [rows.subscription(id, { ...before, named }), ...cursors];
+    });
+  }
+
+  /** The lease of a pull-wake subscription, for a worker that need not have waited for the wake's event. */
+  async claim(id: string, worker: string) {
+    const { catalog, world } = this.#parts;
+    let subscription = await this.find(id);
+    const { nonce, config } = subscription;
+    if (config.delivery.type !== "pull-wake") throw invalid(`${id} is told by its webhook`);
+    const tailed = await this.withTails(this.linksOf(subscription));
+    let links = tailed;
+    await catalog.change((table) => {
+      const [before, now] = [rowOf(table, id), world.now()];
+      const wake = wakeAt(before, now);
+      if (wake !== null && wake.holder !== null) {
+        const members = { current_holder: wake.holder, generation: before.generation };
+        throw new Rejection("ALREADY_CLAIMED", `Another worker has ${id}`, members);
+      }
+      // The holder before may have acknowledged more while the tails were asked for.
+      links = tailed.map((link) => ({ ...link, acked: ackedOf(table, id, link) }));
+      if (before.nonce !== nonce || (wake === null && !links.some(isPending)))
+        throw new Rejection("NO_PENDING_WORK", `All streams of ${id} are acknowledged`);
+      subscription = leased(wake === null ? woken(before, now) : before, now, worker);
+      return [rows.subscription(id, subscription)];
+    });
+    return { subscription, links };
+  }
+
+  /** Answers whether work is pending when the worker is done, so that another wake will follow. */
+  async report(id: string, report: Report): Promise<boolean> {
+    const { catalog, world } = this.#parts;
+    const { acks, isDone } = report;
+    const subscription = this.#heldBy(await catalog.table(), id, report);
+    const wanted = this.linksOf(subscription).filter(({ path }) => isDone || acks.has(path));
+    const links = await this.withTails(wanted);
+    const reached = ({ path, acked }: Link): number => Math.max(acked, acks.get(path) ?? 0);
+    const beyond = links.find((link) => link.stream !== undefined && reached(link) > link.tail);
+    if (beyond !== undefined) throw invalid(`Cannot acknowledge ${beyond.path} beyond its end`);
+    await catalog.change((table) => {
+      const before = this.#heldBy(table, id, report);
+      const acked = links.map((link) => ({ ...link, tail: reached(link) }));
+      const after = isDone ? idle(before) : leased(before, world.now());
+      return [rows.subscription(id, after), ...toTails(table, before, acked)];
+    });
+    return isDone && links.some((link) => link.tail > reached(link));
+  }
+
+  /** By the table that this node read last. null: there never was a subscription. */
+  signer(): Signer | null {
+    const { seed } = this.#parts.catalog.known();
+    return seed === null ? null : new Signer(seed);
+  }
+
+  /** By the table that this node read last. */
+  linksOf(subscription: Subscription): Link[] {
+    const found = this.#parts.catalog.known().foundBy(subscription.id);
+    return this.#links(subscription, [...subscription.named, ...found]);
+  }
+
+  async withTails(links: readonly Link[]): Promise<TailedLink[]> {
+    const tailed: TailedLink[] = [];
+    for (let at = 0; at < links.length; at += askedAtOnce) {
+      const some = links.slice(at, at + askedAtOnce);
+      tailed.push(...(await Promise.all(some.map((link) => this.#withTail(link)))));
+    }
+    return tailed;
+  }
+
+  ownerMay({ owner }: Subscription, action: Action, path: string): boolean {
+    const { security } = this.#parts;
+    if (security.mode === "off") return true;
+    const topic = { type: "topic", name: topicOf(path) } as const;
+    return security.allows({ ...anonymous, ...owner }, action, topic);
+  }
+
+  #links(subscription: Subscription, paths: readonly string[]): Link[] {
+    const table = this.#parts.catalog.known();
+    return [...new Set(paths)].flatMap((path) => {
+      const row = table.streams.get(path);
+      const isSeen = row?.state === "live" && this.ownerMay(subscription, "read", path);
+      const link = {
+        path,
+        stream: isSeen ? row : undefined,
+        isNamed: subscription.named.includes(path),
+      };
+      return isSeen || link.isNamed
+        ? [{ ...link, acked: ackedOf(table, subscription.id, link) }]
+        : [];
+    });
+  }
+
+  async #withTail(link: Link): Promise<TailedLink> {
+    try {
+      const extent = link.stream && (await this.#parts.streams.extentOf(link.stream));
+      return { ...link, tail: extent?.tail ?? 0 };
+    } catch (fault) {
+      if (!(fault instanceof Fault) || fault.code !== "unknown_topic_or_partition") throw fault;
+      // It was deleted a moment ago, or is too new for this node.
+      const stream = await this.#parts.lifetimes.settled(link.path);
+      const isThere = stream?.state === "live" && stream.topicId === link.stream?.topicId;
+      return await this.#withTail({ ...link, stream: isThere ? stream : undefined });
+    }
+  }
+
+  #heldBy(table: CatalogTable, id: string, { token, wakeId, generation }: Report): Subscription {
+    const subscription = table.subscriptions.get(id);
+    const signed = subscription && this.signer()?.generationOf(token, subscription);
+    // Who has no token does not hear whether there is such a subscription.
+    if (subscription === undefined || typeof signed !== "number")
+      throw new Rejection("TOKEN_INVALID", `The token is of no wake of a subscription ${id}`);
+    const isCurrent =
+      signed === subscription.generation &&
+      generation === subscription.generation &&
+      wakeId === wakeIdOf(subscription) &&
+      wakeAt(subscription, this.#parts.world.now()) !== null;
+    if (isCurrent) return subscription;
+    throw new Rejection("FENCED", `This wake of ${id} is over`);
+  }
+
+  #randomText(bytes: number): string {
+    return Buffer.from(this.#parts.world.randomBytes(bytes)).toString("base64url");
+  }
+}
+
+/** The records that move cursors to the links' tails: never back, and of no stream that is gone. */
+export function toTails(
+  table: CatalogTable,
+  subscription: Subscription,
+  links: readonly TailedLink[],
+): TextRecord[] {
+  return links.flatMap((link) => {
+    const { stream, tail } = link;
+    if (stream === undefined || !table.topicIds.has(stream.topicId)) return [];
+    const isFurther = tail > ackedOf(table, subscription.id, link);
+    return isFurther ? [rows.cursor(subscription, stream.topicId, tail)] : [];
+  });
+}
+
+const ackedOf = (table: CatalogTable, id: string, { stream }: Pick<Link, "stream">): number =>
+  table.cursorsOf(id).get(stream?.topicId ?? "") ?? 0;
+
+function rowOf({ subscriptions }: CatalogTable, id: string): Subscription {
+  const subscription = subscriptions.get(id);
+  if (subscription !== undefined) return subscription;
+  throw new Rejection("SUBSCRIPTION_NOT_FOUND", `There is no subscription ${id}`);
+}
