@@ -12,6 +12,7 @@ import { groupOptions } from "./group-options.ts";
 import { jobOptions } from "./job-options.ts";
 import { machineOptions } from "./machine-options.ts";
 import { tokenOptions } from "./token-options.ts";
+import { upgradeOptions } from "./upgrade-options.ts";
 import { userOptions } from "./user-options.ts";
 import { registryOptions } from "./registry-options.ts";
 import { tlsOptions } from "./tls-options.ts";
@@ -403,30 +404,7 @@ export const optionTable = {
     unit: "",
     why: "Print the steps, and change nothing",
   },
-  finish: {
-    flag: "finish",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Enable the new version's features now; after that no node can be rolled back",
-  },
-  hold: {
-    flag: "hold",
-    env: null,
-    kind: "flag",
-    default: false,
-    unit: "",
-    why: "Keep rollback possible until --finish",
-  },
-  without: {
-    flag: "without",
-    env: null,
-    kind: "list",
-    default: null,
-    unit: "NODE",
-    why: "With --finish: leave this node behind; may be given more than once",
-  },
+  ...upgradeOptions,
   watch: {
     flag: "watch",
     env: null,

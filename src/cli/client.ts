@@ -47,8 +47,9 @@ export class Client {
     });
     const json = parseJson(text);
     const accepted = response.ok || ask.accept?.includes(response.status) === true;
-    if (!accepted) throw new Failure(describeProblem(response.status, json, this.#base));
-    return { status: response.status, headers: response.headers, json };
+    if (accepted) return { status: response.status, headers: response.headers, json };
+    const problem = describeProblem(response.status, json, this.#base);
+    throw response.status === 403 ? new Denied(problem) : new Failure(problem);
   }
 
   /** The answer as it comes, its body unread. Throws Failure only when there is no answer. */
@@ -76,6 +77,9 @@ export function urlsOf(text: string): readonly string[] {
 
 /** There was no answer, or it broke off. A subclass, because produce tries again after it. */
 export class Unreachable extends Failure {}
+
+/** The caller lacks a right: waiting does not help. */
+export class Denied extends Failure {}
 
 /** A name as one segment of a path. */
 export function segment(name: string): string {

@@ -1,7 +1,9 @@
 // What the door tells of a cluster, as far as the commands use it; read with the patience of a person who watches.
 
+import type { Maintenance } from "../cluster/commands.ts";
+import type { MaintenanceStatus } from "../cluster/membership.ts";
 import type { World } from "../world.ts";
-import { Client, isObject, type Target } from "./client.ts";
+import { Client, isObject, type Ask, type Target } from "./client.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 
 export interface NodeRow {
@@ -111,6 +113,24 @@ export class ClusterClient {
     throw new Failure(`${this.url} did not tell of its partitions; is a Rivulet node there?`);
   }
 
+  /** Page after page, as their leaders tell. */
+  async *allPartitions(): AsyncGenerator<PartitionRow> {
+    for (let after = ""; ;) {
+      const path = `/v1/cluster/partitions?limit=${pageSize}${after}`;
+      const page = (await this.#ask(path, "leaders")) as PartitionsAnswer & { next: string | null };
+      yield* page.items;
+      if (page.next === null) return;
+      after = `&after=${encodeURIComponent(page.next)}`;
+    }
+  }
+
+  /** Sets the node's mode first, if one is given. */
+  async maintenance(nodeId: number, mode?: Maintenance): Promise<MaintenanceStatus> {
+    const request: Ask = mode === undefined ? {} : { method: "PUT", body: { mode } };
+    const path = `/v1/cluster/nodes/${nodeId}/maintenance`;
+    return (await this.#ask(path, "leaders", request)) as MaintenanceStatus;
+  }
+
   /** The first ones by name. */
   async consumers(): Promise<readonly ConsumerLag[]> {
     const json = await this.#ask(`/v1/groups?lag=true&limit=${consumersMax}`, "leaders");
@@ -118,13 +138,14 @@ export class ClusterClient {
     return rows.filter((row) => "lag" in row) as unknown as readonly ConsumerLag[];
   }
 
-  async #ask(path: string, of: "local" | "leaders"): Promise<unknown> {
+  async #ask(path: string, of: "local" | "leaders", request: Ask = {}): Promise<unknown> {
     const controller = new AbortController();
     const timer = this.#world.setTimer(this.#patienceMs, () => controller.abort());
     const headers: Record<string, string> =
       of === "local" ? { "rivulet-consistency": "local" } : {};
     try {
-      return (await this.#client.ask(path, { headers, signal: controller.signal })).json;
+      return (await this.#client.ask(path, { ...request, headers, signal: controller.signal }))
+        .json;
     } finally {
       timer.cancel();
     }

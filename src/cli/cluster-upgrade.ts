@@ -1,7 +1,6 @@
 // rivulet cluster upgrade: how far the nodes are on their way to a new version, and what a person may decide of it.
 //
-// Promise: prints and asks; no node is restarted by it. Left to others: when the level may rise
-// (cluster/committed-level.ts).
+// Left to others: when the level may rise (cluster/committed-level.ts), restarts (rolling-restart.ts).
 
 import { systemWorld } from "../world.ts";
 import { timeText } from "./format.ts";
@@ -15,20 +14,22 @@ import {
 } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { WrongUsage } from "./failure.ts";
+import { RollingRestart } from "./rolling-restart.ts";
 
 const patienceMs = 15_000;
 
-export async function clusterUpgrade({ options, terminal }: Invocation): Promise<number> {
-  const { plan, finish, hold, without, json } = options;
-  if ([plan, finish, hold].filter(Boolean).length > 1 || (without.length > 0 && !finish))
-    throw new WrongUsage(
-      "One of --plan, --finish and --hold is wanted; --without goes with --finish",
-    );
+export async function clusterUpgrade(call: Invocation): Promise<number> {
+  const { options, origins, terminal } = call;
+  const { plan, each, finish, hold, without, json } = options;
+  if ([plan, each !== null, finish, hold].filter(Boolean).length > 1)
+    throw new WrongUsage("Only one of --plan, --each, --finish and --hold is wanted");
+  if (without.length > 0 && !finish && each === null)
+    throw new WrongUsage("--without goes with --finish or --each");
+  if (each === null && (origins.has("waitSeconds") || options.allowOutage))
+    throw new WrongUsage("--wait and --allow-outage go with --each");
+  if (each !== null) await new RollingRestart(call).run(each, await orderAt(options));
   if (plan) {
-    const cluster = await new ClusterClient(options, { world: systemWorld, patienceMs }).cluster(
-      "leaders",
-    );
-    const order = restartOrder(cluster);
+    const order = await orderAt(options);
     const shown = json
       ? [JSON.stringify({ order: order.map(({ nodeId }) => nodeId) })]
       : planLines(order);
@@ -41,6 +42,11 @@ export async function clusterUpgrade({ options, terminal }: Invocation): Promise
     `${json ? JSON.stringify(level) : `The cluster works in level ${levelText(level)}`}\n`,
   );
   return 0;
+}
+
+async function orderAt(target: Target): Promise<readonly NodeRow[]> {
+  const client = new ClusterClient(target, { world: systemWorld, patienceMs });
+  return restartOrder(await client.cluster("leaders"));
 }
 
 async function levelOf(target: Target): Promise<LevelRow> {
@@ -81,7 +87,7 @@ export function restartOrder({ nodes, controller }: ClusterAnswer): readonly Nod
 function planLines(order: readonly NodeRow[]): readonly string[] {
   return [
     "Restart one node after the other with the new version, in this order. Go on when rivulet cluster status shows",
-    "that it is up and nobody is behind:",
+    "that it is up and nobody is behind, or let --each COMMAND do it:",
     ...order.map(({ nodeId, version, region, http }, i) => {
       const where = [http, region].filter((text) => text !== null).join(", ");
       return `  ${i + 1}. node ${nodeId}, now Rivulet ${version}${where === "" ? "" : ` (${where})`}`;

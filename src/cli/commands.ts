@@ -514,14 +514,28 @@ const rows: readonly Command[] = [
   {
     name: "cluster upgrade",
     positionals: [],
-    summary: "Show how far an upgrade is, finish it or hold it",
+    summary: "Restart node after node, or show, finish or hold an upgrade",
     about:
       "During a rolling upgrade the cluster uses only the older version's features, so any node can be rolled back. New\n" +
       "features are enabled one day after the last node was upgraded. A node that is skipped with --without, or rolled back\n" +
-      "after that, is shut out until it runs the new version.",
-    options: ["url", "configFile", "plan", "finish", "hold", "without", "json"],
+      "after that, is shut out until it runs the new version.\n" +
+      "--each moves a node's leaderships away, runs your command, and waits until the node is back and nobody is behind.\n" +
+      "It stops at the first node that does not come back. Example: --each 'ssh {host} systemctl restart rivulet'",
+    options: [
+      "url",
+      "configFile",
+      "plan",
+      "each",
+      "waitSeconds",
+      "allowOutage",
+      "finish",
+      "hold",
+      "without",
+      "json",
+    ],
     examples: [
       ["rivulet cluster upgrade --plan", "which node to restart next"],
+      ["rivulet cluster upgrade --each ./restart-{node}.sh", "all nodes, one at a time"],
       ["rivulet cluster upgrade", "what it waits for"],
       ["rivulet cluster upgrade --finish", "now, and not in a day"],
     ],

@@ -27,6 +27,8 @@ import {
 } from "./mixed-checker.ts";
 import type { ClusterNode } from "./processes.ts";
 
+type Doors = Pick<ClusterNode, "n" | "url" | "kafka">;
+
 type Event = { readonly client: string } & (
   | ({ readonly kind: "write" } & Write)
   | ({ readonly kind: "read" } & Stored)
@@ -53,7 +55,7 @@ const settleMsMax = 120_000;
 export class MixedWorkload implements Disposable {
   /** By client and outcome. */
   readonly counts = new Map<string, number>();
-  readonly #nodes: readonly ClusterNode[];
+  readonly #nodes: readonly Doors[];
   readonly #pauseMs: number;
   readonly #sdk: ReturnType<typeof connect>;
   readonly #events: Event[] = [];
@@ -65,7 +67,7 @@ export class MixedWorkload implements Disposable {
   #printStacks: (() => void) | undefined;
 
   /** `pauseMs`: between two writes of one client. */
-  constructor(nodes: readonly ClusterNode[], pauseMs: number) {
+  constructor(nodes: readonly Doors[], pauseMs: number) {
     this.#nodes = nodes;
     this.#pauseMs = pauseMs;
     this.#sdk = connect(nodes.map(({ url }) => url));
@@ -279,7 +281,7 @@ export class MixedWorkload implements Disposable {
 }
 
 /** The committed records of the node's own replicas. */
-async function readAll({ url }: ClusterNode, topic: string) {
+async function readAll({ url }: Doors, topic: string) {
   const sdk = connect(url, { headers: { "rivulet-consistency": "local" } });
   const all: (Stored & { readonly key: string })[] = [];
   for (let cursor = ""; ;) {

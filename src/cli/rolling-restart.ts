@@ -1,0 +1,156 @@
+// rivulet cluster upgrade --each COMMAND: the operator's own command, node by node.
+//
+//   nobody is behind --> the node hands its leaderships over --> COMMAND --> it is back, nobody is behind --> in service
+//
+// Promise: one node at a time, and none while another is down or behind; it stops at the first that does not come back. It
+// asks only --url, so a credential goes to no address that a node has named. It may be run again after any end.
+
+import type { Maintenance } from "../cluster/commands.ts";
+import { systemWorld } from "../world.ts";
+import { Denied } from "./client.ts";
+import {
+  ClusterClient,
+  nodeIdOf,
+  partitionName,
+  type GroupRow,
+  type NodeRow,
+} from "./cluster-answers.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, WrongUsage } from "./failure.ts";
+import { commandFor, runInShell } from "./node-command.ts";
+
+const lookMs = 500;
+const answerMsMax = 15_000;
+/** Under load a follower nearly always lacks some entries; it is behind when it has lacked one for so long. */
+const behindMs = 2_000;
+/** Good looks in a row after a restart: the others take a moment to miss a node, and a new version may die soon. */
+const steadyLooks = 6;
+
+export class RollingRestart {
+  readonly #call: Invocation;
+  readonly #client: ClusterClient;
+  /** Node ids that are neither restarted nor waited for. */
+  readonly #without: readonly number[];
+
+  constructor(call: Invocation) {
+    this.#call = call;
+    this.#client = new ClusterClient(call.options, { world: systemWorld, patienceMs: answerMsMax });
+    this.#without = call.options.without.map(nodeIdOf);
+  }
+
+  /** `order`: all members. Rejects with Failure, which says how far it came. */
+  async run(template: string, order: readonly NodeRow[]): Promise<void> {
+    const nodes = order.filter(({ nodeId }) => !this.#without.includes(nodeId));
+    const commands = nodes.map((node) => commandFor(template, node));
+    if (new Set(commands).size < commands.length)
+      throw new WrongUsage(
+        "--each would run the same command for two nodes: tell them apart by {node} or {host}",
+      );
+    await this.#until("The cluster is not whole, and no node was restarted", () => this.#trouble());
+    for (const { nodeId } of nodes) await this.#refuseNeeded(nodeId);
+    for (const [at, node] of nodes.entries()) {
+      try {
+        await this.#restart(node, commands[at]);
+      } catch (cause) {
+        if (!(cause instanceof Failure)) throw cause;
+        throw new Failure(`${cause.message}\n${howFar(nodes, at)}`, { cause });
+      }
+    }
+  }
+
+  async #restart(before: NodeRow, command: string): Promise<void> {
+    const { nodeId, maintenance } = before;
+    const { terminal, options } = this.#call;
+    // One that a person has drained stays so.
+    const [during, after] = maintenance === "drain" ? drained : restarted;
+    terminal.say(`Node ${nodeId}: hands its leaderships over`);
+    await this.#until(`Node ${nodeId} is not ready to stop`, async () => {
+      const { pending } = await this.#client.maintenance(nodeId, during);
+      return pending > 0 ? `${pending} are still to leave it` : await this.#trouble();
+    });
+    await this.#refuseNeeded(nodeId);
+    terminal.say(`Node ${nodeId}: ${command}`);
+    const failed = await runInShell(command, options.waitSeconds * 1_000);
+    if (failed !== null) throw new Failure(`The command for node ${nodeId} ${failed}`);
+    await this.#until(`Node ${nodeId} did not come back`, () => this.#trouble(), steadyLooks);
+    await this.#until(`Node ${nodeId} is not in service again`, async () => {
+      await this.#client.maintenance(nodeId, after);
+      return null;
+    });
+    const { nodes } = await this.#client.cluster("local");
+    const now = nodes.find((node) => node.nodeId === nodeId) ?? before;
+    const change = programOf(now) === programOf(before) ? ", as before" : "";
+    terminal.say(`Node ${nodeId}: runs ${programOf(now)}${change}; nobody is behind`);
+  }
+
+  async #refuseNeeded(nodeId: number): Promise<void> {
+    if (this.#call.options.allowOutage) return;
+    const { neededBy } = await this.#client.maintenance(nodeId);
+    if (neededBy > 0)
+      throw new Failure(
+        `Partitions, the metadata included, that have no majority while node ${nodeId} restarts: ${neededBy}.\n` +
+          "Give them three replicas, or let them wait for it: --allow-outage",
+      );
+  }
+
+  /** The first reason why no node may be stopped now; null: there is none. */
+  async #trouble(): Promise<string | null> {
+    const { nodes, controller } = await this.#client.cluster("leaders");
+    const down = nodes.find((node) => node.state === "down" && this.#counts(node));
+    if (down !== undefined) return `node ${down.nodeId} is down`;
+    const ofController = this.#troubleOf("the controller", controller);
+    if (ofController !== null) return ofController;
+    for await (const partition of this.#client.allPartitions()) {
+      const trouble = this.#troubleOf(partitionName(partition), partition);
+      if (trouble !== null) return trouble;
+    }
+    return null;
+  }
+
+  #troubleOf(name: string, { leader, members }: GroupRow): string | null {
+    if (leader === null || members.length === 0) return `${name} has no leader that answers`;
+    const behind = members.find((member) => member.lagMs > behindMs && this.#counts(member));
+    return behind === undefined ? null : `node ${behind.nodeId} is behind in ${name}`;
+  }
+
+  #counts({ nodeId }: { readonly nodeId: number }): boolean {
+    return !this.#without.includes(nodeId);
+  }
+
+  /** Until `look` has found no reason to wait, `times` in a row. The node at --url restarts too, so no answer is one. */
+  async #until(otherwise: string, look: () => Promise<string | null>, times = 1): Promise<void> {
+    const { terminal, options } = this.#call;
+    const deadline = systemWorld.monotonic() + options.waitSeconds * 1_000;
+    for (let good = 0; ; await terminal.pause(lookMs)) {
+      const reason = await look().catch(reasonToWait);
+      good = reason === null ? good + 1 : 0;
+      terminal.progress(reason === null ? "" : `Waiting: ${reason}`);
+      if (good === times) return;
+      if (reason === null || systemWorld.monotonic() < deadline) continue;
+      terminal.progress("");
+      throw new Failure(`${otherwise}: after ${options.waitSeconds} s, ${reason}`);
+    }
+  }
+}
+
+const drained: readonly Maintenance[] = ["drain", "drain"];
+const restarted: readonly Maintenance[] = ["restart", "none"];
+
+const programOf = ({ version, levels }: NodeRow): string =>
+  `Rivulet ${version} (levels ${levels.join(" to ")})`;
+
+function reasonToWait(thrown: unknown): string {
+  if (thrown instanceof Failure && !(thrown instanceof Denied))
+    return thrown.message.split("\n")[0];
+  throw thrown;
+}
+
+function howFar(nodes: readonly NodeRow[], at: number): string {
+  const named = (some: readonly NodeRow[]): string =>
+    some.map(({ nodeId }) => nodeId).join(", ") || "none";
+  const { nodeId } = nodes[at];
+  return (
+    `Done: ${named(nodes.slice(0, at))}. Not touched: ${named(nodes.slice(at + 1))}. ` +
+    `Node ${nodeId} leads nothing until this command is run again, or: rivulet cluster undrain ${nodeId}`
+  );
+}
