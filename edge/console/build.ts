@@ -21,7 +21,7 @@ const { outputs } = await Bun.build({
 });
 
 /** What is bundled of others: their licences want to go along with it. */
-const packages = [
+export const packages = [
   "preact",
   "@preact/signals",
   "@fontsource-variable/geist",

@@ -145,9 +145,10 @@ function reasonToWait(thrown: unknown): string {
   throw thrown;
 }
 
+const named = (some: readonly NodeRow[]): string =>
+  some.map(({ nodeId }) => nodeId).join(", ") || "none";
+
 function howFar(nodes: readonly NodeRow[], at: number): string {
-  const named = (some: readonly NodeRow[]): string =>
-    some.map(({ nodeId }) => nodeId).join(", ") || "none";
   const { nodeId } = nodes[at];
   return (
     `Done: ${named(nodes.slice(0, at))}. Not touched: ${named(nodes.slice(at + 1))}. ` +

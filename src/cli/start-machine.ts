@@ -9,6 +9,7 @@ import { createInterface } from "node:readline";
 import { MessageChannel } from "node:worker_threads";
 import type { Log } from "../node/logs.ts";
 import { stopWish } from "../node/process.ts";
+import { ownCommand } from "../program-files.ts";
 import { systemWorld as world, type Timer } from "../world.ts";
 import type { Invocation } from "./commands.ts";
 import { MachineNodes } from "./machine-nodes.ts";
@@ -75,12 +76,9 @@ class SupervisedNode {
   start(): Promise<number> {
     if (this.#isStopped) return Promise.resolve(0);
     const { options, terminal, format } = this.#parts;
-    const runtime = process.versions.bun === undefined ? ["run", "-A"] : process.execArgv;
     const flags = [...this.#machine.flags(this.#n), `--log-format=${format}`];
     const env = { ...process.env, RIVULET_LAUNCHER_PIPE: "0" };
-    const child = spawn(process.execPath, [...runtime, ...process.argv.slice(1), ...flags], {
-      env,
-    });
+    const child = spawn(...ownCommand([...process.argv.slice(2), ...flags]), { env });
     this.#child = child;
     const began = world.monotonic();
     createInterface(child.stderr).on("line", (line) => terminal.say(this.#labelled(line)));

@@ -5,9 +5,8 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import process from "node:process";
-import { fileURLToPath } from "node:url";
 import { Fault } from "../errors.ts";
-import { packageUrl, workerUrl } from "../program-files.ts";
+import { childCommand } from "../program-files.ts";
 import type { Timer, World } from "../world.ts";
 import { beatMs } from "./messages.ts";
 import type { FromProcess, FromWorker, Step, ToWorker, WorkerSetup } from "./messages.ts";
@@ -105,13 +104,9 @@ export class Child {
 }
 
 function spawnProcess(): ChildProcess {
-  const runtime =
-    process.versions.bun === undefined
-      ? ["run", "-A"]
-      : [`--config=${fileURLToPath(packageUrl("bunfig.toml"))}`, "--no-env-file", "--no-install"];
   const direct = [process.env["NO_PROXY"] ?? process.env["no_proxy"] ?? [], "127.0.0.1"];
   const noProxy = direct.flat().join();
-  return spawn(process.execPath, [...runtime, fileURLToPath(workerUrl("job-process"))], {
+  return spawn(...childCommand("job-process", []), {
     stdio: ["ignore", "ignore", "pipe", "ipc"],
     // Bun lets a process have 256 requests open. Long polls would take them all, and every commit would wait.
     env: {

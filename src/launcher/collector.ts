@@ -11,6 +11,7 @@
 // Bun does not start with a setting that it does not know: these have been JavaScriptCore's for many years.
 
 import process from "node:process";
+import { ownCommand } from "../program-files.ts";
 import settings from "./collector.json" with { type: "json" };
 
 /** Begins this process again, with the same id and arguments, unless it has the settings (rivulet.js passes them). Those
@@ -18,8 +19,9 @@ import settings from "./collector.json" with { type: "json" };
 export function restartWithCollectorSettings(): void {
   if (process.versions.bun === undefined || process.platform === "win32") return;
   if (Object.keys(settings).every((name) => name in process.env)) return;
-  const { execPath, execArgv, argv, env } = process;
+  const { argv, env } = process;
   // Descriptors beyond the standard three would be closed: the launcher's pipe, or a shell's <(command).
   if ("RIVULET_LAUNCHER_PIPE" in env || argv.some((word) => /\/fd\/\d+$/.test(word))) return;
-  process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], { ...settings, ...env });
+  const [program, args] = ownCommand(argv.slice(2));
+  process.execve?.(program, [program, ...args], { ...settings, ...env });
 }

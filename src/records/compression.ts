@@ -6,11 +6,11 @@
 // snappy-blocks.ts), since no decoder but zlib's takes a limit.
 
 import { Buffer } from "node:buffer";
-import { createRequire } from "node:module";
 import process from "node:process";
 import type * as Lz4 from "lz4-napi";
 import type * as Snappy from "snappy";
 import { refuse, type Refusal } from "../errors.ts";
+import { requireLate } from "../program-files.ts";
 import type { Codec } from "./batch-layout.ts";
 import { lz4BlockBytesMax, lz4Frames } from "./lz4-frames.ts";
 import { packBlocks, snappyBlocks } from "./snappy-blocks.ts";
@@ -19,9 +19,8 @@ import { zstdBytesMax, zstdFrames } from "./zstd-frames.ts";
 /** Loaded by the first compressed batch: it costs a start 5 ms and 3 MB, and many nodes never meet one. */
 const zlib = () => process.getBuiltinModule("node:zlib");
 
-const load = createRequire(import.meta.url);
-const snappy = () => load("snappy") as typeof Snappy;
-const lz4 = () => load("lz4-napi") as typeof Lz4;
+const snappy = () => requireLate("snappy") as typeof Snappy;
+const lz4 = () => requireLate("lz4-napi") as typeof Lz4;
 
 interface CodecRow {
   readonly compress: (bytes: Uint8Array) => Uint8Array;

@@ -9,10 +9,20 @@ import { commandFor } from "../../src/cli/node-command.ts";
 import { runArgs } from "./memory-terminal.ts";
 
 const node = (nodeId: number, more: Partial<NodeRow> = {}): NodeRow => ({
-  ...{ nodeId, version: "1", levels: [2, 3], state: "up", replicas: 1, leads: 1 },
-  ...{ http: null, peer: `host-${nodeId}:7490`, region: null, maintenance: "none" },
+  nodeId,
+  version: "1",
+  levels: [2, 3],
+  state: "up",
+  replicas: 1,
+  leads: 1,
+  http: null,
+  peer: `host-${nodeId}:7490`,
+  region: null,
+  maintenance: "none",
   ...more,
 });
+
+const group = (lagMs: number) => ({ leader: 1, members: [{ nodeId: 2, lagMs }] });
 
 interface Play {
   /** Each is told what has happened so far: modes that were set, and commands that ran. */
@@ -31,8 +41,7 @@ async function upgrade(play: Play, ...flags: readonly string[]) {
   const file = join(folder, "story");
   writeFileSync(file, "");
   const story = () => readFileSync(file, "utf8").trim().replaceAll("\n", ", ");
-  const group = (lagMs: number) => ({ leader: 1, members: [{ nodeId: 2, lagMs }] });
-  await using door = Bun.serve({
+  using door = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     routes: {
@@ -79,9 +88,14 @@ test.concurrent.each([
 });
 
 test.concurrent("it does not begin while a node is down, unless that is left out", async () => {
-  const nodes = () => [node(1), node(2), node(3, { state: "down" })];
-  expect(await upgrade({ nodes }, "--wait", "1")).toMatchObject({ code: 1, story: "" });
-  expect((await upgrade({ nodes }, "--without", "3")).story).toBe([2, 1].map(turnOf).join(", "));
+  const nodes = [node(1), node(2), node(3, { state: "down" })];
+  expect(await upgrade({ nodes: () => nodes }, "--wait", "1")).toMatchObject({
+    code: 1,
+    story: "",
+  });
+  expect((await upgrade({ nodes: () => nodes }, "--without", "3")).story).toBe(
+    [2, 1].map(turnOf).join(", "),
+  );
 });
 
 test("it stops at a command that fails", async () => {
@@ -96,8 +110,8 @@ test("it does not begin when a restart would stop a partition, unless that is al
 });
 
 test("a node that a person has drained stays drained", async () => {
-  const nodes = () => [node(1, { maintenance: "drain" })];
-  expect((await upgrade({ nodes })).story).toBe("drain 1, ran host-1, drain 1");
+  const nodes = [node(1, { maintenance: "drain" })];
+  expect((await upgrade({ nodes: () => nodes })).story).toBe("drain 1, ran host-1, drain 1");
 });
 
 test("a command that names no node is refused", async () => {
@@ -105,8 +119,11 @@ test("a command that names no node is refused", async () => {
 });
 
 test("one node's odd value stops all before the first is touched", async () => {
-  const nodes = () => [node(1, { region: "$(reboot)" }), node(2, { region: "eu" })];
-  expect(await upgrade({ nodes, command: "echo {region}" })).toMatchObject({ code: 1, story: "" });
+  const nodes = [node(1, { region: "$(reboot)" }), node(2, { region: "eu" })];
+  expect(await upgrade({ nodes: () => nodes, command: "echo {region}" })).toMatchObject({
+    code: 1,
+    story: "",
+  });
 });
 
 test("only plain words are filled in", () => {

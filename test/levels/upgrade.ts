@@ -25,6 +25,8 @@ const { values } = parseArgs({
 
 const programAt = (tree: string): string[] => [process.execPath, join(tree, "src", "main.ts")];
 
+const flagsOf = (kafka: string) => ["--kafka", kafka, "--config", "log.cleaner.backoff.ms=5000"];
+
 /** With the packages of its own lock file. */
 function checkOut(ref: string, folder: string): string {
   mkdirSync(folder);
@@ -48,7 +50,6 @@ async function prove(): Promise<readonly string[]> {
   for (const tree of [older, root])
     execFileSync(process.execPath, [join(tree, "src/launcher/bundle.ts")]);
   cluster.program = { command: programAt(older) };
-  const flagsOf = (kafka: string) => ["--kafka", kafka, "--config", "log.cleaner.backoff.ms=5000"];
   const nodes: { n: number; url: string; kafka: string }[] = [];
   for (const n of [1, 2, 3]) {
     const kafka = `127.0.0.1:${await sparePort()}`;
@@ -58,7 +59,7 @@ async function prove(): Promise<readonly string[]> {
   await untilThreeVoters(url);
 
   // What systemd is to an operator.
-  await using supervisor = Bun.serve({
+  using supervisor = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     idleTimeout: 0,

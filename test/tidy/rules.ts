@@ -139,6 +139,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/contract": ["."],
   "edge/client": ["edge/contract"],
   "edge/http": ["src/bytes", "src/sockets", "."],
+  "edge/deploy": ["edge/console", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
     "src/sql",
@@ -232,6 +233,7 @@ const roofs: Readonly<Record<string, readonly string[]>> = {
   "src/main.ts": ["src/launcher", "."],
   "src/command.ts": ["src/cli"],
   "src/options.ts": [],
+  "src/launcher/embedded-files.ts": ["src/connect", "src/sql", "src/streams", "edge/client", "."],
 };
 
 export const fileLinesMax = 600;

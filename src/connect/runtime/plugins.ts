@@ -1,9 +1,9 @@
 // Finds connectors and transforms by name: those that come with Rivulet, and the default exports of the files in --plugins.
 
 import { parse } from "node:path";
-import { pathToFileURL } from "node:url";
 import { Fault } from "../../errors.ts";
 import { pluginFiles } from "../../plugin-files.ts";
+import { importPlugin } from "../../program-files.ts";
 import { builtIn } from "../built-in.ts";
 import type { ConfigTable, RawConfig } from "../config.ts";
 import { sinkSettings, sourceSettings, type PluginInfo } from "../connector-spec.ts";
@@ -89,7 +89,7 @@ function filesIn(folder: string | null): ReadonlyMap<string, string> {
 
 async function load(file: string): Promise<unknown> {
   try {
-    return ((await import(pathToFileURL(file).href)) as { readonly default?: unknown }).default;
+    return ((await importPlugin(file)) as { readonly default?: unknown }).default;
   } catch (cause) {
     const { message = cause, code } = Object(cause) as Record<string, unknown>;
     // A process remembers that it has not found a package.

@@ -3,7 +3,7 @@
 // Promise: a module that cannot be loaded costs only its own functions. Who calls an unknown function is told of it.
 
 import { basename } from "node:path";
-import { pathToFileURL } from "node:url";
+import { importPlugin } from "../../program-files.ts";
 import { builtIn, type Functions } from "./catalogue.ts";
 import { functionsIn } from "./define.ts";
 
@@ -12,7 +12,7 @@ export async function loadFunctions(paths: readonly string[]): Promise<Functions
   let functions = builtIn;
   for (const path of paths) {
     try {
-      const module = (await import(pathToFileURL(path).href)) as object;
+      const module = await importPlugin(path);
       functions = functions.with(...functionsIn(module));
     } catch (thrown) {
       const { message = thrown } = Object(thrown) as { readonly message?: string };

@@ -4,11 +4,9 @@
 
 import { Buffer } from "node:buffer";
 import { spawn, type ChildProcess } from "node:child_process";
-import process from "node:process";
-import { fileURLToPath } from "node:url";
 import { unpack } from "msgpackr";
 import { Fault } from "../../errors.ts";
-import { packageUrl, workerUrl } from "../../program-files.ts";
+import { childCommand } from "../../program-files.ts";
 import { SqlError, type SqlCode } from "../errors.ts";
 import type { Answer, Question } from "./answer.ts";
 
@@ -43,17 +41,9 @@ export class Child {
 
   /** `plugins`: paths of modules that export functions. */
   constructor(plugins: readonly string[]) {
-    const runtime =
-      process.versions.bun === undefined
-        ? ["run", "-A"]
-        : [`--config=${fileURLToPath(packageUrl("bunfig.toml"))}`, "--no-env-file", "--no-install"];
-    this.#process = spawn(
-      process.execPath,
-      [...runtime, fileURLToPath(workerUrl("pull-process")), ...plugins],
-      {
-        stdio: ["ignore", "ignore", "pipe", "ipc"],
-      },
-    );
+    this.#process = spawn(...childCommand("pull-process", plugins), {
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
     this.#process.stderr?.on(
       "data",
       (bytes) => (this.#lastWords = (this.#lastWords + String(bytes)).slice(-1_000)),
