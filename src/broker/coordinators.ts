@@ -27,13 +27,15 @@ import type { Topic, Topics } from "./topics.ts";
 
 export const offsetsTopic = "__consumer_offsets";
 export const transactionsTopic = "__transaction_state";
-/** Requests that change nothing. */
+export const shareStateTopic = "__share_group_state";
+/** Requests that change nothing, or nothing more at a second time. */
 const questions: ReadonlySet<RequestKind> = new Set([
   "fetchOffsets",
   "describeConfigs",
   "describeGroup",
   "listGroups",
   "commitHistory",
+  "useShareGroup",
 ]);
 /** How long a coordinator is waited for where a client only asks who it is, ms. */
 const findMs = 3_000;
@@ -52,6 +54,7 @@ export function recordMachineOf(
   },
 ): Promise<RecordMachine> | undefined {
   if (topic === transactionsTopic) return transactionCoordinator(parts);
+  if (topic === shareStateTopic) return shareCoordinator(parts);
   return topic === offsetsTopic ? groupCoordinator(parts) : undefined;
 }
 
@@ -73,6 +76,14 @@ async function transactionCoordinator(
     metrics: parts.transactionMetrics,
   });
   return new Coordinator({ ...parts, machine, perform: parts.writeMarkers });
+}
+
+async function shareCoordinator(
+  parts: Parameters<typeof recordMachineOf>[1],
+): Promise<RecordMachine> {
+  const { shareStateMachine } = await import("../shares/state-machine.ts");
+  const machine = shareStateMachine((topicId) => parts.topics.withId(topicId) !== null);
+  return new Coordinator({ ...parts, machine });
 }
 
 export interface CoordinatorsParts {

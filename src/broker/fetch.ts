@@ -456,7 +456,7 @@ function refuseEpoch(wanted: number, found: number): Refusal | null {
   return refuse(code, `Cannot read in leader epoch ${wanted}: it is ${found} here`);
 }
 
-function tooManyWaiters(count: number): Refusal {
+export function tooManyWaiters(count: number): Refusal {
   const detail = `Cannot wait for records: ${count} requests wait already`;
   return refuse("overloaded", detail, { retryAfterMs: 1_000 });
 }

@@ -68,6 +68,7 @@ export async function groupOverview(
   const anywhere = { where: "anywhere" } as const;
   const group = await broker.groups.ask({ kind: "describeGroup", groupId }, anywhere);
   if (!group.ok) return group;
+  if (group.type === "share") return await shareOverview({ broker, world }, group, shows);
   const everything = { memberId: null, memberEpoch: -1, topics: null };
   const told = await broker.groups.ask({ kind: "fetchOffsets", groupId, ...everything }, anywhere);
   if (!told.ok) return told;
@@ -99,6 +100,31 @@ export async function groupOverview(
   return { group, members, partitions: timed, ...totalLag(timed) };
 }
 
+/** A partition's offset is its start offset, and nobody has it alone. */
+async function shareOverview(
+  { broker, world }: { readonly broker: Broker; readonly world: World },
+  group: Extract<DescribedGroup, { readonly type: "share" }>,
+  shows: (topic: string) => boolean,
+): Promise<GroupOverview | Refusal> {
+  const progress = await (await broker.shares()).progress(group.groupId);
+  if (!progress.ok) return progress;
+  const timing = progress.partitions
+    .filter(({ topic }) => shows(topic))
+    .map(async ({ topic, partition, startOffset, logStartOffset, highWatermark, lag }) => {
+      const place = { offset: startOffset, memberId: null };
+      const all = partitionOf(topic, { partition, logStartOffset, highWatermark }, place);
+      if (lag < 0) return { ...all, lagMs: null };
+      const timed = await withAge(broker, all, world.now());
+      return { ...timed, lag: Math.min(lag, timed.lag) };
+    });
+  const partitions = await Promise.all(timing);
+  const members = group.members.map((member) => {
+    const assigned = member.assigned.filter(({ topic }) => shows(topic));
+    return { ...viewOf(member, member.rackId, assigned), lag: 0 };
+  });
+  return { group, members, partitions, ...totalLag(partitions) };
+}
+
 /** The records that wait in all of the partitions, and the longest wait that is known. */
 export function totalLag(
   partitions: readonly GroupPartition[],
@@ -114,7 +140,7 @@ const lagOf = (partitions: readonly GroupPartition[], memberId?: string): number
     .reduce((sum, { lag }) => sum + lag, 0);
 
 function membersOf(group: DescribedGroup): readonly Owned[] {
-  if (group.type === "consumer")
+  if (group.type !== "classic")
     return group.members.map((member) => ({
       member: viewOf(member, member.rackId, member.assigned),
       partitions: member.assigned,
@@ -163,7 +189,11 @@ function placesOf(
 
 function partitionOf(
   topic: string,
-  { partition, logStartOffset, highWatermark }: PartitionDescription,
+  {
+    partition,
+    logStartOffset,
+    highWatermark,
+  }: Pick<PartitionDescription, "partition" | "logStartOffset" | "highWatermark">,
   { offset, memberId }: Place = { offset: null, memberId: null },
 ): GroupPartition {
   const next = Math.max(offset ?? 0, logStartOffset);

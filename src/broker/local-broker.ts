@@ -3,7 +3,7 @@
 // Promise: after close() has begun, nothing new is taken and what is under way is answered. Left to others: the verbs
 // (verbs.ts) and everything behind them.
 
-import { Fault, type Refusal } from "../errors.ts";
+import type { Refusal } from "../errors.ts";
 import { AtomicCommits } from "./atomic/atomic-commits.ts";
 import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { SlabPool } from "../bytes/slab.ts";
@@ -23,7 +23,6 @@ import type { Broker, ClusterVerbs, RecordVerbs, TopicVerbs } from "./broker.ts"
 import type { BrokerStatus } from "./broker-status.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import { groupVerbs } from "./coordinators.ts";
 import type { Fences } from "./fences.ts";
 import type { Fetching } from "./fetch.ts";
 import type { GroupVerbs } from "./groups.ts";
@@ -33,6 +32,7 @@ import { hostMetricNames, journalMetricNames, renamed, livenessMetricNames } fro
 import type { Producing } from "./produce.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { PartitionServer } from "./partition-server.ts";
+import { LazyShares } from "./shares/lazy-shares.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Stats, StatsVerbs } from "./stats.ts";
 import type { Compaction } from "./compaction.ts";
@@ -97,8 +97,8 @@ export class LocalBroker implements Broker {
   readonly cluster: ClusterVerbs;
   readonly stats: StatsVerbs;
   readonly schemas: Broker["schemas"] = () => this.#registry.open();
-  readonly shares: Broker["shares"] = () =>
-    Promise.reject(new Fault("unsupported_version", "This program has no share groups"));
+  readonly shares: Broker["shares"] = () => this.#shares.open();
+  readonly #shares: LazyShares;
   readonly #registry: LazyRegistry;
   readonly #parts: BrokerParts;
   readonly #startedAt: number;
@@ -109,7 +109,8 @@ export class LocalBroker implements Broker {
     this.#startedAt = parts.world.monotonic();
     this.topics = topicVerbs(parts);
     this.records = recordVerbs(parts);
-    this.groups = groupVerbs(parts);
+    this.#shares = new LazyShares(parts);
+    this.groups = this.#shares.groups;
     this.transactions = parts.transactions;
     this.cluster = clusterVerbs(parts);
     this.stats = parts.stats;
@@ -214,6 +215,7 @@ export class LocalBroker implements Broker {
   /** For tests, in place of close(): only what would outlive a broker that nobody refers to any more is ended. */
   async abandon(): Promise<void> {
     this.#registry.close();
+    this.#shares.close();
     this.#parts.stats.close();
     this.#parts.large.close();
     await this.#parts.readModel?.close();
@@ -225,6 +227,7 @@ export class LocalBroker implements Broker {
     shutdown.close();
     room.close();
     this.#registry.close();
+    this.#shares.close();
     this.#parts.stats.close();
     for (const rebalancer of rebalancers) rebalancer.close();
     this.#parts.compaction.stop();

@@ -10,7 +10,14 @@
 // (src/shares).
 
 import type { Refusal } from "../errors.ts";
+import type { ShareConfigs } from "../groups/share/share-configs.ts";
 import type { ReadRecord } from "../records/record-iterator.ts";
+import type { Place, StartOffset } from "../shares/state-machine.ts";
+import type { Where } from "./broker.ts";
+import type { Acquired } from "./shares/acquiring.ts";
+import type { PartitionAcks } from "./shares/share-calls.ts";
+
+export type { Acquired, PartitionAcks, Place, ShareConfigs };
 
 /** Bounds of one request, inclusive; beyond them it is `invalid_request`. */
 export const leaseLimits = {
@@ -85,6 +92,8 @@ export type Settlement = { readonly lease: string } & (
   | { readonly type: "nack"; readonly delayMs?: number; readonly reason?: string }
   /** It is given up now. */
   | { readonly type: "reject"; readonly reason?: string }
+  /** It comes again at once, and this was no delivery. */
+  | { readonly type: "return" }
   /** The lease ends `leaseMs` from now; left out: as long as it was given for. */
   | { readonly type: "extend"; readonly leaseMs?: number }
 );
@@ -111,13 +120,33 @@ export interface ShareProgress {
   readonly partition: number;
   /** All before it is done. */
   readonly startOffset: number;
+  readonly logStartOffset: number;
+  readonly highWatermark: number;
   /** Offsets from there to the high watermark that are not done; -1: the partition's leader did not tell. */
   readonly lag: number;
 }
 
+/** For who keeps a session: he holds all that he leases under one name. */
+interface OfHolder {
+  readonly groupId: string;
+  readonly where: Where;
+  /** Nobody else can guess it. */
+  readonly holder: string;
+  readonly places: readonly Place[];
+}
+
+export interface ShareFetch
+  extends OfHolder, Pick<LeaseRequest, "maxRecords" | "maxBytes" | "waitMs" | "signal"> {
+  /** No more than `maxRecords` are leased; else the last batch is, to its end. */
+  readonly isRecordLimit: boolean;
+}
+
+type Done = { readonly ok: true } | Refusal;
+
 export interface ShareVerbs {
   /** Leases what is available, of partitions in turn; on any node. Partitions without a leader are passed over, and waited
-   *  for. Refuses: inconsistent_group_protocol (a group of another kind), invalid_group_id, invalid_request,
+   *  for; where none has one, that is the refusal. The first request for a topic begins all of its partitions.
+   *  Refuses: inconsistent_group_protocol (a group of another kind), invalid_group_id, invalid_request,
    *  unknown_topic_or_partition, overloaded (too many wait), unsupported_version (the cluster's level), and as
    *  coordinators do. */
   lease(request: LeaseRequest): Promise<Leased | Refusal>;
@@ -127,4 +156,22 @@ export interface ShareVerbs {
   progress(
     groupId: string,
   ): Promise<{ readonly ok: true; readonly partitions: readonly ShareProgress[] } | Refusal>;
+  /** From there on everything is delivered, with new counts; beyond the log's end means at it. The group is made when there is
+   *  none. Refuses non_empty_group, unknown_topic_or_partition, invalid_request, and as lease() does. */
+  setOffsets(groupId: string, offsets: readonly StartOffset[]): Promise<Done>;
+  /** The group begins the topics anew at its next lease. Refuses non_empty_group, group_id_not_found. */
+  deleteOffsets(groupId: string, topicIds: readonly string[]): Promise<Done>;
+
+  /** lease() in Kafka's form: batches as they lie in the log, and which of their offsets are leased. */
+  fetch(request: ShareFetch): Promise<Acquired | Refusal>;
+  /** For each partition all or none; null: all are committed. Refuses as settle() does. */
+  acknowledge(
+    request: Pick<OfHolder, "groupId" | "where"> & {
+      readonly partitions: readonly PartitionAcks[];
+    },
+  ): Promise<readonly (Refusal | null)[]>;
+  /** Whatever the holder has comes again. */
+  release(request: OfHolder): Promise<void>;
+  /** At most seconds old. The group is made when there is none. */
+  configs(groupId: string): Promise<ShareConfigs | Refusal>;
 }

@@ -121,7 +121,7 @@ export const topicConfigs: readonly TopicConfig[] = [
     type: "boolean",
     default: "false",
     synonyms: [],
-    effect: refused("share groups are not built yet"),
+    effect: noEffect("any topic takes dead letters from who may write to it"),
   },
   {
     name: "file.delete.delay.ms",

@@ -14,6 +14,7 @@ import {
   groupIdsReading,
   groupState,
   offsetsState,
+  shareState,
   type ConsumerState,
   type MemberState,
   type TopicPartitions,
@@ -30,6 +31,7 @@ import type {
   OfTopic,
   RequestOf,
 } from "./requests.ts";
+import { describedShare, sharePhaseOf } from "./share/share-group.ts";
 import { classicGroupOf, type Turn } from "./turn.ts";
 
 export function listGroups(turn: Turn, query?: GroupQuery): AnswerOf<"listGroups"> {
@@ -75,6 +77,9 @@ function matching(turn: Turn, id: string, query: GroupQuery): ListedGroup | null
 }
 
 function listed(turn: Turn, groupId: string): ListedGroup {
+  const share = shareState(turn.states, groupId);
+  if (share !== undefined)
+    return { groupId, protocolType: "share", state: sharePhaseOf(share), type: "share" };
   const state = groupState(turn.states, groupId);
   if (state?.type === "consumer")
     return { groupId, protocolType: consumerProtocolType, state: phaseOf(state), type: "consumer" };
@@ -99,6 +104,8 @@ export function describeGroup(
   turn: Turn,
   { groupId }: RequestOf<"describeGroup">,
 ): AnswerOf<"describeGroup"> {
+  const share = shareState(turn.states, groupId);
+  if (share !== undefined) return { ok: true, ...describedShare(turn, groupId, share) };
   const state = groupState(turn.states, groupId);
   if (state?.type === "consumer") return { ok: true, ...describedConsumer(turn, groupId, state) };
   const classic = classicGroupOf(turn, groupId);
@@ -188,7 +195,8 @@ export function deleteGroup(
   turn: Turn,
   { groupId }: RequestOf<"deleteGroup">,
 ): AnswerOf<"deleteGroup"> {
-  const members = membersOf(turn, groupId);
+  const share = shareState(turn.states, groupId);
+  const members = share?.members.size ?? membersOf(turn, groupId);
   if (members === null) return notFound(groupId);
   if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
   const offsets = offsetsState(turn.states, groupId);
@@ -197,7 +205,9 @@ export function deleteGroup(
   const ofPending = pending.map((record) => ({ ...record, value: null }));
   turn.write([...ofOffsets, ...ofPending, ...groupTombstones(turn, groupId)]);
   if (turn.memory.usage !== null) turn.memory.usage.groups -= 1;
-  return { ok: true };
+  if (share === undefined) return { ok: true };
+  turn.write([{ type: "shareGroup", key: { groupId }, value: null }]);
+  return { ok: true, wasShareGroup: true };
 }
 
 /** Of a group without members. */

@@ -3,7 +3,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClassicGroup } from "./classic/classic-group.ts";
-import { configuredGroups, groupIds, groupState, offsetsState } from "./group-state.ts";
+import { configuredGroups, groupIds, groupState, offsetsState, shareState } from "./group-state.ts";
 import { countPending } from "./pending-offsets.ts";
 import type { GroupRequest, RequestOf } from "./requests.ts";
 import { classicGroupBytes, stateBytes, sumOf } from "./sizes.ts";
@@ -31,7 +31,9 @@ export function nameFault(request: GroupRequest): Refusal | null {
   const names =
     request.kind === "joinGroup"
       ? request.protocols.map(({ name }) => name)
-      : request.kind === "consumerHeartbeat" || request.kind === "poll"
+      : request.kind === "consumerHeartbeat" ||
+          request.kind === "shareHeartbeat" ||
+          request.kind === "poll"
         ? request.topics
         : null;
   const isFaulty = names?.some((name) => name.length > nameCharsMax) ?? false;
@@ -48,6 +50,7 @@ export function noPlaceFor(turn: Turn, groupId: string): Refusal | null {
   const isKnown =
     memory.classic.has(groupId) ||
     groupState(states, groupId) !== undefined ||
+    shareState(states, groupId) !== undefined ||
     offsetsState(states, groupId) !== undefined;
   if (isKnown) return null;
   if (reserve(turn, "groups", { amount: 1, max: settings.groupsMax })) return null;

@@ -4,6 +4,7 @@ import { refuse, type Refusal } from "../errors.ts";
 import { configsState } from "./group-state.ts";
 import type { AnswerOf, RequestOf } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
+import { refuseShareConfig, shareConfigRows } from "./share/share-configs.ts";
 import type { Turn } from "./turn.ts";
 
 interface ConfigRow {
@@ -50,10 +51,13 @@ export function describeConfigs(
   { groupId }: RequestOf<"describeConfigs">,
 ): AnswerOf<"describeConfigs"> {
   const own = configsState(states, groupId)?.configs ?? [];
-  const configs = rows.map(({ name, setting }) => {
-    const byDefault = String(settings[setting]);
-    const value = own.find((one) => one.name === name)?.value ?? null;
-    return { name, value: value ?? byDefault, default: byDefault, isOwn: value !== null };
+  const all = [
+    ...rows.map(({ name, setting }) => ({ name, default: String(settings[setting]) })),
+    ...shareConfigRows.map((row) => ({ name: row.name, default: row.default, type: row.type })),
+  ];
+  const configs = all.map((row) => {
+    const value = own.find((one) => one.name === row.name)?.value ?? null;
+    return { ...row, value: value ?? row.default, isOwn: value !== null };
   });
   return { ok: true, configs };
 }
@@ -72,7 +76,7 @@ export function alterConfigs(
   const configs = [
     ...kept.filter(({ name }) => !changed.has(name)),
     ...Array.from(changed).flatMap(([name, value]) =>
-      value === null ? [] : [{ name, value: String(Number(value)) }],
+      value === null ? [] : [{ name, value: shareRow(name) ? value : String(Number(value)) }],
     ),
   ];
   const value = configs.length === 0 ? null : { configs };
@@ -80,7 +84,11 @@ export function alterConfigs(
   return { ok: true };
 }
 
+const shareRow = (name: string) => shareConfigRows.find((one) => one.name === name);
+
 function refusalOf(name: string, value: string | null): Refusal | null {
+  const ofShares = shareRow(name);
+  if (ofShares !== undefined) return refuseShareConfig(ofShares, value);
   const row = rows.find((one) => one.name === name);
   if (row === undefined) return refuse("invalid_config", `Groups have no config ${name}`);
   const number = value === null ? row.min : Number(value);

@@ -1,6 +1,6 @@
 // What the log says of a group: the newest value of each of its records, put together.
 //
-//   group/billing     classic: one record              or consumer: epoch, target, members, patterns
+//   group/billing     classic: one record              or consumer: epoch, target, members, patterns     or share
 //   offsets/billing   columns by topic                 a group may have offsets alone
 //   configs/billing   its own configs                  also before there is a group
 //   pending           offsets in open transactions     of all groups (pending-offsets.ts)
@@ -18,6 +18,13 @@ import {
   type TopicOffsets,
 } from "./group-offsets.ts";
 import type { GroupRecord, KeyOf, ValueOf } from "./record-types.ts";
+import {
+  isShareRecord,
+  shareRecords,
+  withShareRecord,
+  type ShareRecord,
+  type ShareState,
+} from "./share/share-state.ts";
 import { SharedMap } from "./shared-map.ts";
 
 export interface ClassicState {
@@ -58,20 +65,28 @@ interface PendingOffsets {
 }
 
 export type GroupState =
-  ClassicState | ConsumerState | GroupOffsets | ConfigsState | PendingOffsets;
+  ClassicState | ConsumerState | ShareState | GroupOffsets | ConfigsState | PendingOffsets;
 
 export const pendingKey = "pending";
 const groupKey = (groupId: string): string => `group/${groupId}`;
 const offsetsKey = (groupId: string): string => `offsets/${groupId}`;
 const configsKey = (groupId: string): string => `configs/${groupId}`;
 
-/** undefined: none, or one that has offsets alone. */
+/** undefined: none, one that has offsets alone, or a share group. */
 export function groupState(
   states: ReadStates<GroupState>,
   groupId: string,
 ): ClassicState | ConsumerState | undefined {
   const state = states.get(groupKey(groupId));
   return state?.type === "classic" || state?.type === "consumer" ? state : undefined;
+}
+
+export function shareState(
+  states: ReadStates<GroupState>,
+  groupId: string,
+): ShareState | undefined {
+  const state = states.get(groupKey(groupId));
+  return state?.type === "share" ? state : undefined;
 }
 
 export function offsetsState(
@@ -182,7 +197,10 @@ export function applyRecords(states: States<GroupState>, records: readonly Group
         configsKey(record.key.groupId),
         record.value === null ? undefined : { type: "configs", configs: record.value.configs },
       );
-    else {
+    else if (isShareRecord(record)) {
+      const { groupId } = record.key;
+      states.set(groupKey(groupId), withShareRecord(shareState(states, groupId), record));
+    } else {
       const groupId = "group" in record.key ? record.key.group : record.key.groupId;
       const draft = drafts.has(groupId)
         ? drafts.get(groupId)
@@ -203,6 +221,7 @@ export function* recordsOf(
   if (state.type === "classic")
     yield { type: "classicGroup", key: { group: groupId }, value: state.value };
   else if (state.type === "consumer") yield* consumerRecords(groupId, state);
+  else if (state.type === "share") yield* shareRecords(groupId, state);
   else if (state.type === "pending") yield* state.records;
   else if (state.type === "configs")
     yield { type: "groupConfigs", key: { groupId }, value: { configs: state.configs } };
@@ -266,7 +285,10 @@ function stateOf(draft: Draft): ClassicState | ConsumerState | undefined {
   return { type, group, target, members: members.with(changed), patterns };
 }
 
-type RecordOfGroup = Exclude<GroupRecord, { readonly type: "offsetCommit" | "groupConfigs" }>;
+type RecordOfGroup = Exclude<
+  GroupRecord,
+  ShareRecord | { readonly type: "offsetCommit" | "groupConfigs" }
+>;
 
 /** Returns the draft, or what takes its place. */
 function applied(draft: Draft, record: RecordOfGroup): Draft {

@@ -38,12 +38,19 @@ import { leaveConsumerGroup, removeMembers } from "./consumer/leaving.ts";
 import { search } from "./consumer/patterns.ts";
 import { epochsOf, memberStates } from "./consumer/reconciliation.ts";
 import { alterConfigs, describeConfigs } from "./group-configs.ts";
-import { blankConsumer, groupIds, groupState, recordsOf } from "./group-state.ts";
+import { blankConsumer, groupIds, groupState, recordsOf, shareState } from "./group-state.ts";
 import { commitHistory, commitOffsets, fetchOffsets } from "./offset-requests.ts";
 import { applyBatch, applyMarker } from "./pending-offsets.ts";
 import { decodeRecord, encodeRecord } from "./record-codec.ts";
 import type { AnswerOf, GroupRequest, RequestOf } from "./requests.ts";
 import { groupDefaults, type GroupSettings } from "./settings.ts";
+import {
+  configsOfShare,
+  refuseForShare,
+  removeShareMember,
+  shareHeartbeat,
+  useShareGroup,
+} from "./share/share-group.ts";
 import { sweep } from "./sweep.ts";
 import {
   classicGroupOf,
@@ -93,6 +100,8 @@ export function groupMachine(given: {
 function takeOver(turn: Turn): void {
   turn.remind("sweep", "", "", turn.settings.sweepIntervalMs);
   for (const groupId of groupIds(turn.states)) {
+    for (const memberId of shareState(turn.states, groupId)?.members.keys() ?? [])
+      turn.remind("session", groupId, memberId, configsOfShare(turn, groupId).sessionTimeoutMs);
     const state = groupState(turn.states, groupId);
     if (state?.type === "classic" && state.value.members.length > 0) {
       const group = ClassicGroup.fromRecord(groupId, state.value);
@@ -118,11 +127,15 @@ const beginnings: ReadonlySet<GroupRequest["kind"]> = new Set([
   "commitOffsets",
   "alterConfigs",
   "poll",
+  "shareHeartbeat",
+  "useShareGroup",
 ]);
 
 function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
   const refusal =
-    nameFault(request) ?? (beginnings.has(request.kind) ? noPlaceFor(turn, request.groupId) : null);
+    nameFault(request) ??
+    refuseForShare(turn, request) ??
+    (beginnings.has(request.kind) ? noPlaceFor(turn, request.groupId) : null);
   if (refusal !== null) return turn.answer(ticket, refusal);
   switch (request.kind) {
     case "joinGroup":
@@ -135,6 +148,10 @@ function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
       return turn.answer(ticket, heartbeat(turn, request));
     case "consumerHeartbeat":
       return turn.answer(ticket, heartbeatOfConsumer(turn, request));
+    case "shareHeartbeat":
+      return turn.answer(ticket, shareHeartbeat(turn, request));
+    case "useShareGroup":
+      return turn.answer(ticket, useShareGroup(turn, request));
     case "forbidTopics":
       return turn.answer(ticket, forbidTopics(turn, request));
     case "poll":
@@ -278,6 +295,7 @@ function expire(turn: Turn, name: string): void {
     case "session":
       turn.memory.heard.delete(name);
       if (classic !== undefined) return sessionIsOver(turn, classic, memberId);
+      removeShareMember(turn, { groupId, memberId });
       return dropFromConsumer(turn, { groupId, memberId }, "was not heard within its session");
     case "revoke":
       return dropFromConsumer(turn, { groupId, memberId }, "did not take the next step in time");

@@ -161,6 +161,37 @@ export const recordTypes = {
     version: 0,
     flexible: 0,
   }),
+  shareMember: recordType({
+    numbers: [10],
+    key: ofMember,
+    value: {
+      rackId: string({ nullable: 0 }),
+      clientId: string(),
+      clientHost: string(),
+      subscribedTopicNames: list(string()),
+    },
+    version: 0,
+    flexible: 0,
+  }),
+  shareGroup: recordType({
+    numbers: [11],
+    key: ofGroup,
+    value: { epoch: int32(), metadataHash: int64() },
+    version: 0,
+    flexible: 0,
+  }),
+  shareAssignment: recordType({
+    numbers: [14],
+    key: ofMember,
+    value: {
+      memberEpoch: int32(),
+      previousMemberEpoch: int32(),
+      state: int8(),
+      assignedPartitions: array({ topicId: uuid(), partitions: list(int32()) }),
+    },
+    version: 0,
+    flexible: 0,
+  }),
   /** Kafka keeps these elsewhere, and passes over numbers that it does not know. */
   groupConfigs: recordType({
     numbers: [10_000],

@@ -5,6 +5,7 @@
 import type { AnswerIn, RequestIn } from "../coordinator/machine.ts";
 import type { VerifiedProducer } from "../coordinator/machine.ts";
 import type { Code } from "../errors.ts";
+import type { ShareConfigs } from "./share/share-configs.ts";
 
 /** Who speaks, as `describe` shows it. */
 export interface Client {
@@ -66,7 +67,7 @@ export interface ListedGroup {
   readonly groupId: string;
   readonly protocolType: string;
   readonly state: string;
-  readonly type: "classic" | "consumer";
+  readonly type: "classic" | "consumer" | "share";
 }
 
 interface DescribedMember extends Client {
@@ -93,6 +94,11 @@ export interface DescribedConsumerMember extends DescribedMember {
   readonly isClassic: boolean;
 }
 
+export type DescribedShareMember = Omit<
+  DescribedConsumerMember,
+  "pattern" | "target" | "isClassic"
+>;
+
 /** Why and when the group rebalanced last; time -1: it never did. */
 export interface Rebalance {
   readonly reason: string;
@@ -115,6 +121,13 @@ export type DescribedGroup = { readonly groupId: string; readonly rebalance: Reb
       readonly assignmentEpoch: number;
       readonly assignor: string;
       readonly members: readonly DescribedConsumerMember[];
+    }
+  | {
+      readonly type: "share";
+      readonly state: string;
+      readonly epoch: number;
+      readonly assignor: string;
+      readonly members: readonly DescribedShareMember[];
     }
 );
 
@@ -213,6 +226,24 @@ interface Exchanges {
       readonly forbiddenTopics?: readonly string[];
     };
   };
+  shareHeartbeat: {
+    request: Client & {
+      readonly memberId: string;
+      /** 0 joins, -1 leaves. */
+      readonly memberEpoch: number;
+      /** null: as before. */
+      readonly rackId: string | null;
+      readonly topics: readonly string[] | null;
+    };
+    answer: {
+      readonly memberEpoch: number;
+      readonly heartbeatIntervalMs: number;
+      /** null: as told before. */
+      readonly assignment: readonly OwnedByMember[] | null;
+    };
+  };
+  /** For who leases records: the group is made when there is none. */
+  useShareGroup: { request: object; answer: { readonly configs: ShareConfigs } };
   /** From a door: all topics that the member's pattern must not bring it from now on. */
   forbidTopics: {
     request: { readonly memberId: string; readonly topics: readonly string[] };
@@ -262,6 +293,8 @@ interface Exchanges {
         readonly name: string;
         readonly value: string;
         readonly default: string;
+        /** Left out: "int". */
+        readonly type?: "int" | "string" | "boolean";
         /** Set for this group. */
         readonly isOwn: boolean;
       }[];
@@ -275,7 +308,7 @@ interface Exchanges {
     };
     answer: object;
   };
-  deleteGroup: { request: object; answer: object };
+  deleteGroup: { request: object; answer: { readonly wasShareGroup?: true } };
   /** Of one partition of the log: all that it coordinates. */
   commitHistory: {
     request: {

@@ -5,6 +5,7 @@
 import type { ClassicGroup, ClassicMember } from "./classic/classic-group.ts";
 import type { GroupState, MemberState } from "./group-state.ts";
 import type { ClassicProtocol } from "./requests.ts";
+import type { ShareMember } from "./share/share-state.ts";
 
 /** Without its metadata. */
 export const offsetBytes = 32;
@@ -14,6 +15,7 @@ const nameBytes = 16;
 /** A classic group counts as its leader has it in memory (classicGroupBytes). */
 export function stateBytes(state: GroupState | undefined): number {
   if (state?.type === "consumer") return sumOf(state.members.values(), consumerMemberBytes);
+  if (state?.type === "share") return sumOf(state.members.values(), shareMemberBytes);
   if (state?.type === "pending")
     return sumOf(state.records, ({ value }) => offsetBytes + (value?.metadata.length ?? 0));
   if (state?.type !== "offsets") return 0;
@@ -41,6 +43,14 @@ export function consumerMemberBytes({ metadata }: Pick<MemberState, "metadata">)
     namesBytes(metadata.subscribedTopicNames) +
     namesBytes(metadata.forbiddenTopics) +
     protocolsBytes(metadata.classicMemberMetadata?.supportedProtocols ?? [])
+  );
+}
+
+export function shareMemberBytes({ metadata, current }: ShareMember): number {
+  const { clientId, clientHost, rackId, subscribedTopicNames } = metadata;
+  return (
+    namesBytes([clientId, clientHost, rackId, ...subscribedTopicNames]) +
+    sumOf(current.assignedPartitions, ({ partitions }) => 4 * partitions.length)
   );
 }
 

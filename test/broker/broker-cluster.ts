@@ -10,6 +10,7 @@ import { isFormed } from "../../src/cluster/voters.ts";
 import type { HostOptions } from "../../src/consensus/host.ts";
 import type { InitialMembers } from "../../src/consensus/replica.ts";
 import { forgetKnownCount } from "../../src/broker/idempotent-placement.ts";
+import { thisProgram } from "../../src/levels.ts";
 import { logIndex } from "../../src/quantities.ts";
 import { nextOffsetAt } from "../../src/records/batch-layout.ts";
 import type { RoundTrips } from "../../src/transport/memory-network.ts";
@@ -171,6 +172,7 @@ export class BrokerCluster extends VirtualCluster<BrokerNode> {
       this.living[0].broker.join({
         requestId: `request-${port}`,
         version: "0.1.0",
+        levels: thisProgram.levels,
         peer: { host: "memory", port },
         region: this.regions[port - 1] ?? null,
         clusterId: null,

@@ -81,6 +81,8 @@ const usual: { readonly [K in RequestKind]: object } = {
   describeConfigs: {},
   alterConfigs: { validateOnly: false },
   deleteGroup: {},
+  useShareGroup: {},
+  shareHeartbeat: { clientId: "c", clientHost: "/h", memberEpoch: 0, rackId: null, topics: null },
   commitHistory: {},
   listGroups: {},
 };

@@ -1,4 +1,4 @@
-// Classic groups and who is in them. One that is not there is "Dead"; so is a consumer group, which has an API of its own.
+// Classic groups and who is in them. One that is not there is "Dead"; so are the other kinds, which have their own APIs.
 
 import { api, type Call } from "../api.ts";
 import { distinct } from "../request-lists.ts";
@@ -50,7 +50,7 @@ async function described(groupId: string, call: Call) {
   const group = await call.services.groups.ask({ kind: "describeGroup", groupId });
   if (!group.ok && group.code !== "group_id_not_found")
     return { ...none, errorCode: groupErrorCode(group) };
-  if (!group.ok || group.type === "consumer") {
+  if (!group.ok || group.type !== "classic") {
     const errorMessage = group.ok ? `Group ${groupId} is not a classic group.` : group.detail;
     const isTold = call.version >= 6;
     const errorCode = isTold ? codes.group_id_not_found.kafka : 0;

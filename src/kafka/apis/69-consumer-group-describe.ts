@@ -61,7 +61,7 @@ async function described(groupId: string, call: Call) {
     return { ...none, errorCode: errorCodes.groupAuthorizationFailed };
   const group = await call.services.groups.ask({ kind: "describeGroup", groupId });
   if (!group.ok) return { ...none, errorCode: groupErrorCode(group), errorMessage: group.detail };
-  if (group.type === "classic") {
+  if (group.type !== "consumer") {
     const errorMessage = `Group ${groupId} is not a consumer group.`;
     return { ...none, errorCode: codes.group_id_not_found.kafka, errorMessage };
   }

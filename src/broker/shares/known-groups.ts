@@ -1,0 +1,129 @@
+// What this node remembers of share groups, so that a lease asks no coordinator: their configs, and which topics they have
+// begun.
+//
+// Promise: a change is told to every node that can be reached; the others learn of it within seconds of their next lease.
+// While a coordinator is away, what is remembered goes on.
+
+import { codes, granted, refusalOf, type Refusal } from "../../errors.ts";
+import type { ShareConfigs } from "../../groups/share/share-configs.ts";
+import type { World } from "../../world.ts";
+import type { CoordinatorsParts } from "../coordinators.ts";
+import type { GroupVerbs } from "../groups.ts";
+import type { Offsets } from "../offsets.ts";
+import type { Topic } from "../topics.ts";
+import { askState } from "./saved-state.ts";
+
+/** Configs are asked for again when they are so old, ms. */
+const freshMs = 10_000;
+/** Beyond it the oldest are forgotten. */
+const groupsMax = 50_000;
+
+export interface KnownParts extends CoordinatorsParts {
+  readonly world: World;
+  readonly groups: GroupVerbs;
+  readonly offsets: Offsets;
+}
+
+interface Known {
+  configs: Promise<ShareConfigs | Refusal>;
+  /** Monotonic, ms. */
+  askedAt: number;
+  /** By topic id. */
+  readonly begun: Map<string, Promise<Refusal | null>>;
+}
+
+export class KnownGroups {
+  readonly #parts: KnownParts;
+  readonly #groups = new Map<string, Known>();
+
+  constructor(parts: KnownParts) {
+    this.#parts = parts;
+  }
+
+  /** The group's configs, once it is there and has begun the topics. `from`: in place of its config. */
+  async use(
+    groupId: string,
+    topics: Iterable<Topic>,
+    from?: ShareConfigs["from"],
+  ): Promise<ShareConfigs | Refusal> {
+    const known = this.#known(groupId);
+    const configs = await known.configs;
+    if ("ok" in configs) {
+      if (this.#groups.get(groupId) === known) this.forget(groupId);
+      return configs;
+    }
+    const beginning = Array.from(topics, async (topic) => {
+      const { topicId } = topic.state;
+      const begun = known.begun.get(topicId) ?? this.#begin(groupId, topic, from ?? configs.from);
+      known.begun.set(topicId, begun);
+      const refusal = await begun;
+      if (refusal !== null) known.begun.delete(topicId);
+      return refusal;
+    });
+    return (await Promise.all(beginning)).find((refusal) => refusal !== null) ?? configs;
+  }
+
+  forget(groupId: string): void {
+    this.#groups.delete(groupId);
+  }
+
+  #known(groupId: string): Known {
+    const askedAt = this.#parts.world.monotonic();
+    const known = this.#groups.get(groupId);
+    if (known === undefined) {
+      if (this.#groups.size >= groupsMax) this.forget(this.#groups.keys().next().value!);
+      const made = { configs: this.#configs(groupId), askedAt, begun: new Map() };
+      this.#groups.set(groupId, made);
+      return made;
+    }
+    if (askedAt - known.askedAt < freshMs) return known;
+    known.askedAt = askedAt;
+    void this.#refresh(groupId, known);
+    return known;
+  }
+
+  async #refresh(groupId: string, known: Known): Promise<void> {
+    const configs = await this.#configs(groupId);
+    const isAway = "ok" in configs && codes[configs.code].retryable;
+    if (!isAway) known.configs = Promise.resolve(configs);
+  }
+
+  async #configs(groupId: string): Promise<ShareConfigs | Refusal> {
+    const request = { kind: "useShareGroup", groupId } as const;
+    const used = await this.#parts.groups.ask(request, { where: "anywhere" });
+    return used.ok ? used.configs : used;
+  }
+
+  /** In all partitions at once: with "latest", what is written behind the first lease is not missed in any of them. */
+  async #begin(groupId: string, topic: Topic, from: ShareConfigs["from"]) {
+    const { topicId } = topic.state;
+    try {
+      const saved = granted(await askState(this.#parts, { kind: "describe", groupId }));
+      if (saved.partitions.some((one) => one.topicId === topicId)) return null;
+      const startOffsets = await this.#startOffsets(topic, from);
+      granted(await askState(this.#parts, { kind: "begin", groupId, topicId, startOffsets }));
+      return null;
+    } catch (thrown) {
+      return refusalOf(thrown);
+    }
+  }
+
+  /** Throws where a partition's leader does not tell. */
+  async #startOffsets({ name, partitions: length }: Topic, from: ShareConfigs["from"]) {
+    const { offsets, world } = this.#parts;
+    const at = async (spec: "latest" | { readonly timestamp: number }) => {
+      const wanted = Array.from({ length }, (_, partition) => ({
+        topic: name,
+        partition,
+        at: spec,
+      }));
+      const found = await offsets.list(wanted, { isolation: "uncommitted" });
+      return found.map((one) => granted(one).offset);
+    };
+    if (from === "earliest") return Array.from({ length }, () => 0);
+    const ends = await at("latest");
+    if (from === "latest") return ends;
+    const firsts = await at({ timestamp: Math.max(0, world.now() - from) });
+    return firsts.map((offset, partition) => (offset < 0 ? ends[partition] : offset));
+  }
+}

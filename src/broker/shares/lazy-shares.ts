@@ -1,0 +1,58 @@
+// Share groups, loaded at their first use here or by another node: a node without any does not pay for them.
+
+import type { Refusal } from "../../errors.ts";
+import { groupVerbs, shareStateTopic } from "../coordinators.ts";
+import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../groups.ts";
+import type { BrokerParts } from "../local-broker.ts";
+import { shareVerb, type AnyQuestion } from "./share-calls.ts";
+import type { ShareService } from "./share-service.ts";
+
+export class LazyShares {
+  /** The verbs of all groups, with what a deletion and new configs mean for a share group. */
+  readonly groups: GroupVerbs;
+  readonly #parts: BrokerParts;
+  readonly #plain: GroupVerbs;
+  #service: Promise<ShareService> | null = null;
+
+  constructor(parts: BrokerParts) {
+    this.#parts = parts;
+    this.#plain = groupVerbs(parts);
+    const ask: GroupVerbs["ask"] = (request, how) => {
+      const asked = this.#plain.ask(request, how);
+      const mayMatter = request.kind === "deleteGroup" || request.kind === "alterConfigs";
+      return mayMatter ? asked.then((answer) => this.#follow(request, answer)) : asked;
+    };
+    this.groups = { ...this.#plain, ask };
+    parts.calls.serve(shareVerb, async ({ from, head }) => ({
+      head: await (await this.open()).answer(from, head as AnyQuestion),
+    }));
+  }
+
+  open(): Promise<ShareService> {
+    this.#service ??= import("./share-service.ts").then(
+      (loaded) => new loaded.ShareService({ ...this.#parts, groups: this.#plain }),
+    );
+    return this.#service;
+  }
+
+  close(): void {
+    void this.#service?.then((service) => service.close());
+  }
+
+  /** A group goes before its offsets; where they outlive it, deleting it once more takes them away. */
+  async #follow<K extends RequestKind>(
+    { kind, groupId }: RequestOf<K>,
+    answer: AnswerOf<K>,
+  ): Promise<AnswerOf<K> | Refusal> {
+    const isShareGroup = "wasShareGroup" in answer;
+    if (!isShareGroup && this.#parts.topics.byName(shareStateTopic) === null) return answer;
+    const isUnknown = !answer.ok && answer.code === "group_id_not_found";
+    if (isShareGroup || isUnknown) {
+      const gone = await (await this.open()).deleteAllOffsets(groupId);
+      return gone.ok ? answer : gone;
+    }
+    if (kind === "alterConfigs" && answer.ok)
+      await (await this.open()).forgetEverywhere({ groupId, what: "configs" });
+    return answer;
+  }
+}

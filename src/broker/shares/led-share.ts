@@ -1,0 +1,237 @@
+// One share partition at its leader, for one term: the rules (src/shares), with the log, a timer and the saved state.
+//
+//   open: the state as the last leader left it --> lease, settle, expire ... --> dropped, and whoever waits hears so
+//
+// Promise: an acknowledgement is answered when it is committed; a record is archived when its dead letter is; at rest there is
+// no timer. Left to others: which there are, and who waits where (led-shares.ts).
+
+import { refuse, type Refusal } from "../../errors.ts";
+import { readEnd } from "../../partition/append.ts";
+import type { Partition } from "../../partition/partition.ts";
+import { SharePartition, type Acknowledgement } from "../../shares/share-partition.ts";
+import type { Place } from "../../shares/state-machine.ts";
+import type { Snapshot } from "../../shares/state-records.ts";
+import { sleep, type Timer } from "../../world.ts";
+import type { CoordinatorsParts } from "../coordinators.ts";
+import type { PartitionLog } from "../partition-log.ts";
+import { writeDeadLetters, type LetterParts } from "./dead-letters.ts";
+import { askState, StateWriter } from "./saved-state.ts";
+import type { Counted, Demand, Taken } from "./share-calls.ts";
+import { Taking } from "./taking.ts";
+
+/** Between tries to write dead letters, ms. */
+const letterPauseMs = { min: 250, max: 10_000 };
+const barrierMs = 5_000;
+
+export type LedParts = CoordinatorsParts & LetterParts;
+
+export interface Whose extends Place {
+  readonly groupId: string;
+  readonly topic: string;
+  readonly log: PartitionLog;
+  /** Tells a node that there may be something to lease. */
+  readonly tell: (nodeId: number) => void;
+  readonly dropped: () => void;
+}
+
+export const notLed = refuse("fenced_leader_epoch", "The partition changes its leader");
+
+/** Takes the share partition over, where this node leads the log. */
+export async function openShare(parts: LedParts, whose: Whose): Promise<LedShare | Refusal> {
+  const { groupId, topicId, partition, log } = whose;
+  const { here } = log;
+  // A replica that is alone holds its election at the first use: that must not end the term in which records are leased.
+  const warm = (await here?.warm()) ?? notLed;
+  if (here === null || !warm.ok) return warm.ok ? notLed : warm;
+  const leaderEpoch = here.replica.role.term;
+  const isLed = (): boolean => leadsIn(log, here, leaderEpoch);
+  const open = (how: { readonly isConfirmed: boolean }) => {
+    const of = { groupId, topicId, partition, leaderEpoch, ...how };
+    return askState(parts, { kind: "open", ...of, endOffset: here.bounds().highWatermark });
+  };
+  let opened = isLed() ? await open({ isConfirmed: false }) : notLed;
+  if (!opened.ok && opened.code === "fenced_leader_epoch") {
+    const isConfirmed = (await here.replica.readBarrier(barrierMs)).ok && isLed();
+    opened = isConfirmed ? await open({ isConfirmed }) : notLed;
+  }
+  if (!opened.ok) return opened;
+  if (opened.state === null)
+    return refuse("fenced_state_epoch", `The offsets of group ${groupId} were deleted`);
+  return isLed() ? new LedShare(parts, { ...whose, isLed }, opened.state) : notLed;
+}
+
+function leadsIn(log: PartitionLog, here: Partition, term: number): boolean {
+  return log.here === here && here.isConfirmedLeader && here.replica.role.term === term;
+}
+
+export class LedShare {
+  readonly ok = true;
+  readonly #parts: LedParts;
+  readonly #whose: Whose & { readonly isLed: () => boolean };
+  readonly #partition: SharePartition;
+  readonly #writer: StateWriter;
+  readonly #stopHearing: () => void;
+  /** Nodes that want to hear when there may be something to lease. */
+  readonly #interested = new Set<number>();
+  /** Of the last request. */
+  #demand: Demand | null = null;
+  /** Settles when the last request that came has had its turn. */
+  #line: Promise<unknown> = Promise.resolve();
+  #timer: { readonly timer: Timer; readonly due: number } | null = null;
+  #isWritingLetters = false;
+  #wasUsed = true;
+  #isOver = false;
+
+  constructor(parts: LedParts, whose: Whose & { readonly isLed: () => boolean }, state: Snapshot) {
+    this.#parts = parts;
+    this.#whose = whose;
+    this.#partition = new SharePartition(state);
+    const { groupId, topicId, partition } = whose;
+    const { stateEpoch, leaderEpoch } = state;
+    const fence = { groupId, topicId, partition, stateEpoch, leaderEpoch };
+    this.#writer = new StateWriter({
+      world: parts.world,
+      partition: this.#partition,
+      write: (progress) => askState(parts, { kind: "write", ...fence, ...progress }),
+      fenced: () => this.drop(),
+      isOver: () => this.#isOver,
+    });
+    this.#stopHearing = whose.log.onWake(() => (whose.isLed() ? this.#offer() : this.drop()));
+  }
+
+  /** Records that wait for their dead letters to be written. */
+  get deadLettersWaiting(): number {
+    return this.#partition.deadLetters().length;
+  }
+
+  /** `waiter`: the node that is told, once, when there may be more. Never rejects. */
+  acquire(demand: Demand, waiter: number | null): Promise<Taken | Refusal> {
+    const taken = this.#line.then(() => this.#acquire(demand, waiter));
+    this.#line = taken.then(() => undefined);
+    return taken;
+  }
+
+  /** With `isAtomic` none counts unless all do. Never rejects. */
+  async acknowledge(
+    acks: readonly Acknowledgement[],
+    { isAtomic }: { readonly isAtomic: boolean },
+  ): Promise<Counted | Refusal> {
+    const partition = this.#partition;
+    if (!this.#isInUse() || (isAtomic && !acks.every((ack) => partition.holds(ack))))
+      return { ok: true, counted: acks.map(() => false) };
+    const now = this.#parts.world.monotonic();
+    const counted = acks.map((ack) => partition.acknowledge(ack, now));
+    this.#offer();
+    return (await this.#follow()) ?? { ok: true, counted };
+  }
+
+  releaseAll(holder: string): Promise<Refusal | null> {
+    if (!this.#isInUse()) return Promise.resolve(null);
+    this.#partition.releaseAll(holder, this.#parts.world.monotonic());
+    this.#offer();
+    return this.#follow();
+  }
+
+  /** Called now and then: drops what nobody has used since the last call. Who still waits is made to ask again. */
+  sweep(): void {
+    const isBusy = this.#timer !== null || this.#isWritingLetters || !this.#writer.isIdle;
+    if (this.#wasUsed || isBusy) this.#wasUsed = false;
+    else if (this.#interested.size > 0) this.#tellAll();
+    else this.drop();
+  }
+
+  /** Every lease is over. Idempotent. */
+  drop(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#timer?.timer.cancel();
+    this.#stopHearing();
+    this.#whose.dropped();
+    this.#tellAll();
+  }
+
+  #isInUse(): boolean {
+    if (!this.#whose.isLed()) this.drop();
+    this.#wasUsed = true;
+    return !this.#isOver;
+  }
+
+  async #acquire(demand: Demand, waiter: number | null): Promise<Taken | Refusal> {
+    if (!this.#isInUse()) return notLed;
+    this.#demand = demand;
+    // Before the first look: what comes while the log is read must not be missed.
+    if (waiter !== null) this.#interested.add(waiter);
+    const { world, large } = this.#parts;
+    const taking = new Taking({ world, large, log: this.#whose.log }, this.#partition, demand);
+    const taken = await taking.run();
+    if (!this.#isInUse()) return notLed;
+    if (taking.isCutShort) this.#tellAll();
+    void this.#follow();
+    return taken;
+  }
+
+  /** Tells those who wait, if there may be something for them. */
+  #offer(): void {
+    if (this.#interested.size === 0 || this.#demand === null) return;
+    const { available, slots, end } = this.#partition;
+    const { slotsMax, isolation } = this.#demand;
+    const hasNew = slots.size < slotsMax && readEnd(this.#whose.log.bounds(), isolation) > end;
+    if (available > 0 || hasNew) this.#tellAll();
+  }
+
+  #tellAll(): void {
+    const nodes = [...this.#interested];
+    this.#interested.clear();
+    for (const nodeId of nodes) this.#whose.tell(nodeId);
+  }
+
+  /** Does what a change asks for: the timer, dead letters, the saved state. */
+  #follow(): Promise<Refusal | null> {
+    this.#setTimer();
+    if (!this.#isWritingLetters && this.deadLettersWaiting > 0) void this.#writeLetters();
+    return this.#writer.save();
+  }
+
+  #setTimer(): void {
+    const { world } = this.#parts;
+    const due = this.#partition.nextDue;
+    if (due >= (this.#timer?.due ?? Infinity)) return;
+    this.#timer?.timer.cancel();
+    const timer = world.setTimer(Math.max(1, Math.ceil(due - world.monotonic())), () => {
+      this.#timer = null;
+      if (!this.#isInUse()) return;
+      this.#partition.expire(world.monotonic());
+      this.#offer();
+      void this.#follow();
+    });
+    this.#timer = { timer, due };
+  }
+
+  async #writeLetters(): Promise<void> {
+    this.#isWritingLetters = true;
+    for (let pauseMs = letterPauseMs.min; !this.#isOver && this.deadLettersWaiting > 0;) {
+      // A leader that is deposed hears so here, before it writes letters of records that others have by now.
+      if ((await this.#writer.save()) === null && (await this.#writeSomeLetters())) {
+        pauseMs = letterPauseMs.min;
+        continue;
+      }
+      await sleep(this.#parts.world, pauseMs);
+      pauseMs = Math.min(2 * pauseMs, letterPauseMs.max);
+    }
+    this.#isWritingLetters = false;
+  }
+
+  /** A batch for each topic. False: none could be written. */
+  async #writeSomeLetters(): Promise<boolean> {
+    const origin = { ...this.#whose, copiesRecord: this.#demand?.copiesRecord ?? true };
+    let isAnyWritten = false;
+    for (const [, letters] of Map.groupBy(this.#partition.deadLetters(), ({ topic }) => topic)) {
+      const written = await writeDeadLetters(this.#parts, origin, letters).catch(() => 0);
+      for (const { offset } of letters.slice(0, written)) this.#partition.archive(offset);
+      isAnyWritten ||= written > 0;
+    }
+    this.#offer();
+    void this.#writer.save();
+    return isAnyWritten;
+  }
+}

@@ -1,0 +1,177 @@
+// The share partitions that this node leads, as other nodes and this one ask for them.
+//
+// Promise: one is opened at its first lease, once however many ask, and goes when nobody uses it; a node that waits for any
+// number of them has one call under way here. Left to others: each of them (led-share.ts), the asker's side (waits.ts).
+
+import { refuse, type Refusal } from "../../errors.ts";
+import type { Place } from "../../shares/state-machine.ts";
+import type { Timer } from "../../world.ts";
+import type { PartitionLog } from "../partition-log.ts";
+import { stopping } from "../shutdown.ts";
+import { unknownLog } from "../unknown-names.ts";
+import { notLed, openShare, type LedParts, type LedShare } from "./led-share.ts";
+import { keyOf, type Answer, type Question, type Taken } from "./share-calls.ts";
+
+/** Open at one node; some kilobytes each at rest. */
+const sharesMax = 100_000;
+/** What nobody has used for so long goes, ms. */
+const idleMs = 300_000;
+
+interface Entry {
+  readonly groupId: string;
+  readonly opening: Promise<LedShare | Refusal>;
+  share: LedShare | null;
+}
+
+/** What another node has yet to hear, and its call that waits for it. */
+interface News {
+  readonly keys: Set<string>;
+  wake: (() => void) | null;
+}
+
+export class LedShares {
+  readonly #parts: LedParts & { readonly nodeId: number };
+  readonly #tellHere: (key: string) => void;
+  readonly #process: string;
+  readonly #entries = new Map<string, Entry>();
+  readonly #news = new Map<number, News>();
+  #sweep: Timer | null = null;
+
+  constructor(parts: LedParts & { readonly nodeId: number }, tellHere: (key: string) => void) {
+    this.#parts = parts;
+    this.#tellHere = tellHere;
+    this.#process = Buffer.from(parts.world.randomBytes(8)).toString("hex");
+  }
+
+  async acquire(from: number, question: Question<"acquire">): Promise<Answer<"acquire">> {
+    const { groupId, places, demand, waits } = question;
+    const opening = places.map((place) => this.#open(groupId, place));
+    const outcomes: (Taken | Refusal)[] = [];
+    let { maxRecords, maxBytes } = demand;
+    for (const one of opening) {
+      if (maxRecords <= 0 || maxBytes <= 0) break;
+      const share = await one;
+      const left = { ...demand, maxRecords, maxBytes };
+      const taken = share.ok ? await share.acquire(left, waits ? from : null) : share;
+      outcomes.push(taken);
+      if (!taken.ok) continue;
+      maxRecords -= countOf(taken);
+      maxBytes -= bytesOf(taken);
+    }
+    return { ok: true, outcomes, process: this.#process };
+  }
+
+  /** Nothing is opened for it: what is not open has leased nothing. */
+  async acknowledge(question: Question<"acknowledge">): Promise<Answer<"acknowledge">> {
+    const outcomes = question.partitions.map(async ({ acks, ...place }) => {
+      const share = this.#entries.get(keyOf(question.groupId, place))?.share;
+      if (share) return await share.acknowledge(acks, question);
+      const log = await this.#led(place);
+      return "ok" in log ? log : ({ ok: true, counted: acks.map(() => false) } as const);
+    });
+    return { ok: true, outcomes: await Promise.all(outcomes) };
+  }
+
+  async release({ groupId, places, holder }: Question<"release">): Promise<Answer<"release">> {
+    const shares = places.flatMap((place) => this.#entries.get(keyOf(groupId, place))?.share ?? []);
+    await Promise.all(shares.map((share) => share.releaseAll(holder)));
+    return { ok: true };
+  }
+
+  async news(from: number, { waitMs }: Question<"news">): Promise<Answer<"news">> {
+    const news = this.#newsFor(from);
+    // A call that its asker has given up must not take what is meant for this one.
+    news.wake?.();
+    if (news.keys.size === 0) {
+      const woken = Promise.withResolvers<void>();
+      news.wake = woken.resolve;
+      const timer = this.#parts.world.setTimer(waitMs, woken.resolve);
+      await woken.promise;
+      timer.cancel();
+      if (news.wake !== woken.resolve) return { ok: true, keys: [], process: this.#process };
+    }
+    const keys = [...news.keys];
+    news.keys.clear();
+    news.wake = null;
+    return { ok: true, keys, process: this.#process };
+  }
+
+  /** Those of one group; null: all. */
+  drop(groupId: string | null): void {
+    for (const [key, entry] of this.#entries) {
+      if (groupId !== null && entry.groupId !== groupId) continue;
+      this.#entries.delete(key);
+      entry.share?.drop();
+    }
+  }
+
+  close(): void {
+    this.#sweep?.cancel();
+    this.drop(null);
+    for (const { wake } of this.#news.values()) wake?.();
+  }
+
+  async #open(groupId: string, place: Place): Promise<LedShare | Refusal> {
+    const key = keyOf(groupId, place);
+    const log = this.#entries.has(key) ? null : await this.#led(place);
+    const known = this.#entries.get(key);
+    if (known !== undefined) return known.share ?? (await known.opening);
+    if (log === null || "ok" in log) return log ?? notLed;
+    if (this.#entries.size >= sharesMax)
+      return refuse("overloaded", `This node leads its ${sharesMax} partitions of share groups`);
+    const isOwn = (): boolean => this.#entries.get(key) === entry;
+    const opening = openShare(this.#parts, {
+      groupId,
+      ...place,
+      topic: this.#parts.topics.byId(place.topicId)?.name ?? "",
+      log,
+      tell: (nodeId) => this.#tell(nodeId, key),
+      dropped: () => void (isOwn() && this.#entries.delete(key)),
+    }).then((share) => {
+      if (share.ok && isOwn()) entry.share = share;
+      else if (share.ok) share.drop();
+      else if (isOwn()) this.#entries.delete(key);
+      return share;
+    });
+    const entry: Entry = { groupId, opening, share: null };
+    this.#entries.set(key, entry);
+    this.#sweepLater();
+    return await opening;
+  }
+
+  /** The partition's log if this node leads it; else who does. */
+  async #led({ topicId, partition }: Place): Promise<PartitionLog | Refusal> {
+    const { topics, shutdown } = this.#parts;
+    const log = topics.byId(topicId)?.log(partition) ?? null;
+    if (log === null) return unknownLog(`${topicId}/${partition}`);
+    const refusal = await log.admits("here");
+    return shutdown.isOver ? stopping() : (refusal ?? log);
+  }
+
+  #tell(nodeId: number, key: string): void {
+    if (nodeId === this.#parts.nodeId) return this.#tellHere(key);
+    const news = this.#newsFor(nodeId);
+    news.keys.add(key);
+    news.wake?.();
+  }
+
+  #newsFor(nodeId: number): News {
+    const news = this.#news.get(nodeId) ?? { keys: new Set(), wake: null };
+    this.#news.set(nodeId, news);
+    return news;
+  }
+
+  #sweepLater(): void {
+    this.#sweep ??= this.#parts.world.setTimer(idleMs, () => {
+      this.#sweep = null;
+      for (const { share } of this.#entries.values()) share?.sweep();
+      if (this.#entries.size > 0) this.#sweepLater();
+    });
+  }
+}
+
+export const countOf = ({ acquired }: Taken): number =>
+  acquired.reduce((sum, one) => sum + one.lastOffset - one.firstOffset + 1, 0);
+
+export const bytesOf = ({ batches }: Taken): number =>
+  batches.reduce((sum, { length }) => sum + length, 0);

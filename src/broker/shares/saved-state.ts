@@ -1,0 +1,91 @@
+// The way to __share_group_state, and one share partition's writes to it.
+//
+// Promise: one write at a time, with all that has happened until it leaves; what a write could not bring is part of the
+// next. So what is saved is always a moment of the past, never a later record's end without an earlier one's.
+
+import { refuse, type Refusal } from "../../errors.ts";
+import type { SharePartition } from "../../shares/share-partition.ts";
+import { merged, type SavedProgress } from "../../shares/state-batches.ts";
+import type { StateAnswer, StateKind, StateRequest } from "../../shares/state-machine.ts";
+import type { World } from "../../world.ts";
+import { logOf, shareStateTopic, type CoordinatorsParts } from "../coordinators.ts";
+import { verbs } from "../partition-verbs.ts";
+
+/** After a write that failed, ms. */
+const retryMs = 1_000;
+
+/** Every request may be asked twice. The topic is made at its first use. */
+export async function askState<K extends StateKind>(
+  parts: CoordinatorsParts,
+  request: StateRequest<K>,
+): Promise<StateAnswer<K>> {
+  const log = await logOf(parts, shareStateTopic, request.groupId);
+  if ("ok" in log) return log;
+  const answer = await log.atLeader(verbs.coordinate, { request, changesNothing: true });
+  if (answer.ok || answer.code !== "not_leader_or_follower") return answer;
+  // Whoever hears that one looks for the leader of his own partition.
+  return refuse("coordinator_not_available", answer.detail, { sideEffects: answer.sideEffects });
+}
+
+export interface WriterParts {
+  readonly world: World;
+  readonly partition: SharePartition;
+  readonly write: (progress: SavedProgress) => Promise<Refusal | { readonly ok: true }>;
+  /** Somebody else has the state now. */
+  readonly fenced: () => void;
+  readonly isOver: () => boolean;
+}
+
+export class StateWriter {
+  readonly #parts: WriterParts;
+  #unsaved: SavedProgress | null = null;
+  #underWay: Promise<Refusal | null> | null = null;
+  #next: Promise<Refusal | null> | null = null;
+  #isRetrying = false;
+
+  constructor(parts: WriterParts) {
+    this.#parts = parts;
+  }
+
+  get isIdle(): boolean {
+    return this.#underWay === null && this.#next === null && this.#unsaved === null;
+  }
+
+  /** null: all that has happened so far is committed. Never rejects. */
+  save(): Promise<Refusal | null> {
+    if (this.#next !== null) return this.#next;
+    if (!this.#parts.partition.hasChanges && this.#unsaved === null)
+      return this.#underWay ?? Promise.resolve(null);
+    this.#next = Promise.resolve(this.#underWay).then(() => {
+      this.#next = null;
+      return (this.#underWay = this.#write());
+    });
+    return this.#next;
+  }
+
+  async #write(): Promise<Refusal | null> {
+    const { partition, write, fenced } = this.#parts;
+    const changes = partition.changes();
+    const progress = this.#unsaved === null ? changes : merged(this.#unsaved, changes);
+    this.#unsaved = null;
+    const outcome = await write(progress);
+    this.#underWay = null;
+    if (outcome.ok) return null;
+    this.#unsaved = progress;
+    if (outcome.code === "fenced_leader_epoch" || outcome.code === "fenced_state_epoch") {
+      fenced();
+      return refuse("invalid_record_state", outcome.detail);
+    }
+    this.#retryLater();
+    return { ...outcome, sideEffects: "unknown" };
+  }
+
+  #retryLater(): void {
+    if (this.#isRetrying) return;
+    this.#isRetrying = true;
+    this.#parts.world.setTimer(retryMs, () => {
+      this.#isRetrying = false;
+      if (!this.#parts.isOver()) void this.save();
+    });
+  }
+}

@@ -1,0 +1,98 @@
+// Where share groups are, for administrators: seeing it, setting it, deleting it.
+//
+// Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change.
+
+import { refuse, type Refusal } from "../../errors.ts";
+import type { StartOffset } from "../../shares/state-machine.ts";
+import { shareStateTopic } from "../coordinators.ts";
+import type { ShareProgress, ShareVerbs } from "../shares.ts";
+import { unknownPartition } from "../unknown-names.ts";
+import type { KnownGroups, KnownParts } from "./known-groups.ts";
+import { askState } from "./saved-state.ts";
+
+type Done = { readonly ok: true } | Refusal;
+
+export interface OffsetsParts extends KnownParts {
+  readonly known: KnownGroups;
+  /** Every node that can be reached drops what it has of the group. */
+  readonly forget: (groupId: string) => Promise<void>;
+}
+
+export async function progress(
+  parts: OffsetsParts,
+  groupId: string,
+): ReturnType<ShareVerbs["progress"]> {
+  const members = await membersOf(parts, groupId);
+  if (typeof members !== "number") return members;
+  if (parts.topics.byName(shareStateTopic) === null) return { ok: true, partitions: [] };
+  const saved = await askState(parts, { kind: "describe", groupId });
+  if (!saved.ok) return saved;
+  const partitions: ShareProgress[] = [];
+  for (const [topicId, own] of Map.groupBy(saved.partitions, (one) => one.topicId)) {
+    const topic = parts.topics.byId(topicId);
+    if (topic === null) continue;
+    const byPartition = new Map(own.map((one) => [one.partition, one]));
+    for (const log of await topic.describePartitions()) {
+      const { partition, logStartOffset, highWatermark, inSyncReplicas } = log;
+      const { startOffset: savedStart = 0, doneCount = 0 } = byPartition.get(partition) ?? {};
+      const startOffset = Math.max(savedStart, logStartOffset);
+      const left = Math.min(highWatermark - savedStart - doneCount, highWatermark - startOffset);
+      const lag = inSyncReplicas.length === 0 ? -1 : Math.max(0, left);
+      const bounds = { logStartOffset, highWatermark };
+      partitions.push({ topic: topic.name, topicId, partition, startOffset, ...bounds, lag });
+    }
+  }
+  return { ok: true, partitions: partitions.sort((a, b) => byName(a.topic, b.topic)) };
+}
+
+const byName = (a: string, b: string): number => Number(a > b) - Number(a < b);
+
+export async function setOffsets(
+  parts: OffsetsParts,
+  groupId: string,
+  offsets: readonly StartOffset[],
+): Promise<Done> {
+  for (const { topicId, partition, startOffset } of offsets) {
+    if (parts.topics.byId(topicId)?.has(partition) !== true)
+      return unknownPartition(topicId, partition);
+    if (!Number.isSafeInteger(startOffset) || startOffset < 0)
+      return refuse("invalid_request", `A start offset must not be negative, got ${startOffset}`);
+  }
+  const topics = new Set(offsets.flatMap(({ topicId }) => parts.topics.byId(topicId) ?? []));
+  parts.known.forget(groupId);
+  const used = await parts.known.use(groupId, topics);
+  if ("ok" in used) return used;
+  return await whileEmpty(parts, groupId, () => askState(parts, { kind: "set", groupId, offsets }));
+}
+
+export function deleteOffsets(
+  parts: OffsetsParts,
+  groupId: string,
+  topicIds: readonly string[],
+): Promise<Done> {
+  return whileEmpty(parts, groupId, () => askState(parts, { kind: "delete", groupId, topicIds }));
+}
+
+/** Of a group that is deleted. */
+export async function deleteAllOffsets(parts: OffsetsParts, groupId: string): Promise<Done> {
+  const isAny = parts.topics.byName(shareStateTopic) !== null;
+  const gone = isAny ? await askState(parts, { kind: "delete", groupId, topicIds: null }) : null;
+  await parts.forget(groupId);
+  return gone ?? { ok: true };
+}
+
+async function whileEmpty(parts: OffsetsParts, groupId: string, change: () => Promise<Done>) {
+  const members = await membersOf(parts, groupId);
+  if (typeof members !== "number") return members;
+  if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
+  const changed = await change();
+  await parts.forget(groupId);
+  return changed;
+}
+
+async function membersOf({ groups }: OffsetsParts, groupId: string): Promise<number | Refusal> {
+  const group = await groups.ask({ kind: "describeGroup", groupId }, { where: "anywhere" });
+  if (!group.ok) return group;
+  if (group.type === "share") return group.members.length;
+  return refuse("group_id_not_found", `Group ${groupId} is not a share group.`);
+}

@@ -1,0 +1,271 @@
+// Share groups at one node, put together: the verbs (../shares.ts), and the answers to other nodes.
+//
+//   a door --> lease(), fetch() --> acquiring.ts --a call, or none--> led-shares.ts --> led-share.ts --> the log
+//              settle(), acknowledge() --> settling.ts --^                                          \--> __share_group_state
+
+import { refuse, type Refusal } from "../../errors.ts";
+import type { ShareConfigs } from "../../groups/share/share-configs.ts";
+import { limits } from "../../limits.ts";
+import type { Acknowledgement } from "../../shares/share-partition.ts";
+import type { Place } from "../../shares/state-machine.ts";
+import { tooManyWaiters } from "../fetch.ts";
+import type { GroupVerbs } from "../groups.ts";
+import type { BrokerParts } from "../local-broker.ts";
+import {
+  leaseLimits,
+  type Leased,
+  type LeaseRequest,
+  type Settled,
+  type SettleRequest,
+  type ShareFetch,
+  type ShareVerbs,
+} from "../shares.ts";
+import { stopping } from "../shutdown.ts";
+import type { Topic } from "../topics.ts";
+import { unknownTopic } from "../unknown-names.ts";
+import { WaitRoom, type Waiter } from "../wait-room.ts";
+import { Acquiring, type Acquired, type AcquiringParts, type Wanted } from "./acquiring.ts";
+import { KnownGroups } from "./known-groups.ts";
+import { leasedRecords, outside, readSettlement, refuseLease } from "./leases.ts";
+import { LedShares } from "./led-shares.ts";
+import { acknowledge, releaseAll } from "./settling.ts";
+import { asking, type AnyQuestion, type Demand, type Question } from "./share-calls.ts";
+import * as offsets from "./share-offsets.ts";
+import { Waits } from "./waits.ts";
+
+/** How long a node may take to forget a group, ms. */
+const forgetMs = 2_000;
+/** Of one answer; one batch may come on top. */
+const answerBytesMax = limits.responseBytesMax / 2;
+
+export type ShareParts = BrokerParts & { readonly groups: GroupVerbs };
+
+type Waiting = Pick<LeaseRequest, "waitMs" | "signal" | "internal"> & {
+  readonly hasGrown?: () => boolean;
+};
+
+export class ShareService implements ShareVerbs {
+  readonly #parts: ShareParts & AcquiringParts & offsets.OffsetsParts;
+  readonly #led: LedShares;
+  /** For the node's own waits. */
+  readonly #ownRoom = new WaitRoom(Infinity);
+  /** Leases that wait, and whether their topics have new partitions: then they begin again. */
+  readonly #leasing = new Map<Waiter, () => boolean>();
+  readonly #stopHearing: () => void;
+
+  constructor(parts: ShareParts) {
+    const ask = asking(parts, (question) => this.answer(parts.nodeId, question));
+    const waits = new Waits({ ...parts, ask });
+    this.#parts = {
+      ...parts,
+      ask,
+      waits,
+      known: new KnownGroups(parts),
+      reaches: (nodeId) => parts.cluster.reaches(nodeId),
+      forget: (groupId) => this.forgetEverywhere({ groupId, what: "offsets" }),
+    };
+    this.#led = new LedShares(parts, waits.wake);
+    this.#stopHearing = parts.controller.onChange((change) => {
+      if (change.kind !== "topicChanged") return;
+      const { topic, before } = change;
+      if (topic.assignments.length === before.assignments.length) return;
+      for (const [waiter, hasGrown] of this.#leasing) if (hasGrown()) waiter.end();
+    });
+  }
+
+  async lease(request: LeaseRequest): Promise<Leased | Refusal> {
+    const { world, topics, shutdown } = this.#parts;
+    const until = world.monotonic() + request.waitMs;
+    const refusal = this.#refusal() ?? refuseLease(request);
+    if (refusal !== null) return refusal;
+    for (let { waitMs } = request; ; waitMs = Math.max(0, until - world.monotonic())) {
+      const missing = request.topics.find((name) => topics.byName(name) === null);
+      if (missing !== undefined) return unknownTopic(missing);
+      const named = [...new Set(request.topics)].map((name) => topics.byName(name)!);
+      const before = partitionsOf(named);
+      const hasGrown = (): boolean => partitionsOf(named) > before;
+      const leased = await this.#lease({ ...request, waitMs, hasGrown }, named);
+      const isOver = shutdown.isOver || request.signal?.aborted === true;
+      if (!leased.ok || leased.records.length > 0 || !hasGrown() || isOver) return leased;
+    }
+  }
+
+  async settle({ groupId, settlements, allows }: SettleRequest): Promise<Settled | Refusal> {
+    const refusal =
+      this.#refusal() ??
+      outside("The number of leases", settlements.length, [0, leaseLimits.settlementsMax]);
+    if (refusal !== null) return refusal;
+    const outcomes: (Refusal | null)[] = settlements.map(() => null);
+    const byPlace = new Map<string, Place & { acks: Acknowledgement[]; positions: number[] }>();
+    for (const [at, settlement] of settlements.entries()) {
+      const read = readSettlement(settlement);
+      outcomes[at] = "ok" in read ? read : this.#refusePlace(read, allows);
+      if ("ok" in read || outcomes[at] !== null) continue;
+      const { topicId, partition, ack } = read;
+      const name = `${topicId}/${partition}`;
+      const own = byPlace.get(name) ?? { topicId, partition, acks: [], positions: [] };
+      byPlace.set(name, own);
+      own.acks.push(ack);
+      own.positions.push(at);
+    }
+    const all = [...byPlace.values()];
+    const partitions = all.map(({ topicId, partition, acks }) => ({ topicId, partition, acks }));
+    const how = { groupId, where: "anywhere", isAtomic: false } as const;
+    for (const [index, told] of (await acknowledge(this.#parts, { ...how, partitions })).entries())
+      for (const [nth, at] of all[index].positions.entries())
+        outcomes[at] = told.ok ? (told.counted[nth] ? null : leaseIsOver) : told;
+    return { ok: true, outcomes };
+  }
+
+  async fetch(request: ShareFetch): Promise<Acquired | Refusal> {
+    const form = request.isRecordLimit ? "batches" : "whole batches";
+    const demand = (configs: ShareConfigs): Demand => demandOf(configs, { ...request, form });
+    return this.#refusal() ?? (await this.#acquire({ ...request, demand }, request));
+  }
+
+  readonly acknowledge: ShareVerbs["acknowledge"] = async (request) => {
+    const told = await acknowledge(this.#parts, { ...request, isAtomic: true });
+    return told.map((one) => (one.ok ? (one.counted.includes(false) ? leaseIsOver : null) : one));
+  };
+
+  readonly release: ShareVerbs["release"] = (request) => releaseAll(this.#parts, request);
+
+  async configs(groupId: string): Promise<ShareConfigs | Refusal> {
+    return this.#refusal() ?? (await this.#parts.known.use(groupId, []));
+  }
+
+  readonly progress: ShareVerbs["progress"] = async (groupId) =>
+    this.#refusal() ?? (await offsets.progress(this.#parts, groupId));
+
+  readonly setOffsets: ShareVerbs["setOffsets"] = async (groupId, wanted) =>
+    this.#refusal() ?? (await offsets.setOffsets(this.#parts, groupId, wanted));
+
+  readonly deleteOffsets: ShareVerbs["deleteOffsets"] = async (groupId, topicIds) =>
+    this.#refusal() ?? (await offsets.deleteOffsets(this.#parts, groupId, topicIds));
+
+  deleteAllOffsets(groupId: string): Promise<{ readonly ok: true } | Refusal> {
+    return offsets.deleteAllOffsets(this.#parts, groupId);
+  }
+
+  /** A node that does not hear it finds its writes refused, and its configs old. */
+  async forgetEverywhere(what: Omit<Question<"forget">, "kind">): Promise<void> {
+    const { controller, reaches, ask } = this.#parts;
+    const nodes = [...controller.state.nodes.keys()].filter(reaches);
+    await Promise.all(nodes.map((to) => ask(to, { kind: "forget", ...what }, forgetMs)));
+  }
+
+  async answer(from: number, question: AnyQuestion): Promise<object> {
+    if (this.#parts.shutdown.isOver) return stopping();
+    switch (question.kind) {
+      case "acquire":
+        return await this.#led.acquire(from, question);
+      case "acknowledge":
+        return await this.#led.acknowledge(question);
+      case "release":
+        return await this.#led.release(question);
+      case "news":
+        return await this.#led.news(from, question);
+    }
+    this.#parts.known.forget(question.groupId);
+    if (question.what === "offsets") this.#led.drop(question.groupId);
+    return { ok: true };
+  }
+
+  close(): void {
+    this.#stopHearing();
+    this.#ownRoom.close();
+    this.#led.close();
+  }
+
+  #refusal(): Refusal | null {
+    const { shutdown, host } = this.#parts;
+    return shutdown.isOver ? stopping() : host.levels.refusal("share groups", 3);
+  }
+
+  #refusePlace({ topicId, partition }: Place, allows: SettleRequest["allows"]): Refusal | null {
+    const topic = this.#parts.topics.byId(topicId);
+    if (topic === null || !topic.has(partition)) return leaseIsOver;
+    if (allows?.(topic.name) !== false) return null;
+    return refuse("topic_authorization_failed", "Cannot settle a lease of that topic");
+  }
+
+  async #lease(
+    request: LeaseRequest & Waiting,
+    topics: readonly Topic[],
+  ): Promise<Leased | Refusal> {
+    const { groupId, from, signal } = request;
+    const holder = Buffer.from(this.#parts.world.randomBytes(12)).toString("base64url");
+    const demand = (configs: ShareConfigs) =>
+      demandOf(configs, { ...request, holder, form: "records" });
+    const places = topics.flatMap(placesOf);
+    const names = new Map(topics.map(({ state }) => [state.topicId, state.name]));
+    const acquired = await this.#acquire(
+      { groupId, where: "anywhere", places, from, demand },
+      request,
+    );
+    if (!acquired.ok) return acquired;
+    const records = acquired.partitions.flatMap(({ outcome, ...place }) =>
+      outcome.ok
+        ? leasedRecords(outcome, { ...place, topic: names.get(place.topicId)!, holder })
+        : [],
+    );
+    const { leaseMs } = acquired;
+    const refused = acquired.partitions.at(0)?.outcome;
+    if (records.length === 0 && refused?.ok === false) return refused;
+    if (signal?.aborted !== true) return { ok: true, records, leaseMs };
+    const settlements = records.map(({ lease }) => ({ lease, type: "return" }) as const);
+    await this.settle({ groupId, settlements });
+    return { ok: true, records: [], leaseMs };
+  }
+
+  async #acquire(wanted: Wanted, { waitMs: ms, signal, internal, hasGrown }: Waiting) {
+    const room = internal ? this.#ownRoom : this.#parts.room;
+    const { world } = this.#parts;
+    const until = world.monotonic() + ms;
+    using leaving = new DisposableStack();
+    return await new Acquiring(this.#parts, wanted).run(() => {
+      const left = until - world.monotonic();
+      if (left <= 0 || hasGrown?.() === true) return null;
+      const waiter = room.enter(world, { ms: left, signal });
+      if (waiter === null) return tooManyWaiters(room.count);
+      if (hasGrown) this.#leasing.set(waiter, hasGrown);
+      leaving.defer(() => {
+        this.#leasing.delete(waiter);
+        waiter.leave();
+      });
+      return waiter;
+    });
+  }
+}
+
+const leaseIsOver = refuse(
+  "invalid_record_state",
+  "The lease is over: its time was up, it was settled before, or another node leads",
+);
+
+const partitionsOf = (topics: readonly Topic[]): number =>
+  topics.reduce((sum, { partitions }) => sum + partitions, 0);
+
+function placesOf({ state: { topicId }, partitions: length }: Topic): readonly Place[] {
+  return Array.from({ length }, (_, partition) => ({ topicId, partition }));
+}
+
+function demandOf(
+  configs: ShareConfigs,
+  asked: Pick<Demand, "holder" | "form" | "maxRecords" | "maxBytes"> & Partial<LeaseRequest>,
+): Demand {
+  const { slotsMax, isolation, copiesRecord } = configs;
+  return {
+    slotsMax,
+    isolation,
+    copiesRecord,
+    holder: asked.holder,
+    form: asked.form,
+    maxRecords: asked.maxRecords,
+    maxBytes: Math.min(asked.maxBytes, answerBytesMax),
+    order: asked.order ?? "none",
+    leaseMs: asked.leaseMs ?? configs.leaseMs,
+    deliveryLimit: asked.deliveryLimit ?? configs.deliveryLimit,
+    deadLetterTopic: asked.deadLetterTopic ?? configs.deadLetterTopic,
+  };
+}

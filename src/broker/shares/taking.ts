@@ -1,0 +1,138 @@
+// Reads one partition for one request, and leases what the share partition gives of it.
+//
+// Promise: markers, aborted records and what the log has no more are passed over, never leased; a call does a bounded amount
+// of reading; what was leased before a read failed is handed out. Left to others: which records (src/shares/acquisition.ts).
+
+import { joinBytes } from "../../bytes/join.ts";
+import { murmur2 } from "../../bytes/murmur2.ts";
+import { granted, refusalOf, type Refusal } from "../../errors.ts";
+import { limits } from "../../limits.ts";
+import { AbortedTransactions } from "../../partition/aborted-transactions.ts";
+import type { LargeBatches } from "../../partition/large-batches.ts";
+import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../../records/batch-layout.ts";
+import { isControlAt } from "../../records/control-batch.ts";
+import { plainBatch } from "../../records/plain-batch.ts";
+import { openRecords, type RecordCursor } from "../../records/record-iterator.ts";
+import { Acquisition } from "../../shares/acquisition.ts";
+import type { SharePartition } from "../../shares/share-partition.ts";
+import type { World } from "../../world.ts";
+import type { PartitionLog } from "../partition-log.ts";
+import type { Demand, Taken } from "./share-calls.ts";
+
+/** Reads of one call: a long run of aborted records holds up nobody for long. */
+const readsMax = 16;
+/** What is read at once: a guess at what the records weigh, within these bounds. */
+const readBytes = { min: 32 * 1024, perRecord: 1024, max: 1024 * 1024 };
+
+export interface TakingParts {
+  readonly world: World;
+  readonly large: LargeBatches;
+  readonly log: PartitionLog;
+}
+
+export class Taking {
+  /** It stopped before it had looked at all that there is. */
+  isCutShort = false;
+  readonly #parts: TakingParts;
+  readonly #demand: Demand;
+  readonly #walk: Acquisition;
+  readonly #batches: Uint8Array[] = [];
+  #bytes = 0;
+
+  constructor(parts: TakingParts, partition: SharePartition, demand: Demand) {
+    this.#parts = parts;
+    this.#demand = demand;
+    partition.pass(partition.startOffset, parts.log.bounds().logStartOffset);
+    this.#walk = new Acquisition(partition, demand);
+  }
+
+  /** Never rejects. */
+  async run(): Promise<Taken | Refusal> {
+    try {
+      let reads = 0;
+      while (reads < readsMax && (await this.#readOn())) reads += 1;
+      this.isCutShort = reads === readsMax;
+    } catch (thrown) {
+      if (this.#walk.count === 0) return refusalOf(thrown);
+    }
+    return { ok: true, batches: this.#batches, acquired: this.#walk.acquired };
+  }
+
+  get #isFull(): boolean {
+    const { maxRecords, maxBytes } = this.#demand;
+    return this.#walk.count >= maxRecords || this.#bytes >= maxBytes || this.#walk.isOver;
+  }
+
+  /** False: there is no more to be had. */
+  async #readOn(): Promise<boolean> {
+    const { log } = this.#parts;
+    const { isolation, maxRecords } = this.#demand;
+    const offset = this.#isFull ? null : this.#walk.next();
+    if (offset === null || offset >= log.bounds().highWatermark) return false;
+    const guess = Math.max(readBytes.min, maxRecords * readBytes.perRecord);
+    const read = await log.fetch({ offset, isolation, maxBytes: Math.min(guess, readBytes.max) });
+    if (!read.ok && read.code === "offset_out_of_range" && offset < log.bounds().logStartOffset) {
+      this.#walk.pass(log.bounds().logStartOffset);
+      return true;
+    }
+    const fetched = granted(read);
+    const { batches, aborted } = fetched;
+    try {
+      await this.#offerAll(batches, new AbortedTransactions(aborted), offset);
+    } finally {
+      fetched.release();
+    }
+    return batches.length > 0;
+  }
+
+  async #offerAll(batches: readonly Uint8Array[], aborted: AbortedTransactions, from: number) {
+    for (const batch of batches) {
+      if (this.#isFull) return;
+      if (isControlAt(batch, 0) || recordCountAt(batch, 0) === 0 || aborted.of(batch) !== null)
+        this.#walk.pass(nextOffsetAt(batch, 0));
+      else if (this.#demand.form !== "records") this.#offerOffsets(batch, from);
+      else {
+        const [part] = granted(await this.#parts.large.plain([batch], from));
+        this.#offerRecords(part);
+        // Only a part of it was unpacked: the next read goes on there.
+        if (nextOffsetAt(part, 0) < nextOffsetAt(batch, 0)) return;
+      }
+    }
+  }
+
+  /** Nobody looks into the batch: a client says so where an offset has no record. */
+  #offerOffsets(batch: Uint8Array, from: number): void {
+    const walk = this.#walk;
+    const now = this.#parts.world.monotonic();
+    const [before, end] = [walk.count, nextOffsetAt(batch, 0)];
+    const isWhole = this.#demand.form === "whole batches";
+    for (let offset = Math.max(from, baseOffsetAt(batch, 0)); offset < end; offset += 1) {
+      if (isWhole ? walk.isOver : this.#isFull) break;
+      walk.offer(offset, undefined, now);
+    }
+    if (walk.count === before) return;
+    this.#batches.push(new Uint8Array(batch));
+    this.#bytes += batch.length;
+  }
+
+  #offerRecords(batch: Uint8Array): void {
+    const now = this.#parts.world.monotonic();
+    const record = recordsIn(batch);
+    const leased: Uint8Array[] = [];
+    let lastOffsetDelta = 0;
+    while (!this.#isFull && record.next()) {
+      const key = this.#demand.order === "key" ? record.key && murmur2(record.key) : undefined;
+      if (!this.#walk.offer(record.offset, key, now)) continue;
+      this.#bytes += leased[leased.push(record.encoded) - 1].length;
+      lastOffsetDelta = record.offsetDelta;
+    }
+    if (!this.#isFull) this.#walk.pass(nextOffsetAt(batch, 0));
+    const of = { lastOffsetDelta, recordCount: leased.length };
+    if (leased.length > 0) this.#batches.push(plainBatch(batch, joinBytes(leased), of));
+  }
+}
+
+/** Throws for a batch that is damaged. */
+export function recordsIn(batch: Uint8Array): RecordCursor {
+  return granted(openRecords(batch, 0, { decodedBytesMax: limits.decodedBytesMax }));
+}

@@ -1,0 +1,256 @@
+// How far share groups are, as the machine of __share_group_state: partitions' leaders write, and their successors read.
+//
+//   begin    a group meets a topic: where it starts in every partition, in one batch
+//   open     a leader takes a share partition over: a new state epoch, in its term
+//   write    what has happened there since; refused unless both are still the state's
+//
+// All of a group lies in one partition of the log (Kafka spreads it), so that it is begun, set and deleted in one step.
+// Promise: pure; a deposed leader writes nothing behind its successor's first read. Left to others: log, clock and
+// deadlines (src/coordinator), members (src/groups).
+
+import type {
+  AnswerIn,
+  Decision,
+  Machine,
+  Moment,
+  ReadStates,
+  RequestIn,
+  States,
+} from "../coordinator/machine.ts";
+import { refuse, type Refusal } from "../errors.ts";
+import { cutAt, doneCount, merged, type SavedProgress } from "./state-batches.ts";
+import {
+  decodeRecord,
+  encodeRecord,
+  type ShareKey,
+  type Snapshot,
+  type StateRecord,
+} from "./state-records.ts";
+
+export interface Place {
+  readonly topicId: string;
+  readonly partition: number;
+}
+
+export interface StartOffset extends Place {
+  readonly startOffset: number;
+}
+
+interface Exchanges {
+  /** Nothing changes where the group has met the topic before. */
+  begin: {
+    request: { readonly topicId: string; readonly startOffsets: readonly number[] };
+    answer: object;
+  };
+  open: {
+    request: Place & {
+      readonly leaderEpoch: number;
+      /** The high watermark. A state beyond it is of records that a recovery has lost: new ones will get their offsets. */
+      readonly endOffset: number;
+      /** A majority has just confirmed this leader: a later term in the state is from before a recovery. */
+      readonly isConfirmed: boolean;
+    };
+    /** null: the group has not begun the topic. */
+    answer: { readonly state: Snapshot | null };
+  };
+  write: {
+    request: Place & SavedProgress & { readonly stateEpoch: number; readonly leaderEpoch: number };
+    answer: object;
+  };
+  set: { request: { readonly offsets: readonly StartOffset[] }; answer: object };
+  /** null: of all topics. */
+  delete: { request: { readonly topicIds: readonly string[] | null }; answer: object };
+  describe: {
+    request: object;
+    answer: { readonly partitions: readonly (StartOffset & { readonly doneCount: number })[] };
+  };
+}
+
+export type StateKind = keyof Exchanges;
+export type StateRequest<K extends StateKind> = RequestIn<Exchanges[K], K, "groupId">;
+export type StateAnswer<K extends StateKind> = AnswerIn<Exchanges[K]>;
+
+interface ShareState {
+  readonly key: ShareKey;
+  readonly value: Snapshot;
+}
+
+export interface ShareStates {
+  readonly state: ShareState;
+  readonly record: StateRecord;
+  readonly memory: object;
+  readonly request: { readonly [K in StateKind]: StateRequest<K> }[StateKind];
+  readonly answer: StateAnswer<StateKind>;
+}
+
+type At = Moment<ShareStates>;
+interface Outcome {
+  readonly records?: readonly StateRecord[];
+  readonly answer: ShareStates["answer"];
+}
+
+/** Of one of the topic's 50 partitions; some 500 bytes each. */
+const statesMax = 50_000;
+/** How often the states of deleted topics are looked for, ms. */
+const sweepMs = 600_000;
+const done = { ok: true } as const;
+
+/** `hasTopic`: whether this node knows a topic of that id. */
+export function shareStateMachine(hasTopic: (topicId: string) => boolean): Machine<ShareStates> {
+  return {
+    encode: encodeRecord,
+    decode: decodeRecord,
+    apply,
+    recordsOf: (_, state) => [{ type: "snapshot", ...state }],
+    takeOver: ({ now }) => ({ memory: {}, deadlines: [["sweep", now + sweepMs]] }),
+    decide(request, at, ticket) {
+      const { records, answer } = decide(request, at);
+      return { records, answers: [[ticket, answer]], confirm: request.kind === "describe" };
+    },
+    expire: (_, at) => sweep(at, hasTopic),
+  };
+}
+
+function apply(states: States<ShareState>, records: readonly StateRecord[]): void {
+  for (const { type, key, value } of records) {
+    const name = nameOf(key);
+    const before = states.get(name)?.value;
+    if (type === "snapshot") states.set(name, value === null ? undefined : { key, value });
+    else if (before !== undefined) {
+      const after = merged(before, value);
+      const deliveryCompleteCount = completeCount(after);
+      states.set(name, { key, value: { ...before, ...after, deliveryCompleteCount } });
+    }
+  }
+}
+
+function decide(request: ShareStates["request"], at: At): Outcome {
+  const { groupId } = request;
+  switch (request.kind) {
+    case "begin": {
+      const { topicId, startOffsets } = request;
+      if (hasBegun(at.states, request)) return { answer: done };
+      const offsets = startOffsets.map((startOffset, partition) => {
+        return { topicId, partition, startOffset };
+      });
+      const isNew = (place: Place) => at.states.get(nameOf({ groupId, ...place })) === undefined;
+      return set(groupId, offsets.filter(isNew), at);
+    }
+    case "open":
+      return open(request, at);
+    case "write":
+      return write(request, at);
+    case "set":
+      return set(groupId, request.offsets, at);
+    case "delete": {
+      const wanted = request.topicIds && new Set(request.topicIds);
+      const gone = statesOf(at.states, groupId).filter(
+        ({ key }) => wanted?.has(key.topicId) ?? true,
+      );
+      return { records: gone.map(tombstoneOf), answer: done };
+    }
+  }
+  const partitions = statesOf(at.states, groupId).map(({ key, value }) => {
+    const { topicId, partition } = key;
+    return { topicId, partition, startOffset: value.startOffset, doneCount: doneCount(value) };
+  });
+  return { answer: { ok: true, partitions } };
+}
+
+function open(request: StateRequest<"open">, at: At): Outcome {
+  const { groupId, topicId, partition, leaderEpoch } = request;
+  const key = { groupId, topicId, partition };
+  const before = at.states.get(nameOf(key))?.value;
+  if (before === undefined && !hasBegun(at.states, key))
+    return { answer: { ok: true, state: null } };
+  if (before !== undefined && before.leaderEpoch > leaderEpoch && !request.isConfirmed)
+    return { answer: laterLeader(leaderEpoch, before) };
+  // A partition that was added since the group began: all of its records are new to it.
+  const progress = cutAt(before ?? { startOffset: 0, stateBatches: [] }, request.endOffset);
+  const value = snapshotOf(key, { ...progress, leaderEpoch }, at);
+  return { records: [{ type: "snapshot", key, value }], answer: { ok: true, state: value } };
+}
+
+function write(request: StateRequest<"write">, { states }: At): Outcome {
+  const { groupId, topicId, partition, leaderEpoch, startOffset, stateBatches } = request;
+  const key = { groupId, topicId, partition };
+  const before = states.get(nameOf(key))?.value;
+  if (before !== undefined && before.leaderEpoch > leaderEpoch)
+    return { answer: laterLeader(leaderEpoch, before) };
+  if (before?.stateEpoch !== request.stateEpoch || before.leaderEpoch !== leaderEpoch) {
+    const detail = `Cannot write for group ${groupId}: its offsets were set anew, or deleted`;
+    return { answer: refuse("fenced_state_epoch", detail) };
+  }
+  const { snapshotEpoch } = before;
+  const update = { snapshotEpoch, leaderEpoch, startOffset, stateBatches };
+  const value = { ...update, deliveryCompleteCount: completeCount(merged(before, update)) };
+  return { records: [{ type: "update", key, value }], answer: done };
+}
+
+function set(groupId: string, offsets: readonly StartOffset[], at: At): Outcome {
+  const records = offsets.map(({ topicId, partition, startOffset }): StateRecord => {
+    const key = { groupId, topicId, partition };
+    const value = snapshotOf(key, { startOffset, stateBatches: [], leaderEpoch: -1 }, at);
+    return { type: "snapshot", key, value };
+  });
+  const added = records.filter(({ key }) => at.states.get(nameOf(key)) === undefined).length;
+  if (added === 0 || [...at.states.keys()].length + added <= statesMax)
+    return { records, answer: done };
+  const detail = `This coordinator has its ${statesMax} partitions of share groups: delete groups that nobody uses`;
+  return { answer: refuse("policy_violation", detail) };
+}
+
+/** A node may not know a new topic yet; one that is unknown for so long was deleted. */
+function sweep(at: At, hasTopic: (topicId: string) => boolean): Decision<ShareStates> {
+  const records = Array.from(at.states.keys(), (name) => at.states.get(name)!)
+    .filter(({ key, value }) => !hasTopic(key.topicId) && at.time - value.writeTimestamp > sweepMs)
+    .map(tombstoneOf);
+  return { records, deadlines: [["sweep", at.now + sweepMs]] };
+}
+
+/** In a new state epoch. */
+function snapshotOf(
+  key: ShareKey,
+  progress: SavedProgress & { readonly leaderEpoch: number },
+  { states, time }: At,
+): Snapshot {
+  const before = states.get(nameOf(key))?.value;
+  return {
+    ...progress,
+    snapshotEpoch: (before?.snapshotEpoch ?? -1) + 1,
+    stateEpoch: (before?.stateEpoch ?? 0) + 1,
+    deliveryCompleteCount: completeCount(progress),
+    createTimestamp: before?.createTimestamp ?? time,
+    writeTimestamp: time,
+  };
+}
+
+/** Its field has 32 bits. */
+const completeCount = (progress: SavedProgress): number =>
+  Math.min(doneCount(progress), 2 ** 31 - 1);
+
+const tombstoneOf = ({ key }: ShareState): StateRecord => ({ type: "snapshot", key, value: null });
+
+function laterLeader(leaderEpoch: number, state: Snapshot): Refusal {
+  const detail = `Cannot keep share state in leader epoch ${leaderEpoch}: it is ${state.leaderEpoch} by now`;
+  return refuse("fenced_leader_epoch", detail);
+}
+
+function hasBegun(states: ReadStates<ShareState>, key: Omit<ShareKey, "partition">): boolean {
+  return states.get(nameOf({ ...key, partition: 0 })) !== undefined;
+}
+
+function statesOf(states: ReadStates<ShareState>, groupId: string): readonly ShareState[] {
+  const prefix = prefixOf(groupId);
+  const found: ShareState[] = [];
+  for (const name of states.keysFrom(prefix)) {
+    if (!name.startsWith(prefix)) break;
+    found.push(states.get(name)!);
+  }
+  return found;
+}
+
+const prefixOf = (groupId: string): string => `${groupId.length}/${groupId}/`;
+
+const nameOf = ({ groupId, topicId, partition }: ShareKey): string =>
+  `${prefixOf(groupId)}${topicId}/${partition}`;
