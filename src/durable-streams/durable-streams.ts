@@ -60,6 +60,8 @@ export class DurableStreams {
       this.streams.forgetDeleted();
       let restMs = retryMs;
       try {
+        // After a restart, a log that nobody reads elects no leader.
+        await this.catalog.current();
         if (this.catalog.isLedHere) restMs = await this.#round(signal);
       } catch (cause) {
         // A Fault is the cluster's trouble, of which others tell.

@@ -41,7 +41,18 @@ async function runOnFreshNodes(name: string, suite: Suite): Promise<readonly Sui
   while (cluster.members.length < Number(values.nodes)) await cluster.add(...(suite.flags ?? []));
   const urls = cluster.members.map(({ url }) => url);
   if (urls.length === 3) await untilThreeVoters(urls[0]);
-  return await suite.run({ url: urls.at(-1)!, urls, folder: folderOf(name), only: values.only });
+  const killAndRestart = async (url: string): Promise<void> => {
+    const member = cluster.members[urls.indexOf(url)];
+    await member.process.killHard();
+    await cluster.restart(member, ...(suite.flags ?? []));
+  };
+  return await suite.run({
+    killAndRestart,
+    url: urls.at(-1)!,
+    urls,
+    folder: folderOf(name),
+    only: values.only,
+  });
 }
 
 /** Prints the counts and each failure. False: not as the suite expects. */

@@ -20,6 +20,8 @@ export interface Target {
   readonly url: string;
   /** Of all nodes. */
   readonly urls: readonly string[];
+  /** kill -9 of the node at that URL; resolves when it has been started again. */
+  readonly killAndRestart: (url: string) => Promise<void>;
   /** The suite's own, outside the repository. It stays for the next run. */
   readonly folder: string;
   /** Only tests whose names match are wanted; undefined: all. */

@@ -1,0 +1,77 @@
+// Each operation of the mount asks for its right, and for no other.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { operations } from "../../edge/server/compat/durable-streams/api.ts";
+import { removeAcls } from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { aclOf, startSecureNode } from "../security/secure-node.ts";
+import { ask, forkOf, statusOf } from "./requests.ts";
+
+setDefaultTimeout(60_000);
+
+const as = (key: string) => ({ authorization: `Bearer ${key}` });
+
+test("every operation refuses a stranger and a user without its right, and lets in one who has it", async () => {
+  await using node = await startSecureNode();
+  const nobody = await node.keyOf("nobody");
+  for (const [at, [line, right]] of operations.entries()) {
+    if (right === "public" || right === "token") continue;
+    const asked = line.replace("{id}", "work").replace("{path}", "shop/orders");
+    if (line.includes("{id}")) await node.allow(`u${at}`, right, "group", "work");
+    else await node.allow(`u${at}`, right, "topic", "shop.*");
+    const callers = [{}, as(nobody), as(await node.keyOf(`u${at}`))];
+    const [stranger, without, within] = await Promise.all(
+      callers.map((one) => statusOf(node, asked, one)),
+    );
+    expect([line, stranger, without, [401, 403, 500].includes(within)]).toEqual([
+      line,
+      401,
+      403,
+      false,
+    ]);
+  }
+});
+
+test("neither a fork nor a subscription shows what its maker may not read; a wake's token is all that a worker needs", async () => {
+  await using node = await startSecureNode();
+  const [admin, eve] = [as(node.admin), as(await node.keyOf("eve"))];
+  await node.allow("eve", "all", "topic", "eve.*");
+  await node.allow("eve", "all", "group", "eve");
+  await ask(node, "PUT secret", { ...admin, body: "hidden" });
+  expect(await statusOf(node, "PUT eve/copy", { ...eve, ...forkOf("secret") })).toBe(403);
+
+  const [path, pull] = ["__ds/subscriptions/eve", { type: "pull-wake", wake_stream: "eve/wakes" }];
+  for (const more of [{ streams: ["secret"] }, { pattern: "**", wake_stream: "secret" }])
+    expect(await statusOf(node, `PUT ${path}`, { ...eve, body: { ...pull, ...more } })).toBe(403);
+  await ask(node, "PUT eve/wakes", { ...eve, body: [] });
+  await ask(node, `PUT ${path}`, { ...eve, body: { ...pull, pattern: "**" } });
+  await ask(node, "POST secret", { ...admin, body: "more" });
+  await ask(node, "PUT eve/notes", { ...eve, body: "mine" });
+  const claimed = await ask(node, `POST ${path}/claim`, { ...admin, body: { worker: "w" } });
+  const { token, streams, ...wake } = (await claimed.json()) as {
+    token: string;
+    streams: object[];
+  };
+  expect(streams).toMatchObject([{ path: "eve/notes" }]);
+  expect(await statusOf(node, `POST ${path}/release`, { ...admin, body: wake })).toBe(401);
+  expect(await statusOf(node, `POST ${path}/release`, { ...as(token), body: wake })).toBe(204);
+});
+
+test("live reads end when their right does", async () => {
+  await using node = await startSecureNode();
+  const reader = as(await node.keyOf("reader"));
+  await node.allow("reader", "read", "topic", "feed");
+  await ask(node, "PUT feed", { ...as(node.admin), body: "old" });
+  const poll = statusOf(node, "GET feed?offset=now&live=long-poll", reader);
+  const events = await ask(node, "GET feed?offset=-1&live=sse", reader);
+  await removeAcls(node.security, theNode, [aclOf("reader", "read", "topic", "feed")]);
+  await ask(node, "POST feed", { ...as(node.admin), body: "new" });
+  expect(await events.text()).not.toContain("new");
+  expect(await poll).toBe(403);
+});
+
+test("below level 3 the mount says why not, and makes no topic", async () => {
+  await using node = await startSecureNode({ program: { levels: [2, 2] } });
+  const refused = await ask(node, "PUT s", as(node.admin));
+  expect(await refused.json()).toMatchObject({ error: { code: "UNSUPPORTED_VERSION" } });
+});
