@@ -116,6 +116,7 @@ export const codes = {
   job_not_found: row(-1, 404, false, "No such connector, app or query"),
   job_already_exists: row(-1, 409, false, "A connector, app or query has that name"),
   task_unavailable: row(-1, 503, true, "The task does not run now"),
+  subscription_not_found: row(-1, 404, false, "No such subscription"),
   view_not_found: row(-1, 404, false, "No such view"),
   view_unavailable: row(-1, 503, true, "This node's copy of the view is not ready"),
   view_name_taken: row(-1, 409, false, "Another app has a view of that name"),

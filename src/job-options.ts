@@ -33,7 +33,7 @@ export const jobOptions = {
     ...folder,
     flag: "secrets",
     env: "RIVULET_SECRETS",
-    why: "A folder with the files that a connector's settings may name, and seal.key for its passwords and for the keys of mirrors",
+    why: "A folder with the files that a connector's settings may name, and seal.key for its passwords, the keys of mirrors and the secrets of subscriptions",
   },
   files: {
     ...folder,

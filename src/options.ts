@@ -19,6 +19,7 @@ import { tlsOptions } from "./tls-options.ts";
 import { schemaOptions } from "./schema-options.ts";
 import type { Option } from "./option.ts";
 import { sqlOptions } from "./sql-options.ts";
+import { pushOptions } from "./push-options.ts";
 import { mirrorOptions } from "./mirror-options.ts";
 
 export type { Option };
@@ -253,7 +254,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "NAME=VALUE",
-    why: "A setting of the topic or connector, e.g. retention.ms=3600000; may be given more than once",
+    why: "A setting of the topic, group or connector, e.g. retention.ms=3600000; may be given more than once",
   },
   reset: {
     flag: "reset",
@@ -261,7 +262,7 @@ export const optionTable = {
     kind: "list",
     default: null,
     unit: "NAME",
-    why: "A topic config that goes back to its default; may be given more than once",
+    why: "A config that goes back to its default; may be given more than once",
   },
   prefix: {
     flag: "prefix",
@@ -305,6 +306,7 @@ export const optionTable = {
   ...sqlOptions,
   ...schemaOptions,
   ...groupOptions,
+  ...pushOptions,
   ...consumeOptions,
   noOpen: {
     flag: "no-open",

@@ -9,12 +9,16 @@ import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from "
 import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
-import type { World } from "./world.ts";
+import { sleep, type World } from "./world.ts";
 
 export interface OutboundOptions {
   readonly world: World;
   /** Names, addresses and networks ("10.0.0.0/8") that may be called though they are not public. */
   readonly allowPrivate: readonly string[];
+  /** The flag that fills it, for the refusal; default: allow-private. */
+  readonly allowFlag?: string;
+  /** Default: 32 MiB. */
+  readonly answerBytesMax?: number;
   /** Ends all requests. */
   readonly signal: AbortSignal;
   /** Of one request, from the name's resolution to the answer's last byte. */
@@ -29,6 +33,8 @@ export interface OutboundRequest {
   readonly method: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array | undefined;
+  /** In place of the usual one. */
+  readonly timeoutMs?: number;
 }
 
 export interface OutboundAnswer {
@@ -48,8 +54,6 @@ export class OutboundError extends Error {
     this.reason = reason;
   }
 }
-
-const answerBytesMax = 32 * 1_048_576;
 
 /** IANA's registries of special purposes, and Azure's address for a machine's own settings. */
 const special = listOf(
@@ -73,7 +77,8 @@ export class Outbound {
 
   /** `url`: http or https. Rejects with OutboundError. */
   async send(url: URL, asked: OutboundRequest): Promise<OutboundAnswer> {
-    const { world, timeoutMs } = this.#options;
+    const { world } = this.#options;
+    const { timeoutMs = this.#options.timeoutMs } = asked;
     const late = new AbortController();
     const timer = world.setTimer(timeoutMs, () => late.abort());
     const signal = AbortSignal.any([late.signal, this.#options.signal]);
@@ -92,6 +97,16 @@ export class Outbound {
       timer.cancel();
       signal.removeEventListener("abort", end);
     }
+  }
+
+  /** Why send() would refuse the URL now; null: it would not, or the name has no address yet. */
+  async forbids({ hostname }: URL): Promise<string | null> {
+    const { world, timeoutMs } = this.#options;
+    const checked = this.#addressOf(hostname.replaceAll(/^\[|\]$/g, "")).then(
+      () => null,
+      (thrown: unknown) => (thrown instanceof OutboundError ? thrown.message : null),
+    );
+    return (await Promise.race([checked, sleep(world, timeoutMs)])) ?? null;
   }
 
   /** Closes the connections that wait for another request. */
@@ -126,19 +141,19 @@ export class Outbound {
     return {
       status: response.statusCode!,
       headers: response.headers,
-      text: await textOf(response, url),
+      text: await textOf(response, url, this.#options.answerBytesMax),
     };
   }
 
   async #addressOf(name: string): Promise<string> {
-    const { resolve = addressesOf } = this.#options;
+    const { resolve = addressesOf, allowFlag = "allow-private" } = this.#options;
     const addresses = isIP(name) === 0 ? await resolve(name) : [name];
     const usable = addresses.filter((address) => this.#mayCall({ name, address }));
     // Many machines have an IPv6 address in the DNS and no route to it.
     if (usable.length > 0) return usable.find((address) => isIP(address) === 4) ?? usable[0];
     throw new OutboundError(
       "forbidden",
-      `Cannot call ${name}: its address is not public. The nodes' operator allows it by --allow-private ${name}`,
+      `Cannot call ${name}: its address is not public. The nodes' operator allows it by --${allowFlag} ${name}`,
     );
   }
 }
@@ -168,7 +183,11 @@ async function addressesOf(name: string): Promise<string[]> {
   return (await lookup(name, { all: true })).map(({ address }) => address);
 }
 
-async function textOf(response: IncomingMessage, { host }: URL): Promise<string> {
+async function textOf(
+  response: IncomingMessage,
+  { host }: URL,
+  answerBytesMax = 32 * 1_048_576,
+): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {

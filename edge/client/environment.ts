@@ -41,6 +41,17 @@ export async function signEd25519(pkcs8: Uint8Array, data: Uint8Array): Promise<
   return new Uint8Array(await crypto.subtle.sign("Ed25519", key, data.slice()));
 }
 
+/** HMAC-SHA256, compared in constant time. */
+export async function verifiesHmac(
+  secret: Uint8Array,
+  signature: Uint8Array,
+  data: Uint8Array,
+): Promise<boolean> {
+  const hmac = { name: "HMAC", hash: "SHA-256" };
+  const key = await crypto.subtle.importKey("raw", secret.slice(), hmac, false, ["verify"]);
+  return await crypto.subtle.verify("HMAC", key, signature.slice(), data as BufferSource);
+}
+
 /** Bun sends even requests to this very machine to the proxy that HTTP_PROXY names; curl, Go and Node do not. */
 export function directly(url: string, init: RequestInit): RequestInit {
   const isHere = /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?=[:/]|$)/i.test(url);

@@ -1,4 +1,4 @@
-// Packs this folder as @rivulet/client: one module, its types, its README; no dependency.
+// Packs this folder as @rivulet/client: its modules, their types, its README; no dependency.
 //
 //   bun edge/client/pack.ts DIR     DIR is made, ready for `npm pack` or `npm install`; the sizes are printed
 //
@@ -21,6 +21,14 @@ export interface Sizes {
   readonly gzipped: number;
 }
 
+/** Modules of their own beside the client, which cost nothing unless they are imported: @rivulet/client/NAME. */
+export const extras = ["push", "queues"] as const;
+
+const exported = (name: string) => ({
+  types: `./types/edge/client/${name}.d.ts`,
+  default: `./${name}.js`,
+});
+
 const manifest = {
   name: "@rivulet/client",
   version: root["version"],
@@ -30,8 +38,11 @@ const manifest = {
   type: "module",
   sideEffects: false,
   engines: root["engines"],
-  exports: { ".": { types: "./types/edge/client/client.d.ts", default: "./client.js" } },
-  files: ["client.js", "types"],
+  exports: {
+    ".": exported("client"),
+    ...Object.fromEntries(extras.map((name) => [`./${name}`, exported(name)])),
+  },
+  files: ["*.js", "types"],
 } as const;
 
 /** Rejects when the client does not build. */
@@ -42,7 +53,11 @@ export async function pack(dir: string): Promise<Sizes> {
   writeFileSync(join(dir, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   cpSync(join(here, "README.md"), join(dir, "README.md"));
   cpSync(join(top, "LICENSE"), join(dir, "LICENSE"));
-  await writeTypes(join(dir, "types"), ["edge/client/client.ts"]);
+  for (const name of extras) writeFileSync(join(dir, `${name}.js`), await bundle("readable", name));
+  await writeTypes(
+    join(dir, "types"),
+    ["client", ...extras].map((name) => `edge/client/${name}.ts`),
+  );
   const minified = await bundle("minified");
   return {
     packed: Buffer.byteLength(text),
@@ -51,10 +66,10 @@ export async function pack(dir: string): Promise<Sizes> {
   };
 }
 
-/** The client as one module of the web platform. */
-export async function bundle(form: "readable" | "minified"): Promise<string> {
+/** The client, or one of the extras, as one module of the web platform. */
+export async function bundle(form: "readable" | "minified", name = "client"): Promise<string> {
   const { outputs } = await Bun.build({
-    entrypoints: [join(here, "client.ts")],
+    entrypoints: [join(here, `${name}.ts`)],
     target: "browser",
     minify: form === "minified",
   });

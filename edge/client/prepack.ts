@@ -6,12 +6,14 @@
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { bundle, writeTypes } from "./pack.ts";
+import { bundle, extras, writeTypes } from "./pack.ts";
 
 const dist = join(import.meta.dirname, "../../dist");
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 writeFileSync(join(dist, "client.js"), await bundle("readable"));
+for (const name of extras)
+  writeFileSync(join(dist, `client-${name}.js`), await bundle("readable", name));
 // In pieces, so that SQLite and the registry's codecs are loaded only by who runs an app, or uses them.
 await Bun.build({
   entrypoints: [join(dist, "../src/streams/index.ts")],
@@ -21,7 +23,7 @@ await Bun.build({
   splitting: true,
 });
 await writeTypes(join(dist, "types"), [
-  "edge/client/client.ts",
+  ...["client", ...extras].map((name) => `edge/client/${name}.ts`),
   "src/connect/index.ts",
   "src/sql/index.ts",
   "src/streams/index.ts",

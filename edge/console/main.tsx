@@ -12,6 +12,7 @@ import { ConnectorPage, ConnectorsPage } from "./pages/connectors.tsx";
 import { GroupPage } from "./pages/group.tsx";
 import { GroupsPage } from "./pages/groups.tsx";
 import { LoginPage } from "./pages/login.tsx";
+import { PushPage, SubscriptionPage } from "./pages/push.tsx";
 import { SchemasPage, SubjectPage } from "./pages/schemas.tsx";
 import { SqlPage } from "./pages/sql.tsx";
 import { TopicPage } from "./pages/topic.tsx";
@@ -78,6 +79,8 @@ function Page({ section, name }: { readonly section: string; readonly name: stri
   if (error !== undefined) return <Missing title="This page failed">{String(error)}</Missing>;
   if (section === "topics") return name === undefined ? <TopicsPage /> : <TopicPage name={name} />;
   if (section === "groups") return name === undefined ? <GroupsPage /> : <GroupPage name={name} />;
+  if (section === "push")
+    return name === undefined ? <PushPage /> : <SubscriptionPage name={name} />;
   if (section === "schemas")
     return name === undefined ? <SchemasPage /> : <SubjectPage name={name} />;
   if (section === "sql") return <SqlPage />;

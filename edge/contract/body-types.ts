@@ -8,6 +8,8 @@ import type { TokenBodies } from "./token-schemas.ts";
 import type { UserBodies } from "./user-schemas.ts";
 import type { ConnectorBodies } from "./connector-schemas.ts";
 import type { AppBodies } from "./app-schemas.ts";
+import type { LeaseBodies } from "./lease-schemas.ts";
+import type { SubscriptionBodies } from "./subscription-schemas.ts";
 import type { MirrorBodies } from "./mirror-schemas.ts";
 
 type ConfigValue = string | number | boolean;
@@ -26,6 +28,8 @@ export interface BodyTypes
     ConnectorBodies,
     AppBodies,
     GroupBodies,
+    LeaseBodies,
+    SubscriptionBodies,
     MaintenanceBodies,
     MirrorBodies,
     TokenBodies,

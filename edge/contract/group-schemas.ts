@@ -107,7 +107,7 @@ const groupPartition = answer({
 
 const groupRow = {
   name: text,
-  type: { type: "string", enum: ["classic", "consumer"] },
+  type: { type: "string", enum: ["classic", "consumer", "share"] },
   state: text,
   protocolType: { ...text, description: "consumer, or what else its members call themselves" },
 } as const satisfies Readonly<Record<string, Schema>>;

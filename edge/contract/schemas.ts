@@ -18,6 +18,8 @@ import { userShapes } from "./user-schemas.ts";
 import { connectorShapes } from "./connector-schemas.ts";
 import { appShapes } from "./app-schemas.ts";
 import { sqlShapes } from "./sql-schemas.ts";
+import { leaseShapes } from "./lease-schemas.ts";
+import { subscriptionShapes } from "./subscription-schemas.ts";
 import { mirrorShapes } from "./mirror-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
@@ -106,9 +108,13 @@ const recordRead = answer(
     valueBytes: { type: "integer", description: "as=preview: the value is cut; its whole size" },
     ...decoded,
     headers: listOf(headerSchema),
+    lease: { ...text, description: "Of a leased record: for ack, nack and extend" },
+    deliveryCount: { type: "integer", minimum: 1, description: "Of a leased record" },
   },
   [
     "topic",
+    "lease",
+    "deliveryCount",
     "timestampType",
     "key",
     "keyBase64",
@@ -548,6 +554,8 @@ export const shapes = {
   ...connectorShapes,
   ...appShapes,
   ...groupShapes,
+  ...leaseShapes,
+  ...subscriptionShapes,
   ...statsShapes,
   ...maintenanceShapes,
   ...placementShapes,

@@ -42,6 +42,9 @@ import { redirectOf } from "./forwarding.ts";
 import { answerOptions, refusedAtGate } from "./gate.ts";
 import { GroupCommits } from "./group-commits.ts";
 import { groupRoutes } from "./groups.ts";
+import { groupConfigRoutes } from "./group-configs.ts";
+import { leaseRoutes } from "./leases.ts";
+import { subscriptionRoutes } from "./subscriptions.ts";
 import { DoorMetrics } from "./metrics.ts";
 import { histogramRoute } from "./histogram.ts";
 import { issuerRoutes } from "./issuers.ts";
@@ -107,6 +110,9 @@ export const routes: readonly Route[] = [
   ...joiningRoutes,
   ...producerRoutes,
   ...groupRoutes,
+  ...groupConfigRoutes,
+  ...leaseRoutes,
+  ...subscriptionRoutes,
   ...transactionRoutes,
   ...statsRoutes,
   ...userRoutes,

@@ -41,7 +41,7 @@ const groupListFields = {
     repeated: true,
   },
   state: { schema: { type: "string", description: "Stable, Empty, ..., as Kafka names them" } },
-  type: { schema: { type: "string", enum: ["classic", "consumer"] } },
+  type: { schema: { type: "string", enum: ["classic", "consumer", "share"] } },
   lag: {
     schema: {
       type: "boolean",
@@ -260,7 +260,7 @@ function groupJson({ group, members, partitions, lag, lagMs }: GroupOverview): u
     name: group.groupId,
     type: group.type,
     state: group.state,
-    protocolType: isClassic ? group.protocolType : "consumer",
+    protocolType: isClassic ? group.protocolType : group.type,
     epoch: isClassic ? group.generation : group.epoch,
     assignor: isClassic ? group.protocol : group.assignor,
     members: members.map(({ memberId: id, clientId: client, silentMs: lastHeardMs, ...one }) => {

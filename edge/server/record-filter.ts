@@ -11,7 +11,7 @@
 import { murmur2 } from "../../src/bytes/murmur2.ts";
 import { cutUtf8, decodeUtf8, encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
-import type { RecordCursor } from "../../src/records/record-iterator.ts";
+import type { RecordView } from "../../src/records/record-iterator.ts";
 import { parseWhere, type WhereRecord } from "../contract/where.ts";
 import type { KeyScope } from "./key-scope.ts";
 import type { Fields, Parsed } from "./route.ts";
@@ -59,9 +59,9 @@ export interface RecordFilter {
   /** How many times it may read a record, at least 1: who scans takes that much less at a time. */
   readonly passes: number;
   /** Whether the record that the cursor stands on is wanted. */
-  matches(cursor: RecordCursor, partition: number): boolean;
+  matches(cursor: RecordView, partition: number): boolean;
   /** matches() in parts of one pass each, all of which must hold. */
-  checks(cursor: RecordCursor, partition: number): readonly (() => boolean)[];
+  checks(cursor: RecordView, partition: number): readonly (() => boolean)[];
 }
 
 /** What the query asks for, among the keys that the caller may read. null: every record is wanted. */
@@ -97,7 +97,7 @@ function filterOfQuery(query: Parsed<typeof filterFields>): RecordFilter | Refus
   const wantedHeaders = headers.map(wantedHeader);
   const keyBytes = wantedKey === undefined ? null : encodeUtf8(wantedKey);
   const exact = key !== undefined;
-  const bytesMatch = (cursor: RecordCursor): boolean =>
+  const bytesMatch = (cursor: RecordView): boolean =>
     (keyBytes === null || keyMatches(cursor, keyBytes, exact)) &&
     (wantedHeaders.length === 0 || headersMatch(cursor, wantedHeaders));
   return {
@@ -118,12 +118,12 @@ class DecodedRecord implements WhereRecord {
   readonly partition: number;
   readonly offset: number;
   readonly timestamp: number;
-  readonly #cursor: RecordCursor;
+  readonly #cursor: RecordView;
   #key: string | null | undefined;
   #value: string | null | undefined;
   #headers: WhereRecord["headers"] | undefined;
 
-  constructor(cursor: RecordCursor, partition: number) {
+  constructor(cursor: RecordView, partition: number) {
     this.#cursor = cursor;
     this.partition = partition;
     this.offset = cursor.offset;
@@ -173,13 +173,13 @@ function wantedHeader(text: string): WantedHeader {
 }
 
 /** Lengths are looked at first: most records that are not wanted cost no view. */
-function keyMatches(cursor: RecordCursor, wanted: Uint8Array, exact: boolean): boolean {
+function keyMatches(cursor: RecordView, wanted: Uint8Array, exact: boolean): boolean {
   const { keyLength } = cursor;
   if (exact ? keyLength !== wanted.length : keyLength < wanted.length) return false;
   return beginsWith(cursor.key!, wanted);
 }
 
-function headersMatch(cursor: RecordCursor, wanted: readonly WantedHeader[]): boolean {
+function headersMatch(cursor: RecordView, wanted: readonly WantedHeader[]): boolean {
   if (cursor.headerCount === 0) return false;
   const headers = cursor.headers();
   return wanted.every(({ name, value }) =>

@@ -7,7 +7,7 @@ import { Buffer, isUtf8 } from "node:buffer";
 import { cutUtf8, decodeUtf8, encodeUtf8, type Utf8Text } from "../../src/bytes/unicode.ts";
 import type { Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import type { RecordCursor } from "../../src/records/record-iterator.ts";
+import type { RecordView } from "../../src/records/record-iterator.ts";
 import { escapedLength, escapeInto } from "./json-escape.ts";
 import { isJson } from "./json-reader.ts";
 import { parseProjection, type Projection } from "./projection.ts";
@@ -33,7 +33,7 @@ export function shownAs(asked: {
 export const projectedBytesMax = 262_144;
 
 /** What the record counts towards projectedBytesMax. */
-export function projectedBytes(cursor: RecordCursor, as: ShownAs): number {
+export function projectedBytes(cursor: RecordView, as: ShownAs): number {
   if (typeof as === "string") return 0;
   return cursor.decoded?.value?.json?.length ?? Math.max(0, cursor.valueLength);
 }
@@ -49,7 +49,7 @@ interface Source {
 }
 
 /** The record that the cursor stands on; with its topic's name, unless that is null. */
-export function recordText(cursor: RecordCursor, source: Source, as: ShownAs): string {
+export function recordText(cursor: RecordView, source: Source, as: ShownAs): string {
   if (typeof as !== "string")
     return beforeValue(cursor, source, as.form) + projectedMembers(cursor, as) + afterValue(cursor);
   const value = cursor.decoded?.value
@@ -60,7 +60,7 @@ export function recordText(cursor: RecordCursor, source: Source, as: ShownAs): s
 
 /** The same, but a record with a large text comes as owned bytes. As a string it is copied three times, and only a full
  *  collection gives that memory back. */
-export function recordTextOrBytes(cursor: RecordCursor, source: Source, as: ShownAs): Utf8Text {
+export function recordTextOrBytes(cursor: RecordView, source: Source, as: ShownAs): Utf8Text {
   if (cursor.decoded?.value || typeof as !== "string") return recordText(cursor, source, as);
   const { value } = cursor;
   const [before, after] = [beforeValue(cursor, source, as), afterValue(cursor)];
@@ -74,9 +74,9 @@ export function recordTextOrBytes(cursor: RecordCursor, source: Source, as: Show
   return bytes;
 }
 
-function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: Form): string {
+function beforeValue(cursor: RecordView, { topic, partition }: Source, as: Form): string {
   const type =
-    cursor.batch.timestampType === "LogAppendTime" ? ',"timestampType":"LogAppendTime"' : "";
+    cursor.batch?.timestampType === "LogAppendTime" ? ',"timestampType":"LogAppendTime"' : "";
   const start = topic === null ? "{" : `{"topic":${JSON.stringify(topic)},`;
   const place = `${start}"partition":${partition},"offset":${cursor.offset},"timestamp":${cursor.timestamp}`;
   const key = cursor.decoded?.key
@@ -86,7 +86,7 @@ function beforeValue(cursor: RecordCursor, { topic, partition }: Source, as: For
 }
 
 /** Its JSON is shown as if that were stored. */
-function decodedMembers(name: "key" | "value", cursor: RecordCursor, as: Form): string {
+function decodedMembers(name: "key" | "value", cursor: RecordView, as: Form): string {
   const { json, schemaId, error } = cursor.decoded![name]!;
   const note =
     json === undefined
@@ -99,7 +99,7 @@ function decodedMembers(name: "key" | "value", cursor: RecordCursor, as: Form): 
 
 /** A value that has no fields comes as it is, and says so: without it the record would look like a tombstone. */
 function projectedMembers(
-  { value, decoded }: RecordCursor,
+  { value, decoded }: RecordView,
   { form, fields }: Exclude<ShownAs, Form>,
 ): string {
   if (value === null) return valueMember(null, form);
@@ -117,7 +117,7 @@ function projectedMembers(
 const notProjected =
   "The value is shown whole: fields needs a JSON object or list of at most 4 MiB";
 
-function afterValue(cursor: RecordCursor): string {
+function afterValue(cursor: RecordView): string {
   return cursor.headerCount === 0 ? ',"headers":[]}' : `,"headers":${headersText(cursor)}}`;
 }
 
@@ -144,7 +144,7 @@ function base64Text(bytes: Uint8Array): string {
   return `"${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64")}"`;
 }
 
-function headersText(cursor: RecordCursor): string {
+function headersText(cursor: RecordView): string {
   const texts = cursor.headers().map(([name, value]) => {
     if (value === null) return `[${JSON.stringify(name)},null]`;
     const text = decodeUtf8(value);

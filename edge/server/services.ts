@@ -21,6 +21,7 @@ import type { Turns } from "./turns.ts";
 import type { Crowd } from "../../src/sockets/crowd.ts";
 import type { Views } from "../../src/views/views.ts";
 import type { Jobs } from "../../src/jobs/job.ts";
+import type { Push } from "../../src/push/push.ts";
 import type { Mirrors } from "../../src/mirror/mirrors.ts";
 
 /** One line for the log of the node; the door formats nothing. */
@@ -54,6 +55,8 @@ export interface DoorOptions {
   readonly views?: () => Promise<Views>;
   /** Likewise. */
   readonly durableStreams?: () => Promise<DurableStreams>;
+  /** Likewise. */
+  readonly push?: () => Promise<Push>;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
   /** Its port is bound beyond loopback. */

@@ -17,6 +17,7 @@ import {
   durableStreamsTopic,
   isInternalTopic,
   jobsTopic,
+  subscriptionsTopic,
   topicNameFault,
 } from "../cluster/topic-names.ts";
 import {
@@ -208,6 +209,7 @@ export class TopicAdmin {
         [auditTopic]: auditShape,
         [durableStreamsTopic]: durableStreamsShape,
         [jobsTopic]: jobsShape,
+        [subscriptionsTopic]: jobsShape,
       }[name] ?? internalShape),
     });
     if (!("ok" in created) || !isOvertaken(created)) return created;

@@ -14,6 +14,7 @@ import { schemaCommands } from "./schema-commands.ts";
 import { connectCommands } from "./connect-commands.ts";
 import { appCommands } from "./app-commands.ts";
 import { sqlCommands } from "./sql-commands.ts";
+import { queueCommands } from "./queue-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
@@ -66,6 +67,7 @@ const rows: readonly Command[] = [
       "durability",
       "tier",
       ...jobOptionNames,
+      "pushAllow",
       "acceptLoss",
       "config",
       "configFile",
@@ -334,6 +336,7 @@ const rows: readonly Command[] = [
     ],
     load: async () => (await import("./groups.ts")).deleteGroup,
   },
+  ...queueCommands,
   ...accessCommands,
   ...tokenCommands,
   ...userCommands,

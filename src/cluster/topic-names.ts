@@ -26,6 +26,7 @@ export function collisionKey(name: string): string {
 export const auditTopic = "__audit_log";
 export const durableStreamsTopic = "__durable_streams";
 export const jobsTopic = "__jobs";
+export const subscriptionsTopic = "__subscriptions";
 
 const internalNames: ReadonlySet<string> = new Set([
   "__consumer_offsets",
@@ -34,6 +35,7 @@ const internalNames: ReadonlySet<string> = new Set([
   auditTopic,
   durableStreamsTopic,
   jobsTopic,
+  subscriptionsTopic,
 ]);
 
 /** Topics that the node makes itself, in its own shape. Others may begin with two underscores too, as Debezium's do. */

@@ -17,6 +17,7 @@ import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { silentLog, type Log } from "./logs.ts";
 import type { Parts } from "./node.ts";
+import { lazyPush } from "./push.ts";
 import { lazyViews } from "./views.ts";
 import { LazyMirrors } from "../mirror/lazy-mirrors.ts";
 
@@ -56,7 +57,7 @@ async function openDoor(
     import("../../edge/serve.ts"),
   ]);
   const { options, slabs, world, log, security } = parts;
-  const views = lazyViews(parts, broker);
+  const [views, push] = [lazyViews(parts, broker), lazyPush(parts, broker)];
   const { http, tls, proxies, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
   const advertised = options.peer?.advertiseHttp ?? null;
   const peer = options.peer?.advertisePeer ?? options.peer?.listen;
@@ -78,6 +79,7 @@ async function openDoor(
       jobs: () => jobs.open(),
       views: views.open,
       durableStreams: durableStreams.open,
+      push: push.open,
       allowDeploy: options.jobs?.allowDeploy ?? false,
       tls: told,
       peer: peer && addressText(peer),
@@ -97,11 +99,12 @@ async function openDoor(
   });
   mirrors.start();
   durableStreams.start();
-  const stop: Served["stop"] = (how) => {
+  push.start();
+  const stop: Served["stop"] = async (how) => {
     mirrors.close();
     durableStreams.close();
     views.close();
-    return served.stop(how);
+    await Promise.all([push.close(how.graceMs), served.stop(how)]);
   };
   return { door, served: { ...served, stop } };
 }

@@ -27,6 +27,8 @@ export interface JobOptions {
   readonly secrets?: string | null;
   readonly files?: string | null;
   readonly allowPrivate?: readonly string[];
+  /** As push-options.ts describes it. */
+  readonly pushAllow?: readonly string[];
   readonly allowDeploy?: boolean;
   readonly jobMemoryMb?: number;
 }

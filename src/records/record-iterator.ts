@@ -31,6 +31,12 @@ export interface ReadRecord {
   readonly headers: readonly RecordHeader[];
 }
 
+/** What showing and filtering look at: a cursor, or a record that stands alone. */
+export type RecordView = Pick<
+  RecordCursor,
+  keyof ReadRecord | "keyLength" | "valueLength" | "headerCount" | "decoded"
+> & { readonly batch?: Pick<BatchHeader, "timestampType"> };
+
 /** Key and value as JSON text by their schemas, or why that failed. Left out: it names no schema. */
 export type DecodedParts = Partial<
   Record<

@@ -35,9 +35,13 @@ const decisions: Readonly<Record<string, string>> = {
   "alter_configs topic": "alterConfigs",
   "describe_configs cluster": "listQuotas listConnectors describeConnector getConnectorLogs",
   "alter_configs cluster": "alterQuota previewConnector retryConnector",
-  "describe group each": "listGroups",
-  "describe group": "describeGroup listGroupOffsets getLagHistory",
-  "read group": "pollGroup joinGroup heartbeatGroup leaveGroup commitGroupOffsets moveGroupOffsets",
+  "describe group each": "listGroups listSubscriptions",
+  "describe_configs group": "listGroupConfigs",
+  "alter_configs group": "alterGroupConfigs",
+  "describe group": "describeGroup listGroupOffsets getLagHistory describeSubscription",
+  "read group": `pollGroup joinGroup heartbeatGroup leaveGroup commitGroupOffsets moveGroupOffsets
+    leaseRecords ackLeases nackLeases extendLeases putSubscription deleteSubscription pauseSubscription
+    resumeSubscription testSubscription rotateSubscriptionSecret listAttempts`,
   "delete group": "deleteGroup deleteGroupOffsets",
   "write transactional_id": "raiseTransactionFence",
 };

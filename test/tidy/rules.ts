@@ -76,6 +76,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/records",
     ".",
   ],
+  "src/push": ["src/broker", "src/security", "src/cluster", "src/transport", "src/bytes", "."],
   "src/sql": [
     "src/jobs",
     "src/streams",
@@ -142,6 +143,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/deploy": ["edge/console", "."],
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
+    "src/push",
     "src/sql",
     "src/streams",
     "src/views",
@@ -163,6 +165,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   edge: ["edge/server", "edge/http", "edge/contract", "src/sockets", "."],
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
+    "src/push",
     "src/sql",
     "src/views",
     "src/jobs",

@@ -17,6 +17,7 @@ export const isPaletteOpen = signal(false);
 const allSections = [
   ["topics", "Topics"],
   ["groups", "Groups"],
+  ["push", "Push"],
   ["schemas", "Schemas"],
   ["sql", "SQL"],
   ["connectors", "Connectors"],

@@ -20,6 +20,7 @@ if (chromiumPath === null) {
   await import("./schemas.ts");
   await import("./sql.ts");
   await import("./connectors.ts");
+  await import("./push.ts");
   await import("./access.ts");
   await import("./docs.ts");
   await import("./hostile.ts");

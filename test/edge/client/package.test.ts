@@ -72,6 +72,8 @@ console.log(typeof sent, new RivuletError("", { code: "x" }).sideEffects);
       "README.md",
       "client.js",
       "package.json",
+      "push.js",
+      "queues.js",
       "types",
     ]);
   });

@@ -1,0 +1,164 @@
+// The leases that a worker holds: extended together, and settled together while the handlers go on.
+
+import type { Client } from "./client.ts";
+import { defaultEnvironment as environment } from "./environment.ts";
+import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
+
+export interface LeasedRecordJson extends GroupRecordJson {
+  readonly lease: string;
+  readonly deliveryCount: number;
+}
+
+export class LeasedRecord extends GroupRecord {
+  readonly lease: string;
+  /** From 1. */
+  readonly deliveryCount: number;
+  /** @internal */
+  rejection: string | null = null;
+  readonly #lost = new AbortController();
+
+  /** @internal */
+  constructor(json: LeasedRecordJson) {
+    super(json);
+    this.lease = json.lease;
+    this.deliveryCount = json.deliveryCount;
+  }
+
+  /** Aborts when the lease is lost: the record goes to somebody else. */
+  get signal(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** Another try would not help: when the handler returns, the record goes to the group's dead-letter topic. */
+  reject(reason = "Rejected by its handler"): void {
+    this.rejection = reason;
+  }
+
+  /** @internal */
+  lose(): void {
+    this.#lost.abort(new Error("The lease is over"));
+  }
+}
+
+/** The body of a nack, without its leases. */
+interface Nack {
+  readonly delayMs?: number;
+  readonly reject?: true;
+  readonly reason: string;
+}
+
+interface Holding {
+  readonly group: string;
+  readonly workMsMax: number;
+  readonly onError: (error: unknown) => void;
+}
+
+const leasesMax = 2_000;
+const reasonCharsMax = 1_000;
+
+/** @internal */
+export class HeldLeases {
+  readonly counts = { acknowledged: 0, failed: 0, lost: 0 };
+  readonly #client: Client;
+  readonly #options: Holding;
+  /** With the time at which each is let go. */
+  readonly #held = new Map<LeasedRecord, number>();
+  /** Leases to settle, by the JSON of their Nack; "null": to acknowledge. */
+  readonly #due = new Map<string, string[]>();
+  #sending: Promise<void> | null = null;
+  #cancelRenewal: (() => void) | null = null;
+
+  constructor(client: Client, options: Holding) {
+    this.#client = client;
+    this.#options = options;
+  }
+
+  /** Each may be sent twice: leases whose answer was lost end by themselves. */
+  async ask<Answer>(
+    verb: string,
+    more: { readonly body: object; readonly waitMs?: number; readonly signal?: AbortSignal },
+  ): Promise<Answer> {
+    const path = `/v1/groups/${encodeURIComponent(this.#options.group)}/${verb}`;
+    return (await this.#client.ask({ method: "POST", path, repeatable: true, ...more })) as Answer;
+  }
+
+  hold(records: readonly LeasedRecord[], leaseMs: number): void {
+    const until = environment.monotonic() + this.#options.workMsMax;
+    for (const record of records) this.#held.set(record, until);
+    if (records.length > 0 && this.#cancelRenewal === null) this.#renewLater(leaseMs / 3);
+  }
+
+  /** null acknowledges it. */
+  settle(record: LeasedRecord, nack: Nack | null): void {
+    if (!this.#letGo(record)) return;
+    // A node refuses half a surrogate pair.
+    const reason = nack?.reason.slice(0, reasonCharsMax).replaceAll(/\p{Cs}/gu, "?");
+    const how = JSON.stringify(nack && { ...nack, reason });
+    if (!this.#due.has(how)) this.#due.set(how, []);
+    this.#due.get(how)!.push(record.lease);
+    this.#sending ??= this.#sendDue();
+  }
+
+  /** Resolves when the node has heard of all that was settled. */
+  async settled(): Promise<void> {
+    await this.#sending;
+  }
+
+  async #sendDue(): Promise<void> {
+    // Handlers that end at the same time share a request.
+    await new Promise<void>((resolve) => environment.setTimer(0, resolve));
+    for (const [how, all] of this.#due) {
+      const leases = all.splice(0, leasesMax);
+      this.#due.delete(how);
+      if (all.length > 0) this.#due.set(how, all);
+      const nack = JSON.parse(how) as Nack | null;
+      const over = await this.#send(nack === null ? "ack" : "nack", { leases, ...nack });
+      const lost = over?.size ?? leases.length;
+      this.counts.lost += lost;
+      this.counts[nack === null ? "acknowledged" : "failed"] += leases.length - lost;
+    }
+    this.#sending = null;
+  }
+
+  #renewLater(ms: number): void {
+    this.#cancelRenewal = environment.setTimer(ms, () => {
+      this.#renewLater(ms);
+      const now = environment.monotonic();
+      for (const [record, until] of this.#held) if (until <= now) this.#lose(record);
+      const records = [...this.#held.keys()];
+      while (records.length > 0) void this.#extend(records.splice(0, leasesMax));
+    });
+  }
+
+  async #extend(records: readonly LeasedRecord[]): Promise<void> {
+    const over = await this.#send("extend", { leases: records.map(({ lease }) => lease) });
+    for (const record of records) if (over?.has(record.lease) ?? true) this.#lose(record);
+  }
+
+  #lose(record: LeasedRecord): void {
+    if (!this.#letGo(record)) return;
+    this.counts.lost += 1;
+    record.lose();
+  }
+
+  /** False: it was not held. */
+  #letGo(record: LeasedRecord): boolean {
+    const wasHeld = this.#held.delete(record);
+    if (this.#held.size === 0) {
+      this.#cancelRenewal?.();
+      this.#cancelRenewal = null;
+    }
+    return wasHeld;
+  }
+
+  /** The leases that are over; null: the node could not be asked. */
+  async #send(verb: string, body: object): Promise<ReadonlySet<string> | null> {
+    try {
+      const { failed } = await this.ask<{ failed: { lease: string }[] }>(verb, { body });
+      return new Set(failed.map(({ lease }) => lease));
+    } catch (thrown) {
+      this.#options.onError(thrown);
+      return null;
+    }
+  }
+}

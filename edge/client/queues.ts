@@ -1,0 +1,195 @@
+// Work queues: records are leased one by one, by as many workers as you like. An import of its own: rivulet/client/queues.
+//
+//   await lease(connect(url), { group: "mailer", topics: ["mails"], concurrency: 8 }, (record) => send(record.json()));
+//
+// Promise: a record is acknowledged when its handler has returned, and handed back when it has thrown; meanwhile its lease is
+// extended. What a worker that dies has in hand comes again when its lease ends. Left to others: who gets which record (the node).
+
+import type { Client } from "./client.ts";
+import { defaultEnvironment as environment, pause } from "./environment.ts";
+import type { RivuletError } from "./errors.ts";
+import { HeldLeases, LeasedRecord, type LeasedRecordJson } from "./held-leases.ts";
+
+export type { LeasedRecord };
+
+export interface LeaseOptions {
+  /** A share group; it is made when there is none. */
+  readonly group: string;
+  readonly topics: readonly string[];
+  /** Handlers at a time; default 1. */
+  readonly concurrency?: number;
+  /** Records of one request. Default: `concurrency` in lease(), at least 10 in leaseOnce(). */
+  readonly maxRecords?: number;
+  /** How soon others get the records of a worker that died, ms; default: the group's, 30,000. */
+  readonly leaseMs?: number;
+  /** A lease is extended for so long and no longer, ms; default 300,000. */
+  readonly workMsMax?: number;
+  /** No record is handled while an earlier one of its key is not done. */
+  readonly keyOrder?: boolean;
+  /** Where a new group begins; default "earliest". */
+  readonly from?: "earliest" | "latest";
+  /** Only these members of JSON values. */
+  readonly fields?: readonly string[];
+  /** When a record comes again whose handler has thrown, ms. Default: after a second, doubled each time, up to a minute. */
+  readonly retryDelayMs?: (record: LeasedRecord) => number;
+  /** Hears what a handler throws, and with null what fails between here and the node. Default: console.error. */
+  readonly onError?: (error: unknown, record: LeasedRecord | null) => void;
+  /** No more is leased; what is in hand is finished and settled. */
+  readonly signal?: AbortSignal;
+}
+
+export type LeaseHandler = (record: LeasedRecord) => unknown;
+
+/** How many records. `lost`: their leases ended first, so they may be handled again. */
+export interface Worked {
+  readonly acknowledged: number;
+  readonly failed: number;
+  readonly lost: number;
+}
+
+const pollMs = 20_000;
+
+/** Works until `signal` aborts, or until nothing has come for `idleMs`. It outlasts nodes that are away and waits for topics
+ *  that are not there yet; it rejects with the RivuletError of any other refusal. */
+export async function lease(
+  client: Client,
+  options: LeaseOptions & { readonly idleMs?: number },
+  handler: LeaseHandler,
+): Promise<Worked> {
+  const { concurrency = 1, maxRecords = concurrency, idleMs = Infinity, signal } = options;
+  const worker = new Worker(client, options, handler);
+  let activeAt = environment.monotonic();
+  const idleIn = (): number => activeAt + idleMs - environment.monotonic();
+  const isStopped = (): boolean => signal?.aborted === true;
+  try {
+    while (!isStopped()) {
+      await worker.room();
+      const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, idleIn())));
+      const count = await worker
+        .lease(Math.max(1, maxRecords - worker.inHand), waitMs)
+        .catch((thrown: unknown) => worker.outlast(thrown));
+      if (count > 0 || worker.inHand > 0) activeAt = environment.monotonic();
+      else if (idleIn() <= 0) break;
+    }
+  } finally {
+    await worker.finish();
+  }
+  return worker.worked;
+}
+
+/** For a function that is called now and then: one lease, waited for up to `waitMs` (default 0, at most 30,000). Resolves when
+ *  its records are handled and settled. Rejects with RivuletError. */
+export async function leaseOnce(
+  client: Client,
+  options: LeaseOptions & { readonly waitMs?: number },
+  handler: LeaseHandler,
+): Promise<Worked> {
+  const { concurrency = 1, maxRecords = Math.max(10, concurrency), waitMs = 0 } = options;
+  const worker = new Worker(client, options, handler);
+  await worker.lease(maxRecords, waitMs);
+  await worker.finish();
+  return worker.worked;
+}
+
+class Worker {
+  readonly #options: LeaseOptions;
+  readonly #handler: LeaseHandler;
+  readonly #held: HeldLeases;
+  readonly #waiting: LeasedRecord[] = [];
+  #running = 0;
+  #wake = (): void => undefined;
+
+  constructor(client: Client, options: LeaseOptions, handler: LeaseHandler) {
+    const { concurrency = 1, group, workMsMax = 300_000 } = options;
+    if (!Number.isInteger(concurrency) || concurrency < 1)
+      throw new TypeError(`concurrency must be a whole number from 1, got ${concurrency}`);
+    this.#options = options;
+    this.#handler = handler;
+    const onError = (error: unknown): void => this.#tell(error, null);
+    this.#held = new HeldLeases(client, { group, workMsMax, onError });
+  }
+
+  get inHand(): number {
+    return this.#waiting.length + this.#running;
+  }
+
+  get worked(): Worked {
+    return this.#held.counts;
+  }
+
+  /** Resolves when a handler has nothing to do. */
+  room(): Promise<void> {
+    return this.#until(() => this.inHand < (this.#options.concurrency ?? 1));
+  }
+
+  /** How many have come. */
+  async lease(maxRecords: number, waitMs: number): Promise<number> {
+    const { topics, leaseMs, keyOrder, from, fields, signal } = this.#options;
+    const shown = fields && { fields: fields.join(), as: "auto" };
+    const body = { topics, maxRecords, waitMs, leaseMs, keyOrder, from, ...shown };
+    try {
+      const answer = await this.#held.ask<{ records: LeasedRecordJson[]; leaseMs: number }>(
+        "lease",
+        { body, waitMs, signal },
+      );
+      const records = answer.records.map((json) => new LeasedRecord(json));
+      this.#held.hold(records, answer.leaseMs);
+      this.#waiting.push(...records);
+      this.#handleNext();
+      return records.length;
+    } catch (thrown) {
+      if (signal?.aborted === true) return 0;
+      throw thrown;
+    }
+  }
+
+  /** Waits a moment after what may pass, and throws the rest. */
+  async outlast(thrown: unknown): Promise<0> {
+    const { retryable, code } = thrown as Partial<RivuletError>;
+    if (retryable !== true && code !== "unknown_topic_or_partition") throw thrown;
+    if (retryable === true) this.#tell(thrown, null);
+    await pause(environment, 1_000, this.#options.signal).catch(() => undefined);
+    return 0;
+  }
+
+  async finish(): Promise<void> {
+    await this.#until(() => this.inHand === 0);
+    await this.#held.settled();
+  }
+
+  async #until(holds: () => boolean): Promise<void> {
+    while (!holds()) await new Promise<void>((resolve) => (this.#wake = resolve));
+  }
+
+  #handleNext(): void {
+    while (this.#running < (this.#options.concurrency ?? 1) && this.#waiting.length > 0) {
+      this.#running += 1;
+      void this.#handle(this.#waiting.shift()!).finally(() => {
+        this.#running -= 1;
+        this.#handleNext();
+        this.#wake();
+      });
+    }
+  }
+
+  async #handle(record: LeasedRecord): Promise<void> {
+    try {
+      if (!record.signal.aborted) await this.#handler(record);
+      const reason = record.rejection;
+      this.#held.settle(record, reason === null ? null : { reject: true, reason });
+    } catch (thrown) {
+      const { retryDelayMs = backOffMs } = this.#options;
+      const delayMs = Math.ceil(retryDelayMs(record));
+      this.#held.settle(record, { delayMs, reason: String(thrown) });
+      this.#tell(thrown, record);
+    }
+  }
+
+  #tell(error: unknown, record: LeasedRecord | null): void {
+    if (this.#options.onError === undefined) console.error(error);
+    else this.#options.onError(error, record);
+  }
+}
+
+const backOffMs = ({ deliveryCount }: LeasedRecord): number =>
+  Math.min(60_000, 1_000 * 2 ** (deliveryCount - 1));

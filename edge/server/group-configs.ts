@@ -1,0 +1,66 @@
+// A group's configs under Kafka's names: how long its leases last, how often a record is tried, where dead letters go.
+
+import type { Refusal } from "../../src/errors.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import { askGroup } from "./group-requests.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+const configs = {
+  query: {},
+  headers: {},
+  path: "/v1/groups/{group}/configs",
+  resource: "group",
+  answers: { 200: { description: "All that a group has", shape: "GroupConfigs" } },
+} as const;
+
+export const groupConfigRoutes: readonly Route[] = [
+  route({
+    ...configs,
+    id: "listGroupConfigs",
+    method: "GET",
+    summary: "A group's configs, also before it is made",
+    action: "describe_configs",
+    handle: listConfigs,
+  }),
+  route({
+    ...configs,
+    id: "alterGroupConfigs",
+    method: "PATCH",
+    summary: "Set a group's configs; null resets one",
+    action: "alter_configs",
+    bodies: { "application/json": "AlterConfigs" },
+    async handle(call) {
+      const body = await call.jsonBody("AlterConfigs");
+      if (!body.ok) return call.refuse(body);
+      const forbidden = forbiddenDeadLetters(call, body.value["errors.deadletterqueue.topic.name"]);
+      if (forbidden !== null) return call.refuse(forbidden);
+      const changes = Object.entries(body.value).map(([name, value]) => {
+        return { name, value: value === null ? null : String(value) };
+      });
+      const asked = { groupId: call.group, changes, validateOnly: false };
+      const outcome = await askGroup(call, { kind: "alterConfigs", ...asked });
+      return outcome.ok ? await listConfigs(call) : call.refuse(outcome);
+    },
+  }),
+];
+
+/** The node writes dead letters with its own rights, and makes their topic: who names it needs both. */
+export function forbiddenDeadLetters(
+  call: RouteContext,
+  topic: string | number | boolean | null | undefined,
+): Refusal | null {
+  if (topic === undefined || topic === null || topic === "") return null;
+  const resource = { type: "topic", name: String(topic) } as const;
+  const isNew = call.services.broker.topics.named(resource.name) === null;
+  return call.forbidden("write", resource) ?? (isNew ? call.forbidden("create", resource) : null);
+}
+
+async function listConfigs(call: RouteContext): Promise<HttpAnswer> {
+  const answer = await askGroup(call, { kind: "describeConfigs", groupId: call.group });
+  if (!answer.ok) return call.refuse(answer);
+  const items = answer.configs.map(({ name, value, isOwn }) => {
+    return { name, value, source: isOwn ? "group" : "default" };
+  });
+  return call.json(200, { items, next: null });
+}

@@ -1,0 +1,142 @@
+// Leases: a share group by plain fetch. Workers come and go without membership, and any node takes any request.
+//
+// Promise: what a caller has lost the right to while it waited is handed back unseen. Left to others: who holds which record
+// until when (src/broker/shares.ts).
+
+import type { Settlement } from "../../src/broker/shares.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
+import type { BodyTypes } from "../contract/schemas.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import { leasedText } from "./leased-records.ts";
+import { LongPoll } from "./long-poll.ts";
+import { shownAs } from "./record-text.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+type Settling = Pick<BodyTypes["Lease"], "ack" | "nack" | "extend">;
+
+const worker = {
+  query: {},
+  headers: {},
+  method: "POST",
+  action: "read",
+  resource: "group",
+  since: 3,
+} as const;
+
+const settleRoute = (verb: keyof Settling, shape: "Ack" | "Nack" | "Extend", summary: string) =>
+  route({
+    ...worker,
+    id: `${verb}Leases`,
+    path: `/v1/groups/{group}/${verb}`,
+    summary,
+    bodies: { "application/json": shape },
+    answers: {
+      200: { description: "All of them", shape: "LeasesSettled" },
+      207: { description: "Not those that it names", shape: "LeasesSettled" },
+    },
+    async handle(call) {
+      const body = await call.jsonBody(shape);
+      if (!body.ok) return call.refuse(body);
+      const failed = await settle(call, { [verb]: body.value });
+      if ("ok" in failed) return call.refuse(failed);
+      const settled = body.value.leases.length - failed.length;
+      return call.json(failed.length === 0 ? 200 : 207, { settled, failed });
+    },
+  });
+
+export const leaseRoutes: readonly Route[] = [
+  route({
+    ...worker,
+    id: "leaseRecords",
+    path: "/v1/groups/{group}/lease",
+    summary: "Take records for a while; what is not acknowledged in time comes again",
+    quota: "consumer_byte_rate",
+    bodies: { "application/json": "Lease" },
+    answers: { 200: { description: "The records, perhaps none", shape: "LeasedRecords" } },
+    handle: handleLease,
+  }),
+  settleRoute("ack", "Ack", "These leased records are done"),
+  settleRoute("nack", "Nack", "Hand leased records back, or give them up"),
+  settleRoute("extend", "Extend", "Keep leased records for longer"),
+];
+
+async function handleLease(call: RouteContext): Promise<HttpAnswer> {
+  const body = await call.jsonBody("Lease");
+  if (!body.ok) return call.refuse(body);
+  const {
+    topics,
+    maxRecords = 10,
+    maxBytes = 1_048_576,
+    waitMs = 0,
+    from = "earliest",
+  } = body.value;
+  const shown = shownAs(body.value);
+  if (!shown.ok) return call.refuse(shown);
+  const unreadable = () => call.forbiddenTopics("read", topics);
+  const failed = unreadable() ?? (await settle(call, body.value));
+  if ("ok" in failed) return call.refuse(failed);
+  const shares = await call.services.broker.shares();
+  const wait = new LongPoll(call, waitMs);
+  const request = {
+    groupId: call.group,
+    topics,
+    maxRecords,
+    maxBytes,
+    waitMs,
+    from,
+    signal: wait.signal,
+    leaseMs: body.value.leaseMs,
+    order: body.value.keyOrder ? "key" : "none",
+  } as const;
+  const leased = await wait.during(() => shares.lease(request), unreadable);
+  if (!leased.ok) return call.refuse(leased);
+  const lapsed = call.lapsed() ?? unreadable();
+  if (lapsed !== null) {
+    const settlements = leased.records.map(({ lease }): Settlement => ({ lease, type: "return" }));
+    if (settlements.length > 0) await shares.settle({ groupId: call.group, settlements });
+    return call.refuse(lapsed);
+  }
+  const records = leased.records.map((record) => leasedText(record, shown.as)).join(",");
+  call.charge("consumer_byte_rate", records.length);
+  const rest = JSON.stringify({ leaseMs: leased.leaseMs, failed });
+  return call.text(200, `{"records":[${records}],${rest.slice(1)}\n`);
+}
+
+/** The leases that were refused, each with why. */
+async function settle(call: RouteContext, settling: Settling) {
+  const contradiction = contradictionIn(settling);
+  if (contradiction !== null) return contradiction;
+  const settlements = settlementsOf(settling);
+  if (settlements.length === 0) return [];
+  const allows = (name: string): boolean => call.may("read", { type: "topic", name });
+  const shares = await call.services.broker.shares();
+  const settled = await shares.settle({ groupId: call.group, settlements, allows });
+  if (!settled.ok) return settled;
+  return settled.outcomes.flatMap((outcome, i) =>
+    outcome === null
+      ? []
+      : { lease: settlements[i].lease, code: outcome.code, detail: outcome.detail },
+  );
+}
+
+function contradictionIn({ nack = [] }: Settling): Refusal | null {
+  if (Array.isArray(nack) || !nack.reject || !nack.delayMs) return null;
+  return refuse(
+    "invalid_request",
+    "delayMs does not go with reject: the records do not come again",
+  );
+}
+
+function settlementsOf({ ack = [], nack = [], extend = [] }: Settling): Settlement[] {
+  const { leases: back, reject, ...why } = bodyOf(nack);
+  const { leases: kept, ...howLong } = bodyOf(extend);
+  return [
+    ...bodyOf(ack).leases.map((lease): Settlement => ({ lease, type: "ack" })),
+    ...back.map((lease): Settlement => ({ lease, type: reject ? "reject" : "nack", ...why })),
+    ...kept.map((lease): Settlement => ({ lease, type: "extend", ...howLong })),
+  ];
+}
+
+const bodyOf = <Body extends BodyTypes["Ack"]>(given: Body | string[]): Body =>
+  Array.isArray(given) ? ({ leases: given } as unknown as Body) : given;

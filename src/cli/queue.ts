@@ -1,0 +1,98 @@
+// rivulet queue: lease, ack, nack, extend; and rivulet groups configs.
+
+import { Buffer } from "node:buffer";
+import { Client, segment } from "./client.ts";
+import type { Invocation, Run } from "./commands.ts";
+import { Failure } from "./failure.ts";
+import { plural, tableLines } from "./format.ts";
+import { nameValues } from "./name-value.ts";
+
+interface Settled {
+  readonly settled: number;
+  readonly failed: readonly { readonly lease: string; readonly detail: string }[];
+}
+
+const leasesMax = 2_000;
+
+export const lease: Run = async (call) => {
+  const { options, positionals, terminal } = call;
+  const { records } = await post<{ records: readonly object[] }>(call, "lease", {
+    topics: [positionals[1]],
+    maxRecords: options.leaseRecords ?? undefined,
+    leaseMs: options.leaseFor ?? undefined,
+    waitMs: options.leaseWait ?? undefined,
+    from: options.leaseFrom ?? undefined,
+    keyOrder: options.keyOrder,
+  });
+  for (const record of records) await terminal.out(`${JSON.stringify(record)}\n`);
+  if (records.length === 0) terminal.say("No record is available");
+  return 0;
+};
+
+export const ack: Run = (call) => settle(call, "ack", {});
+
+export const nack: Run = (call) => {
+  const { nackDelay, reject, reason } = call.options;
+  return settle(call, "nack", {
+    delayMs: nackDelay ?? undefined,
+    reject,
+    reason: reason ?? undefined,
+  });
+};
+
+export const extend: Run = (call) =>
+  settle(call, "extend", { leaseMs: call.options.leaseFor ?? undefined });
+
+export const groupConfigs: Run = async ({ options, positionals, terminal }) => {
+  const body = {
+    ...nameValues(options.set, "--set"),
+    ...Object.fromEntries(options.reset.map((name) => [name, null])),
+  };
+  const change = Object.keys(body).length === 0 ? {} : ({ method: "PATCH", body } as const);
+  const path = `/v1/groups/${segment(positionals[0])}/configs`;
+  const { json } = await new Client(options).ask(path, change);
+  const { items } = json as { items: readonly Record<"name" | "value" | "source", string>[] };
+  const rows = items.map(({ name, value, source }) => [name, value || "-", source]);
+  await terminal.out(`${options.json ? JSON.stringify(json) : tableLines(rows).join("\n")}\n`);
+  return 0;
+};
+
+async function settle(call: Invocation, verb: string, how: object): Promise<number> {
+  const { options, terminal } = call;
+  const leases = await leasesIn(call);
+  const failed: Settled["failed"][number][] = [];
+  for (let at = 0; at < leases.length; at += leasesMax) {
+    const body = { leases: leases.slice(at, at + leasesMax), ...how };
+    failed.push(...(await post<Settled>(call, verb, body)).failed);
+  }
+  const settled = leases.length - failed.length;
+  if (options.json) await terminal.out(`${JSON.stringify({ settled, failed })}\n`);
+  else {
+    for (const one of failed) terminal.say(`${one.lease}: ${one.detail}`);
+    terminal.say(`Done for ${plural(settled, "lease")}`);
+  }
+  return failed.length === 0 ? 0 : 1;
+}
+
+async function leasesIn({ terminal }: Invocation): Promise<readonly string[]> {
+  if (terminal.typed) terminal.say("A lease a line; Ctrl-D ends");
+  const text = Buffer.concat(await Array.fromAsync(terminal.input())).toString();
+  const lines = text.split("\n").map((line) => line.trim());
+  return lines.filter((line) => line !== "").map(leaseIn);
+}
+
+function leaseIn(line: string): string {
+  if (!line.startsWith("{")) return line;
+  try {
+    const { lease: found } = JSON.parse(line) as { readonly lease?: unknown };
+    if (typeof found === "string") return found;
+  } catch {
+    // Told below.
+  }
+  throw new Failure(`This line names no lease: ${line.slice(0, 80)}`);
+}
+
+async function post<Answer>({ options, positionals }: Invocation, verb: string, body: object) {
+  const path = `/v1/groups/${segment(positionals[0])}/${verb}`;
+  return (await new Client(options).ask(path, { method: "POST", body })).json as Answer;
+}

@@ -1,0 +1,139 @@
+// rivulet subscriptions: put, list, describe, attempts, test, pause, resume, rotate, delete.
+
+import { Buffer } from "node:buffer";
+import { Client, segment, type Ask } from "./client.ts";
+import type { Invocation, Run } from "./commands.ts";
+import { plural, tableLines } from "./format.ts";
+import { escapeControls } from "./record-line.ts";
+
+/** The members of answers that these commands print; there may be more. */
+interface Attempt {
+  readonly time: number;
+  readonly tookMs: number;
+  readonly attempt: number;
+  readonly records: number;
+  readonly status: number | null;
+  readonly error: string | null;
+}
+
+interface Subscription extends Record<"name" | "state" | "url" | "group" | "owner", string> {
+  readonly topics: readonly string[];
+  readonly secret?: string;
+  readonly status: {
+    readonly node: number;
+    readonly problem: string | null;
+    readonly lag: number | null;
+    readonly lastAttempt: Attempt | null;
+  };
+}
+
+export const put: Run = async (call) => {
+  const { options } = call;
+  const [name, topics, url] = call.positionals;
+  const settings = {
+    group: options.shareGroup ?? name,
+    topics: topics.split(","),
+    url,
+    from: options.leaseFrom,
+    ordered: options.pushOrder,
+    batch: { maxRecords: options.pushBatch, lingerMs: options.pushLinger },
+    concurrency: options.pushConcurrency,
+    retry: { attempts: options.pushAttempts },
+    deadLetterTopic: options.deadLetterTopic,
+    filter: options.where === null ? null : { where: options.where },
+    fields: options.pushFields,
+  };
+  const body = JSON.stringify(settings, (_, value: unknown) => value ?? undefined);
+  const made = await ask<Subscription>(call, "", { method: "PUT", body });
+  if (made.secret === undefined) return await tell(call, made, `Changed ${name}`);
+  if (!options.json) await call.terminal.out(`${made.secret}\n`);
+  return await tell(
+    call,
+    made,
+    `Made ${name}. Give this secret to its target: it is not shown again`,
+  );
+};
+
+export const list: Run = async ({ options, terminal }) => {
+  const client = new Client(options);
+  for (let after: string | null = ""; after !== null;) {
+    const { json } = await client.ask(`/v1/subscriptions?limit=1000&after=${segment(after)}`);
+    const page = json as { readonly items: readonly Subscription[]; readonly next: string | null };
+    if (after === "" && page.items.length === 0 && !options.json)
+      terminal.say("There are no subscriptions. See: rivulet subscriptions put --help");
+    for (const one of page.items) {
+      const cells = [one.name, one.state, one.topics.join(), one.url];
+      await terminal.out(`${options.json ? JSON.stringify(one) : cells.join("\t")}\n`);
+    }
+    after = page.next;
+  }
+  return 0;
+};
+
+const post = { method: "POST" } as const;
+
+export const byVerb = {
+  async describe(call) {
+    const one = await ask<Subscription>(call, "");
+    const { node, problem, lag, lastAttempt } = one.status;
+    const rows = [
+      ["  state", `${one.state}, at node ${node}`],
+      ["  pushes", `${one.topics.join(", ")} to ${one.url}`],
+      ["  reads as", `${one.owner}, in the group ${one.group}`],
+      ["  lag", lag === null ? "not known" : plural(lag, "record")],
+      ["  last attempt", lastAttempt === null ? "none" : cellsOf(lastAttempt).join("  ")],
+      ...(problem === null ? [] : [["  problem", problem]]),
+    ];
+    await print(call, one, [one.name, ...tableLines(rows)]);
+    return problem === null ? 0 : 1;
+  },
+  async attempts(call) {
+    const answer = await ask<{ readonly items: readonly Attempt[] }>(call, "/attempts");
+    const head = ["time", "attempt", "records", "took", "answer"];
+    await print(call, answer, tableLines([head, ...answer.items.map(cellsOf)]));
+    return 0;
+  },
+  async test(call) {
+    const attempt = await ask<Attempt>(call, "/test", post);
+    await print(call, attempt, [`${answerText(attempt)}, after ${attempt.tookMs} ms`]);
+    return attempt.error === null ? 0 : 1;
+  },
+  pause: async (call) => await tell(call, await ask(call, "/pause", post), "Paused"),
+  resume: async (call) => await tell(call, await ask(call, "/resume", post), "Resumed"),
+  async rotate(call) {
+    const body = { keepMs: call.options.keepSecret ?? undefined };
+    const answer = await ask<{ readonly secret: string }>(call, "/rotate", { ...post, body });
+    await print(call, answer, [answer.secret]);
+    return 0;
+  },
+  delete: async (call) => await tell(call, await ask(call, "", { method: "DELETE" }), "Deleted"),
+} satisfies Record<string, Run>;
+
+const cellsOf = (one: Attempt): readonly string[] => [
+  new Date(one.time).toISOString(),
+  `#${one.attempt}`,
+  plural(one.records, "record"),
+  `${one.tookMs} ms`,
+  answerText(one),
+];
+
+/** A stranger wrote it. */
+function answerText({ status, error }: Attempt): string {
+  const text = [status ?? [], error ?? []].flat().join(" ").replaceAll(/\s+/g, " ").trim();
+  return escapeControls(Buffer.from(text));
+}
+
+async function ask<Answer>({ options, positionals }: Invocation, below: string, how?: Ask) {
+  const path = `/v1/subscriptions/${segment(positionals[0])}${below}`;
+  return (await new Client(options).ask(path, how)).json as Answer;
+}
+
+function print({ options, terminal }: Invocation, json: unknown, lines: readonly string[]) {
+  return terminal.out(`${options.json ? JSON.stringify(json) : lines.join("\n")}\n`);
+}
+
+async function tell(call: Invocation, json: unknown, words: string): Promise<number> {
+  if (call.options.json) await print(call, json, []);
+  else call.terminal.say(words);
+  return 0;
+}

@@ -1,0 +1,47 @@
+// Push on a node: src/push is loaded when the cluster has its first subscription, or somebody asks about one.
+//
+// Promise: until then there is no topic, socket or timer for it.
+
+import type { LocalBroker } from "../broker/local-broker.ts";
+import { subscriptionsTopic } from "../cluster/topic-names.ts";
+import { Fault } from "../errors.ts";
+import type { Push } from "../push/push.ts";
+import { pushVerb } from "../push/verb.ts";
+import type { Security } from "../security/security.ts";
+import type { Parts } from "./node.ts";
+
+export function lazyPush(
+  { world, security, options: { jobs } }: Parts & { readonly security: Security },
+  broker: LocalBroker,
+) {
+  let push: Promise<Push> | null = null;
+  let isStopping = false;
+  const load = async (): Promise<Push> => {
+    const [{ Push }, { showOf }] = await Promise.all([
+      import("../push/push.ts"),
+      import("../../edge/server/leased-records.ts"),
+    ]);
+    const [secrets, allow] = [jobs?.secrets ?? null, jobs?.pushAllow ?? []];
+    return new Push({ world, broker, security, secrets, allow, showOf });
+  };
+  const open = (): Promise<Push> =>
+    push === null && isStopping
+      ? Promise.reject(new Fault("shutting_down", "The node is stopping"))
+      : (push ??= load());
+  const look = (): void => {
+    if (!isStopping && broker.topics.named(subscriptionsTopic) !== null) void open();
+  };
+  return {
+    open,
+    samples: async () => (await push)?.samples() ?? [],
+    start(): void {
+      broker.forJobs.calls.serve(pushVerb, async (call) => (await open()).answer(call));
+      broker.controller.onChange(look);
+      look();
+    },
+    async close(graceMs: number): Promise<void> {
+      isStopping = true;
+      if (push !== null) await (await push).close(graceMs);
+    },
+  };
+}

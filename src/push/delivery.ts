@@ -1,0 +1,151 @@
+// One batch of leased records, until each is acknowledged, given up or handed back.
+//
+//   lane -> request -> verdict -> settle what is decided -> back-off -> are the leases still ours? -> request ...
+//
+// Promise: the leases are held all the while, so that nothing overtakes them and a retry is the same message; who has lost a
+// lease sends no more. A failing target keeps its lane, and so gets no new records; one that answers 207 works, and gives it up.
+
+import type { Settlement } from "../broker/shares.ts";
+import { pause, type Timer, type World } from "../world.ts";
+import type { Slots } from "./slots.ts";
+import type { Settings } from "./subscription.ts";
+import type { Attempt, Outcome } from "./target.ts";
+import { backOffMs, verdictOf, type Tried, type Verdict } from "./verdict.ts";
+
+/** The records of a node that died go to its successor after so long. */
+export const leaseMs = 6_000;
+
+export interface Pending extends Tried {
+  readonly lease: string;
+  /** JSON. */
+  readonly text: string;
+}
+
+/** What a delivery needs of its driver. Nothing rejects. */
+export interface DeliveryParts {
+  readonly world: World;
+  readonly settings: Settings;
+  readonly lanes: Slots;
+  /** How long the target has asked to be left alone, from now. */
+  quietMs(): number;
+  /** null: nothing may be sent any more. */
+  send(records: readonly Pending[], attempt: number): Promise<Outcome | null>;
+  /** False: one of the leases is over. */
+  settle(settlements: readonly Settlement[]): Promise<boolean>;
+  decided(verdict: Verdict<Pending>): void;
+}
+
+export class Delivery {
+  readonly #parts: DeliveryParts;
+  readonly #over = new AbortController();
+  #records: readonly Pending[] = [];
+  #renewal: Timer | null = null;
+  /** A lease is over. The back-off is still waited out, for its records come again at once. */
+  #isLost = false;
+
+  constructor(parts: DeliveryParts) {
+    this.#parts = parts;
+  }
+
+  /** Holds these leases too. */
+  add(records: readonly Pending[]): void {
+    this.#records = [...this.#records, ...records];
+    if (this.#renewal === null) this.#renewLater();
+  }
+
+  get records(): readonly Pending[] {
+    return this.#records;
+  }
+
+  /** A request that is under way is heard to its end; then what is left is handed back. */
+  stop(): void {
+    this.#over.abort();
+  }
+
+  /** Takes a lane at once. `before`: what must be over before anything is sent. Never rejects. */
+  async run(before: readonly Promise<void>[]): Promise<void> {
+    const { lanes } = this.#parts;
+    // They may need a lane to end.
+    if (before.length > 0) await Promise.all(before);
+    await lanes.take();
+    for (let attempt = 1; this.#goesOn; attempt += 1) {
+      while (this.#goesOn && this.#parts.quietMs() > 0) await this.#rest(this.#parts.quietMs());
+      const outcome = this.#goesOn ? await this.#parts.send(this.#records, attempt) : null;
+      if (outcome === null || outcome.attempt.status === 410) break;
+      const works = outcome.attempt.status === 207;
+      await this.#decide(outcome);
+      if (this.#records.length === 0) break;
+      if (works) lanes.give();
+      await this.#rest(this.#backOffMs());
+      if (works) await lanes.take();
+    }
+    lanes.give();
+    await this.handBack();
+  }
+
+  /** What it has left comes again at once. */
+  async handBack(): Promise<void> {
+    this.#renewal?.cancel();
+    this.#renewal = null;
+    const records = this.#records;
+    this.#records = [];
+    await this.#parts.settle(records.map(({ lease }) => ({ lease, type: "return" })));
+  }
+
+  get #goesOn(): boolean {
+    return this.#records.length > 0 && !this.#isLost && !this.#over.signal.aborted;
+  }
+
+  async #decide({ attempt, text }: Outcome): Promise<void> {
+    const verdict = verdictOf(
+      this.#records,
+      { status: attempt.status, text },
+      this.#parts.settings,
+    );
+    this.#records = verdict.again;
+    this.#parts.decided(verdict);
+    await this.#parts.settle([
+      ...verdict.acknowledged.map(({ lease }) => ({ lease, type: "ack" }) as const),
+      ...verdict.givenUp.map(({ lease, failures }) => {
+        return { lease, type: "reject", reason: reasonOf(attempt, failures) } as const;
+      }),
+    ]);
+  }
+
+  #backOffMs(): number {
+    const { world, settings } = this.#parts;
+    const failures = Math.max(...this.#records.map((record) => record.failures));
+    return backOffMs(settings.retry, failures, world.random());
+  }
+
+  /** One extension covers the whole wait: thousands of failing subscriptions must not renew every two seconds. */
+  async #rest(ms: number): Promise<void> {
+    this.#renewal?.cancel();
+    await this.#extend(ms + leaseMs);
+    await pause(this.#parts.world, ms, this.#over.signal);
+    if (this.#goesOn) await this.#extend(leaseMs);
+    this.#renewLater();
+  }
+
+  #renewLater(): void {
+    this.#renewal = this.#parts.world.setTimer(leaseMs / 3, () => {
+      this.#renewLater();
+      void this.#extend(leaseMs);
+    });
+  }
+
+  async #extend(ms: number): Promise<void> {
+    const records = this.#records;
+    const extensions = records.map(
+      ({ lease }) => ({ lease, type: "extend", leaseMs: ms }) as const,
+    );
+    const isHeld = await this.#parts.settle(extensions);
+    // Else some were settled meanwhile, and are over for that reason.
+    if (!isHeld && records === this.#records) this.#isLost = true;
+  }
+}
+
+function reasonOf({ status, error }: Attempt, failures: number): string {
+  const last = status === null ? error : `The target answered ${status}: ${error}`;
+  return `Attempt ${failures} failed. ${last}`;
+}

@@ -1,0 +1,251 @@
+// Drives one subscription: leases its records in batches, and starts a delivery for each.
+//
+// Promise: its progress is the share group's and nothing else, so a driver may end anywhere, and two at once keep the order and
+// lose nothing. At rest it is one waiting lease. Left to others: where it runs (push.ts), attempts (delivery.ts).
+
+import type { Caller } from "../authorize.ts";
+import type { Broker } from "../broker/broker.ts";
+import { leaseLimits, type LeasedRecord, type Settlement } from "../broker/shares.ts";
+import { granted } from "../errors.ts";
+import type { Security } from "../security/security.ts";
+import { pause } from "../world.ts";
+import { Delivery, leaseMs, type DeliveryParts, type Pending } from "./delivery.ts";
+import type { History } from "./history.ts";
+import { callerFor, rightsFault } from "./owner.ts";
+import { Slots } from "./slots.ts";
+import type { Form, Subscription } from "./subscription.ts";
+import { Target, type Outcome, type TargetParts } from "./target.ts";
+import { placeKey } from "./verdict.ts";
+
+/** A record as JSON; null: the filter does not want it. */
+export type Show = (record: LeasedRecord) => string | null;
+
+export interface DriverParts extends TargetParts {
+  readonly broker: Broker;
+  readonly security: Security;
+  /** Throws a Fault for a form that is wrong. */
+  readonly showOf: (form: Form) => Show;
+  /** Of all subscriptions of the node. */
+  readonly load: { readonly requests: Slots; heldChars: number; drivers: number };
+  /** Its target has answered 410. Never rejects. */
+  readonly end: (subscription: Subscription) => Promise<void>;
+}
+
+/** Of the records that a node holds for all deliveries. Beyond it each subscription has one small delivery at a time. */
+const heldCharsMax = 128 * 1_048_576;
+const batchBytes = { min: 16_384, max: 1_048_576 } as const;
+/** Deliveries that wait for another attempt without a lane. */
+const restingMax = 64;
+const waitMs = { busy: 1_000, idle: 600_000, afterFault: 1_000 } as const;
+
+export class Driver {
+  readonly subscription: Subscription;
+  /** It has stopped, and all that it held is settled. */
+  readonly done: Promise<void>;
+  readonly #parts: DriverParts;
+  readonly #history: History;
+  readonly #owner: Caller;
+  readonly #stop = new AbortController();
+  readonly #lanes: Slots;
+  /** Each with its end. */
+  readonly #deliveries = new Map<Delivery, Promise<void>>();
+  readonly #byPlace = new Map<string, Delivery>();
+  /** world.monotonic(), by the last Retry-After. */
+  #quietUntil = 0;
+  #isBusy = false;
+
+  /** `after`: the end of the driver before it. */
+  constructor(
+    parts: DriverParts,
+    subscription: Subscription,
+    { history, after }: { readonly history: History; readonly after: Promise<void> | undefined },
+  ) {
+    this.subscription = subscription;
+    this.#parts = parts;
+    this.#history = history;
+    this.#owner = callerFor(parts.security, subscription.owner);
+    this.#lanes = new Slots(subscription.settings.concurrency);
+    this.done = this.#run(after);
+  }
+
+  /** Requests that are under way are heard to their end. */
+  stop(): void {
+    this.#stop.abort();
+    for (const delivery of this.#deliveries.keys()) delivery.stop();
+  }
+
+  async #run(after: Promise<void> | undefined): Promise<void> {
+    const { world, load } = this.#parts;
+    await after;
+    load.drivers += 1;
+    while (!this.#stop.signal.aborted) {
+      try {
+        await this.#drive();
+      } catch (thrown) {
+        this.#history.cannotLease((thrown as Error).message, world.now());
+        await pause(world, waitMs.afterFault * (1 + world.random()), this.#stop.signal);
+      }
+    }
+    await Promise.all(this.#deliveries.values());
+    load.drivers -= 1;
+  }
+
+  /** Until it is stopped, or something is in the way. */
+  async #drive(): Promise<void> {
+    const { world, showOf } = this.#parts;
+    const { settings } = this.subscription;
+    const [target, show] = [new Target(this.#parts, this.subscription), showOf(settings)];
+    const parts: DeliveryParts = {
+      world,
+      settings,
+      lanes: this.#lanes,
+      quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
+      send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
+      settle: (settlements) => this.#settle(settlements),
+      decided: (verdict) => this.#history.count(verdict),
+    };
+    while (!this.#stop.signal.aborted) {
+      await this.#room();
+      const delivery = new Delivery(parts);
+      try {
+        await this.#fill(delivery, show);
+      } finally {
+        if (delivery.records.length > 0) this.#start(delivery);
+      }
+    }
+  }
+
+  async #room(): Promise<void> {
+    const { world, security } = this.#parts;
+    const held = this.#deliveries;
+    const heldMax = this.subscription.settings.concurrency + restingMax;
+    while (held.size >= (this.#isCrowded ? 1 : heldMax)) await Promise.race(held.values());
+    await this.#lanes.during(() => undefined);
+    const debtMs = security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
+    if (debtMs > 0) await pause(world, debtMs, this.#stop.signal);
+  }
+
+  get #isCrowded(): boolean {
+    return this.#parts.load.heldChars > heldCharsMax;
+  }
+
+  /** Waits for a first record, and then lingers for more. */
+  async #fill(delivery: Delivery, show: Show): Promise<void> {
+    const { world } = this.#parts;
+    const { batch, ordered } = this.subscription.settings;
+    const add = async (ms: number): Promise<void> => {
+      const leased = await this.#lease(batch.maxRecords - delivery.records.length, ms);
+      await this.#keepWanted(delivery, leased, show);
+    };
+    const hasRoom = (): boolean =>
+      delivery.records.length < batch.maxRecords && charsOf(delivery) < batchBytes.max / 2;
+    await add(this.#isBusy ? waitMs.busy : Math.round(waitMs.idle * (1 + world.random())));
+    if (batch.lingerMs === 0 || delivery.records.length === 0 || !hasRoom()) return;
+    if (ordered === "partition") {
+      // A partition gives no more while some of it is leased.
+      await pause(world, batch.lingerMs, this.#stop.signal);
+      await delivery.handBack();
+      return await add(0);
+    }
+    const until = world.monotonic() + batch.lingerMs;
+    while (hasRoom() && world.monotonic() < until && !this.#stop.signal.aborted)
+      await add(Math.max(1, Math.ceil(until - world.monotonic())));
+  }
+
+  async #lease(maxRecords: number, ms: number): Promise<readonly LeasedRecord[]> {
+    const { broker, security, load } = this.#parts;
+    const { settings } = this.subscription;
+    const { signal } = this.#stop;
+    if (signal.aborted) return [];
+    const fault = rightsFault(security, this.#owner, settings);
+    if (fault !== null) throw new Error(fault);
+    // One write may wake every subscription that rests.
+    const share = this.#isCrowded ? 0 : this.#isBusy ? Infinity : heldCharsMax / load.drivers;
+    const leased = await (
+      await broker.shares()
+    ).lease({
+      groupId: settings.group,
+      topics: settings.topics,
+      order: settings.ordered,
+      maxRecords,
+      maxBytes: Math.floor(Math.min(batchBytes.max, Math.max(batchBytes.min, share))),
+      // After a fault it does not wait: an answer ends the problem.
+      waitMs: this.#history.problem === null ? ms : 0,
+      leaseMs,
+      // Of partitions that are added later. Where the others begin was fixed when it was stored.
+      from: "earliest",
+      // Attempts are counted here; there, only how often a record changed hands.
+      deliveryLimit: leaseLimits.deliveryLimitMax,
+      deadLetterTopic: settings.deadLetterTopic ?? undefined,
+      internal: true,
+      signal,
+    });
+    const { records } = granted(leased);
+    this.#history.leased();
+    this.#isBusy = records.length > 0;
+    return records;
+  }
+
+  async #keepWanted(delivery: Delivery, leased: readonly LeasedRecord[], show: Show) {
+    const wanted: Pending[] = [];
+    const passed: Settlement[] = [];
+    for (const record of leased) {
+      const { topic, partition, offset, lease } = record;
+      const text = show(record);
+      if (text === null) passed.push({ lease, type: "ack" });
+      else wanted.push({ topic, partition, offset, lease, text, failures: 0 });
+    }
+    if (wanted.length > 0) delivery.add(wanted);
+    await this.#settle(passed);
+  }
+
+  #start(delivery: Delivery): void {
+    const { load, security } = this.#parts;
+    const [places, chars] = [delivery.records.map(placeKey), charsOf(delivery)];
+    // A partition's new leader knows no leases, and hands out again what may be on its way to the target.
+    const overtaken = new Set(places.flatMap((place) => this.#byPlace.get(place) ?? []));
+    for (const earlier of overtaken) earlier.stop();
+    for (const place of places) this.#byPlace.set(place, delivery);
+    load.heldChars += chars;
+    security.quotas.charge(this.#owner, "consumer_byte_rate", chars);
+    if (this.#stop.signal.aborted) delivery.stop();
+    const ended = (): void => {
+      load.heldChars -= chars;
+      this.#deliveries.delete(delivery);
+      for (const place of places)
+        if (this.#byPlace.get(place) === delivery) this.#byPlace.delete(place);
+    };
+    const before = Array.from(overtaken, (earlier) => this.#deliveries.get(earlier)!);
+    this.#deliveries.set(delivery, delivery.run(before).finally(ended));
+  }
+
+  async #send(request: () => Promise<Outcome>): Promise<Outcome | null> {
+    const { world, security, load, end } = this.#parts;
+    const maySend = (): boolean =>
+      !this.#stop.signal.aborted &&
+      rightsFault(security, this.#owner, this.subscription.settings) === null;
+    const outcome = await load.requests.during(async () => (maySend() ? await request() : null));
+    if (outcome === null) return null;
+    this.#history.add(outcome.attempt);
+    if (outcome.retryAfterMs > 0)
+      this.#quietUntil = Math.max(this.#quietUntil, world.monotonic() + outcome.retryAfterMs);
+    if (outcome.attempt.status === 410) {
+      // Should that not be written, the target is asked again, but not at once.
+      this.#quietUntil = world.monotonic() + this.subscription.settings.retry.maxMs;
+      await end(this.subscription);
+    }
+    return outcome;
+  }
+
+  /** False: a lease is over, or the group cannot be reached. Then its records come again. */
+  async #settle(settlements: readonly Settlement[]): Promise<boolean> {
+    if (settlements.length === 0) return true;
+    const { broker } = this.#parts;
+    const groupId = this.subscription.settings.group;
+    const settled = await (await broker.shares()).settle({ groupId, settlements });
+    return settled.ok && settled.outcomes.every((outcome) => outcome === null);
+  }
+}
+
+const charsOf = ({ records }: Delivery): number =>
+  records.reduce((sum, { text }) => sum + text.length, 0);

@@ -1,0 +1,254 @@
+// Push on one node: subscriptions as the door sees them, and the drivers of this node's share.
+//
+//   PUT -> __subscriptions -> every node reads it -> one drives it: lease, POST, acknowledge (driver.ts)
+//
+// Every method rejects with a Fault. Left to others: who may ask (the door).
+
+import { Buffer } from "node:buffer";
+import type { Caller } from "../authorize.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
+import { Fault, granted } from "../errors.ts";
+import { Outbound } from "../outbound.ts";
+import { seal, unseal } from "../sealed-secrets.ts";
+import type { CallResult, IncomingCall } from "../transport/calls.ts";
+import { sleep } from "../world.ts";
+import type { DriverParts } from "./driver.ts";
+import { Drivers } from "./drivers.ts";
+import { History, type Report } from "./history.ts";
+import { callerFor, ownerFrom, rightsFault } from "./owner.ts";
+import { newSecret } from "./signature.ts";
+import { Slots } from "./slots.ts";
+import { SubscriptionLog } from "./subscription-log.ts";
+import type { Settings, Subscription } from "./subscription.ts";
+import { Target, type Attempt } from "./target.ts";
+import { pushVerb } from "./verb.ts";
+
+export interface PushParts extends Pick<DriverParts, "world" | "security" | "secrets" | "showOf"> {
+  readonly broker: LocalBroker;
+  /** --push-allow */
+  readonly allow: readonly string[];
+}
+
+export interface Wanted {
+  readonly name: string;
+  readonly url: string;
+  readonly settings: Settings;
+  /** Where a group begins that has never read the topics. */
+  readonly from: "earliest" | "latest";
+  /** Left out: the one that it has, or a new one. */
+  readonly secret: string | undefined;
+  readonly caller: Caller;
+}
+
+/** Throws if the caller may not change this one. */
+export type Guard = (subscription: Subscription) => void;
+
+/** Each has a socket. */
+const requestsMax = 512;
+/** A 207 that names 1,000 records of a topic with a long name. */
+const answerBytesMax = 512 * 1024;
+const keepSecretMs = 24 * 3_600_000;
+const askMs = 2_000;
+
+export class Push {
+  readonly #parts: DriverParts & PushParts;
+  readonly #log: SubscriptionLog;
+  readonly #drivers: Drivers;
+  readonly #closing = new AbortController();
+
+  constructor(parts: PushParts) {
+    const { world, broker, allow } = parts;
+    const { signal } = this.#closing;
+    const guard = { allowPrivate: allow, allowFlag: "push-allow", answerBytesMax };
+    this.#parts = {
+      ...parts,
+      outbound: new Outbound({ world, signal, timeoutMs: askMs, ...guard }),
+      load: { requests: new Slots(requestsMax), heldChars: 0, drivers: 0 },
+      end: (subscription) => this.#end(subscription),
+    };
+    this.#drivers = new Drivers(this.#parts);
+    this.#log = new SubscriptionLog(world, broker, (table) => this.#drivers.follow(table));
+    void this.#log.follow(signal);
+    void this.#drivers.watchNodes(signal);
+  }
+
+  /** By name. */
+  async list(): Promise<Subscription[]> {
+    return [...(await this.#log.current()).values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  async get(name: string): Promise<Subscription> {
+    return found(name, (await this.#log.current()).get(name));
+  }
+
+  /** Makes or replaces it, with the caller as its owner. `secret`: of a new one alone. */
+  async put(wanted: Wanted, guard: Guard) {
+    const { world, security, secrets, outbound, showOf } = this.#parts;
+    const { name, settings, caller } = wanted;
+    showOf(settings);
+    const url = new URL(wanted.url);
+    const forbidden = await outbound.forbids(url);
+    if (forbidden !== null) throw new Fault("invalid_request", forbidden);
+    const existing = (await this.#log.current()).get(name);
+    if (existing !== undefined) guard(existing);
+    await this.#begin(wanted);
+    const id = Buffer.from(world.randomBytes(12)).toString("base64url");
+    const secret = wanted.secret ?? newSecret(world);
+    const owner = ownerFrom(security, caller);
+    const own = { name, settings, owner, url: seal(url.href, secrets), origin: url.origin };
+    const subscription = await this.#log.change(name, (before): Subscription => {
+      if (before === undefined)
+        return { ...own, id, state: "active", secret: seal(secret, secrets), previous: null };
+      guard(before);
+      const kept =
+        wanted.secret === undefined ? before : this.#rotated(before, secret, keepSecretMs);
+      return { ...kept, ...own, state: before.state === "paused" ? "paused" : "active" };
+    });
+    return { subscription, secret: subscription.id === id ? secret : null };
+  }
+
+  /** Its group stays. */
+  async delete(name: string, guard: Guard): Promise<void> {
+    await this.#change(name, guard, () => null);
+  }
+
+  setState(name: string, state: "active" | "paused", guard: Guard): Promise<Subscription> {
+    return this.#change(name, guard, (before) => ({ ...before, state }));
+  }
+
+  /** The new secret. The one before signs too for `keepMs`, a day when left out. */
+  async rotate(
+    name: string,
+    wanted: { readonly secret?: string; readonly keepMs?: number },
+    guard: Guard,
+  ): Promise<string> {
+    const { secret = newSecret(this.#parts.world), keepMs = keepSecretMs } = wanted;
+    await this.#change(name, guard, (before) => this.#rotated(before, secret, keepMs));
+    return secret;
+  }
+
+  /** One signed request without records, from this node, whatever the state. */
+  async test(subscription: Subscription): Promise<Attempt> {
+    const target = unsealing(() => new Target(this.#parts, subscription));
+    return (await this.#parts.load.requests.during(() => target.test())).attempt;
+  }
+
+  /** Its origin alone where this node cannot unseal it. */
+  urlOf({ url, origin }: Subscription): string {
+    try {
+      return unseal(url, this.#parts.secrets);
+    } catch {
+      return origin;
+    }
+  }
+
+  /** As the node that drives it tells. Never rejects. */
+  async report(subscription: Subscription): Promise<Report & { readonly node: number }> {
+    const { broker, security } = this.#parts;
+    const { name, owner, settings, state } = subscription;
+    const { calls, nodeId } = broker.forJobs;
+    const node = this.#drivers.nodeOf(name);
+    const silent = { ...this.#reportHere(""), problem: `Node ${node} does not answer` };
+    const report =
+      node === nodeId
+        ? this.#reportHere(name)
+        : await calls.call({ to: node, verb: pushVerb, head: { name }, timeoutMs: askMs }).then(
+            ({ head }) => head as Report,
+            () => silent,
+          );
+    const denied = rightsFault(security, callerFor(security, owner), settings);
+    return { ...report, node, problem: denied ?? (state === "active" ? report.problem : null) };
+  }
+
+  /** Of the active subscriptions that this node drives: for how long each has got nowhere. */
+  samples() {
+    return this.#drivers.failing().map(([subscription, ms]) => {
+      return {
+        name: "rivulet_subscription_failing_seconds",
+        labels: { subscription },
+        value: ms / 1_000,
+      };
+    });
+  }
+
+  /** Another node asks for a report. */
+  answer({ head }: IncomingCall): CallResult {
+    return { head: this.#reportHere((head as { readonly name: string }).name) };
+  }
+
+  /** Requests that are under way have `graceMs` for their answers. */
+  async close(graceMs: number): Promise<void> {
+    const closed = this.#drivers.close();
+    if (graceMs > 0) await Promise.race([closed, sleep(this.#parts.world, graceMs)]);
+    this.#closing.abort();
+    this.#parts.outbound.close();
+  }
+
+  #reportHere(name: string): Report {
+    const { problem, acknowledged, givenUp, attempts } =
+      this.#drivers.historyOf(name) ?? new History();
+    return { problem, acknowledged, givenUp, attempts };
+  }
+
+  /** A first lease makes the group, or finds it of another kind, and fixes where it begins before the caller hears of it. */
+  async #begin({ settings: { group: groupId, topics, ordered }, from }: Wanted): Promise<void> {
+    const { broker } = this.#parts;
+    const shares = await broker.shares();
+    const partitions = topics.reduce(
+      (sum, topic) => sum + (broker.topics.named(topic)?.partitions ?? Infinity),
+      0,
+    );
+    const hasBegun = async (): Promise<boolean> => {
+      const progress = await shares.progress(groupId);
+      const begun = progress.ok ? progress.partitions : [];
+      return begun.filter(({ topic }) => topics.includes(topic)).length >= partitions;
+    };
+    const one = { groupId, topics, from, order: ordered, maxRecords: 1, maxBytes: 1 };
+    for (const waitMs of [0, 200, 1_000, 5_000]) {
+      const { records } = granted(await shares.lease({ ...one, waitMs }));
+      const settlements = records.map(({ lease }) => ({ lease, type: "return" }) as const);
+      if (records.length > 0) await shares.settle({ groupId, settlements });
+      if (from === "earliest" || (await hasBegun())) return;
+    }
+    throw new Fault("request_timed_out", "Cannot begin at the end: a partition has no leader");
+  }
+
+  #change<After extends Subscription | null>(
+    name: string,
+    guard: Guard,
+    change: (before: Subscription) => After,
+  ): Promise<After> {
+    return this.#log.change(name, (stored) => {
+      const before = found(name, stored);
+      guard(before);
+      return change(before);
+    });
+  }
+
+  #rotated(before: Subscription, plain: string, keepMs: number): Subscription {
+    const { world, secrets } = this.#parts;
+    const secret = seal(plain, secrets);
+    if (secret === before.secret) return before;
+    const previous = { secret: before.secret, until: world.now() + keepMs };
+    return { ...before, secret, previous: keepMs === 0 ? null : previous };
+  }
+
+  async #end({ name, id, url }: Subscription): Promise<void> {
+    const ended = (now: Subscription): Subscription =>
+      now.id === id && now.url === url ? { ...now, state: "ended" } : now;
+    await this.#change(name, () => undefined, ended).catch(() => undefined);
+  }
+}
+
+function found(name: string, subscription: Subscription | undefined): Subscription {
+  if (subscription !== undefined) return subscription;
+  throw new Fault("subscription_not_found", `There is no subscription ${name.slice(0, 200)}`);
+}
+
+function unsealing<T>(open: () => T): T {
+  try {
+    return open();
+  } catch (cause) {
+    throw new Fault("invalid_config", `Cannot read the subscription: ${(cause as Error).message}`);
+  }
+}

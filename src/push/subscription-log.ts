@@ -1,0 +1,149 @@
+// The topic __subscriptions as one node uses it: a change is written onto the very log that it was checked against.
+//
+// Every method but follow() rejects with a Fault where the broker refuses.
+
+import { FoldedLog } from "../broker/folded-log.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
+import { subscriptionsTopic } from "../cluster/topic-names.ts";
+import { Fault, granted } from "../errors.ts";
+import { pause, sleep, type World } from "../world.ts";
+import { Slots } from "./slots.ts";
+import { SubscriptionTable, type Subscription } from "./subscription.ts";
+
+/** Every node has all of them in memory. */
+const subscriptionsMax = 20_000;
+const againMs = 500;
+const triesMax = 50;
+/** So that one batch of 1 MiB holds them, at three bytes a character. */
+const [changesMax, subscriptionCharsMax] = [16, 20_000];
+
+interface Change {
+  readonly name: string;
+  readonly decide: (before: Subscription | undefined) => Subscription | null;
+  readonly resolve: (after: Subscription | null) => void;
+  readonly reject: (thrown: unknown) => void;
+}
+
+export class SubscriptionLog {
+  readonly #world: World;
+  readonly #broker: LocalBroker;
+  readonly #log: FoldedLog<SubscriptionTable>;
+  readonly #read: (table: SubscriptionTable) => void;
+  /** Writers of one node would only undo each other's tries. */
+  readonly #writer = new Slots(1);
+  readonly #waiting: Change[] = [];
+
+  /** `read` is called whenever this node has looked at the log. */
+  constructor(world: World, broker: LocalBroker, read: (table: SubscriptionTable) => void) {
+    this.#world = world;
+    this.#broker = broker;
+    this.#read = read;
+    const { slabs, topics } = broker.forJobs;
+    const parts = { world, slabs, topics, broker };
+    this.#log = new FoldedLog(parts, subscriptionsTopic, () => new SubscriptionTable());
+  }
+
+  /** With all that was committed before the call; borrowed until the next await. */
+  async current(): Promise<ReadonlyMap<string, Subscription>> {
+    return (await this.#fold()).state.byName;
+  }
+
+  /** Stores what `decide` makes of the subscription; null deletes it. It may be asked several times, and may throw. */
+  change<After extends Subscription | null>(
+    name: string,
+    decide: (before: Subscription | undefined) => After,
+  ): Promise<After> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ name, decide, resolve: resolve as Change["resolve"], reject });
+      void this.#writer.during(() => this.#writeWaiting());
+    });
+  }
+
+  /** Reads what comes. */
+  async follow(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        if (this.#broker.topics.named(subscriptionsTopic) === null) {
+          await pause(this.#world, againMs, signal);
+          continue;
+        }
+        const { offset } = await this.#fold();
+        const positions = [{ topic: subscriptionsTopic, partition: 0, offset, maxBytes: 1 }];
+        const wait = { maxBytes: 1, minBytes: 1, maxWaitMs: 10_000, signal };
+        const fetched = granted(await this.#broker.records.fetch({ positions, ...wait }));
+        fetched.release();
+        granted(fetched.partitions[0]);
+      } catch {
+        // No leader. Deliveries go on meanwhile.
+        await pause(this.#world, againMs, signal);
+      }
+    }
+  }
+
+  /** Changes that came at the same time share a write. */
+  async #writeWaiting(): Promise<void> {
+    const changes = this.#waiting.splice(0, changesMax);
+    if (changes.length === 0) return;
+    try {
+      for (let tries = 0; !(await this.#write(changes)); tries += 1) {
+        if (tries === triesMax)
+          throw new Fault("overloaded", "Too many subscriptions are being changed at once");
+        await sleep(this.#world, this.#world.random() * 10 * tries);
+      }
+    } catch (thrown) {
+      for (const { reject } of changes) reject(thrown);
+    }
+  }
+
+  /** False: nothing was written or answered, for the log has moved on. */
+  async #write(changes: readonly Change[]): Promise<boolean> {
+    const { topicId, offset, state } = await this.#fold();
+    const { written, answers } = decideAll(state.byName, changes);
+    const records = Array.from(written, ([key, one]) => ({
+      key,
+      value: one && JSON.stringify(one),
+    }));
+    if (records.length > 0 && topicId === null) {
+      granted(await this.#broker.forJobs.admin.internal(subscriptionsTopic));
+      return false;
+    }
+    if (records.length > 0) {
+      if (!(await this.#log.append({ topicId, offset }, this.#log.encode(records)))) return false;
+      await this.#fold().catch(() => undefined);
+    }
+    for (const answer of answers) answer();
+    return true;
+  }
+
+  async #fold() {
+    const fold = await this.#log.current();
+    this.#read(fold.state);
+    return fold;
+  }
+}
+
+/** Each change sees those before it. `answers` are for when `written` is committed. */
+function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly Change[]) {
+  const written = new Map<string, Subscription | null>();
+  let count = stored.size;
+  const answers = changes.map(({ name, decide, resolve, reject }) => {
+    try {
+      const before = written.has(name) ? written.get(name)! : (stored.get(name) ?? null);
+      const after = decide(before ?? undefined);
+      const text = JSON.stringify(after);
+      if (text.length > subscriptionCharsMax)
+        throw new Fault(
+          "invalid_request",
+          `A subscription may have ${subscriptionCharsMax} characters, got ${text.length}`,
+        );
+      if (before === null && count >= subscriptionsMax)
+        throw new Fault("policy_violation", `A cluster may have ${subscriptionsMax} subscriptions`);
+      count += Number(after !== null) - Number(before !== null);
+      if (text !== JSON.stringify(before)) written.set(name, after);
+      return () => resolve(after);
+    } catch (thrown) {
+      return () => reject(thrown);
+    }
+  });
+  return { written, answers };
+}

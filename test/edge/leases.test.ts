@@ -1,0 +1,144 @@
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { connect } from "../../edge/client/client.ts";
+import { lease, leaseOnce } from "../../edge/client/queues.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import { ask } from "../push/receiver.ts";
+import { until } from "../world/real-time.ts";
+
+setDefaultTimeout(60_000);
+const broker = await startBroker();
+const client = connect(broker.url);
+afterAll(() => broker[Symbol.asyncDispose]());
+
+let made = 0;
+
+/** A topic and a group of one name; keys are the values' first letters. */
+async function queueOf(...values: string[]) {
+  const group = `q${(made += 1)}`;
+  await broker.createTopic(group);
+  if (values.length > 0)
+    await broker.send(
+      group,
+      values.map((value) => ({ key: value[0], value })),
+    );
+  const post = (verb: string, body: object) =>
+    ask(broker, `POST /v1/groups/${group}/${verb}`, body);
+  const take = async (more: object = {}) =>
+    (await post("lease", { topics: [group], ...more })).records;
+  const keepDead = () =>
+    ask(broker, `PATCH /v1/groups/${group}/configs`, {
+      "errors.deadletterqueue.topic.name": `${group}.dead`,
+      "share.delivery.count.limit": 2,
+    });
+  return { group, topics: [group], post, take, keepDead };
+}
+
+const run = (line: string, input = "") => runLine(`${line} --url ${broker.url}`, { input });
+const leasesOf = (records: readonly { lease: string }[]) => records.map((record) => record.lease);
+
+test("two workers share a partition, and what one does not acknowledge in time goes to the other", async () => {
+  const { post, take, group } = await queueOf("a", "b");
+  const [a] = await take({ maxRecords: 1 });
+  const [b] = await take({ leaseMs: 100 });
+  expect([a, b]).toMatchObject([{ topic: group, value: "a", deliveryCount: 1 }, { value: "b" }]);
+  const again = await take({ waitMs: 20_000, ack: [a.lease] });
+  expect(again).toMatchObject([{ value: "b", deliveryCount: 2 }]);
+  const late = await post("ack", { leases: [b.lease, again[0].lease, "nonsense"] });
+  expect(late).toMatchObject({ http: 207, settled: 1 });
+  expect(late.failed.map(({ code }) => code)).toEqual(["invalid_record_state", "invalid_request"]);
+  expect(await ask(broker, `GET /v1/groups/${group}`)).toMatchObject({ type: "share", lag: 0 });
+  const { items } = await ask(broker, `GET /v1/groups?type=share&lag=true&prefix=${group}`);
+  expect(items).toMatchObject([{ name: group, type: "share", lag: 0 }]);
+});
+
+test("a nack's delay holds a record back, keyOrder those behind it; too many deliveries make a dead letter", async () => {
+  const { post, take, keepDead, group } = await queueOf("a1", "a2", "b1");
+  expect((await keepDead()).items).toContainEqual({
+    name: "share.delivery.count.limit",
+    value: "2",
+    source: "group",
+  });
+  const [a, b, ...more] = await take({ keyOrder: true });
+  expect([a.value, b.value, more]).toEqual(["a1", "b1", []]);
+  const began = performance.now();
+  const nack = { leases: [a.lease], delayMs: 200 };
+  const again = await take({ keyOrder: true, nack, waitMs: 20_000 });
+  expect(performance.now() - began).toBeGreaterThan(190);
+  expect(again).toMatchObject([{ value: "a1", deliveryCount: 2 }]);
+  await post("nack", { leases: leasesOf(again), reason: "out of stock" });
+  const [dead] = await broker.waitFor(`${group}.dead`, 1);
+  expect(JSON.stringify([dead.value, dead.headers])).toMatch(/a1.*out of stock/);
+  expect(await take({ keyOrder: true, waitMs: 20_000 })).toMatchObject([{ value: "a2" }]);
+});
+
+test("a lease waits for a record, shows some fields of it, and is refused for a consumer group", async () => {
+  const { take, group, topics } = await queueOf();
+  const waiting = take({ waitMs: 20_000, fields: "id" });
+  await broker.send(group, { value: { id: 1, note: "x" } });
+  expect((await waiting)[0].valueJson).toEqual({ id: 1 });
+  await ask(broker, "POST /v1/groups/polling/poll", { topics });
+  const refused = await ask(broker, "POST /v1/groups/polling/lease", { topics });
+  expect(refused).toMatchObject({ http: 409, code: "inconsistent_group_protocol" });
+});
+
+test("lease() keeps its records for longer than a lease lasts, and finishes them when it is stopped", async () => {
+  const queue = await queueOf("a", "b", "c");
+  const [stop, gate] = [new AbortController(), Promise.withResolvers<void>()];
+  let begun = 0;
+  const options = { ...queue, concurrency: 2, leaseMs: 900, signal: stop.signal };
+  const working = lease(client, options, () => ((begun += 1), gate.promise));
+  await until(() => begun === 2, "two handlers");
+  expect(await queue.take()).toMatchObject([{ value: "c" }]);
+  expect(await queue.take({ waitMs: 1_200 })).toEqual([]);
+  stop.abort();
+  gate.resolve();
+  expect(await working).toEqual({ acknowledged: 2, failed: 0, lost: 0 });
+});
+
+test("lease() hands back what throws, gives up what is rejected, and lets go of what hangs", async () => {
+  const queue = await queueOf("throws", "rejected", "hangs");
+  await queue.keepDead();
+  const errors: unknown[] = [];
+  const options = {
+    ...queue,
+    concurrency: 3,
+    leaseMs: 600,
+    workMsMax: 1,
+    idleMs: 700,
+    retryDelayMs: () => 0,
+  };
+  const worked = await lease(
+    client,
+    { ...options, onError: (error) => errors.push(error) },
+    async (record) => {
+      if (record.deliveryCount > 1) return;
+      if (record.text() === "throws") throw new Error("once");
+      if (record.text() === "rejected") return record.reject("never");
+      await new Promise((resolve) => record.signal.addEventListener("abort", resolve));
+    },
+  );
+  expect([worked, errors]).toEqual([{ acknowledged: 2, failed: 2, lost: 1 }, [new Error("once")]]);
+  expect((await broker.waitFor(`${queue.group}.dead`, 1))[0].value).toBe("rejected");
+});
+
+test("leaseOnce() has settled all of its records when it resolves", async () => {
+  const queue = await queueOf("a", "b", "c");
+  const seen: unknown[] = [];
+  const worked = await leaseOnce(client, { ...queue, maxRecords: 2 }, (record) =>
+    seen.push(record.text()),
+  );
+  expect([seen, worked.acknowledged, await broker.lagOf(queue.group)]).toEqual([["a", "b"], 2, 1]);
+});
+
+test("the commands settle what they have leased", async () => {
+  const { group } = await queueOf("a");
+  const first = await run(`queue lease ${group} ${group} --for 1m`);
+  expect((await run(`queue extend ${group} --for 2m`, first.out)).code).toBe(0);
+  expect((await run(`queue nack ${group}`, first.out)).code).toBe(0);
+  const second = await run(`queue lease ${group} ${group} --wait 20s`);
+  expect((await run(`queue ack ${group}`, first.out)).code).toBe(1);
+  expect((await run(`queue ack ${group}`, second.out)).err).toBe("Done for 1 lease");
+  const configs = await run(`groups configs ${group} --set share.delivery.count.limit=3`);
+  expect(configs.out).toMatch(/share.delivery.count.limit +3 +group/);
+});

@@ -1,0 +1,250 @@
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { Webhook } from "standardwebhooks";
+import { startBroker, startCluster } from "../../src/testing/index.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import { until } from "../world/real-time.ts";
+import { allowLoopback, ask, startReceiver, status, type Answering } from "./receiver.ts";
+
+setDefaultTimeout(60_000);
+const broker = await startBroker(allowLoopback);
+afterAll(() => broker[Symbol.asyncDispose]());
+
+const quick = { minMs: 1, maxMs: 5 };
+let made = 0;
+
+/** A topic with these records, whose keys are their first letters, and a subscription to it. */
+async function subscribe(values: readonly string[], settings: object = {}, answer?: Answering) {
+  const name = `s${(made += 1)}`;
+  const path = `/v1/subscriptions/${name}`;
+  const send = (...more: string[]) =>
+    broker.send(
+      name,
+      more.map((value) => ({ key: value[0], value })),
+    );
+  await broker.createTopic(name);
+  if (values.length > 0) await send(...values);
+  const receiver = startReceiver(answer);
+  const body = { group: name, topics: [name], url: receiver.url, retry: quick, ...settings };
+  const put = await ask(broker, `PUT ${path}`, body);
+  expect(put).toMatchObject({ http: 201 });
+  const show = () => ask(broker, `GET ${path}`);
+  return {
+    name,
+    path,
+    body,
+    receiver,
+    send,
+    show,
+    secret: put.secret,
+    done: () => until(async () => (await show()).status.lag === 0, "no lag"),
+    async [Symbol.asyncDispose]() {
+      await ask(broker, `DELETE ${path}`);
+      await receiver[Symbol.asyncDispose]();
+    },
+  };
+}
+
+const acking = (records: readonly object[]) => Response.json({ ack: records }, { status: 207 });
+
+test("the standardwebhooks library accepts a delivery, and both secrets while one is rotated", async () => {
+  await using one = await subscribe(["aä€"]);
+  await one.done();
+  const accepts = (secret: string): boolean => {
+    const { body, headers } = one.receiver.received.at(-1)!;
+    try {
+      return new Webhook(secret).verify(body, headers) !== undefined;
+    } catch {
+      return false;
+    }
+  };
+  expect(one.receiver.received[0].records).toMatchObject([{ topic: one.name, value: "aä€" }]);
+  expect(accepts(one.secret)).toBe(true);
+  expect((await one.show()).secret).toBeUndefined();
+  const rotate = async (body: object, value: string): Promise<string> => {
+    const { secret } = await ask(broker, `POST ${one.path}/rotate`, body);
+    await one.send(value);
+    await one.done();
+    return secret;
+  };
+  const second = await rotate({}, "b");
+  expect([one.secret, second].map(accepts)).toEqual([true, true]);
+  const third = await rotate({ keepMs: 0 }, "c");
+  expect([one.secret, second, third].map(accepts)).toEqual([false, false, true]);
+});
+
+test("a retry is the same message, whatever was written meanwhile, and heeds Retry-After", async () => {
+  await using one = await subscribe(["a"], { concurrency: 1 }, ({ headers }) =>
+    headers["rivulet-attempt"] === "1" && one.receiver.received.length === 1
+      ? status(429, { "retry-after": "1" })
+      : status(200),
+  );
+  await until(() => one.receiver.received.length > 0, "an attempt");
+  await one.send("b");
+  await one.done();
+  const [first, second, third] = one.receiver.received;
+  expect(one.receiver.values()).toEqual(["a", "a", "b"]);
+  expect(second.body).toBe(first.body);
+  expect(second.headers["webhook-id"]).toBe(first.headers["webhook-id"]);
+  expect(third.headers["webhook-id"]).not.toBe(first.headers["webhook-id"]);
+  expect(second.at - first.at).toBeGreaterThan(990);
+  const { items } = await ask(broker, `GET ${one.path}/attempts`);
+  expect(items.map((attempt) => attempt["status"])).toEqual([200, 200, 429]);
+});
+
+test.each(["none", "key", "partition"])(
+  "ordered %s: after 207 the poisoned record alone becomes a dead letter",
+  async (ordered) => {
+    const deadLetterTopic = `dead-${ordered}`;
+    const settings = { ordered, deadLetterTopic, retry: { ...quick, attempts: 3 } };
+    const handled: unknown[] = [];
+    await using one = await subscribe(["a1", "a!", "a3"], settings, ({ records }) => {
+      const at = records.findIndex(({ value }) => value === "a!");
+      const done =
+        ordered === "partition" && at >= 0
+          ? records.slice(0, at)
+          : records.filter((_, i) => i !== at);
+      handled.push(...done.map(({ value }) => value));
+      return acking(done);
+    });
+    await one.done();
+    expect(handled).toEqual(["a1", "a3"]);
+    expect(one.receiver.values().filter((value) => value === "a!")).toHaveLength(3);
+    const dead = await broker.waitFor(deadLetterTopic, 1);
+    expect(dead.map((record) => record.value)).toEqual(["a!"]);
+    expect(JSON.stringify(dead[0].headers)).toContain("Attempt 3 failed. The target answered 207");
+  },
+);
+
+test("without a dead-letter topic nothing is given up, and a redirect is a failure", async () => {
+  await using elsewhere = startReceiver();
+  await using one = await subscribe(["a"], {}, () => status(307, { location: elsewhere.url }));
+  await until(() => one.receiver.received.length > 12, "many attempts");
+  expect((await one.show()).status).toMatchObject({ lag: 1, givenUp: 0 });
+  expect(elsewhere.received).toEqual([]);
+  one.receiver.answer = () => status(200);
+  await one.done();
+});
+
+test("as many requests are under way as concurrency says, and never two of one key", async () => {
+  const gate = Promise.withResolvers<void>();
+  const open = new Set<string | null>();
+  let [most, clashes] = [0, 0];
+  const values = ["a1", "a2", "b1", "c1", "d1", "b2", "e1", "a3"];
+  const settings = { ordered: "key", concurrency: 3, batch: { maxRecords: 1 } };
+  await using one = await subscribe(values, settings, async ({ records: [{ key }] }) => {
+    clashes += Number(open.has(key));
+    most = Math.max(most, open.add(key).size);
+    await gate.promise;
+    open.delete(key);
+    return status(200);
+  });
+  await until(() => open.size >= 3, "three requests");
+  await one.show();
+  gate.resolve();
+  await one.done();
+  expect({ most, clashes }).toEqual({ most: 3, clashes: 0 });
+  expect(one.receiver.values().filter((value) => value![0] === "a")).toEqual(["a1", "a2", "a3"]);
+});
+
+test.each(["none", "partition"])("ordered %s: a batch lingers for more", async (ordered) => {
+  await using one = await subscribe([], { ordered, batch: { maxRecords: 3, lingerMs: 700 } });
+  await Promise.all(["a", "b"].map((value) => one.send(value)));
+  await one.send("c");
+  await one.done();
+  expect(one.receiver.received.map(({ records }) => records.length)).toEqual([3]);
+});
+
+test("a filter and fields choose what is sent; from: latest begins behind what was there", async () => {
+  const settings = { filter: { where: "n>1" }, fields: "n", from: "latest" };
+  await using one = await subscribe(['{"n":9}'], settings);
+  await one.send('{"n":1,"x":0}', '{"n":2,"x":0}');
+  await one.done();
+  const records = one.receiver.received.flatMap((received) => received.records);
+  expect(records.map(({ valueJson }) => valueJson)).toEqual([{ n: 2 }]);
+});
+
+test("410 ends it, a pause holds it, and nothing is lost by either", async () => {
+  await using one = await subscribe(["a"], {}, () => status(410));
+  await until(async () => (await one.show()).state === "ended", "its end");
+  one.receiver.answer = () => status(200);
+  await ask(broker, `POST ${one.path}/pause`);
+  await one.send("b");
+  expect(await ask(broker, `POST ${one.path}/test`)).toMatchObject({ status: 200, error: null });
+  expect(one.receiver.values()).toEqual(["a"]);
+  await ask(broker, `POST ${one.path}/resume`);
+  await one.done();
+  expect(new Set(one.receiver.values().slice(1))).toEqual(new Set(["a", "b"]));
+});
+
+test("a target that hangs, or answers without end, has failed", async () => {
+  await using one = await subscribe([], { timeoutMs: 100 }, () => new Promise(() => undefined));
+  expect((await ask(broker, `POST ${one.path}/test`)).error).toContain("within 100 ms");
+  await ask(broker, `PUT ${one.path}`, { ...one.body, timeoutMs: 30_000 });
+  one.receiver.answer = () => new Response("x".repeat(600_000));
+  expect((await ask(broker, `POST ${one.path}/test`)).error).toContain("more than 524288 bytes");
+});
+
+test.each([
+  [{ url: "http://127.0.0.2/" }, 400, "--push-allow 127.0.0.2"],
+  [{ url: "http://[::1]/" }, 400, "--push-allow ::1"],
+  [{ url: "file:///etc/passwd" }, 400, "http://"],
+  [{ url: "http://a:b@127.0.0.1/" }, 400, "password"],
+  [{ topics: [] }, 400, "at least one"],
+  [{ topics: ["missing"] }, 404, "missing"],
+  [{ deadLetterTopic: "there" }, 400, "deadLetterTopic"],
+  [{ retry: { minMs: 9, maxMs: 1 } }, 400, "minMs"],
+  [{ filter: { where: '"' } }, 400, "quote"],
+  [{ secret: "whsec_short" }, 400, "secret"],
+])("%j is refused", async (change, http, words) => {
+  await broker.send("there", { value: "" });
+  const body = { group: "g", topics: ["there"], url: "http://127.0.0.1:1/", ...change };
+  const refused = await ask(broker, "PUT /v1/subscriptions/wrong", body);
+  expect(refused).toMatchObject({ http, detail: expect.stringContaining(words) });
+  expect((await ask(broker, "GET /v1/subscriptions/wrong")).code).toBe("subscription_not_found");
+});
+
+test("the commands make, show and delete one", async () => {
+  await using receiver = startReceiver();
+  await broker.send("cli", { value: "a" });
+  const run = (line: string) => runLine(`subscriptions ${line} --url ${broker.url}`);
+  expect((await run(`put cli cli ${receiver.url} --ordered key --linger 1ms`)).out).toStartWith(
+    "whsec_",
+  );
+  await until(async () => (await run("describe cli")).out.includes("0 records"), "no lag");
+  expect((await run("list")).out).toBe(`cli\tactive\tcli\t${receiver.url}\n`);
+  expect((await run("attempts cli")).out).toMatch(/#1 +1 record +\d+ ms +204/);
+  for (const verb of ["test", "pause", "resume", "rotate", "delete"])
+    expect(await run(`${verb} cli`)).toMatchObject({ code: 0 });
+  expect((await run("describe cli")).err).toContain("subscription_not_found");
+});
+
+test("when the node that drives it is killed another goes on, in order, with the same message", async () => {
+  await using cluster = await startCluster({ nodes: 3, ...allowLoopback });
+  await cluster.createTopic("t");
+  await cluster.send(
+    "t",
+    ["a", "b", "c"].map((value) => ({ value })),
+  );
+  await using receiver = startReceiver(({ records }) =>
+    records[0].value === "b" ? new Promise(() => undefined) : status(200),
+  );
+  const body = {
+    group: "g",
+    topics: ["t"],
+    url: receiver.url,
+    ordered: "partition",
+    batch: { maxRecords: 1 },
+  };
+  await ask(cluster, "PUT /v1/subscriptions/s", body);
+  const { node } = (await ask(cluster, "GET /v1/subscriptions/s")).status;
+  // Its leases then end with it, and need not be waited for. kill.ts has the other case.
+  await ask(cluster, "POST /v1/cluster/transfer", { topic: "t", partition: 0, to: node });
+  await until(() => receiver.values().includes("b"), "a request that hangs");
+  await cluster.kill(node);
+  receiver.answer = () => status(200);
+  await until(() => receiver.values().includes("c"), "the rest", 40_000);
+  expect([...new Set(receiver.values())]).toEqual(["a", "b", "c"]);
+  const again = receiver.received.filter(({ records }) => records[0].value === "b");
+  expect(again.length).toBeGreaterThan(1);
+  expect(new Set(again.map(({ headers }) => headers["webhook-id"])).size).toBe(1);
+});

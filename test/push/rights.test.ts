@@ -1,0 +1,91 @@
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { addAcls } from "../../src/security/acls.ts";
+import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { aclOf, startSecureNode } from "../security/secure-node.ts";
+import { until } from "../world/real-time.ts";
+import { ask, startReceiver } from "./receiver.ts";
+
+setDefaultTimeout(60_000);
+const secrets = mkdtempSync(join(tmpdir(), "rivulet-push-"));
+writeFileSync(join(secrets, "seal.key"), "k".repeat(32));
+const node = await startSecureNode({ jobs: { secrets, pushAllow: ["127.0.0.1"] } });
+const admin = { url: node.url, key: node.admin };
+afterAll(async () => {
+  await node.stop();
+  rmSync(secrets, { recursive: true });
+});
+
+const write = (topic: string, value: string) =>
+  ask(admin, `POST /v1/topics/${topic}/records`, { records: [{ value }] });
+
+/** A user who may read the topic and the group of that name, and a subscription of theirs that has delivered. */
+async function subscriber(name: string) {
+  await node.allow(name, "read", "topic", name);
+  await node.allow(name, "read", "group", name);
+  const key = await addApiKey(node.security, theNode, { principal: `User:${name}` });
+  if (!key.ok) throw new Error(key.detail);
+  await write(name, "before");
+  const receiver = startReceiver();
+  const [user, path] = [{ url: node.url, key: key.key }, `/v1/subscriptions/${name}`];
+  const body = { group: name, topics: [name], url: receiver.url };
+  const { secret } = await ask(user, `PUT ${path}`, body);
+  await until(() => receiver.received.length > 0, "a delivery");
+  return { ...receiver, user, path, body, secret, keyId: key.id };
+}
+
+test.each(["key", "acl"])(
+  "deliveries stop with the owner's %s, and go on for a new owner",
+  async (what) => {
+    await using one = await subscriber(what);
+    if (what === "key") await revokeApiKey(node.security, theNode, one.keyId);
+    else
+      await addAcls(node.security, theNode, [
+        { ...aclOf(what, "read", "topic", what), permission: "deny" },
+      ]);
+    await write(what, "after");
+    const { status } = await ask(admin, `GET ${one.path}`);
+    expect(status.problem).toMatch(what === "key" ? /revoked/ : /may not read topic acl/);
+    // Once the driver has had the record and handed it back, anybody gets it.
+    await until(async () => {
+      const { records } = await ask(admin, `POST /v1/groups/${what}/lease`, {
+        topics: [what],
+        leaseMs: 100,
+      });
+      return records.some(({ value }) => value === "after");
+    }, "the record that was not sent");
+    expect(one.values()).toEqual(["before"]);
+    await ask(admin, `PUT ${one.path}`, one.body);
+    await until(() => one.values().includes("after"), "the record");
+  },
+);
+
+test("nobody subscribes beyond their rights, or touches another's subscription", async () => {
+  await using one = await subscriber("ann");
+  await using other = await subscriber("bob");
+  const put = (path: string, change: object) =>
+    ask(one.user, `PUT ${path}`, { ...one.body, ...change });
+  expect((await put(one.path, { topics: ["bob"] })).code).toBe("topic_authorization_failed");
+  expect((await put(one.path, { group: "bob" })).code).toBe("group_authorization_failed");
+  expect((await put(one.path, { deadLetterTopic: "bob" })).code).toBe("topic_authorization_failed");
+  expect((await put(other.path, {})).code).toBe("duplicate_resource");
+  for (const line of ["GET ", "DELETE ", "POST /pause", "POST /test", "GET /attempts"])
+    expect((await ask(one.user, line.replace(" ", ` ${other.path}`))).http).toBe(404);
+  expect((await ask(one.user, `POST ${other.path}/rotate`, {})).http).toBe(404);
+  expect((await ask(one.user, "GET /v1/subscriptions")).items).toMatchObject([{ name: "ann" }]);
+  await node.allow("ann", "read", "group", "bob");
+  expect((await ask(one.user, `GET ${other.path}`)).url).toBe(new URL(other.url).origin);
+  expect((await ask(one.user, `POST ${other.path}/pause`)).http).toBe(403);
+  expect((await ask(one.user, "POST /v1/groups/bob/lease", { topics: ["bob"] })).http).toBe(403);
+});
+
+test("the log holds neither secret nor path, and nobody writes to it", async () => {
+  await using one = await subscriber("sealed");
+  const stored = JSON.stringify(await ask(admin, "GET /v1/topics/__subscriptions/records"));
+  expect(stored).toContain("${sealed:");
+  for (const secret of [one.secret.slice(6), "/hook"]) expect(stored).not.toContain(secret);
+  expect((await write("__subscriptions", "{}")).http).toBe(400);
+});
