@@ -3,7 +3,7 @@
 #   kubectl apply -f kubernetes.yaml && kubectl wait --for=condition=Ready pod/rivulet-0
 #   kubectl exec rivulet-0 -- rivulet cluster invite | kubectl create secret generic rivulet-invite --from-file=invite=/dev/stdin
 #
-# The other two fail, and are started again, until the invitation is there.
+# The other two fail, and are started again, until the invitation is there. Keep the secret when it has expired.
 apiVersion: v1
 kind: ConfigMap
 metadata:

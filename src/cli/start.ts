@@ -14,7 +14,8 @@ import type { FolderHeld } from "../node/storage.ts";
 import type { KafkaOptions } from "../node/kafka-options.ts";
 import type { PeerOptions } from "../node/peering.ts";
 import type { Ending } from "../node/peer-side.ts";
-import { notifyReady, stopWish, type StopWish } from "../node/process.ts";
+import { stopWish, type StopWish } from "../node/process.ts";
+import { notifyWhenReady } from "../node/systemd.ts";
 import { Fault, reportUnexpected } from "../errors.ts";
 import { optionTable, type Option } from "../options.ts";
 import { nearestName } from "../cluster/nearest-name.ts";
@@ -84,7 +85,7 @@ async function runOnce(
   const { url, startMs } = node;
   const readyMs = Math.round(startMs);
   log.write("info", "Ready", { url, data: resolve(options.data), readyMs, pid: process.pid });
-  if (call.terminal.env["NOTIFY_SOCKET"] !== undefined) notifyReady(log);
+  using _ = notifyWhenReady(node.broker, { world: systemWorld, log, env: call.terminal.env });
   for (const warning of labelWarnings(node.broker.controller.state)) log.write("warn", warning);
   const end = await Promise.race([wish, node.ended]);
   const why = "next" in end ? end.why.message : end.why;

@@ -45,15 +45,6 @@ export function stopWish(world: World, log: Log, reload?: () => void): Promise<S
   });
 }
 
-/** For a unit of Type=notify. No runtime here can send to a Unix datagram socket, so systemd's own tool does: the unit
- *  needs NotifyAccess=all. */
-export function notifyReady(log: Log): void {
-  const { execFile } = process.getBuiltinModule("node:child_process");
-  execFile("systemd-notify", ["--ready"], (cause) => {
-    if (cause !== null) log.write("warn", "Cannot tell systemd that the node is ready", { cause });
-  });
-}
-
 /** The launcher holds the other end of a pipe; it ends when the launcher does, even by kill -9. */
 function watchLauncher(gone: () => void): void {
   const descriptor = process.env.RIVULET_LAUNCHER_PIPE;

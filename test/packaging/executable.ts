@@ -228,8 +228,16 @@ const checks: Readonly<Record<string, () => Promise<void>>> = {
       return console.log("skipped: no python3 or systemd-notify");
     await using systemd = Bun.spawn([python, "-c", listen], { timeout: waitMsMax });
     await until("the socket", async () => existsSync("notify"));
+    const [ofFirst, ofSecond] = [await peerFlags(), await peerFlags()];
+    await using founder = await start("founder", ...ofFirst);
+    await (await start("unit", ...ofSecond, "--join", founder.url)).stop();
+    await founder.stop();
     const told = { PATH: dirname(notify), NOTIFY_SOCKET: join(folder, "notify") };
-    await using _ = await startNodeProcess({ data: "unit", env: told, command: [file] });
+    const unit = { data: "unit", args: ofSecond, env: told, command: [file] };
+    await using alone = await startNodeProcess({ ...unit, until: "/livez" });
+    const isReady = async () => (await run(["status", "--url", alone.url])).code === 0;
+    assert.deepEqual([await isReady(), systemd.exitCode], [false, null]);
+    await using _ = await start("founder", ...ofFirst);
     assert.match(await new Response(systemd.stdout).text(), /READY=1/);
   },
 
