@@ -2,6 +2,7 @@
 //
 //   --sections start,load,delete   which to run; all by default
 //   --folders empty,small,many,large   of section start: which; all by default
+//   --executable PATH              of section start: an empty folder also with this file (edge/deploy/executable.ts)
 //   --gb 2                         bytes on disk for "start with a full folder"
 //   --starts 7                     starts of each kind
 //   --partitions 1000              partitions for "start with many partitions"

@@ -25,6 +25,8 @@ export async function startSection(report: BenchReport, sizes: StartSizes): Prom
   const wanted = report.flag("folders")?.split(",") ?? ["empty", "small", "many", "large"];
   const rows: BenchRow[] = [await bareRow({ starts, idleMs })];
   if (wanted.includes("empty")) rows.push(await emptyRow({ starts, idleMs }));
+  const executable = report.flag("executable");
+  if (executable !== null) rows.push(await emptyRow({ starts, idleMs }, [executable]));
   for (const one of folders(sizes)) {
     if (!wanted.includes(one.name)) continue;
     rows.push(...(await inFolder((data) => folderRows({ ...one, data, starts, idleMs }))));
@@ -85,13 +87,19 @@ async function bareRow({ starts, idleMs }: Repeat): Promise<BenchRow> {
   return rowOf("a bare Hono echo (the limit)", found, null);
 }
 
-async function emptyRow({ starts, idleMs }: Repeat): Promise<BenchRow> {
+async function emptyRow(
+  { starts, idleMs }: Repeat,
+  command?: readonly string[],
+): Promise<BenchRow> {
   const found = await repeat(starts, (last) =>
     inFolder((data) =>
-      once(() => startNodeProcess({ data }), { idleMs: last ? idleMs : 0, end: "stop" }),
+      once(() => startNodeProcess({ data, ...(command && { command }) }), {
+        idleMs: last ? idleMs : 0,
+        end: "stop",
+      }),
     ),
   );
-  return rowOf("an empty folder", found, null);
+  return rowOf(`an empty folder${command ? ", as an executable" : ""}`, found, null);
 }
 
 /** One folder, prepared once, found after clean stops and then after kills. */

@@ -243,7 +243,7 @@ export const fileLinesMax = 600;
 
 /** Every fault of one file, "path: what is wrong". */
 export function faultsOf(file: SourceFile): string[] {
-  const rules = [direction, head, length, name, outward, types, words, seeds, places];
+  const rules = [direction, head, length, name, outward, ownFiles, types, words, seeds, places];
   return rules.flatMap((rule) => rule(file)).map((fault) => `${file.path}: ${fault}`);
 }
 
@@ -323,6 +323,19 @@ export function outward(file: SourceFile): string[] {
     /\b(Date\.now|performance\.now|setTimeout|setInterval|setImmediate|queueMicrotask|Math\.random|getRandomValues|randomUUID|AbortSignal\.timeout|new Date\(\))/g;
   return [...withoutComments(file.text).matchAll(banned)].map(
     ([, call]) => `uses ${call}: clock, timers and random come from the World`,
+  );
+}
+
+/** The first asks for a module of Bun's own, the second builds the console in a checkout. */
+const findOwnFiles =
+  /^(src\/journal\/file-sync|edge\/server\/console|src\/main|src\/program-files)\.ts$|^(src\/launcher|edge\/(client|console|deploy))\//;
+
+/** The executable has no sources beside it, and is no Bun that runs a script. */
+export function ownFiles(file: SourceFile): string[] {
+  if (!isSource(file) || findOwnFiles.test(file.path)) return [];
+  const banned = /\b(process\.execPath|import\.meta\.(?:url|dir|file|resolve)\w*|createRequire)\b/g;
+  return [...withoutComments(file.text).matchAll(banned)].map(
+    ([, word]) => `uses ${word}: the program's own files come from src/program-files.ts`,
   );
 }
 

@@ -72,6 +72,7 @@ describe("a planted fault is found:", () => {
     fault("src/common/x.ts", "", "says nothing"),
     fault("src/broker/fooBar.ts", "", "kebab-case"),
     fault("src/broker/x.ts", "const now = Date.now();", "uses Date.now"),
+    fault("src/jobs/x.ts", "spawn(process.execPath);", "uses process.execPath"),
     fault("raft/x.ts", "setTimeout(f, 1);", "uses setTimeout"),
     fault("edge/server/x.ts", "const id = crypto.randomUUID();", "uses randomUUID"),
     fault("src/broker/x.ts", "const a = b as any;", "type any"),
