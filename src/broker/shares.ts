@@ -17,6 +17,7 @@ import type { Where } from "./broker.ts";
 import type { Acquired } from "./shares/acquiring.ts";
 import type { PartitionAcks } from "./shares/share-calls.ts";
 
+export { deadLetterConfig } from "../groups/share/share-configs.ts";
 export type { Acquired, PartitionAcks, Place, ShareConfigs };
 
 /** Bounds of one request, inclusive; beyond them it is `invalid_request`. */
@@ -122,6 +123,7 @@ export interface ShareProgress {
   readonly startOffset: number;
   readonly logStartOffset: number;
   readonly highWatermark: number;
+  readonly leaderEpoch: number;
   /** Offsets from there to the high watermark that are not done; -1: the partition's leader did not tell. */
   readonly lag: number;
 }

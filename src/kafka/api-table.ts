@@ -57,6 +57,13 @@ import { consumerGroupHeartbeat } from "./apis/68-consumer-group-heartbeat.ts";
 import { consumerGroupDescribe } from "./apis/69-consumer-group-describe.ts";
 import { listConfigResources } from "./apis/74-list-config-resources.ts";
 import { describeTopicPartitions } from "./apis/75-describe-topic-partitions.ts";
+import { shareGroupHeartbeat } from "./apis/76-share-group-heartbeat.ts";
+import { shareGroupDescribe } from "./apis/77-share-group-describe.ts";
+import { shareFetch } from "./apis/78-share-fetch.ts";
+import { shareAcknowledge } from "./apis/79-share-acknowledge.ts";
+import { describeShareGroupOffsets } from "./apis/90-describe-share-group-offsets.ts";
+import { alterShareGroupOffsets } from "./apis/91-alter-share-group-offsets.ts";
+import { deleteShareGroupOffsets } from "./apis/92-delete-share-group-offsets.ts";
 
 /** By number. */
 export const apis: readonly Api[] = [
@@ -116,4 +123,11 @@ export const apis: readonly Api[] = [
   consumerGroupDescribe,
   listConfigResources,
   describeTopicPartitions,
+  shareGroupHeartbeat,
+  shareGroupDescribe,
+  shareFetch,
+  shareAcknowledge,
+  describeShareGroupOffsets,
+  alterShareGroupOffsets,
+  deleteShareGroupOffsets,
 ];

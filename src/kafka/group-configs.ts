@@ -1,5 +1,6 @@
 // Configs of groups as Kafka's protocol tells and changes them.
 
+import { deadLetterConfig } from "../broker/shares.ts";
 import type { Call } from "./api.ts";
 import { configSource, configTypes, type DescribedConfig } from "./configs.ts";
 import { errorCodes, groupErrorCode } from "./errors.ts";
@@ -18,7 +19,7 @@ export async function groupConfigs(
     anywhere,
   );
   if (!found.ok) return { error: groupErrorCode(found), detail: found.detail };
-  return found.configs.map(({ name, value, default: byDefault, isOwn }) => {
+  return found.configs.map(({ name, value, default: byDefault, isOwn, type = "int" }) => {
     const source = isOwn ? configSource.group : configSource.default;
     const defaults = { name: `group.${name}`, value: byDefault, source: configSource.default };
     return {
@@ -28,7 +29,7 @@ export async function groupConfigs(
       configSource: source,
       isSensitive: false,
       synonyms: isOwn ? [{ name, value, source }, defaults] : [defaults],
-      configType: configTypes["int"],
+      configType: configTypes[type],
       documentation: "",
     };
   });
@@ -53,6 +54,13 @@ export async function alterGroupConfigs(
   const changes = configs.map(({ name, configOperation, value }) => {
     return { name, value: configOperation === operation.delete ? null : value };
   });
+  // The node writes there in the name of who has named the topic.
+  const topic = changes.findLast(({ name }) => name === deadLetterConfig)?.value;
+  if (topic && !call.may("write", { type: "topic", name: topic }))
+    return {
+      errorCode: errorCodes.topicAuthorizationFailed,
+      errorMessage: `Cannot write to ${topic}`,
+    };
   const request = { kind: "alterConfigs", groupId, changes, validateOnly } as const;
   const changed = await call.services.broker.groups.ask(request, anywhere);
   if (changed.ok) return { errorCode: 0 };

@@ -9,6 +9,7 @@ import type { Addresses, BrokerAddress, HostPort } from "./addresses.ts";
 import { ClosestReplica } from "./closest-replica.ts";
 import { FetchSessions } from "./fetch-sessions.ts";
 import { Groups, Records } from "./records.ts";
+import { ShareSessions } from "./share-sessions.ts";
 
 export interface ShownLeadership extends PartitionLeadership {
   readonly inSyncReplicas: readonly number[];
@@ -28,6 +29,7 @@ export class Services {
   readonly addresses: Addresses;
   /** null at a gateway: the next connection may meet another node. */
   readonly fetchSessions: FetchSessions | null;
+  readonly shareSessions: ShareSessions;
   /** null: clients see one node alone. */
   readonly closest: ClosestReplica | null;
   readonly security: Security;
@@ -48,6 +50,13 @@ export class Services {
     this.addresses = given.addresses;
     const { world } = given;
     this.fetchSessions = given.addresses.isGateway ? null : new FetchSessions(world);
+    this.shareSessions = new ShareSessions({
+      newHolder: () => Buffer.from(world.randomBytes(12)).toString("hex"),
+      release: async ({ groupId, holder, leased }) => {
+        const request = { groupId, holder, where: this.where, places: [...leased.values()] };
+        if (leased.size > 0) await (await this.broker.shares()).release(request);
+      },
+    });
     this.closest = given.addresses.isGateway ? null : new ClosestReplica(given.broker, world);
     this.security = given.security;
     this.world = given.world;

@@ -17,6 +17,7 @@ type Asked = Pick<Call, "api" | "version" | "clientId" | "caller" | "services">;
 const uses: Readonly<Partial<Record<string, { rate: RateName; refusedSince: number }>>> = {
   Produce: { rate: "producer_byte_rate", refusedSince: Infinity },
   Fetch: { rate: "consumer_byte_rate", refusedSince: Infinity },
+  ShareFetch: { rate: "consumer_byte_rate", refusedSince: Infinity },
   CreateTopics: { rate: "controller_mutation_rate", refusedSince: 6 },
   DeleteTopics: { rate: "controller_mutation_rate", refusedSince: 5 },
   CreatePartitions: { rate: "controller_mutation_rate", refusedSince: 3 },
@@ -55,8 +56,12 @@ export function fetchBytesMax(call: Call): number {
 }
 
 export function chargeFetch({ partitions }: FetchResponse, call: Call): void {
+  if (!call.services.security.quotas.isEmpty) chargeFetchedBytes(bytesOf(partitions), call);
+}
+
+export function chargeFetchedBytes(bytes: number, call: Call): void {
   const { quotas } = call.services.security;
-  if (!quotas.isEmpty) quotas.charge(clientOf(call), "consumer_byte_rate", bytesOf(partitions));
+  if (!quotas.isEmpty) quotas.charge(clientOf(call), "consumer_byte_rate", bytes);
 }
 
 /** Charges partitions that are about to be created or deleted; the refusal when the client is in debt already. */

@@ -104,6 +104,11 @@ export class SharePartition {
     return this.#available;
   }
 
+  /** Slots whose dead letters are still to be written. */
+  get archiving(): number {
+    return this.#archiving;
+  }
+
   /** No lease or delay ends before; monotonic, ms. */
   get nextDue(): number {
     return this.#nextDue;
@@ -193,7 +198,6 @@ export class SharePartition {
 
   /** Those that are still to be written, by offset. */
   deadLetters(): readonly DeadLetter[] {
-    if (this.#archiving === 0) return [];
     return [...this.#slots].flatMap(([offset, { letter, count }]) =>
       letter === null ? [] : [{ offset, deliveryCount: count, ...letter }],
     );

@@ -22,6 +22,7 @@ const topics = [
 const group = { groupId: "x", memberId: "nobody", topics };
 const transaction = { ...group, transactionalId: "x" };
 const resources = [2, 32, 4].map((resourceType) => ({ resourceType, resourceName: "x" }));
+const shareOffsets = { groupId: "x-shared", topics: [{ topicName: "x", partitions: [{}] }] };
 const member = { "read group": 30 };
 const writer = { "write transactional_id": 53 };
 
@@ -111,4 +112,20 @@ export const accessTable: Readonly<
   ConsumerGroupDescribe: [1, { groupIds: ["x"] }, { "describe group": 30 }],
   ListConfigResources: [1, {}, { "describe_configs cluster": 31 }],
   DescribeTopicPartitions: [0, {}, { "describe topic": '"topics":[]' }],
+  ShareGroupHeartbeat: [
+    1,
+    { ...group, memberEpoch: 5, subscribedTopicNames: ["x"] },
+    { ...member, "describe topic": 29 },
+  ],
+  ShareGroupDescribe: [1, { groupIds: ["x"] }, { "describe group": 30 }],
+  // Their topics are named by id (shares.test.ts).
+  ShareFetch: [2, { ...group, topics: [] }, member],
+  ShareAcknowledge: [2, { ...group, shareSessionEpoch: 1, topics: [] }, member],
+  DescribeShareGroupOffsets: [
+    1,
+    { groups: [{ groupId: "x", topics: [{ topicName: "x", partitions: [0] }] }] },
+    { "describe group": 30, "describe topic": 29 },
+  ],
+  AlterShareGroupOffsets: [0, shareOffsets, { ...member, "read topic": 29 }],
+  DeleteShareGroupOffsets: [0, shareOffsets, { "delete group": 30, "read topic": 29 }],
 };

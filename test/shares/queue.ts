@@ -55,6 +55,13 @@ export async function deadLetters(broker: Broker): Promise<readonly Record<strin
   return letters;
 }
 
+/** Modules are not loaded in virtual time. */
+export async function loadShares(): Promise<void> {
+  await import("../../src/broker/shares/share-service.ts");
+  await import("../../src/shares/state-machine.ts");
+  await import("../../src/groups/machine.ts");
+}
+
 export const usualLease: LeaseRequest = {
   groupId,
   topics: [topic],
@@ -86,10 +93,7 @@ export class Queue {
     settings?: Record<string, string>;
   } = {}): Promise<Queue> {
     const cluster = await BrokerCluster.of(nodes, { settings });
-    // Modules are not loaded in virtual time.
-    await import("../../src/shares/state-machine.ts");
-    await import("../../src/groups/machine.ts");
-    for (const { broker } of cluster.nodes) await broker.shares();
+    await loadShares();
     const { topics } = cluster.broker(nodes);
     must(await cluster.until(topics.create({ name: topic, partitions, configs })));
     return new Queue(cluster);

@@ -8,7 +8,11 @@
 import { refuse, type Refusal } from "../../errors.ts";
 import { readEnd } from "../../partition/append.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { SharePartition, type Acknowledgement } from "../../shares/share-partition.ts";
+import {
+  SharePartition,
+  type Acknowledgement,
+  type DeadLetter,
+} from "../../shares/share-partition.ts";
 import type { Place } from "../../shares/state-machine.ts";
 import type { Snapshot } from "../../shares/state-records.ts";
 import { sleep, type Timer } from "../../world.ts";
@@ -99,11 +103,6 @@ export class LedShare {
     this.#stopHearing = whose.log.onWake(() => (whose.isLed() ? this.#offer() : this.drop()));
   }
 
-  /** Records that wait for their dead letters to be written. */
-  get deadLettersWaiting(): number {
-    return this.#partition.deadLetters().length;
-  }
-
   /** `waiter`: the node that is told, once, when there may be more. Never rejects. */
   acquire(demand: Demand, waiter: number | null): Promise<Taken | Refusal> {
     const taken = this.#line.then(() => this.#acquire(demand, waiter));
@@ -188,7 +187,7 @@ export class LedShare {
   /** Does what a change asks for: the timer, dead letters, the saved state. */
   #follow(): Promise<Refusal | null> {
     this.#setTimer();
-    if (!this.#isWritingLetters && this.deadLettersWaiting > 0) void this.#writeLetters();
+    if (!this.#isWritingLetters && this.#partition.archiving > 0) void this.#writeLetters();
     return this.#writer.save();
   }
 
@@ -209,9 +208,10 @@ export class LedShare {
 
   async #writeLetters(): Promise<void> {
     this.#isWritingLetters = true;
-    for (let pauseMs = letterPauseMs.min; !this.#isOver && this.deadLettersWaiting > 0;) {
+    for (let pauseMs = letterPauseMs.min; !this.#isOver && this.#partition.archiving > 0;) {
+      const letters = this.#partition.deadLetters();
       // A leader that is deposed hears so here, before it writes letters of records that others have by now.
-      if ((await this.#writer.save()) === null && (await this.#writeSomeLetters())) {
+      if ((await this.#writer.save()) === null && (await this.#writeSome(letters))) {
         pauseMs = letterPauseMs.min;
         continue;
       }
@@ -222,10 +222,10 @@ export class LedShare {
   }
 
   /** A batch for each topic. False: none could be written. */
-  async #writeSomeLetters(): Promise<boolean> {
+  async #writeSome(all: readonly DeadLetter[]): Promise<boolean> {
     const origin = { ...this.#whose, copiesRecord: this.#demand?.copiesRecord ?? true };
     let isAnyWritten = false;
-    for (const [, letters] of Map.groupBy(this.#partition.deadLetters(), ({ topic }) => topic)) {
+    for (const [, letters] of Map.groupBy(all, ({ topic }) => topic)) {
       const written = await writeDeadLetters(this.#parts, origin, letters).catch(() => 0);
       for (const { offset } of letters.slice(0, written)) this.#partition.archive(offset);
       isAnyWritten ||= written > 0;

@@ -33,12 +33,12 @@ export async function progress(
     if (topic === null) continue;
     const byPartition = new Map(own.map((one) => [one.partition, one]));
     for (const log of await topic.describePartitions()) {
-      const { partition, logStartOffset, highWatermark, inSyncReplicas } = log;
+      const { partition, logStartOffset, highWatermark, leaderEpoch, inSyncReplicas } = log;
       const { startOffset: savedStart = 0, doneCount = 0 } = byPartition.get(partition) ?? {};
       const startOffset = Math.max(savedStart, logStartOffset);
       const left = Math.min(highWatermark - savedStart - doneCount, highWatermark - startOffset);
       const lag = inSyncReplicas.length === 0 ? -1 : Math.max(0, left);
-      const bounds = { logStartOffset, highWatermark };
+      const bounds = { logStartOffset, highWatermark, leaderEpoch };
       partitions.push({ topic: topic.name, topicId, partition, startOffset, ...bounds, lag });
     }
   }

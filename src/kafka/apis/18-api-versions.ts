@@ -64,10 +64,12 @@ export const apiVersions = api({
   },
 });
 
-/** In the order in which they came: consumer groups of KIP-848, transactions of KIP-890. `level` is Kafka's, `since` ours. */
+/** In the order in which they came: consumer groups of KIP-848, transactions of KIP-890, share groups with dead
+ *  letters of KIP-1191. `level` is Kafka's, `since` ours. */
 const features = [
   { name: "group.version", level: 1, since: 2 },
   { name: "transaction.version", level: 2, since: 2 },
+  { name: "share.version", level: 2, since: 3 },
 ];
 /** Told once the cluster's level has transactions, so that every node of a half-upgraded cluster answers alike. */
 const transactionKeys: ReadonlySet<number> = new Set([24, 25, 26, 27, 28, 65, 66]);
