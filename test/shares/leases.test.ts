@@ -15,9 +15,8 @@ test("workers share one partition, and what is acknowledged stays so after a cra
   ];
   expect([valuesOf(first), valuesOf(second)]).toEqual([["a"], ["b", "c"]]);
   expect(await queue.settle(second, { type: "ack" })).toEqual(["ok", "ok"]);
-  expect(await queue.settle(second, { type: "ack" })).toEqual([over, over]);
-  expect(await queue.progress()).toEqual([{ startOffset: 0, lag: 2 }]);
   await queue.restartAll();
+  expect(await queue.progress()).toEqual([{ startOffset: 0, lag: 2 }]);
   expect(await queue.settle(first, { type: "ack" })).toEqual([over]);
   expect(await queue.values()).toEqual(["a", "d"]);
 });
@@ -36,7 +35,9 @@ test("a lease that is over cannot settle the next delivery; extend and return", 
     "invalid_request",
   ]);
   expect(await queue.settle(second, { type: "return" })).toEqual(["ok"]);
-  expect(await queue.lease()).toMatchObject([{ deliveryCount: 2 }]);
+  const third = await queue.lease();
+  expect(third).toMatchObject([{ deliveryCount: 2 }]);
+  expect(await queue.settle([...third, ...third], { type: "ack" })).toEqual(["ok", over]);
 });
 
 test("a record that waits out its delay holds up no other, however many come", async () => {
@@ -222,4 +223,19 @@ test("waiters at another node cost no calls, a record wakes one, and they follow
   cluster.network.isolate(leader.nodeId);
   await queue.pass(15_000);
   expect(got.slice(3).sort()).toEqual(["a", "b", "c"]);
+});
+
+test("a waiter follows a leadership that is handed over", async () => {
+  const queue = await Queue.of({ nodes: 3 });
+  const { cluster } = queue;
+  await queue.lease();
+  const leader = cluster.leaderOf(topic)!;
+  const waiting = queue.asking({ waitMs: 60_000 }, leader.broker);
+  await queue.pass(100);
+  const next = cluster.nodes.find((node) => node !== leader)!.nodeId;
+  must(
+    await cluster.until(leader.broker.cluster.transferLeadership({ topic, partition: 0 }, next)),
+  );
+  await queue.send(["a"]);
+  expect(valuesOf(must(await cluster.until(waiting, 2_000)).records)).toEqual(["a"]);
 });

@@ -21,6 +21,7 @@ import { nodeMutants } from "./node-mutants.ts";
 import { placementMutants } from "./placement-mutants.ts";
 import { upkeepMutants } from "./upkeep-mutants.ts";
 import { tierMutants } from "./tier-mutants.ts";
+import { shareMutants } from "./share-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
 
 export interface Mutant {
@@ -447,6 +448,7 @@ export const mutants: readonly Mutant[] = [
   ...clientMutants,
   ...readingMutants,
   ...transactionMutants,
+  ...shareMutants,
   ...atomicMutants,
   ...registryMutants,
   ...jobMutants,

@@ -1,0 +1,92 @@
+// Share sessions and acknowledgements on the wire. Kafka's own clients: test/clients/shares.ts, and kgo-suite.ts there.
+
+import { afterAll, expect, test } from "bun:test";
+import { addAcls } from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { must } from "../broker/harness.ts";
+import { aclOf } from "../security/secure-node.ts";
+import { send, topic } from "../shares/queue.ts";
+import { startSaslNode } from "./sasl-client.ts";
+import type { WireClient } from "./wire-client.ts";
+
+const node = await startSaslNode({});
+afterAll(node.stop);
+const { broker } = node.node;
+const { topicId } = must(await broker.topics.create({ name: topic }));
+must(await send(broker, ["a", "b", "c", "d"]));
+const shares = await broker.shares();
+
+const [accept, release, reject, renew] = [1, 2, 3, 4];
+type Acks = readonly (readonly [first: number, last: number, ...types: number[]])[];
+
+/** A member of a group that starts at offset 0. */
+async function memberOf(groupId: string) {
+  must(await shares.setOffsets(groupId, [{ topicId, partition: 0, startOffset: 0 }]));
+  return async (client: WireClient, shareSessionEpoch: number, acks: Acks = [], more = {}) => {
+    const acknowledgementBatches = acks.map(([firstOffset, lastOffset, ...acknowledgeTypes]) => {
+      return { firstOffset, lastOffset, acknowledgeTypes };
+    });
+    const topics = [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }];
+    const body = { groupId, memberId: "m", shareSessionEpoch, topics, maxRecords: 2, ...more };
+    const answer = await client.ask({ name: "ShareFetch", version: 2, body });
+    const [own] = answer["responses"] as { partitions: object[] }[];
+    return { error: answer["errorCode"], ...own?.partitions[0] };
+  };
+}
+
+const range = (firstOffset: number, lastOffset: number, deliveryCount: number) => {
+  return { firstOffset, lastOffset, deliveryCount };
+};
+
+test("a batch is leased whole unless the limit is strict; acknowledgements count all or none", async () => {
+  const ask = await memberOf("whole");
+  await using client = await node.logIn(node.admin);
+  const strict = { shareAcquireMode: 1, maxRecords: 1 };
+  expect(await ask(client, 0, [], strict)).toMatchObject({ acquiredRecords: [range(0, 0, 1)] });
+  expect(await ask(client, 1)).toMatchObject({ acquiredRecords: [range(1, 3, 1)] });
+  expect(await ask(client, 2, [[0, 2 ** 40, accept]])).toMatchObject({ acknowledgeErrorCode: 121 });
+  expect(await ask(client, 3, [[0, 3, accept, 9]])).toMatchObject({ acknowledgeErrorCode: 42 });
+  expect(await ask(client, 4, [[0, 0, renew]])).toMatchObject({ acknowledgeErrorCode: 42 });
+  const renewed = await ask(client, 5, [[0, 0, renew]], { isRenewAck: true });
+  expect(renewed).toMatchObject({ acknowledgeErrorCode: 0 });
+  const acks: Acks = [[0, 3, accept, release, release, reject]];
+  expect(await ask(client, 6, acks, { maxWaitMs: 20_000 })).toMatchObject({
+    acknowledgeErrorCode: 0,
+    acquiredRecords: [range(1, 2, 2)],
+  });
+});
+
+test("a session counts its epochs, and hands its records back when it or its connection ends", async () => {
+  const ask = await memberOf("ending");
+  await using second = await node.logIn(node.admin);
+  {
+    await using first = await node.logIn(node.admin);
+    expect(await ask(first, 1)).toEqual({ error: 122 });
+    expect(await ask(first, 0, [[0, 0, accept]])).toEqual({ error: 42 });
+    await ask(first, 0);
+    expect(await ask(first, 2)).toEqual({ error: 123 });
+    expect(await ask(first, -1, [[0, 0, accept]])).toMatchObject({ acknowledgeErrorCode: 0 });
+    expect(await ask(first, 0)).toMatchObject({ acquiredRecords: [range(1, 3, 2)] });
+  }
+  const other = { memberId: "other", maxWaitMs: 20_000 };
+  expect(await ask(second, 0, [], other)).toMatchObject({ acquiredRecords: [range(1, 3, 3)] });
+});
+
+test("a topic needs its right, a session is its caller's, dead letters need the right to write", async () => {
+  const ask = await memberOf("guarded");
+  const rights = [
+    aclOf("ann", "read", "group", "guarded"),
+    aclOf("ann", "alter_configs", "group", "guarded"),
+  ];
+  await addAcls(node.security, theNode, rights);
+  await using admin = await node.logIn(node.admin);
+  await using ann = await node.logIn(await node.keyOf("ann"));
+  await ask(admin, 0);
+  expect(await ask(ann, 1, [[0, 3, accept]])).toEqual({ error: 122 });
+  expect(await ask(ann, 0)).toMatchObject({ errorCode: 29, acquiredRecords: [] });
+  expect(await ask(ann, 1, [[0, 3, accept]])).toMatchObject({ acknowledgeErrorCode: 29 });
+  const configs = [{ name: "errors.deadletterqueue.topic.name", value: topic }];
+  const body = { resources: [{ resourceType: 32, resourceName: "guarded", configs }] };
+  const altered = await ann.ask({ name: "IncrementalAlterConfigs", version: 1, body });
+  expect(altered).toHaveProperty("responses.0.errorCode", 29);
+});
