@@ -73,12 +73,13 @@ export function refusePlace({ topicId }: Place, call: Call): Refusal | null {
 
 /** Each partition that the request names, once, with all that it says of it. */
 export async function partitionsOf({ topics }: ShareRequest, { budget }: Call) {
-  const named = new Map<string, Place & { readonly batches: Batches }>();
+  const named = new Map<string, Place & { readonly batches: Batches[number][] }>();
   for (const { topicId, partitions } of topics)
     await budget.map(partitions, ({ partitionIndex: partition, acknowledgementBatches }) => {
       const name = nameOfPlace({ topicId, partition });
-      const batches = named.get(name)?.batches.concat(acknowledgementBatches);
-      named.set(name, { topicId, partition, batches: batches ?? acknowledgementBatches });
+      const own = named.get(name) ?? { topicId, partition, batches: [] };
+      own.batches.push(...acknowledgementBatches);
+      named.set(name, own);
     });
   return [...named.values()];
 }

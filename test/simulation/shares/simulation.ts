@@ -100,7 +100,7 @@ class Simulation {
         (_, i) => `${this.#below(9)}:${n}.${i}`,
       );
       const node = this.#pick(this.#cluster.nodes);
-      if (node.app) void send(node.broker, values, this.#pick(partitions));
+      if (node.alive) void send(node.broker, values, this.#pick(partitions));
       await this.#sleep(500);
     }
   }
@@ -147,7 +147,7 @@ class Simulation {
   async #ask<T>(ask: (shares: ShareVerbs) => Promise<T>): Promise<T | null> {
     for (;;) {
       const node = this.#pick(this.#cluster.nodes);
-      if (node.app) return await node.whileAlive(node.broker.shares().then(ask));
+      if (node.alive) return await node.whileAlive(node.broker.shares().then(ask));
       await this.#sleep(200);
     }
   }
