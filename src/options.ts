@@ -20,6 +20,7 @@ import { schemaOptions } from "./schema-options.ts";
 import type { Option } from "./option.ts";
 import { sqlOptions } from "./sql-options.ts";
 import { pushOptions } from "./push-options.ts";
+import { monitoringOptions } from "./monitoring-options.ts";
 import { mirrorOptions } from "./mirror-options.ts";
 
 export type { Option };
@@ -302,6 +303,7 @@ export const optionTable = {
   ...tokenOptions,
   ...userOptions,
   ...mirrorOptions,
+  ...monitoringOptions,
   ...jobOptions,
   ...sqlOptions,
   ...schemaOptions,

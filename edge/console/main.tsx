@@ -18,6 +18,7 @@ import { SqlPage } from "./pages/sql.tsx";
 import { TopicPage } from "./pages/topic.tsx";
 import { TopicsPage } from "./pages/topics.tsx";
 import { Notice } from "./parts/action-dialog.tsx";
+import { AlertBanner } from "./parts/alerts.tsx";
 import { Missing } from "./parts/layout.tsx";
 import { Icon, Logo } from "./parts/marks.tsx";
 import { ConnectionBanner, NodeList } from "./parts/nodes.tsx";
@@ -60,6 +61,7 @@ function Console() {
       </nav>
       <main id="page" tabIndex={-1}>
         <ConnectionBanner />
+        <AlertBanner section={section} />
         {session.value?.insecure && (
           <p class="banner">
             <b>This node is not secured.</b> Anybody who reaches it may read, write and delete

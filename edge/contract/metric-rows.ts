@@ -1,6 +1,7 @@
 // Every metric of /metrics: name, type, meaning. The page's HELP and TYPE lines are read from here.
 //
-// Left to others: the numbers (edge/server/metrics.ts, Broker.metrics(), which gives its names without the prefix).
+// Left to others: the numbers (edge/server/metrics.ts, src/monitoring, and Broker.metrics(), which gives its names without the
+// prefix).
 
 export interface MetricRow {
   readonly type: "counter" | "gauge" | "histogram";
@@ -13,6 +14,46 @@ const histogram = (help: string): MetricRow => ({ type: "histogram", help });
 
 export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_ready: gauge("1 when the node takes requests"),
+  rivulet_node_info: gauge("1; its labels say which node this is, and what it runs on"),
+  rivulet_majority_lost: gauge("1 when this node reaches no majority of the controller's voters"),
+  rivulet_controller_leads: gauge("1 when this node leads the controller"),
+  rivulet_partitions_offline: gauge(
+    "Partitions of the cluster that find no leader, seen from here",
+  ),
+  rivulet_disk_full: gauge("1 while writes are refused for want of room"),
+  rivulet_replicas_with_damage: gauge("Replicas with damaged records that are not mended yet"),
+  rivulet_peer_down: gauge("1 when that node is not heard, and is not in maintenance"),
+  rivulet_peer_maintenance: gauge("1 when that node is drained"),
+  rivulet_peer_lag_seconds: gauge("How far that node is behind in the partitions led here"),
+  rivulet_peer_round_trip_seconds: gauge("There and back to that node"),
+  rivulet_topic_records_in_total: counter("Records written through this node, both doors"),
+  rivulet_topic_bytes_in_total: counter("Bytes of their batches"),
+  rivulet_topic_records_out_total: counter(
+    "Offsets read from the log through this node, both doors; once for tails that share them",
+  ),
+  rivulet_topic_bytes_out_total: counter("Bytes of their batches"),
+  rivulet_topic_appends_refused_total: counter("Batches for the topic that were refused"),
+  rivulet_topic_log_bytes: gauge("Batch bytes of the topic's replicas on this node"),
+  rivulet_produce_seconds: histogram("Time from a produce to its answer in the broker, both doors"),
+  rivulet_fetch_seconds: histogram(
+    "Time that a fetch reads, without its wait for more, both doors",
+  ),
+  rivulet_flush_seconds: histogram("Time of one flush of the journal"),
+  rivulet_groups: gauge("Groups that this node coordinates; the first 1,000 have series"),
+  rivulet_group_members: gauge("Members of the group, told by its coordinator"),
+  rivulet_group_lag_records: gauge("Offsets that wait for the group"),
+  rivulet_group_lag_seconds: gauge("Age of the oldest record that waits, by its timestamp"),
+  rivulet_group_retention_used_ratio: gauge("That age over retention.ms: at 1 records go unread"),
+  rivulet_subscription_failing_seconds: gauge(
+    "How long a subscription has delivered nothing for failures, told by the node that drives it",
+  ),
+  rivulet_throttled_seconds_total: counter("Time that quotas have told clients to wait"),
+  rivulet_alert_webhook_failures_total: counter("Calls of the alert webhook that failed"),
+  process_cpu_seconds_total: counter("CPU time of all threads, user and system"),
+  process_resident_memory_bytes: gauge("Resident memory"),
+  process_start_time_seconds: gauge("When the process began, since the Unix epoch"),
+  process_open_fds: gauge("Open files and sockets"),
+  process_max_fds: gauge("How many it may have"),
   rivulet_auth_denials_total: counter("Actions that were denied, or would be if auth were on"),
   rivulet_auth_failed_logins_total: counter("Wrong credentials, at both doors"),
   rivulet_auth_stale: gauge("1 while this node is cut off, and may not know of a revocation"),
@@ -51,7 +92,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_tier_task_failures_total: counter("Uploads, evictions and deletions to be tried again"),
   rivulet_retention_failures_total: counter("Partitions at which a round of retention failed"),
   rivulet_transactions_open: gauge("Transactions coordinated here that hold up committed readers"),
-  rivulet_transactions_oldest_open_ms: gauge("Age of the oldest open transaction coordinated here"),
+  rivulet_transactions_oldest_open_seconds: gauge(
+    "Age of the oldest open transaction coordinated here",
+  ),
   rivulet_transactions_committed_total: counter("Transactions that were committed"),
   rivulet_transactions_aborted_total: counter("Transactions that were aborted, for any reason"),
   rivulet_transactions_timed_out_total: counter("Transactions that were aborted at their timeout"),
@@ -65,7 +108,7 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
     "1 when state.db no longer follows; the next start fills it anew",
   ),
   rivulet_journal_flushes_total: counter("Flushes of the journal"),
-  rivulet_journal_flush_ms_total: counter("Time that flushes took, in milliseconds"),
+  rivulet_journal_flush_seconds_total: counter("Time that flushes took"),
   rivulet_journal_failed_flushes_total: counter("Flushes that the disk refused"),
   rivulet_journal_rows_written_total: counter(
     "Rows written: entries, and what the journal notes of them",
@@ -131,7 +174,7 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_consensus_campaigns_waiting: gauge(
     "Replicas that lost their leader and wait for their turn to campaign",
   ),
-  rivulet_clock_ahead_ms: gauge("How far this node's clock is ahead of the nodes' median"),
+  rivulet_clock_ahead_seconds: gauge("How far this node's clock is ahead of the nodes' median"),
   rivulet_clock_fault: gauge(
     "1 while this node's clock is off by over a minute, so that nothing expires by it",
   ),
@@ -181,7 +224,7 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_peer_bytes_received_total: counter("Bytes of packets that came from other nodes"),
   rivulet_peer_lanes_broken_total: counter("Lanes whose connection ended, or stalled"),
   rivulet_peer_queued_bytes: gauge("Bytes that wait for other nodes, of all lanes"),
-  rivulet_peer_append_stalled_ms: gauge(
+  rivulet_peer_append_stalled_seconds: gauge(
     "How long the oldest append to another node has waited to be acknowledged, the worst of all",
   ),
   rivulet_peer_calls_made_total: counter("Questions to other nodes"),

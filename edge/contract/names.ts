@@ -9,6 +9,7 @@ export const headerNames = {
   reached: "rivulet-reached",
   lastEventId: "last-event-id",
   traceparent: "traceparent",
+  trace: "rivulet-trace",
   expectedOffset: "rivulet-expected-offset",
   fence: "rivulet-fence",
   producerId: "rivulet-producer-id",

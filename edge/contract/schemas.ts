@@ -11,6 +11,7 @@ import { groupShapes } from "./group-schemas.ts";
 import { answer, listOf, ref, type Schema } from "./json-schema.ts";
 import { maintenanceFields, maintenanceShapes } from "./maintenance-schemas.ts";
 import { placementShapes } from "./placement-schemas.ts";
+import { monitoringShapes } from "./monitoring-schemas.ts";
 import { statsShapes } from "./stats-schemas.ts";
 import { tokenShapes } from "./token-schemas.ts";
 import { topicSchema, transactionShapes } from "./transaction-schemas.ts";
@@ -557,6 +558,7 @@ export const shapes = {
   ...leaseShapes,
   ...subscriptionShapes,
   ...statsShapes,
+  ...monitoringShapes,
   ...maintenanceShapes,
   ...placementShapes,
   ...accessShapes,

@@ -50,6 +50,7 @@ import { histogramRoute } from "./histogram.ts";
 import { issuerRoutes } from "./issuers.ts";
 import { loginRoutes } from "./login.ts";
 import { oidcLoginRoutes } from "./oidc-login.ts";
+import { monitoringRoutes } from "./monitoring.ts";
 import { nodeRoutes } from "./node-routes.ts";
 import { problemResponse } from "./problem.ts";
 import { producerRoutes } from "./producers.ts";
@@ -68,6 +69,7 @@ import { statsRoutes } from "./stats.ts";
 import { Steps } from "./steps.ts";
 import { Turns } from "./turns.ts";
 import { topicRoutes } from "./topics.ts";
+import { beginSpan, endSpan } from "./traces.ts";
 import { transactionRoutes } from "./transactions.ts";
 import { endTurn, openRequest, traceparentOf, type RequestContext } from "./request-context.ts";
 import { handleThrottled } from "./throttling.ts";
@@ -105,6 +107,7 @@ const defaults: DoorOptions = {
 /** The routing table: all that this door can do. */
 export const routes: readonly Route[] = [
   ...nodeRoutes,
+  ...monitoringRoutes,
   ...clusterRoutes,
   ...accessRoutes,
   ...joiningRoutes,
@@ -242,6 +245,7 @@ async function answerOtherApi(
   context: RequestContext,
   api: OtherApi,
 ): Promise<HttpAnswer> {
+  beginSpan(services, context, `${api.path}/*`);
   const started = { id: api.id, startedAt: services.world.monotonic() };
   try {
     api.loaded ??= await api.load();
@@ -258,6 +262,7 @@ interface Started {
 }
 
 function answerCaller(services: Services, context: RequestContext, route: Route): Answering {
+  beginSpan(services, context, route.path);
   if (services.security.mode === "off") return answerRouted(services, context, route);
   const answer = (refused: Refusal | null): Answering =>
     refused === null
@@ -343,6 +348,7 @@ function finish(
   const { metrics, options, world } = services;
   const ms = started.startedAt === 0 ? 0 : world.monotonic() - started.startedAt;
   metrics.answered(started.id, response.status, ms);
+  endSpan(services, context, response.status);
   if (options.log !== null && (options.logsAll || response.status >= 500))
     logAnswer(services, context, { outcome, status: response.status });
   return response;

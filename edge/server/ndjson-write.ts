@@ -31,6 +31,7 @@ import { LineRecords, type LineBatch, type ParseLine } from "./ndjson-records.ts
 import { checkRecords, placeRecords, type Placed } from "./placement.ts";
 import { problemOf } from "./problem.ts";
 import { countExpired, ReceiptRanges, receiptText, timestampOf } from "./receipts.ts";
+import { carryingTrace, produce } from "./traces.ts";
 import { invalidRecords, parseRecord } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import type { Holder } from "./turns.ts";
@@ -106,7 +107,7 @@ class LineWriter {
     const { broker } = call.services;
     this.#lines = new LineRecords(intake, call, {
       recordBytesMax: () => broker.topics.messageBytesMax(call.topic),
-      parse: plan.parse ?? parseRecord,
+      parse: carryingTrace(call, plan.parse ?? parseRecord),
     });
     this.#conditions = plan.conditions;
     this.#producer = plan.producer;
@@ -282,7 +283,7 @@ class LineWriter {
   }
 
   async #append(view: TopicView, placed: Placed): Promise<readonly Outcome[]> {
-    const { broker, slabs, steps, options } = this.#call.services;
+    const { slabs, steps, options } = this.#call.services;
     const conditions = this.#conditions;
     const built = this.#producer === undefined ? {} : { producer: this.#producer };
     const appends = placed.appends.map(({ partition, records }): PartitionAppend => {
@@ -297,7 +298,7 @@ class LineWriter {
         this.#call.context.request.address,
         appends,
         (some) =>
-          broker.records.produce({
+          produce(this.#call, {
             acks: this.#plan.acks,
             timeoutMs: options.requestTimeoutMs,
             appends: some,

@@ -83,9 +83,9 @@ export const nodeRoutes: readonly Route[] = [
     action: "describe",
     resource: "cluster",
     answers: { 200: { description: "All metrics", shape: null, mediaType: mediaTypes.metrics } },
-    handle(call) {
+    async handle(call) {
       const head = { status: 200, type: mediaTypes.metrics };
-      return respond(call.context, head, metricsPage(call.services));
+      return respond(call.context, head, await metricsPage(call.services));
     },
   }),
   route({

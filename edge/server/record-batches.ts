@@ -39,6 +39,7 @@ import { setAgeHeader } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { storedBytes } from "./filter-ahead.ts";
+import { produce } from "./traces.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 
 /** What the write's headers and query ask for, whatever its body is. */
@@ -55,6 +56,8 @@ export interface BatchesPlan {
 export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promise<HttpAnswer> {
   if (call.context.headers[headerNames.producerId] !== undefined)
     return call.refuse(refuse("invalid_request", "A record batch names its producer itself"));
+  if (call.context.headers[headerNames.trace] !== undefined)
+    return call.refuse(refuse("invalid_request", "Rivulet-Trace cannot add to a record batch"));
   const body = await call.body();
   if (!(body instanceof Uint8Array)) return call.refuse(body);
   const batches = batchesOf(body);
@@ -66,7 +69,7 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
   if ("ok" in view) return call.refuse(view);
   const appends = batches.map((batch, at) => appendOf(call, { body, batches, batch, at, plan }));
   try {
-    const outcomes = await call.services.broker.records.produce({
+    const outcomes = await produce(call, {
       acks: plan.acks,
       timeoutMs: call.services.options.requestTimeoutMs,
       appends,

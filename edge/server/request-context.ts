@@ -1,6 +1,7 @@
 // One request as the door first sees it: its path, headers and id taken out once.
 
 import { anonymous, type Caller } from "../../src/authorize.ts";
+import type { Span } from "../../src/monitoring/tracer.ts";
 import { headerNames } from "../contract/names.ts";
 import type { HeaderTable, HttpRequest } from "../http/message.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
@@ -25,6 +26,8 @@ export interface RequestContext {
   caller: Caller;
   /** Of its large body, or of a large page; ends with the answer. */
   turn: Turn | null;
+  /** null: it is not traced. */
+  span: Span | null;
 }
 
 /** W3C Trace Context: version, trace id, parent id, flags; a version to come may add to them. Ids of zeros are none. */
@@ -75,5 +78,6 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     ownHeaders: {},
     caller: anonymous,
     turn: null,
+    span: null,
   };
 }

@@ -22,6 +22,9 @@ import type { Crowd } from "../../src/sockets/crowd.ts";
 import type { Views } from "../../src/views/views.ts";
 import type { Jobs } from "../../src/jobs/job.ts";
 import type { Push } from "../../src/push/push.ts";
+import type { Diagnostics } from "../../src/monitoring/diagnostics.ts";
+import type { Monitor } from "../../src/monitoring/monitor.ts";
+import type { Tracer } from "../../src/monitoring/tracer.ts";
 import type { Mirrors } from "../../src/mirror/mirrors.ts";
 
 /** One line for the log of the node; the door formats nothing. */
@@ -57,6 +60,12 @@ export interface DoorOptions {
   readonly durableStreams?: () => Promise<DurableStreams>;
   /** Likewise. */
   readonly push?: () => Promise<Push>;
+  /** Likewise. */
+  readonly monitor?: () => Promise<Monitor>;
+  /** Left out: no spans are made. */
+  readonly tracer?: Tracer | undefined;
+  /** Left out: whoever started the node keeps neither its options nor its log. */
+  readonly diagnostics?: (() => Promise<Diagnostics>) | undefined;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
   /** Its port is bound beyond loopback. */

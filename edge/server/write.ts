@@ -42,6 +42,7 @@ import { respond } from "./response-headers.ts";
 import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
+import { carryTrace, produce, traceField } from "./traces.ts";
 import { challengeOf, webhookLine, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
@@ -72,6 +73,7 @@ const writeQuery = {
 } as const satisfies Fields;
 
 const writeHeaders = {
+  [headerNames.trace]: traceField,
   [headerNames.idempotencyKey]: {
     schema: {
       type: "string",
@@ -202,7 +204,10 @@ export const writeRoutes: readonly Route[] = [
     byKey: true,
     query: webhookQuery,
     takesAnyQuery: true,
-    headers: { [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey] },
+    headers: {
+      [headerNames.idempotencyKey]: writeHeaders[headerNames.idempotencyKey],
+      [headerNames.trace]: traceField,
+    },
     redirects: true,
     bodies: { "*/*": null },
     answers: {
@@ -278,6 +283,7 @@ async function writeBody(
   const misfit =
     usesSchemas(view, input.records) && (await encodeRecords(call, view, input.records));
   if (misfit) return call.refuse(misfit);
+  carryTrace(call, input.records);
   const first = placementOfFirstAttempt(call, view, input.records);
   const tried = first instanceof Promise ? await first : first;
   if ("ok" in tried) return call.refuse(tried);
@@ -290,8 +296,7 @@ async function writeBody(
     const outcomes = await steps.overPartitions(
       call.context.request.address,
       request.appends,
-      (appends) =>
-        broker.records.produce(appends === request.appends ? request : { ...request, appends }),
+      (appends) => produce(call, appends === request.appends ? request : { ...request, appends }),
     );
     if (outcomes.every(isWithoutTopic)) return worstOf(outcomes);
     if (outcomes.every(isStale) && (await broker.cluster.catchUp()).ok) return worstOf(outcomes);

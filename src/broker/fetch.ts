@@ -10,6 +10,7 @@
 // however large, later batches only while they fit; nothing is read twice and nothing polls; a wait holds no
 // descriptor and no open read. Left to others: finding batches (the partition), records inside them (the doors).
 
+import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AbortedTransactions } from "../partition/aborted-transactions.ts";
@@ -26,6 +27,7 @@ import { stopping, type Shutdown } from "./shutdown.ts";
 import { outOfRange, type PartitionLog } from "./partition-log.ts";
 import { lags, type Regions } from "./regions/regions.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
+import type { TopicTraffic } from "./topic-traffic.ts";
 import type { Topic, Topics } from "./topics.ts";
 import type { WaitRoom } from "./wait-room.ts";
 
@@ -51,6 +53,8 @@ export interface FetchingParts {
 export class Fetching {
   readonly #parts: FetchingParts;
   readonly counters: FetchCounters = { requests: 0, bytes: 0, waits: 0 };
+  /** Of reading what is there; a wait for more is left out. */
+  readonly durations = new Durations();
 
   constructor(parts: FetchingParts) {
     this.#parts = parts;
@@ -60,17 +64,20 @@ export class Fetching {
     if (this.#parts.shutdown.isOver) return stopping();
     this.counters.requests += 1;
     const pending = new PendingFetch(this.#parts, request);
-    const { regions } = this.#parts;
+    const { regions, world } = this.#parts;
+    const began = world.monotonic();
     const { consistency, where } = request;
     const isFar = regions.map.areSeveral && consistency !== "local" && where !== "here";
     const opening = pending.open();
     if (opening !== null) await opening;
     await (isFar ? pending.fillAtHome(regions) : pending.fill());
+    this.durations.add(world.monotonic() - began);
     if (!pending.enough && request.maxWaitMs > 0 && request.signal?.aborted !== true) {
       const refusal = await this.#wait(pending, request);
       if (refusal !== null) return refusal;
     }
     this.counters.bytes += pending.bytes;
+    pending.countTraffic();
     if (this.#parts.reads.isCounting) pending.countIn(this.#parts.reads);
     const response = pending.response();
     return request.plain === true && hasPacked(response)
@@ -227,6 +234,10 @@ class PendingFetch {
     for (const position of this.#positions) position.release();
   }
 
+  countTraffic(): void {
+    for (const position of this.#positions) position.countTraffic();
+  }
+
   countIn(reads: ReadSurvey): void {
     for (const { log, passed: records } of this.#positions)
       if (log !== null && records > 0)
@@ -256,6 +267,7 @@ class Position {
   full = false;
   /** The replica of this region is read while it reaches this offset; null: never, unless the request says so. */
   homeEndMin: number | null = null;
+  readonly #traffic: TopicTraffic | undefined;
   readonly #asked: FetchPosition;
   readonly #request: FetchRequest;
   #next: number;
@@ -265,6 +277,7 @@ class Position {
   readonly #reads: FetchedBatches[] = [];
 
   constructor(topic: Topic | null, asked: FetchPosition, request: FetchRequest) {
+    this.#traffic = topic?.traffic;
     this.#asked = asked;
     this.#request = request;
     this.#next = asked.offset;
@@ -344,6 +357,15 @@ class Position {
     return read instanceof Promise
       ? read.then((late) => this.#take(late, { room, first }))
       : this.#take(read, { room, first });
+  }
+
+  countTraffic(): void {
+    const traffic = this.#traffic;
+    if (traffic === undefined) return;
+    traffic.reads += 1;
+    if (this.refusal !== null) traffic.readsRefused += 1;
+    traffic.recordsOut += this.passed;
+    for (const batch of this.#batches) traffic.bytesOut += batch.length;
   }
 
   result(): FetchedPartition | (Refusal & { readonly partition: number }) {

@@ -139,6 +139,14 @@ export class LocalBroker implements Broker {
     return this.#parts;
   }
 
+  /** What monitoring looks at beside the verbs. */
+  get forMonitoring(): Pick<
+    BrokerParts,
+    "topics" | "logs" | "controller" | "journal" | "producing" | "fetching" | "calls" | "nodeId"
+  > {
+    return this.#parts;
+  }
+
   /** A peer speaks to a replica that is not open here: it is opened or created, if the metadata names it. */
   wanted(logId: string, incarnation: number): void {
     if (this.#parts.shutdown.isOver) return;

@@ -9,7 +9,7 @@ type Numbers = Readonly<Record<string, number>>;
 /** The journal's own name -> ours. `_total` marks what only grows. */
 export const journalMetricNames = {
   flushes: "journal_flushes_total",
-  flush_ms: "journal_flush_ms_total",
+  flush_ms: "journal_flush_seconds_total",
   failed_flushes: "journal_failed_flushes_total",
   rows_written: "journal_rows_written_total",
   bytes_written: "journal_bytes_written_total",
@@ -43,7 +43,7 @@ export const hostMetricNames = {
   consensus_cold: "consensus_replicas_cold",
   consensus_damaged: "consensus_replicas_damaged",
   consensus_ticking: "consensus_replicas_ticking",
-  consensus_clock_ahead_ms: "clock_ahead_ms",
+  consensus_clock_ahead_ms: "clock_ahead_seconds",
   consensus_clock_fault: "clock_fault",
   consensus_turns_total: "consensus_turns_total",
   consensus_elections_won_total: "consensus_elections_won_total",
@@ -75,10 +75,11 @@ export const livenessMetricNames = {
   consensus_campaigns_waiting: "consensus_campaigns_waiting",
 } as const;
 
-/** The numbers that have a row, renamed. Cost: one object. */
+/** The numbers that have a row, renamed; milliseconds become seconds, as Prometheus wants them. Cost: one object. */
 export function renamed(numbers: Numbers, names: Readonly<Record<string, string>>): Numbers {
   const found: Record<string, number> = {};
   for (const [own, name] of Object.entries(names))
-    if (Object.hasOwn(numbers, own)) found[name] = numbers[own];
+    if (Object.hasOwn(numbers, own))
+      found[name] = own.endsWith("_ms") ? numbers[own] / 1_000 : numbers[own];
   return found;
 }

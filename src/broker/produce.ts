@@ -5,6 +5,7 @@
 // Left to others: conditions, idempotency, sequences, offsets, append time (the log), building batches (the doors).
 
 import type { Slice } from "../bytes/slab.ts";
+import { Durations } from "../durations.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { maxTimestampAt, stampMaxTimestamp } from "../records/batch-layout.ts";
@@ -59,6 +60,8 @@ export class Producing {
   #lateChecks = 0;
   #idle: (() => void)[] = [];
   readonly counters: ProduceCounters = { requests: 0, batches: 0, bytes: 0, refused: 0 };
+  /** From a request to its answer. */
+  readonly durations = new Durations();
 
   /** Of senders with a batch under check: settles when their last batch was handed over. */
   readonly #lines = new Map<object, Promise<void>>();
@@ -70,17 +73,18 @@ export class Producing {
 
   produce(request: ProduceRequest): Promise<readonly Produced[]> {
     this.counters.requests += 1;
+    const began = this.#parts.world.monotonic();
     return new Promise((answer) => {
       const pending = new PendingProduce(request, (ended) => {
         this.#timeouts.end(timeout);
         this.#underWay -= 1;
-        answer(this.#produced(ended));
+        answer(this.#produced(ended, began));
         if (this.#underWay === 0) for (const wake of this.#idle.splice(0)) wake();
       });
       const verifying = verifyProduce(this.#parts, request);
       if (verifying !== null) this.#holdUntil(verifying, pending);
       for (let at = 0; at < request.appends.length; at += 1) this.#appendOne(pending, at);
-      if (pending.left === 0) return answer(this.#produced(pending));
+      if (pending.left === 0) return answer(this.#produced(pending, began));
       pending.isWaitedFor = true;
       this.#underWay += 1;
       const timeout = this.#timeouts.begin(request.timeoutMs, pending);
@@ -243,7 +247,8 @@ export class Producing {
     );
   }
 
-  #produced(pending: PendingProduce): Produced[] {
+  #produced(pending: PendingProduce, began: number): Produced[] {
+    this.durations.add(this.#parts.world.monotonic() - began);
     const { appends, timeoutMs } = pending.request;
     return appends.map((append, at) =>
       this.#count(append, pending.outcomes[at] ?? timedOut(timeoutMs)),
@@ -251,7 +256,8 @@ export class Producing {
   }
 
   /** Named one by one: a spread of the outcome costs four times as much. */
-  #count({ partition, batch }: PartitionAppend, outcome: AppendOutcome): Produced {
+  #count({ topic, partition, batch }: PartitionAppend, outcome: AppendOutcome): Produced {
+    this.#parts.topics.byName(topic)?.traffic.appended(outcome, batch.bytes.length);
     if (!outcome.ok) {
       this.counters.refused += 1;
       return { ...outcome, partition };

@@ -25,6 +25,7 @@ import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
+import { TopicTraffic } from "./topic-traffic.ts";
 
 /** How long a description waits for leaders, ms. */
 const electMs = 3_000;
@@ -32,6 +33,7 @@ const electMs = 3_000;
 export class Topic {
   /** Written by the node alone. */
   readonly isInternal: boolean;
+  readonly traffic = new TopicTraffic();
   #state: TopicState;
   /** By partition. Maps are asked by them, and a new string would be hashed each time. */
   readonly #logIds: string[] = [];
@@ -104,6 +106,12 @@ export class Topic {
   ledLog(partition: number): PartitionLog | null {
     const log = this.#used[partition];
     return log?.isLedHere === true ? log : null;
+  }
+
+  /** A search for its leader has found none, and the replica here has heard of none since. */
+  missesLeader(partition: number): boolean {
+    const log = this.#used[partition];
+    return log !== undefined && log.here !== null && log.finder.leaderless;
   }
 
   has(partition: number): boolean {

@@ -15,6 +15,7 @@ import { connectCommands } from "./connect-commands.ts";
 import { appCommands } from "./app-commands.ts";
 import { sqlCommands } from "./sql-commands.ts";
 import { queueCommands } from "./queue-commands.ts";
+import { monitoringCommands } from "./monitoring-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
@@ -68,6 +69,8 @@ const rows: readonly Command[] = [
       "tier",
       ...jobOptionNames,
       "pushAllow",
+      "alertWebhook",
+      "alertRules",
       "acceptLoss",
       "config",
       "configFile",
@@ -341,6 +344,7 @@ const rows: readonly Command[] = [
   ...tokenCommands,
   ...userCommands,
   ...mirrorCommands,
+  ...monitoringCommands,
   ...sqlCommands,
   ...connectCommands,
   ...appCommands,

@@ -27,16 +27,21 @@ import { nameValues } from "./name-value.ts";
 import { kafkaOptions, kafkaPortTaken } from "./kafka-options.ts";
 import { peerOptions } from "./peer-options.ts";
 import { protectionOf, type Protection } from "./safe-defaults.ts";
+import { closeMonitoring, monitoringOf, RecentLines } from "./start-monitoring.ts";
 import type { startTls, StartTls } from "./start-tls.ts";
 
 export async function start(call: Invocation): Promise<number> {
   const { options, terminal } = call;
   const format = options.logFormat === "auto" ? autoFormat(call) : options.logFormat;
+  const recent = new RecentLines();
   const log = createLog({
     level: options.logLevel,
     format,
     world: systemWorld,
-    write: (line) => terminal.say(line.slice(0, -1)),
+    write(line) {
+      recent.add(line.slice(0, -1));
+      terminal.say(line.slice(0, -1));
+    },
   });
   reportUnexpected((cause) => log.write("error", "Unexpected error", { cause }));
   if (options.nodes > 1)
@@ -53,15 +58,16 @@ export async function start(call: Invocation): Promise<number> {
   const settings = nameValues(options.config, "--config");
   warnOfUnknownVariables(terminal.env, log);
   warnOfUnreadFile(options.configFile, log);
+  const monitoring = await monitoringOf(call, { log, recent });
   const { reload, ...secured } = await tlsOf(call, { isSecure, peer, log });
   warnOfOpenPorts(protection, secured.peer, log);
   const wish = stopWish(systemWorld, log, reload);
-  const context: StartContext = { address, kafka, settings, log, auth, ...secured };
+  const context: StartContext = { address, kafka, settings, log, auth, monitoring, ...secured };
   using _ = watchMemory(systemWorld);
   let lost: Fault | null = null;
   for (;;) {
     const end = await runOnce(call, { ...context, lost }, wish);
-    if (!("next" in end)) return 0;
+    if (!("next" in end)) return await closeMonitoring(monitoring).then(() => 0);
     if (end.next === "stop") throw end.why;
     lost = end.next === "renew" ? end.why : null;
   }
@@ -148,7 +154,7 @@ function warnOfOpenPorts(protection: Protection, peer: PeerOptions | null, log: 
   systemWorld.setTimer(3_600_000, () => warnOfOpenPorts(protection, peer, log));
 }
 
-interface StartContext extends Pick<NodeOptions, "auth" | "tls" | "clusterTls"> {
+interface StartContext extends Pick<NodeOptions, "auth" | "tls" | "clusterTls" | "monitoring"> {
   readonly peer: PeerOptions | null;
   readonly address: Address;
   readonly kafka: KafkaOptions | null;

@@ -7,6 +7,7 @@
 // commit never reaches the disk before the entries that it covers; what a completed enqueue() wrote survives power
 // loss; a damaged row is named and never served. Left to others: what an entry means, who may append it.
 
+import type { Durations } from "../durations.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { LogIndex, Offset, LocalReplicaId, Term } from "../quantities.ts";
 import type { Block } from "./block.ts";
@@ -345,6 +346,8 @@ export interface Journal {
   /** health().state alone, for every append to ask. Cost: O(1), no allocation. */
   readonly healthState: JournalHealth["state"];
   health(): JournalHealth;
+  /** How long they took; left out where nobody measures it. */
+  readonly flushes?: Durations;
   /** Counters and gauges by name, for /metrics. Cost: O(1). */
   metrics(): Readonly<Record<string, number>>;
   /** Drains the queue and closes. Idempotent. */

@@ -353,6 +353,10 @@ class OpenJournal implements Journal {
     return [...this.#notes, ...this.#compactor.troubles()].join("; ");
   }
 
+  get flushes(): Journal["flushes"] {
+    return this.#writer.durations;
+  }
+
   metrics(): Readonly<Record<string, number>> {
     const { flushes, rows, bytes, rolls, failedFlushes } = this.#writer.counters;
     return {

@@ -15,6 +15,7 @@
 //
 // Left to others: rows (flush.ts), files (wal.ts), what is dead (compactor.ts), free space (space-watch.ts).
 
+import { Durations } from "../durations.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "./journal.ts";
 import type { World } from "../world.ts";
@@ -82,6 +83,7 @@ export class Writer {
   #waitsForRoom = true;
   #closed = false;
   readonly counters = { flushes: 0, flushMs: 0, rows: 0, bytes: 0, rolls: 0, failedFlushes: 0 };
+  readonly durations = new Durations();
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
@@ -296,7 +298,9 @@ export class Writer {
 
   #count({ rows, notes }: Flush, grownBytes: number): void {
     this.counters.flushes++;
-    this.counters.flushMs += this.oldestFlushMs;
+    const ms = this.oldestFlushMs;
+    this.counters.flushMs += ms;
+    this.durations.add(ms);
     this.counters.rows += rows.length;
     this.counters.bytes += grownBytes;
     if (rows.length === notes.length) return;

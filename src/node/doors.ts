@@ -16,6 +16,7 @@ import { NodeJobs } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
 import { silentLog, type Log } from "./logs.ts";
+import { NodeMonitoring } from "./monitoring.ts";
 import type { Parts } from "./node.ts";
 import { lazyPush } from "./push.ts";
 import { lazyViews } from "./views.ts";
@@ -66,6 +67,7 @@ async function openDoor(
   const { secrets, allowPrivate = [] } = options.jobs ?? {};
   const mirrors = new LazyMirrors({ world, broker, security, secrets, warn });
   const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
+  const monitoring = new NodeMonitoring(parts, broker, { tls: told, push });
   const door = createDoor({
     broker,
     slabs,
@@ -80,6 +82,9 @@ async function openDoor(
       views: views.open,
       durableStreams: durableStreams.open,
       push: push.open,
+      monitor: () => monitoring.open(),
+      tracer: options.monitoring?.tracer,
+      diagnostics: options.monitoring?.diagnostics,
       allowDeploy: options.jobs?.allowDeploy ?? false,
       tls: told,
       peer: peer && addressText(peer),
@@ -100,11 +105,12 @@ async function openDoor(
   mirrors.start();
   durableStreams.start();
   push.start();
+  await monitoring.start(served.url);
   const stop: Served["stop"] = async (how) => {
     mirrors.close();
     durableStreams.close();
     views.close();
-    await Promise.all([push.close(how.graceMs), served.stop(how)]);
+    await Promise.all([monitoring.close(), push.close(how.graceMs), served.stop(how)]);
   };
   return { door, served: { ...served, stop } };
 }

@@ -71,6 +71,7 @@ import { followFolder, writeLevel } from "./known-level.ts";
 import { readPeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
+import type { MonitoringOptions } from "./monitoring.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
@@ -87,6 +88,7 @@ export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   /** Left out or null: the schema registry has no port of its own. */
   readonly registry?: RegistryPortOptions | null;
   readonly jobs?: JobOptions;
+  readonly monitoring?: MonitoringOptions;
   /** Left out or null: the node is alone. */
   readonly peer?: PeerOptions | null;
   /** How nodes meet; left out: over the network, as processes do. For clusters within one process. */

@@ -64,7 +64,7 @@ export const peerMetricNames = {
   links: "peers",
   links_connected: "peers_connected",
   queued_bytes: "peer_queued_bytes",
-  append_stalled_ms: "peer_append_stalled_ms",
+  append_stalled_ms: "peer_append_stalled_seconds",
   calls_made: "peer_calls_made_total",
   calls_failed: "peer_calls_failed_total",
   calls_served: "peer_calls_served_total",

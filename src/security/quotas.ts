@@ -40,6 +40,8 @@ export class Quotas {
   readonly #world: Pick<World, "monotonic">;
   readonly #rows: () => ReadonlyMap<string, Quota>;
   readonly #buckets = new Map<string, Bucket>();
+  /** All the debt that clients have run into, as time to wait. */
+  throttledSeconds = 0;
 
   /** `rows`: by entityKey(), as they are now. */
   constructor(world: Pick<World, "monotonic">, rows: () => ReadonlyMap<string, Quota>) {
@@ -67,6 +69,7 @@ export class Quotas {
       before === undefined ? Infinity : before.tokens + (rate * (at - before.at)) / 1_000;
     const tokens = Math.min(saved, rate * burstSeconds[name]) - amount;
     if (amount > 0) this.#keep(key, { tokens, at });
+    if (tokens < 0) this.throttledSeconds += Math.min(amount, -tokens) / rate;
     return tokens >= 0 ? 0 : Math.min(Math.ceil((-tokens / rate) * 1_000), int32Max);
   }
 

@@ -241,6 +241,7 @@ export class Security {
       rivulet_auth_denials_total: this.audit.counts.denials,
       rivulet_auth_failed_logins_total: this.audit.counts.failedLogins,
       rivulet_auth_stale: Number(Boolean(this.freshness?.warning())),
+      rivulet_throttled_seconds_total: this.quotas.throttledSeconds,
       rivulet_audit_events_total: this.#sink?.counts.written ?? 0,
       rivulet_audit_events_lost_total: this.#sink?.counts.lost ?? 0,
     };

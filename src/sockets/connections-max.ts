@@ -19,7 +19,8 @@ export function connectionsMax(share: number): number {
   return bounded(descriptorsMax() * share);
 }
 
-function descriptorsMax(): number {
+/** Files and sockets that the process may have open. */
+export function descriptorsMax(): number {
   try {
     const limits = readFileSync("/proc/self/limits", "latin1");
     return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 2_560);

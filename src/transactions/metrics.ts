@@ -18,7 +18,7 @@ export class TransactionMetrics {
     return {
       ...this.counters,
       transactions_open: startTimes.length,
-      transactions_oldest_open_ms: Math.round(time - oldest),
+      transactions_oldest_open_seconds: Math.round(time - oldest) / 1_000,
     };
   }
 }

@@ -14,9 +14,9 @@ import { startShop } from "./shop.ts";
 const decisions: Readonly<Record<string, string>> = {
   login: "logIn finishOidcLogin",
   public:
-    "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs whoAmI getAuthority getPeerPort",
+    "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs getRunbook whoAmI getAuthority getPeerPort",
   "describe cluster":
-    "getMetrics getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror listApps describeApp",
+    "getMetrics getKafkaMetrics listAlerts getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror listApps describeApp",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
     addAcls removeAcls setAuthMode createInvitation setUser removeUser
@@ -33,7 +33,8 @@ const decisions: Readonly<Record<string, string>> = {
   "delete topic": "deleteTopic deleteRecords",
   "describe_configs topic": "listConfigs",
   "alter_configs topic": "alterConfigs",
-  "describe_configs cluster": "listQuotas listConnectors describeConnector getConnectorLogs",
+  "describe_configs cluster":
+    "getDiagnostics listQuotas listConnectors describeConnector getConnectorLogs",
   "alter_configs cluster": "alterQuota previewConnector retryConnector",
   "describe group each": "listGroups listSubscriptions",
   "describe_configs group": "listGroupConfigs",

@@ -123,6 +123,15 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
+  "src/monitoring": [
+    "src/broker",
+    "src/cluster",
+    "src/partition",
+    "src/security",
+    "src/sockets",
+    "edge/contract",
+    ".",
+  ],
   "src/dataflow": ["src/journal", "."],
   "src/sockets": ["."],
   "src/tls": ["src/cluster", "src/transport", "src/sockets", "edge/client", "."],
@@ -144,6 +153,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/console": ["edge/client", "edge/contract"],
   "edge/server": [
     "src/push",
+    "src/monitoring",
     "src/sql",
     "src/streams",
     "src/views",
@@ -166,6 +176,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   // The composition root knows everything, and those who start a node know it.
   "src/node": [
     "src/push",
+    "src/monitoring",
     "src/sql",
     "src/views",
     "src/jobs",
@@ -200,6 +211,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/demo": ["src/broker", "src/testing", "edge/client", "."],
   "src/cli": [
+    "src/monitoring",
     "src/sql",
     "src/jobs",
     "src/streams",

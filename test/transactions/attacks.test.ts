@@ -220,12 +220,12 @@ test("metrics tell of a transaction that holds readers up, also after a restart,
   await cluster.world.run(30_000);
   const during = cluster.broker(1).metrics();
   expect(during["transactions_open"]).toBe(1);
-  expect(during["transactions_oldest_open_ms"]).toBeWithin(30_000, 40_000);
+  expect(during["transactions_oldest_open_seconds"]).toBeWithin(30, 40);
   await cluster.world.run(32_000);
   must(await call(({ atomic }) => atomic.commit(commitTo(0, 1))));
   expect(cluster.broker(1).metrics()).toMatchObject({
     transactions_open: 0,
-    transactions_oldest_open_ms: 0,
+    transactions_oldest_open_seconds: 0,
     transactions_committed_total: 1,
     transactions_aborted_total: 1,
     transactions_timed_out_total: 1,

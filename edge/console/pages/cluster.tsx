@@ -8,6 +8,7 @@ import { TransferLeader } from "../actions/transfer.tsx";
 import { go, href, param } from "../address.ts";
 import { counted, duration, exact } from "../format.ts";
 import { actionHref } from "../parts/action-dialog.tsx";
+import { AlertList } from "../parts/alerts.tsx";
 import {
   Fact,
   Missing,
@@ -68,6 +69,7 @@ export function ClusterPage() {
         )}
       </header>
       <Pending answer={answer} />
+      <AlertList />
       <Table
         label="Regions"
         columns={regionColumns}

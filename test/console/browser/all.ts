@@ -25,5 +25,6 @@ if (chromiumPath === null) {
   await import("./docs.ts");
   await import("./hostile.ts");
   await import("./failures.ts");
+  await import("./alerts.ts");
   await import("./scale.ts");
 }

@@ -1,0 +1,70 @@
+// For those who watch a cluster: Kafka's metric names, alerts and their runbook, what goes into a bug report.
+//
+// Left to others: all of the content (src/monitoring), /metrics itself (metrics.ts).
+
+import { Fault } from "../../src/errors.ts";
+import type { Monitor } from "../../src/monitoring/monitor.ts";
+import { mediaTypes } from "../contract/names.ts";
+import { reachedAt } from "./request-context.ts";
+import { respond } from "./response-headers.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+const shared = {
+  method: "GET",
+  action: "describe",
+  resource: "cluster",
+  query: {},
+  headers: {},
+} as const;
+
+export const monitoringRoutes: readonly Route[] = [
+  route({
+    ...shared,
+    id: "getKafkaMetrics",
+    path: "/metrics/kafka",
+    summary: "This node's share of the cluster, under the names that Kafka's boards read",
+    answers: { 200: { description: "The metrics", shape: null, mediaType: mediaTypes.metrics } },
+    async handle(call) {
+      const page = await (await monitorOf(call)).kafkaPage();
+      return respond(call.context, { status: 200, type: mediaTypes.metrics }, page);
+    },
+  }),
+  route({
+    ...shared,
+    id: "listAlerts",
+    path: "/v1/alerts",
+    summary: "What is wrong in the cluster now, and what to do",
+    answers: { 200: { description: "As of the last five seconds", shape: "Alerts" } },
+    handle: async (call) =>
+      call.json(200, await (await monitorOf(call)).alerts(reachedAt(call.context))),
+  }),
+  route({
+    ...shared,
+    id: "getRunbook",
+    path: "/docs/alerts",
+    summary: "What each alert means, and what to do",
+    resource: "public",
+    answers: { 200: { description: "HTML", shape: null, mediaType: mediaTypes.html } },
+    async handle(call) {
+      const { runbookPage, runbookPolicy } = await import("./runbook-page.ts");
+      call.setHeader("content-security-policy", runbookPolicy);
+      return respond(call.context, { status: 200, type: mediaTypes.html }, runbookPage);
+    },
+  }),
+  route({
+    ...shared,
+    id: "getDiagnostics",
+    path: "/v1/diagnostics",
+    summary: "This node's options and the end of its log, without secrets",
+    action: "describe_configs",
+    answers: { 200: { description: "For a bug report", shape: "Diagnostics" } },
+    handle: async (call) =>
+      call.json(200, (await call.services.options.diagnostics?.()) ?? { options: {}, log: [] }),
+  }),
+];
+
+function monitorOf({ services: { options } }: RouteContext): Promise<Monitor> {
+  if (options.monitor === undefined) throw new Fault("not_found", "This door has no node to watch");
+  return options.monitor();
+}

@@ -1,0 +1,152 @@
+// rivulet doctor: every node checked from where the operator stands, one line a check.
+//
+// Promise: nothing is changed; it works without a majority. Left to others: what metrics say (monitoring/checks.ts).
+
+import { connect } from "node:net";
+import { parseAddress } from "../address.ts";
+import { checkMetrics, type CheckResult } from "../monitoring/checks.ts";
+import { readPage } from "../monitoring/samples.ts";
+import type { AlertsAnswer } from "./alerts.ts";
+import type { Target } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { plural, tableLines } from "./format.ts";
+import {
+  askAt,
+  askCluster,
+  targetOf,
+  type VisitedCluster,
+  type VisitedNode,
+} from "./node-visits.ts";
+
+/** `node` null: of the cluster as a whole. */
+export type Examined = CheckResult & { readonly node: number | null };
+
+const connectMs = 3_000;
+
+export async function doctor({ options, terminal }: Invocation): Promise<number> {
+  const results = await examine(options, await askCluster(options));
+  await terminal.out(`${options.json ? JSON.stringify({ items: results }) : forPerson(results)}\n`);
+  return Number(results.some(({ verdict }) => verdict === "fail"));
+}
+
+export async function examine(
+  target: Target,
+  cluster: VisitedCluster,
+): Promise<readonly Examined[]> {
+  const ofNodes = cluster.nodes.map(async (node) => {
+    const results = await Promise.all([
+      checkNode(targetOf(target, cluster, node)),
+      checkPorts(node),
+    ]);
+    return results.flat().map((result) => ({ node: node.nodeId, ...result }));
+  });
+  const ofCluster = [...checkMembers(cluster.nodes), ...(await checkAlerts(target))];
+  const all = (await Promise.all(ofNodes)).flat();
+  return [...ofCluster.map((result) => ({ node: null, ...result })), ...all];
+}
+
+/** `trouble` null: it is well. */
+function resultOf(
+  { check, found }: Pick<CheckResult, "check" | "found">,
+  trouble: readonly [verdict: "warn" | "fail", advice: string] | null,
+): CheckResult {
+  if (trouble === null) return { check, verdict: "ok", found };
+  return { check, verdict: trouble[0], found, advice: trouble[1] };
+}
+
+function checkMembers(nodes: readonly VisitedNode[]): readonly CheckResult[] {
+  const down = nodes.filter(({ state }) => state === "down").map(({ nodeId }) => nodeId);
+  const versions = [...new Set(nodes.map(({ version }) => version))];
+  const away = down.length === 0 ? "none down" : `down: ${down.join(", ")}`;
+  const pair = nodes.length === 2 ? (["warn", "Two cannot lose one: add a third"] as const) : null;
+  return [
+    resultOf(
+      { check: "nodes", found: `${nodes.length}, ${away}` },
+      down.length > 0 ? ["fail", "See NodeDown at /docs/alerts"] : pair,
+    ),
+    resultOf(
+      { check: "versions", found: versions.join(", ") },
+      versions.length > 1 ? ["warn", "Finish the upgrade: rivulet cluster upgrade --plan"] : null,
+    ),
+  ];
+}
+
+async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {
+  const told = await askAt(target, "/v1/alerts");
+  if (!told.ok) return [];
+  const { items, webhook } = JSON.parse(told.text) as AlertsAnswer;
+  const names = [...new Set(items.map(({ name }) => name))];
+  const pages = items.some(({ severity, state }) => severity === "page" && state === "firing");
+  const found = names.join(", ") || (webhook ? "none" : "none; this node has no --alert-webhook");
+  const advice = "rivulet alerts says what to do";
+  const trouble = items.length === 0 ? null : ([pages ? "fail" : "warn", advice] as const);
+  return [resultOf({ check: "alerts", found }, trouble)];
+}
+
+async function checkNode(target: Target): Promise<readonly CheckResult[]> {
+  const [ready, page] = await Promise.all([askAt(target, "/readyz"), askAt(target, "/metrics")]);
+  if (!ready.ok) {
+    const advice = "Start it. If it runs, look at its firewall and its --advertise-http";
+    return [resultOf({ check: "ready", found: ready.why.split("\n")[0] }, ["fail", advice])];
+  }
+  const { reason } = JSON.parse(ready.text) as { readonly reason: string | null };
+  const state = resultOf(
+    { check: "ready", found: reason ?? `at ${target.url}` },
+    reason === null ? null : ["fail", "See NodeNotReady at /docs/alerts"],
+  );
+  if (page.ok) return [state, ...checkMetrics(readPage(page.text))];
+  const advice = "Use an API key that may describe the cluster: local.key opens only its own node";
+  return [state, resultOf({ check: "metrics", found: page.why.split("\n")[0] }, ["warn", advice])];
+}
+
+function checkPorts({ kafka, peer }: VisitedNode): Promise<readonly CheckResult[]> {
+  const ports = [
+    ["Kafka port", kafka, "Kafka's clients are sent there: see its firewall and --kafka-advertise"],
+    [
+      "peer port",
+      peer,
+      "Fine if this machine is outside the nodes' network; else see its firewall",
+    ],
+  ] as const;
+  const tried = ports.flatMap(([check, address, advice]) =>
+    address === null
+      ? []
+      : refusalAt(address).then((why) =>
+          why === null
+            ? resultOf({ check, found: address }, null)
+            : resultOf({ check, found: `${address}: ${why}` }, ["warn", advice]),
+        ),
+  );
+  return Promise.all(tried);
+}
+
+/** null: a connection is taken. */
+function refusalAt(text: string): Promise<string | null> {
+  const address = parseAddress(text);
+  if (address === null) return Promise.resolve("no address");
+  return new Promise((resolve) => {
+    const socket = connect({ host: address.host, port: address.port, timeout: connectMs });
+    const end = (why: string | null): void => {
+      socket.destroy();
+      resolve(why);
+    };
+    socket.on("connect", () => end(null));
+    socket.on("timeout", () => end("no answer"));
+    socket.on("error", (fault: NodeJS.ErrnoException) => end(fault.code ?? fault.message));
+  });
+}
+
+function forPerson(results: readonly Examined[]): string {
+  const rows = results.flatMap(({ node, check, verdict, found, advice }) => [
+    [
+      verdict === "ok" ? "ok" : verdict.toUpperCase(),
+      node ? `node ${node}` : "cluster",
+      check,
+      found,
+    ],
+    ...(advice === undefined ? [] : [["", "", "", `-> ${advice}`]]),
+  ]);
+  const count = (wanted: string) => results.filter(({ verdict }) => verdict === wanted).length;
+  const sum = `${plural(count("fail"), "failure")}, ${plural(count("warn"), "warning")}`;
+  return [...tableLines(rows), "", sum].join("\n");
+}

@@ -1,0 +1,30 @@
+// Options of alerts: rows of the one table (options.ts).
+
+import type { Option } from "./option.ts";
+
+const flag = { env: null, kind: "flag", default: false, unit: "" } as const;
+
+export const monitoringOptions = {
+  alertWebhook: {
+    flag: "alert-webhook",
+    env: "RIVULET_ALERT_WEBHOOK",
+    kind: "text",
+    default: null,
+    unit: "URL",
+    why: "Called when an alert begins or ends: Slack's, Alertmanager's or your own. If the URL is a secret, use the variable",
+  },
+  alertRules: {
+    flag: "alert-rule",
+    env: "RIVULET_ALERT_RULE",
+    kind: "list",
+    default: null,
+    unit: "CHANGE",
+    why: "Change an alert rule: NAME=off, NAME.threshold=600, NAME.for=5m or NAME.severity=page",
+  },
+  prometheus: { ...flag, flag: "prometheus", why: "Print the rules as a file for Prometheus" },
+  sendTest: {
+    ...flag,
+    flag: "send-test",
+    why: "Send one made-up alert, and its end, to the webhook",
+  },
+} as const satisfies Record<string, Option>;

@@ -1,0 +1,316 @@
+// One table of alert rules: the node evaluates it, Prometheus' rule file and the runbook are printed from it.
+//
+// A rule says what is broken for users, not what is busy. "page": somebody must get up. "ticket": it can wait for the morning.
+// One fault is one alert: a rule is silent at a node that has a graver cause to tell of (`unless`).
+
+import { delta, increase, now, percent, predicted, type Term } from "./terms.ts";
+
+export interface Condition {
+  readonly term: Term;
+  readonly is: ">" | "<";
+  readonly threshold: number;
+}
+
+export interface Rule extends Condition {
+  /** Prometheus and the webhook put "Rivulet" before it. */
+  readonly name: string;
+  readonly severity: "page" | "ticket";
+  /** The label that tells its alerts apart; left out: there is one for the cluster. */
+  readonly by?: string;
+  /** It must hold at every node, not only at one. */
+  readonly atEveryNode?: true;
+  /** Must hold too, of the same series, for it to begin. */
+  readonly also?: Condition;
+  /** Metrics of a whole node: while one is 1, what that node tells does not count. */
+  readonly unless?: readonly string[];
+  readonly forSeconds: number;
+  /** {value} is the term's, rounded; {LABEL} is what `by` names. */
+  readonly summary: string;
+  /** For the runbook: what it means to users, and what to do, in order. Commands stand in backticks. */
+  readonly meaning: string;
+  readonly steps: readonly string[];
+}
+
+const minutes = 60;
+const hours = 3_600;
+const isSet = (metric: string): Condition => ({ term: now(metric), is: ">", threshold: 0 });
+const noMajority = "rivulet_majority_lost";
+const diskFull = "rivulet_disk_full";
+
+export const rules: readonly Rule[] = [
+  {
+    name: "MajorityLost",
+    severity: "page",
+    ...isSet(noMajority),
+    atEveryNode: true,
+    forSeconds: 30,
+    summary: "No majority of the nodes can be reached: writes have stopped",
+    meaning:
+      "Writes and consumer groups wait or are refused. Nothing that was acknowledged is lost, and all goes on by itself when a majority runs again.",
+    steps: [
+      "Run `rivulet cluster status` with the `--url` of each node. If others answer and see each other, only the node that called is cut off: mend its network.",
+      "Start the nodes that are down, each with its usual command and its own data folder. Do not empty a folder.",
+      "Only if their disks are gone for good: `rivulet cluster recover` shows what is left, and changes nothing without `--accept-loss`.",
+    ],
+  },
+  {
+    name: "NodeDown",
+    severity: "page",
+    ...isSet("rivulet_peer_down"),
+    by: "node",
+    unless: [noMajority],
+    forSeconds: 1 * minutes,
+    summary: "Node {node} is down",
+    meaning:
+      "The others have taken over, and clients are served. In a cluster of three, one more loss stops all writes.",
+    steps: [
+      "`rivulet cluster status` shows its address. Read the end of its log there (`journalctl -u rivulet`, `docker logs`).",
+      "Start it with its usual command. It catches up by itself.",
+      "If it runs, the others cannot reach its peer port: `rivulet doctor` tries every port.",
+      "If its disk is gone, start a new one with `--replace` and its id, and `--join` and the URL of another node.",
+    ],
+  },
+  {
+    name: "PartitionsOffline",
+    severity: "page",
+    ...isSet("rivulet_partitions_offline"),
+    unless: [noMajority, diskFull],
+    forSeconds: 1 * minutes,
+    summary: "Partitions without a leader: {value}",
+    meaning:
+      "They can be neither written nor read. Half or more of their replicas are down, full or damaged; a topic with one replica is offline with its node.",
+    steps: [
+      "`rivulet cluster status` names the partitions and the nodes that are down. Start those nodes.",
+      "If all nodes run, `rivulet doctor` shows which disk is full or damaged.",
+      "Only if the replicas are gone for good: `rivulet cluster recover` shows what is left.",
+    ],
+  },
+  {
+    name: "DiskFull",
+    severity: "page",
+    ...isSet(diskFull),
+    by: "instance",
+    forSeconds: 30,
+    summary: "The disk of {instance} is full",
+    meaning:
+      "The node takes no more records, and loses none. Writes go on where a majority of the replicas has room, but the other disks may be nearly as full.",
+    steps: [
+      "Grow the volume, or delete something else on it. Never delete a file in the data folder. The node notices room within seconds.",
+      "Or keep less: the console's list of topics shows the largest, and `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good.",
+      "`rivulet doctor` shows the room on the other nodes.",
+    ],
+  },
+  {
+    name: "NodeNotReady",
+    severity: "page",
+    term: now("rivulet_ready"),
+    is: "<",
+    threshold: 1,
+    by: "instance",
+    unless: [noMajority, diskFull],
+    forSeconds: 2 * minutes,
+    summary: "{instance} runs, but takes no requests",
+    meaning:
+      "Its disk has failed or stands still, or it cannot follow the cluster. The other nodes serve as long as they are a majority.",
+    steps: [
+      "`rivulet status` with its `--url` says why in one sentence.",
+      "If that names the storage, look at the disk (`dmesg`), mend it, and restart the node.",
+      "If it names a version, upgrade the node.",
+    ],
+  },
+  {
+    name: "RecordsDamaged",
+    severity: "page",
+    ...isSet("rivulet_replicas_with_damage"),
+    by: "instance",
+    forSeconds: 5 * minutes,
+    summary: "{instance} has damaged records that no other node has replaced",
+    meaning:
+      "Damaged records are never served. A node fetches them again from another replica; here it could not, so this may be the only copy.",
+    steps: [
+      "`rivulet status` with its `--url` names the partition, and its log the offsets.",
+      "If other replicas are down, start their nodes: the damage is then mended by itself.",
+      "If there is no other replica, stop the node, copy its folder, and run `rivulet verify` on it. What it names must come from a backup.",
+    ],
+  },
+  {
+    name: "ConsumerLosingRecords",
+    severity: "page",
+    term: now("rivulet_group_retention_used_ratio"),
+    is: ">",
+    threshold: 0.8,
+    also: isSet("rivulet_group_members"),
+    by: "group",
+    forSeconds: 5 * minutes,
+    summary: "Retention is about to delete records that group {group} has not read",
+    meaning:
+      "The oldest record that it has not read has used up four fifths of the topic's retention.ms. Once that is deleted, the group skips it.",
+    steps: [
+      "`rivulet groups describe GROUP` shows the topic. Gain time first: `rivulet topics alter TOPIC --set retention.ms=1209600000` keeps two weeks.",
+      "Then go on as for ConsumerBehind.",
+    ],
+  },
+  {
+    name: "ConsumerBehind",
+    severity: "ticket",
+    term: now("rivulet_group_lag_seconds"),
+    is: ">",
+    threshold: 5 * minutes,
+    also: { term: delta("rivulet_group_lag_seconds", 2 * minutes), is: ">", threshold: 0 },
+    by: "group",
+    forSeconds: 2 * minutes,
+    summary: "Group {group} is {value} seconds behind, and falls further back",
+    meaning:
+      "Its consumers are gone, stuck, or slower than the writers. Nothing is lost while the records are within retention.",
+    steps: [
+      "Open the group in the console, which says why, or run `rivulet groups describe GROUP`.",
+      "No members: start the application. A group that nobody needs any more: `rivulet groups delete GROUP`.",
+      "One partition stands still: its consumer fails at one record. Read that application's log.",
+      "All move, but slowly: add consumers, up to one for each partition.",
+    ],
+  },
+  {
+    name: "SubscriptionFailing",
+    severity: "ticket",
+    term: now("rivulet_subscription_failing_seconds"),
+    is: ">",
+    threshold: 5 * minutes,
+    by: "subscription",
+    forSeconds: 0,
+    summary: "Subscription {subscription} has been failing for {value} seconds",
+    meaning:
+      "Its target is down or refuses. Records wait and are tried again; with a limit of attempts they become dead letters, or are skipped.",
+    steps: [
+      "`rivulet subscriptions attempts NAME` shows what the target answered.",
+      "Mend the target, then try it: `rivulet subscriptions test NAME`. Delivery goes on by itself.",
+      "If that takes long, spend no attempts meanwhile: `rivulet subscriptions pause NAME`.",
+    ],
+  },
+  {
+    name: "DiskFullSoon",
+    severity: "ticket",
+    term: predicted("rivulet_disk_free_bytes", { seconds: 1 * hours, ahead: 6 * hours }),
+    is: "<",
+    threshold: 0,
+    by: "instance",
+    unless: [diskFull],
+    forSeconds: 15 * minutes,
+    summary: "The disk of {instance} will be full within six hours",
+    meaning: "That is, if it goes on filling as in the last hour. Nothing is refused yet.",
+    steps: [
+      "The console's list of topics shows which one grows. If that is a mistake, stop its writer.",
+      "Grow the volume, lower retention.ms or retention.bytes, or add a node: `rivulet cluster add`.",
+    ],
+  },
+  {
+    name: "DiskUnreliable",
+    severity: "ticket",
+    term: increase("rivulet_journal_damaged_rows_met_total", 1 * hours),
+    is: ">",
+    threshold: 0,
+    by: "instance",
+    forSeconds: 0,
+    summary: "The disk of {instance} gave back other bytes than were written",
+    meaning:
+      "The node noticed, served none of them, and fetches them again from another replica. A disk that did it once does it again.",
+    steps: [
+      "Look at the disk (`dmesg`, `smartctl`).",
+      "To replace it, move everything off the node first: `rivulet cluster drain NODE`.",
+    ],
+  },
+  {
+    name: "ReplicaBehind",
+    severity: "ticket",
+    term: now("rivulet_peer_lag_seconds"),
+    is: ">",
+    threshold: 1 * minutes,
+    by: "node",
+    forSeconds: 10 * minutes,
+    summary: "Node {node} runs, but is {value} seconds behind the leaders",
+    meaning: "Clients notice nothing yet. If another node fails, writes wait for this one.",
+    steps: [
+      "After a long stop it is catching up: the lag in the console's cluster page falls. Wait.",
+      "Otherwise `rivulet doctor` shows whether its disk is slow or full, or the way to it long.",
+    ],
+  },
+  {
+    name: "WritesRefused",
+    severity: "ticket",
+    term: percent(["rivulet_produce_refused_total", "rivulet_produce_batches_total"], 5 * minutes),
+    is: ">",
+    threshold: 1,
+    unless: [noMajority, diskFull, "rivulet_partitions_offline"],
+    forSeconds: 10 * minutes,
+    summary: "A node refuses {value}% of the batches that it is sent",
+    meaning:
+      "Most often a writer sends what its topic does not take: too large, against its schema, or on a condition that does not hold.",
+    steps: [
+      "`rivulet_topic_appends_refused_total` in /metrics names the topic.",
+      "Each refusal tells its writer why: read that application's log.",
+    ],
+  },
+  {
+    name: "CertificateEnding",
+    severity: "ticket",
+    term: now("rivulet_tls_certificate_expires_seconds"),
+    is: "<",
+    threshold: 7 * 24 * hours,
+    by: "instance",
+    forSeconds: 1 * hours,
+    summary: "A certificate of {instance} ends within a week",
+    meaning: "From then on clients and other nodes refuse to connect to it.",
+    steps: [
+      "Certificates of your own: replace the files. The node reads them again without a restart.",
+      "Those of `--secure` renew themselves: the node's log says why this one does not.",
+    ],
+  },
+  {
+    name: "ClockWrong",
+    severity: "ticket",
+    ...isSet("rivulet_clock_fault"),
+    by: "instance",
+    forSeconds: 5 * minutes,
+    summary: "The clock of {instance} is off by more than a minute",
+    meaning: "Nothing expires by that clock, so the disk may fill.",
+    steps: ["Switch on time synchronization on that machine (`timedatectl set-ntp true`)."],
+  },
+  {
+    name: "MaintenanceForgotten",
+    severity: "ticket",
+    ...isSet("rivulet_peer_maintenance"),
+    by: "node",
+    forSeconds: 4 * hours,
+    summary: "Node {node} has been drained for hours",
+    meaning: "It leads nothing, and nobody is woken when it is down.",
+    steps: [
+      "If the work on it is done: `rivulet cluster undrain NODE`.",
+      "If it is not to come back: `rivulet cluster remove NODE`.",
+    ],
+  },
+  {
+    name: "Unreachable",
+    severity: "page",
+    term: now('up{job=~"rivulet.*"}'),
+    is: "<",
+    threshold: 1,
+    atEveryNode: true,
+    forSeconds: 1 * minutes,
+    summary: "Prometheus reaches no node of the cluster",
+    meaning:
+      "All nodes are down, or only the way to them. Only Prometheus can raise this: where no node runs, none calls a webhook.",
+    steps: [
+      "Prometheus' page of targets says why: no connection, a certificate, or a key that was revoked.",
+      "Run `rivulet status` on a node's machine. Start the nodes that are down, in any order.",
+    ],
+  },
+];
+
+/** The rule's summary with each {NAME} replaced. */
+export function summaryOf({ summary }: Rule, textOf: (name: string) => string): string {
+  return summary.replaceAll(/\{(\w+)\}/g, (_, name: string) => textOf(name));
+}
+
+/** Where a node at `url` tells what to do. */
+export function runbookUrl(url: string, name: string): string {
+  return `${url}/docs/alerts#${name.toLowerCase()}`;
+}

@@ -1,0 +1,35 @@
+// The runbook: what each alert means and what to do, from the table of rules. Every node serves it at /docs/alerts, and
+// the project's pages have the same as Markdown, for when none runs.
+
+import type { Rule } from "./rules.ts";
+import { timeOf } from "./terms.ts";
+
+export const runbookTitle = "Alerts: what to do";
+
+export const runbookOpening = [
+  "Find your alert below. A page needs somebody now; a ticket can wait for the morning. An alert ends by itself when its cause is gone.",
+  "Commands ask the node at 127.0.0.1:7480; name another by `--url`. Where keys are needed, add `--token-file DIR/local.key` on a node's machine, DIR being its data folder. `rivulet alerts` shows what fires now, and `rivulet doctor` checks every node. To ask for help, attach what `rivulet bundle` prints.",
+];
+
+/** "Page, after 30s." */
+export function urgencyOf({ severity, forSeconds }: Rule): string {
+  const when = forSeconds === 0 ? "at once" : `after ${timeOf(forSeconds)}`;
+  return `${severity === "page" ? "Page" : "Ticket"}, ${when}.`;
+}
+
+/** Its summary without particulars: "Node NODE is down". */
+export function headlineOf({ summary }: Rule): string {
+  return summary.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
+    name === "value" ? "N" : name.toUpperCase(),
+  );
+}
+
+export function runbookMarkdown(rules: readonly Rule[]): string {
+  const parts = rules.flatMap((rule) => [
+    `## ${rule.name}`,
+    `**${headlineOf(rule)}.** ${urgencyOf(rule)}`,
+    rule.meaning,
+    rule.steps.map((step, i) => `${i + 1}. ${step}`).join("\n"),
+  ]);
+  return `${[`# ${runbookTitle}`, ...runbookOpening, ...parts].join("\n\n")}\n`;
+}

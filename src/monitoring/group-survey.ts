@@ -1,0 +1,104 @@
+// How far the consumer groups are behind that this node coordinates: each group of a cluster is told by one node.
+//
+// Promise: whoever asks has an answer within waitMs, whatever is down; however often it is asked, a large survey is made
+// seldom, at the least once a minute. Left to others: what lag is (broker/group-overview.ts).
+
+import type { Broker } from "../broker/broker.ts";
+import { groupOverview, type GroupOverview } from "../broker/group-overview.ts";
+import type { World } from "../world.ts";
+import { samplesOf, type Sample } from "./samples.ts";
+
+/** Clients choose groups' names, and each is a series: of more, the first by name are told. */
+const groupsMax = 1_000;
+const groupsAtOnce = 16;
+/** Prometheus gives a scrape ten seconds. */
+const waitMs = 3_000;
+/** A survey is told again for so long for each partition in it, which may have cost a read. */
+const restMsEach = 2;
+const restMsMax = 60_000;
+
+export interface SurveyedGroups {
+  /** Coordinated here, told of or not. */
+  readonly count: number;
+  readonly groups: readonly GroupLag[];
+}
+
+export interface GroupLag extends Pick<GroupOverview, "partitions" | "lag" | "lagMs"> {
+  readonly groupId: string;
+  readonly members: number;
+}
+
+interface SurveyParts {
+  readonly broker: Broker;
+  readonly world: World;
+}
+
+export class GroupSurvey {
+  readonly #parts: SurveyParts;
+  #last: SurveyedGroups = { count: 0, groups: [] };
+  #underWay: Promise<void> | null = null;
+  #restsUntil = 0;
+
+  constructor(parts: SurveyParts) {
+    this.#parts = parts;
+  }
+
+  /** A fresh survey, or the one before while that takes long. Never rejects. */
+  async read(): Promise<SurveyedGroups> {
+    const { world } = this.#parts;
+    if (world.monotonic() < this.#restsUntil) return this.#last;
+    this.#underWay ??= this.#survey().finally(() => (this.#underWay = null));
+    const late = Promise.withResolvers<void>();
+    const timer = world.setTimer(waitMs, late.resolve);
+    await Promise.race([this.#underWay, late.promise]);
+    timer.cancel();
+    return this.#last;
+  }
+
+  async #survey(): Promise<void> {
+    const { world } = this.#parts;
+    this.#last = await surveyGroups(this.#parts).catch(() => ({ count: 0, groups: [] }));
+    const size = this.#last.groups.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0);
+    this.#restsUntil = world.monotonic() + Math.min(size * restMsEach, restMsMax);
+  }
+}
+
+async function surveyGroups(parts: SurveyParts): Promise<SurveyedGroups> {
+  const listed = await parts.broker.groups.list({ where: "here" });
+  const names = "ok" in listed ? [] : listed.map(({ groupId }) => groupId).sort();
+  const wanted = names.slice(0, groupsMax);
+  const groups: GroupLag[] = [];
+  for (let at = 0; at < wanted.length; at += groupsAtOnce) {
+    const some = wanted.slice(at, at + groupsAtOnce);
+    groups.push(...(await Promise.all(some.map((groupId) => lagOf(parts, groupId)))).flat());
+  }
+  return { count: names.length, groups };
+}
+
+async function lagOf(parts: SurveyParts, groupId: string): Promise<readonly GroupLag[]> {
+  const overview = await groupOverview(parts, groupId);
+  if ("ok" in overview) return [];
+  const { members, partitions, lag, lagMs } = overview;
+  return [{ groupId, members: members.length, partitions, lag, lagMs }];
+}
+
+export function groupSamples(broker: Broker, { count, groups }: SurveyedGroups): readonly Sample[] {
+  const ofGroup = (group: GroupLag): readonly Sample[] => {
+    const { groupId, members, lag, lagMs } = group;
+    const timed = {
+      rivulet_group_lag_seconds: (lagMs ?? 0) / 1_000,
+      rivulet_group_retention_used_ratio: retentionUsed(broker, group),
+    };
+    const values = { rivulet_group_members: members, rivulet_group_lag_records: lag };
+    return samplesOf({ ...values, ...(lagMs === null ? {} : timed) }, { group: groupId });
+  };
+  return [...samplesOf({ rivulet_groups: count }), ...groups.flatMap(ofGroup)];
+}
+
+/** The age of an unread record over the age at which it is deleted, the worst of all partitions. */
+function retentionUsed({ topics }: Broker, { partitions }: GroupLag): number {
+  return partitions.reduce((most, { topic, lagMs }) => {
+    const retentionMs = topics.named(topic)?.retentionMs ?? 0;
+    return retentionMs > 0 ? Math.max(most, (lagMs ?? 0) / retentionMs) : most;
+  }, 0);
+}

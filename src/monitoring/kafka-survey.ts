@@ -1,0 +1,119 @@
+// This node's share of the cluster, for /metrics/kafka: shared out so that the pages of all nodes add up.
+//
+//   a replica, a topic's traffic    every node its own, as Kafka's brokers do
+//   a partition                     its leader; without one, the first of its nodes that runs
+//   a group                         its coordinator
+//   the cluster                     the running node with the lowest id: also when there is no controller
+//
+// Promise: no idle partition is woken. Left to others: names (kafka-names.ts).
+
+import type { GroupPartition } from "../broker/group-overview.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
+import type { Topic } from "../broker/topics.ts";
+import type { PartitionReport } from "../partition/report.ts";
+import type { GroupLag } from "./group-survey.ts";
+import { allTopics, offlinePartitions } from "./node-samples.ts";
+
+export interface Place {
+  readonly topic: Topic;
+  readonly partition: number;
+}
+
+export interface ToldPartition extends Place {
+  /** null: it sleeps, or is offline. */
+  readonly leader: number | null;
+  /** The preferred leader first. */
+  readonly replicas: readonly number[];
+  readonly inSync: number;
+}
+
+/** What there are samples of, by kind. */
+export interface Subjects {
+  readonly node: {
+    readonly isReady: boolean;
+    readonly isController: boolean;
+    readonly replicas: number;
+    readonly partitions: readonly ToldPartition[];
+    readonly groups: readonly GroupLag[];
+  };
+  readonly traffic: Topic;
+  readonly replica: Place;
+  readonly partition: ToldPartition;
+  readonly group: GroupLag;
+  readonly position: GroupPartition & { readonly groupId: string };
+  readonly groupTopic: { readonly groupId: string; readonly topic: string; readonly lag: number };
+  readonly cluster: {
+    readonly nodes: number;
+    readonly topics: readonly Topic[];
+    readonly offline: number;
+  };
+  readonly topic: Topic;
+  readonly member: { readonly nodeId: number; readonly kafka: string | null };
+}
+
+export type KafkaSurvey = { readonly [Kind in keyof Subjects]: readonly Subjects[Kind][] };
+
+export async function surveyForKafka(
+  broker: LocalBroker,
+  groups: readonly GroupLag[],
+): Promise<KafkaSurvey> {
+  const { controller, nodeId } = broker.forMonitoring;
+  const topics = allTopics(broker.forMonitoring.topics);
+  const held = topics
+    .flatMap((topic) => topic.state.assignments.map((_, partition) => ({ topic, partition })))
+    .filter((place) => replicasOf(place).includes(nodeId));
+  const partitions = await ownPartitions(broker, held);
+  const running = broker.cluster.nodes().filter(({ state }) => state === "up");
+  const isFirst = running[0]?.nodeId === nodeId;
+  const offline = topics.reduce((sum, topic) => sum + offlinePartitions(broker, topic), 0);
+  const state = { isReady: broker.status().ready, isController: controller.leads };
+  return {
+    node: [{ ...state, replicas: held.length, partitions, groups }],
+    traffic: topics,
+    replica: held,
+    partition: partitions,
+    group: groups,
+    position: groups.flatMap(({ groupId, partitions: own }) =>
+      own.map((one) => ({ ...one, groupId })),
+    ),
+    groupTopic: groups.flatMap(byTopic),
+    cluster: isFirst ? [{ nodes: running.length, topics, offline }] : [],
+    topic: isFirst ? topics : [],
+    member: isFirst ? running : [],
+  };
+}
+
+async function ownPartitions(
+  broker: LocalBroker,
+  held: readonly Place[],
+): Promise<readonly ToldPartition[]> {
+  const { logs, nodeId } = broker.forMonitoring;
+  const runs = (id: number | null): boolean => id !== null && broker.cluster.reaches(id);
+  const logIdOf = ({ topic, partition }: Place): string => topic.logId(partition);
+  const candidates = held.filter((place) => {
+    const leader = place.topic.leaderOf(place.partition);
+    return (runs(leader) ? leader : replicasOf(place).find(runs)) === nodeId;
+  });
+  // A replica that is not open does not know that another one leads.
+  const reports = await logs.reports(candidates.map(logIdOf));
+  const inSyncOf = (place: Place, report: PartitionReport | undefined): readonly number[] =>
+    report?.members.filter(({ inSync }) => inSync).map((one) => one.nodeId) ?? replicasOf(place);
+  return candidates
+    .map((place) => {
+      const report = reports.get(logIdOf(place));
+      // Raft takes a dead replica of an idle partition for one that has everything; a person does not.
+      const inSync = inSyncOf(place, report).filter(runs).length;
+      return { ...place, leader: report?.leader ?? null, replicas: replicasOf(place), inSync };
+    })
+    .filter(({ leader }) => leader === null || leader === nodeId);
+}
+
+function replicasOf({ topic, partition }: Place): readonly number[] {
+  return topic.state.assignments[partition].map(({ nodeId }) => nodeId);
+}
+
+function byTopic({ groupId, partitions }: GroupLag): readonly Subjects["groupTopic"][] {
+  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, own]) => {
+    return { groupId, topic, lag: own.reduce((sum, { lag }) => sum + lag, 0) };
+  });
+}

@@ -1,0 +1,57 @@
+import { expect, test } from "bun:test";
+import type { Alert } from "../../src/monitoring/alerts/alert-book.ts";
+import { Webhook } from "../../src/monitoring/alerts/webhook.ts";
+import { systemWorld } from "../../src/world.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import { Receiver } from "./receiver.ts";
+
+const sender = { clusterId: "c1", url: "http://n1:7480" };
+const alert: Alert = {
+  key: "ConsumerBehind <!channel>",
+  name: "ConsumerBehind",
+  severity: "ticket",
+  labels: { group: "<!channel>" },
+  summary: "Group <!channel> is behind",
+  startsAt: 0,
+  endsAt: null,
+  notedAt: 0,
+};
+
+test("a call is Alertmanager's, with a text for Slack in which a name can call nobody", async () => {
+  using receiver = new Receiver();
+  const webhook = new Webhook(receiver.url, systemWorld);
+  expect(await webhook.send([alert], sender)).toBeNull();
+  webhook.close();
+  const runbook_url = "http://n1:7480/docs/alerts#consumerbehind";
+  expect(receiver.calls).toMatchObject([
+    {
+      text: `TICKET: Group &lt;!channel&gt; is behind. What to do: ${runbook_url}\nRivulet cluster c1`,
+      version: "4",
+      status: "firing",
+      commonLabels: { alertname: "RivuletConsumerBehind", cluster: "c1", group: "<!channel>" },
+      alerts: [{ startsAt: "1970-01-01T00:00:00.000Z", annotations: { runbook_url } }],
+    },
+  ]);
+});
+
+test("the URL's password goes as Basic, and no failure tells it or the path", async () => {
+  const seen: (string | null)[] = [];
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ headers }) => (
+      seen.push(headers.get("authorization")),
+      new Response("", { status: 403 })
+    ),
+  });
+  const host = `127.0.0.1:${server.port}`;
+  const ran = await runLine(`alerts --send-test --alert-webhook http://ann:p%40ss@${host}/T0/B1`);
+  expect([ran.code, ran.err.trim()]).toEqual([1, `rivulet: ${host} answered 403`]);
+  expect(seen).toEqual([`Basic ${btoa("ann:p@ss")}`]);
+});
+
+test("--send-test sends an alert and its end", async () => {
+  using receiver = new Receiver();
+  expect((await runLine(`alerts --send-test --alert-webhook ${receiver.url}`)).code).toBe(0);
+  expect(receiver.heard).toEqual(["firing RivuletTest", "resolved RivuletTest"]);
+});
