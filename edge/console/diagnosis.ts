@@ -86,6 +86,7 @@ export function diagnose(
 ): readonly Finding[] {
   const [worst] = furthestBehind(rows);
   if (worst === undefined || (worst.lagMs ?? 0) < behindMs) return [];
+  if (group.type === "share") return [oldestNotDone(group, worst)];
   const isCommitting = rows.some((row) => !row.standsStill && row.lag > 0 && row.rates?.handled);
   if (group.members.length === 0) return [isCommitting ? noMemberLately(group) : noMember(group)];
   if (worst.memberId === null) return [unassigned(group, worst)];
@@ -102,6 +103,15 @@ export function diagnose(
     ...(isUneven ? [uneven(share, worst, hotKeyOf(last?.records ?? []))] : []),
   ];
 }
+
+/** Workers that lease are no members, and no partition is one worker's. */
+const oldestNotDone = ({ lag }: Group, { topic, partition, offset, lagMs }: Progress): Finding => ({
+  severity: "bad",
+  title: `Offset ${exact(offset ?? 0)} in partition ${partition} of ${topic} is not done`,
+  measured: `It has waited for ${duration(lagMs ?? 0)}. Not done in all: ${counted(lag, "record")}.`,
+  advice:
+    "If few wait, look at that record. If many do, add workers, or look at the subscription under Push.",
+});
 
 const noMember = ({ lag, lagMs }: Group): Finding => ({
   severity: "bad",

@@ -55,6 +55,7 @@ export interface OlderPage extends RecordPage {
 export interface Group extends GroupView {
   readonly epoch: number;
   readonly assignor: string;
+  readonly type?: "classic" | "consumer" | "share";
 }
 export type GroupPartition = Group["partitions"][number];
 

@@ -6,7 +6,8 @@
 import type { HttpAnswer } from "../http/message.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import type { OfTopic, PartitionOffset } from "../../src/broker/groups.ts";
-import { refuse, type Refusal } from "../../src/errors.ts";
+import { shareStateTopic } from "../../src/broker/coordinators.ts";
+import { granted, refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import { GroupMember, mayRead, notReadable, offsetFault } from "./group-member.ts";
 import { askGroup, refusedPlace } from "./group-requests.ts";
@@ -34,9 +35,32 @@ async function storedOffsets(
   call: RouteContext,
   groupId: string,
 ): Promise<readonly OfTopic<PartitionOffset>[] | Refusal> {
+  const shared = await startOffsets(call, groupId);
+  if (shared !== null) return shared;
   const everything = { memberId: null, memberEpoch: -1, topics: null };
   const told = await askGroup(call, { kind: "fetchOffsets", groupId, ...everything });
   return told.ok ? told.topics.filter(({ topic }) => call.shows(topic)) : told;
+}
+
+/** What a share group has in place of committed offsets; null: it is none. */
+async function startOffsets(
+  { services: { broker }, shows }: RouteContext,
+  groupId: string,
+): Promise<readonly OfTopic<PartitionOffset>[] | null> {
+  if (broker.topics.named(shareStateTopic) === null) return null;
+  const progress = await (await broker.shares()).progress(groupId);
+  if (!progress.ok && progress.code === "group_id_not_found") return null;
+  const shown = granted(progress).partitions.filter(({ topic }) => shows(topic));
+  return Array.from(
+    Map.groupBy(shown, ({ topic }) => topic),
+    ([topic, own]) => ({
+      topic,
+      topicId: own[0].topicId,
+      partitions: own.map(({ partition, startOffset: offset }) => {
+        return { partition, offset, leaderEpoch: -1, metadata: "" };
+      }),
+    }),
+  );
 }
 
 type Offset = BodyTypes["CommitOffsets"]["offsets"][number];
@@ -60,12 +84,25 @@ async function commit(
     const member = await GroupMember.of(call, { token });
     return "ok" in member ? member : await member.commit(topics);
   }
+  const isShared = (await startOffsets(call, call.group)) !== null;
+  const refusal = await (isShared ? setStartOffsets : commitAsNobody)(call, topics);
+  if (refusal === null) auditMove(call, topics);
+  return refusal;
+}
+
+async function commitAsNobody(call: RouteContext, topics: readonly OfTopic<PartitionOffset>[]) {
   const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
   const kind = "commitOffsets";
   const told = await askGroup(call, { kind, groupId: call.group, ...nobody, topics });
-  const refusal = told.ok ? refusedPlace(told.topics) : told;
-  if (refusal === null) auditMove(call, topics);
-  return refusal;
+  return told.ok ? refusedPlace(told.topics) : told;
+}
+
+async function setStartOffsets(call: RouteContext, topics: readonly OfTopic<PartitionOffset>[]) {
+  const offsets = topics.flatMap(({ topicId, partitions }) =>
+    partitions.map(({ partition, offset: startOffset }) => ({ topicId, partition, startOffset })),
+  );
+  const told = await (await call.services.broker.shares()).setOffsets(call.group, offsets);
+  return told.ok ? null : told;
 }
 
 /** Offsets were set by somebody who is no member. */
@@ -226,14 +263,22 @@ export async function handleDeleteOffsets(call: OffsetsCall): Promise<HttpAnswer
   const { topic: named = [] } = call.query;
   const forbidden = call.forbiddenTopics("read", named);
   if (forbidden !== null) return call.refuse(forbidden);
-  const stored = await storedOffsets(call, call.group);
+  const shared = await startOffsets(call, call.group);
+  const stored = shared ?? (await storedOffsets(call, call.group));
   if ("ok" in stored) return call.refuse(stored);
   const topics = stored
     .filter(({ topic }) => named.includes(topic))
     .map(({ partitions, ...rest }) => {
       return { ...rest, partitions: partitions.map(({ partition }) => partition) };
     });
-  const told = await askGroup(call, { kind: "deleteOffsets", groupId: call.group, topics });
+  const ids = topics.map(({ topicId }) => topicId);
+  const told =
+    shared === null
+      ? await askGroup(call, { kind: "deleteOffsets", groupId: call.group, topics })
+      : {
+          topics: [],
+          ...(await (await call.services.broker.shares()).deleteOffsets(call.group, ids)),
+        };
   const refusal = told.ok ? refusedPlace(told.topics) : told;
   if (refusal !== null) return call.refuse(refusal);
   const deleted = topics.reduce((sum, { partitions }) => sum + partitions.length, 0);

@@ -31,7 +31,8 @@ export async function handleLagHistory(call: RouteContext): Promise<HttpAnswer> 
     samplesMax,
   });
   if (!history.ok) return call.refuse(history);
-  const past = history.samples.filter(({ at }) => at < now);
+  // A share group commits nothing, so its coordinator has no past to tell.
+  const past = overview.group.type === "share" ? [] : history.samples.filter(({ at }) => at < now);
   const lags = await mapLogs(logs, (_, i) =>
     lagsOf(
       call,

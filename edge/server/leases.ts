@@ -3,13 +3,13 @@
 // Promise: what a caller has lost the right to while it waited is handed back unseen. Left to others: who holds which record
 // until when (src/broker/shares.ts).
 
-import type { Settlement } from "../../src/broker/shares.ts";
+import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { leasedText } from "./leased-records.ts";
 import { LongPoll } from "./long-poll.ts";
-import { shownAs } from "./record-text.ts";
+import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
@@ -97,10 +97,25 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     if (settlements.length > 0) await shares.settle({ groupId: call.group, settlements });
     return call.refuse(lapsed);
   }
-  const records = leased.records.map((record) => leasedText(record, shown.as)).join(",");
+  const records = await textOf(call, leased.records, shown.as);
   call.charge("consumer_byte_rate", records.length);
   const rest = JSON.stringify({ leaseMs: leased.leaseMs, failed });
   return call.text(200, `{"records":[${records}],${rest.slice(1)}\n`);
+}
+
+/** Parted by commas. */
+async function textOf(call: RouteContext, records: readonly LeasedRecord[], as: ShownAs) {
+  const texts = [];
+  let bytes = 0;
+  for (const record of records) {
+    if (bytes > projectedBytesMax) {
+      await call.step();
+      bytes = 0;
+    }
+    bytes += record.value?.length ?? 0;
+    texts.push(leasedText(record, as));
+  }
+  return texts.join(",");
 }
 
 /** The leases that were refused, each with why. */

@@ -8,7 +8,7 @@ import type { Broker } from "../broker/broker.ts";
 import { leaseLimits, type LeasedRecord, type Settlement } from "../broker/shares.ts";
 import { granted } from "../errors.ts";
 import type { Security } from "../security/security.ts";
-import { pause } from "../world.ts";
+import { nextTurn, pause } from "../world.ts";
 import { Delivery, leaseMs, type DeliveryParts, type Pending } from "./delivery.ts";
 import type { History } from "./history.ts";
 import { callerFor, rightsFault } from "./owner.ts";
@@ -34,6 +34,8 @@ export interface DriverParts extends TargetParts {
 /** Of the records that a node holds for all deliveries. Beyond it each subscription has one small delivery at a time. */
 const heldCharsMax = 128 * 1_048_576;
 const batchBytes = { min: 16_384, max: 1_048_576 } as const;
+/** Of values that are filtered and shown before others have their turn. */
+const turnBytes = 262_144;
 /** Deliveries that wait for another attempt without a lane. */
 const restingMax = 64;
 const waitMs = { busy: 1_000, idle: 600_000, afterFault: 1_000 } as const;
@@ -189,7 +191,13 @@ export class Driver {
   async #keepWanted(delivery: Delivery, leased: readonly LeasedRecord[], show: Show) {
     const wanted: Pending[] = [];
     const passed: Settlement[] = [];
+    let bytes = 0;
     for (const record of leased) {
+      if (bytes > turnBytes) {
+        await nextTurn(this.#parts.world);
+        bytes = 0;
+      }
+      bytes += record.value?.length ?? 0;
       const { topic, partition, offset, lease } = record;
       const text = show(record);
       if (text === null) passed.push({ lease, type: "ack" });

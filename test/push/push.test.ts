@@ -163,6 +163,31 @@ test("a filter and fields choose what is sent; from: latest begins behind what w
   expect(records.map(({ valueJson }) => valueJson)).toEqual([{ n: 2 }]);
 });
 
+test("moving its group back delivers the records again", async () => {
+  await using one = await subscribe(["a", "b"]);
+  await one.done();
+  const offsets = `/v1/groups/${one.name}/offsets`;
+  const moved = await ask(broker, `PATCH ${offsets}`, { topic: one.name, to: { shiftBy: -1 } });
+  expect(moved.items).toMatchObject([{ old: 2, new: 1 }]);
+  await until(() => one.receiver.values().length === 3, "a record again");
+  expect(one.receiver.values()).toEqual(["a", "b", "b"]);
+  expect(await ask(broker, `DELETE ${offsets}?topic=${one.name}`)).toMatchObject({ deleted: 1 });
+  expect((await ask(broker, `GET /v1/groups/${one.name}/lag`)).http).toBe(200);
+});
+
+test("a subscription outlasts its topic, and a restart", async () => {
+  await using own = await startBroker(allowLoopback);
+  await using receiver = startReceiver();
+  await own.createTopic("t");
+  await ask(own, "PUT /v1/subscriptions/s", { group: "g", topics: ["t"], url: receiver.url });
+  await ask(own, "DELETE /v1/topics/t");
+  await own.send("t", { value: "a" });
+  await until(() => receiver.values().includes("a"), "a record of the new topic");
+  await own.restart();
+  await own.send("t", { value: "b" });
+  await until(() => receiver.values().includes("b"), "a record after the restart");
+});
+
 test("410 ends it, a pause holds it, and nothing is lost by either", async () => {
   await using one = await subscribe(["a"], {}, () => status(410));
   await until(async () => (await one.show()).state === "ended", "its end");

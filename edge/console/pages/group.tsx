@@ -83,6 +83,7 @@ function Heading({ group }: { readonly group: Group }) {
       <p class="facts">
         <Fact n={group.members.length} of="member" />
         <Fact n={group.partitions.length} of="partition" />
+        {group.type === "share" && <span>work queue</span>}
         <span>{group.state}</span>
         {group.assignor !== "" && <span>{group.assignor}</span>}
         <span>epoch {group.epoch}</span>
