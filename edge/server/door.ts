@@ -223,6 +223,16 @@ interface OtherApi {
 /** Other programs' APIs, each loaded at the first request for it. */
 const otherApis: readonly OtherApi[] = [
   {
+    id: "upstash",
+    path: "/compat/upstash",
+    load: async () => (await import("./compat/upstash/api.ts")).answerUpstash,
+  },
+  {
+    id: "rest-proxy",
+    path: "/compat/rest-proxy",
+    load: async () => (await import("./compat/rest-proxy/api.ts")).answerRestProxy,
+  },
+  {
     id: "registry",
     path: registryPath,
     load: async () => (await import("./registry/api.ts")).answerRegistry,

@@ -99,6 +99,11 @@ export class GroupMember {
     return this.#held;
   }
 
+  /** 0: it has not joined yet. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
   get token(): string {
     const { group, caller } = this.#call;
     const token = { memberId: this.#memberId, epoch: this.#epoch, inHand: this.#held };

@@ -32,6 +32,10 @@ export interface GroupPageRequest extends PageRoom {
   readonly isolation: Isolation | undefined;
   readonly consistency: RouteContext["consistency"];
   readonly waitMs: number;
+  /** Stored bytes that are waited for; left out: any. */
+  readonly minBytes?: number;
+  /** Left out: records are shown as this door shows them. */
+  readonly textOf?: typeof recordText;
   readonly signal: AbortSignal;
 }
 
@@ -39,12 +43,12 @@ export async function readGroupPage(
   { services, context }: RouteContext,
   request: GroupPageRequest,
 ): Promise<GroupPage | Refusal> {
-  const { maxBytes, waitMs, signal, isolation, consistency } = request;
+  const { maxBytes, minBytes = 1, waitMs, signal, isolation, consistency } = request;
   const held = rotate(request.held, ({ next }) => next);
   const positions = held.map(({ topic, partition, next }) => {
     return { topic, partition, offset: next, maxBytes };
   });
-  const room = { positions, maxBytes, minBytes: 1, plain: true, isolation, consistency };
+  const room = { positions, maxBytes, minBytes, plain: true, isolation, consistency };
   const fetched = await fetchInTurn(services, context, (again) =>
     services.broker.records.fetch(
       again || waitMs === 0 ? { ...room, maxWaitMs: 0 } : { ...room, maxWaitMs: waitMs, signal },
@@ -84,7 +88,7 @@ function pageOf(
   const taken = takeFairly(
     readers.map(({ reader }) => reader),
     room,
-    recordText,
+    room.textOf ?? recordText,
   );
   let lag = 0;
   for (const { reader } of readers)

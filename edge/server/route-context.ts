@@ -188,6 +188,16 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return new RouteContext(this.services, this.context, parts);
   }
 
+  /** The same call as if its route's path named this topic or group. Asks for no right; lapsed() then asks for that one. */
+  about(type: "topic" | "group", name: string): RouteContext {
+    const { of: _, ...rest } = this.route;
+    const [route, path] = [
+      { ...rest, resource: type },
+      { ...noPath, [type]: name },
+    ];
+    return new RouteContext(this.services, this.context, { route, path, query: {}, header: {} });
+  }
+
   /** Of a read; undefined: committed. */
   get isolation(): Isolation | undefined {
     return (this.query as { readonly isolation?: Isolation }).isolation;

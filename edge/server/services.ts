@@ -7,6 +7,7 @@ import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import type { TurnBudget } from "../http/turn-budget.ts";
+import type { Instances } from "./compat/kafka-rest/instances.ts";
 import type { Encoders } from "./content-encoding.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { Deadlines } from "./deadlines.ts";
@@ -66,6 +67,10 @@ export interface DoorOptions {
   readonly tracer?: Tracer | undefined;
   /** Left out: whoever started the node keeps neither its options nor its log. */
   readonly diagnostics?: (() => Promise<Diagnostics>) | undefined;
+  /** Likewise: those of Upstash's API and the REST Proxy's. */
+  readonly instances?: () => Promise<Instances>;
+  /** The node's, as they were given, under Kafka's names. */
+  readonly settings?: Readonly<Record<string, string>> | undefined;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
   /** Its port is bound beyond loopback. */

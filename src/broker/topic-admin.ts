@@ -15,6 +15,7 @@ import {
   auditTopic,
   collisionKey,
   durableStreamsTopic,
+  instancesTopic,
   isInternalTopic,
   jobsTopic,
   subscriptionsTopic,
@@ -210,6 +211,7 @@ export class TopicAdmin {
         [durableStreamsTopic]: durableStreamsShape,
         [jobsTopic]: jobsShape,
         [subscriptionsTopic]: jobsShape,
+        [instancesTopic]: jobsShape,
       }[name] ?? internalShape),
     });
     if (!("ok" in created) || !isOvertaken(created)) return created;

@@ -27,12 +27,14 @@ export const auditTopic = "__audit_log";
 export const durableStreamsTopic = "__durable_streams";
 export const jobsTopic = "__jobs";
 export const subscriptionsTopic = "__subscriptions";
+export const instancesTopic = "__consumer_instances";
 
 const internalNames: ReadonlySet<string> = new Set([
   "__consumer_offsets",
   "__transaction_state",
   "__share_group_state",
   auditTopic,
+  instancesTopic,
   durableStreamsTopic,
   jobsTopic,
   subscriptionsTopic,

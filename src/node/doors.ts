@@ -1,6 +1,7 @@
 // The last step of a start: the HTTP door and the Kafka door, each on its port.
 
 import type { Served } from "../../edge/serve.ts";
+import type { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import type { Door } from "../../edge/server/door.ts";
 import type { DoorTls } from "../../edge/server/joining.ts";
 import { registryPath } from "../../edge/server/registry/path.ts";
@@ -80,6 +81,8 @@ async function openDoor(
       mirrors: () => mirrors.open(),
       jobs: () => jobs.open(),
       views: views.open,
+      instances: lazyInstances(parts, broker),
+      settings: options.settings,
       durableStreams: durableStreams.open,
       push: push.open,
       monitor: () => monitoring.open(),
@@ -113,6 +116,15 @@ async function openDoor(
     await Promise.all([monitoring.close(), push.close(how.graceMs), served.stop(how)]);
   };
   return { door, served: { ...served, stop } };
+}
+
+function lazyInstances({ world }: Parts, broker: LocalBroker): () => Promise<Instances> {
+  const load = async () => {
+    const loaded = await import("../../edge/server/compat/kafka-rest/instances.ts");
+    return new loaded.Instances(world, broker);
+  };
+  let instances: Promise<Instances> | undefined;
+  return () => (instances ??= load());
 }
 
 /** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */

@@ -1,0 +1,202 @@
+// A consumer instance for the length of one request: what Kafka's own consumer does, but for polling (consume.ts).
+//
+// Promise: a position is committed only when somebody says so, never by taking part in the group. The member's id follows
+// from the instance's name, so an instance that was made anew takes over the partitions of its former self at once.
+// Left to others: the group's rules (the coordinator, through group-member.ts), keeping it (instances.ts).
+
+import { hash } from "node:crypto";
+import { ownerOf } from "../../../../src/authorize.ts";
+import { Fault, granted } from "../../../../src/errors.ts";
+import { pause } from "../../../../src/world.ts";
+import { GroupMember, type Held } from "../../group-member.ts";
+import { auditMove } from "../../group-offsets.ts";
+import { askGroup, fenced, refusedPlace } from "../../group-requests.ts";
+import { readToken, tokenText } from "../../group-token.ts";
+import type { RouteContext } from "../../route-context.ts";
+import {
+  instanceLimits,
+  type Instance,
+  type InstanceName,
+  type Instances,
+  type Reads,
+  type Settings,
+  type StoredInstance,
+} from "./instances.ts";
+import { byTopic, keyOf, type KnownPlace } from "./places.ts";
+
+/** How long a request waits to hear that the answer before it has gone out, ms; then those records count as not delivered. */
+export const handOutMsMax = 3_000;
+
+export interface PlacedOffset extends KnownPlace {
+  readonly offset: number;
+  readonly metadata?: string | undefined;
+}
+
+/** Where an instance stands. Epoch 0: it is no member. */
+export interface Standing {
+  readonly epoch: number;
+  /** `start` is `next`: a member commits what lies between them by itself. */
+  readonly held: readonly Held[];
+}
+
+export const nowhere: Standing = { epoch: 0, held: [] };
+
+export async function instancesOf({ services }: RouteContext): Promise<Instances> {
+  const { instances } = services.options;
+  if (instances !== undefined) return await instances();
+  throw new Fault("policy_violation", "This door stands without a node: it has no instances");
+}
+
+/** Every method throws a Fault; resource_not_found where the instance is not there, or somebody else's. */
+export class Consumer {
+  /** About its group. */
+  readonly http: RouteContext;
+  readonly #name: InstanceName;
+
+  constructor(http: RouteContext, api: InstanceName["api"], name: string) {
+    const { nameCharsMax } = instanceLimits;
+    if (name === "" || Math.max(name.length, http.group.length) > nameCharsMax) {
+      const detail = `The names of a group and an instance must have 1 to ${nameCharsMax} characters`;
+      throw new Fault("invalid_request", detail);
+    }
+    this.http = http;
+    this.#name = { api, owner: ownerOf(http.caller), group: http.group, name };
+  }
+
+  /** False: it is there already. */
+  async create(settings: Settings, reads: Reads): Promise<boolean> {
+    const { principal } = this.http.caller;
+    const start = { token: this.tokenOf(nowhere), isHandingOut: false };
+    const instance = { ...this.#name, principal, settings, reads, ...start };
+    return (await (await instancesOf(this.http)).put(instance, null)) !== undefined;
+  }
+
+  /** As it is behind the last answer with records. Counts as a use. */
+  async find(): Promise<StoredInstance | undefined> {
+    const { world, closing } = this.http.services;
+    const instances = await instancesOf(this.http);
+    let awaited = { revision: "", since: 0 };
+    for (;;) {
+      const found = await instances.find(this.#name);
+      if (found === undefined) return undefined;
+      if (!found.isHandingOut) return await instances.keepAlive(found).then(() => found);
+      if (found.revision !== awaited.revision)
+        awaited = { revision: found.revision, since: world.monotonic() };
+      const waitedMs = world.monotonic() - awaited.since;
+      if (closing.aborted) throw new Fault("shutting_down", "The node is stopping");
+      if (waitedMs >= handOutMsMax) await this.replace(found, { isHandingOut: false });
+      else await pause(world, 1 + waitedMs / 4, closing);
+    }
+  }
+
+  async get(): Promise<StoredInstance> {
+    const found = await this.find();
+    if (found !== undefined) return found;
+    const { name, group } = this.#name;
+    const detail = `Consumer instance not found: you have no ${name} in group ${group}. One that is not used expires`;
+    throw new Fault("resource_not_found", detail);
+  }
+
+  /** undefined: another request has changed it meanwhile, and nothing was written. */
+  async replace(before: StoredInstance, changes: Partial<Instance>) {
+    return await (await instancesOf(this.http)).put({ ...before, ...changes }, before.revision);
+  }
+
+  /** `decide` is called again if another request came first. */
+  async change(decide: (instance: Instance) => Partial<Instance> | Promise<Partial<Instance>>) {
+    for (;;) {
+      const before = await this.get();
+      if ((await this.replace(before, await decide(before))) !== undefined) return;
+    }
+  }
+
+  /** Of a member in its epoch. Anybody else may commit while the group has no members. */
+  async commit({ epoch }: Standing, offsets: readonly PlacedOffset[]): Promise<void> {
+    if (offsets.length === 0) return;
+    const { http } = this;
+    const topics = byTopic(offsets, ({ partition, offset, metadata = "" }) => {
+      return { partition, offset, metadata, leaderEpoch: -1 };
+    });
+    granted(http.forbiddenTopics("read", new Set(topics.map(({ topic }) => topic))) ?? {});
+    const who =
+      epoch > 0
+        ? { memberId: this.#memberId, generation: epoch }
+        : { memberId: "", generation: -1 };
+    const request = { groupId: http.group, ...who, instanceId: null, knowsEpochs: true, topics };
+    const answer = await askGroup(http, { kind: "commitOffsets", ...request });
+    if (!answer.ok && epoch > 0 && fenced(answer, []) !== answer) {
+      const detail = `Cannot commit: the instance has lost partitions to others (${answer.detail}); read on`;
+      throw new Fault("fenced_member_epoch", detail);
+    }
+    granted(refusedPlace(granted(answer).topics) ?? {});
+    if (epoch === 0) auditMove(http, topics);
+  }
+
+  /** All that it has read. */
+  async commitPositions(standing: Standing): Promise<void> {
+    const offsets = standing.held.map((one) => ({ ...one, offset: one.next }));
+    await this.commit(standing, offsets);
+  }
+
+  /** Its partitions go to the others at once. */
+  async unsubscribe(): Promise<void> {
+    await this.change(async (instance) => {
+      await this.#leave(instance);
+      return { reads: { kind: "nothing" }, token: this.tokenOf(nowhere) };
+    });
+  }
+
+  async delete(): Promise<void> {
+    await this.#leave(await this.get());
+    await (await instancesOf(this.http)).remove(this.#name);
+  }
+
+  /** Without topics that are gone, or that the caller may not read any more. */
+  async standingOf({ token, group, owner }: Instance): Promise<Standing> {
+    const { topics, cluster } = this.http.services.broker;
+    const { epoch, inHand } = readToken(token, { group, principal: owner })!;
+    if (inHand.some(({ topicId }) => topics.withId(topicId) === null))
+      granted(await cluster.catchUp());
+    const held = inHand.flatMap((one) => {
+      const name = topics.withId(one.topicId)?.name;
+      const isRead = name !== undefined && this.http.may("read", { type: "topic", name });
+      return isRead ? [{ ...one, topic: name }] : [];
+    });
+    return { epoch, held };
+  }
+
+  tokenOf({ epoch, held }: Standing): string {
+    const { group, owner: principal } = this.#name;
+    const inHand = held
+      .map(({ topicId, partition, next }) => ({ topicId, partition, start: next, next }))
+      .sort((a, b) => a.topicId.localeCompare(b.topicId) || a.partition - b.partition);
+    return tokenText({ memberId: this.#memberId, epoch, inHand }, { group, principal });
+  }
+
+  get #memberId(): string {
+    const digest = hash("sha256", JSON.stringify(this.#name)).slice(0, 16);
+    return `${this.#name.name.toWellFormed()}-${digest}`;
+  }
+
+  async #leave(instance: Instance): Promise<void> {
+    const standing = await this.standingOf(instance);
+    // As Kafka's consumer does when it closes: what cannot be committed is read again by the next one.
+    if (instance.settings.autoCommit) await this.commitPositions(standing).catch(passFault);
+    if (standing.epoch === 0) return;
+    const token = this.tokenOf({ ...standing, held: [] });
+    const member = granted(await GroupMember.of(this.http, { token }));
+    granted((await member.leave()) ?? {});
+  }
+}
+
+/** With these positions in place of those that it had for their partitions. */
+export function moved(held: readonly Held[], offsets: readonly PlacedOffset[]): Held[] {
+  const positions = offsets.map(({ topic, topicId, partition, offset }) => {
+    return { topic, topicId, partition, start: offset, next: offset };
+  });
+  return [...new Map([...held, ...positions].map((one) => [keyOf(one), one])).values()];
+}
+
+export function passFault(thrown: unknown): void {
+  if (!(thrown instanceof Fault)) throw thrown;
+}

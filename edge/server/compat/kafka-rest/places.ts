@@ -1,0 +1,79 @@
+// Topics and partitions that a request names: that they are there, and offsets in them. Everything throws a Fault.
+
+import type { OffsetSpec, TopicDescription, TopicView } from "../../../../src/broker/broker.ts";
+import type { OfTopic } from "../../../../src/broker/groups.ts";
+import { faultOf, granted } from "../../../../src/errors.ts";
+import { askGroup } from "../../group-requests.ts";
+import { unknownPartition } from "../../placement.ts";
+import { unknownTopic } from "../../positions.ts";
+import type { RouteContext } from "../../route-context.ts";
+import type { Place } from "./json-body.ts";
+
+export interface KnownPlace extends Place {
+  readonly topicId: string;
+}
+
+/** Those that the caller may see, by name, without the node's own. */
+export function shownTopics({ services, shows }: RouteContext): readonly TopicDescription[] {
+  const all = { prefix: "", after: "", limit: Infinity, internal: false };
+  return services.broker.topics.list({ ...all, shows }).items;
+}
+
+/** Also one that was made through another node a moment ago. */
+export async function topicNamed(http: RouteContext, name: string): Promise<TopicView> {
+  const { topics, cluster } = http.services.broker;
+  if (topics.named(name) === null) granted(await cluster.catchUp());
+  const view = topics.named(name);
+  if (view === null) throw faultOf(unknownTopic(http, name));
+  return view;
+}
+
+/** The places with their topics' ids, if the caller has the right on them and they are there. */
+export async function known<T extends Place>(
+  http: RouteContext,
+  action: "read" | "describe",
+  places: readonly T[],
+): Promise<(T & KnownPlace)[]> {
+  granted(http.forbiddenTopics(action, new Set(places.map(({ topic }) => topic))) ?? {});
+  const found = [];
+  for (const one of places) {
+    const view = await topicNamed(http, one.topic);
+    if (one.partition < 0 || one.partition >= view.partitions)
+      throw faultOf(unknownPartition(one.topic, one.partition, view));
+    found.push({ ...one, topicId: view.topicId });
+  }
+  return found;
+}
+
+/** In the order asked for; -1: there is no such record. */
+export async function offsetsAt(
+  { services }: RouteContext,
+  wanted: readonly (Place & { readonly at: OffsetSpec })[],
+): Promise<number[]> {
+  const found = await services.broker.records.listOffsets(
+    wanted.map(({ topic, partition, at }) => ({ topic, partition, at })),
+  );
+  return found.map((one) => granted(one).offset);
+}
+
+/** What the call's group has committed, by topic; offset -1: nothing. */
+export async function committedAt(http: RouteContext, places: readonly KnownPlace[]) {
+  const who = { groupId: http.group, memberId: null, memberEpoch: -1 };
+  const topics = byTopic(places, ({ partition }) => partition);
+  const told = granted(await askGroup(http, { kind: "fetchOffsets", ...who, topics }));
+  return told.topics.flatMap(({ topic, topicId, partitions }) =>
+    partitions.map((one) => ({ topic, topicId, ...one })),
+  );
+}
+
+export function byTopic<P extends KnownPlace, T>(
+  places: readonly P[],
+  of: (one: P) => T,
+): OfTopic<T>[] {
+  return Array.from(
+    Map.groupBy(places, ({ topicId }) => topicId),
+    ([topicId, own]) => ({ topic: own[0].topic, topicId, partitions: own.map(of) }),
+  );
+}
+
+export const keyOf = ({ topic, partition }: Place): string => `${topic}/${partition}`;

@@ -1,0 +1,70 @@
+// One page of records from given positions, each in the form of the API that asks.
+//
+// Promise: a record that cannot be shown holds up its own partition, behind the records before it, and no other.
+
+import { granted, refuse, type Refusal } from "../../../../src/errors.ts";
+import type { RecordCursor } from "../../../../src/records/record-iterator.ts";
+import type { Held } from "../../group-member.ts";
+import { readGroupPage, type GroupPage } from "../../group-page.ts";
+import type { RouteContext } from "../../route-context.ts";
+import type { Place } from "./json-body.ts";
+import { keyOf } from "./places.ts";
+
+/** Of the text of one answer; one record always comes. */
+export const pageBytesMax = 1_048_576;
+const pageRecordsMax = 2_000;
+
+export interface RecordForm {
+  /** The cursor brings the JSON of what has a schema. */
+  readonly decode: boolean;
+  /** JSON text, or why there is none. */
+  textOf(record: RecordCursor, place: Place): string | { readonly why: string };
+}
+
+export interface PageWanted {
+  readonly form: RecordForm;
+  /** Not empty. */
+  readonly held: readonly Held[];
+  readonly maxBytes: number;
+  /** Stored bytes that are waited for. */
+  readonly minBytes: number;
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+}
+
+export type RecordPage = Pick<GroupPage, "records" | "held" | "refused">;
+
+/** Throws a Fault where nothing could be read; a partition that cannot is among `refused`. */
+export async function readRecordPage(http: RouteContext, wanted: PageWanted): Promise<RecordPage> {
+  const { form, ...room } = wanted;
+  const stuck = new Map<string, { readonly offset: number; readonly refusal: Refusal }>();
+  function textOf(record: RecordCursor, place: Place): string {
+    if (stuck.size > 0 && stuck.has(keyOf(place))) return "";
+    const text = form.textOf(record, place);
+    if (typeof text === "string") return text;
+    const { offset } = record;
+    const detail = `Cannot read offset ${offset} of ${place.topic}-${place.partition}: ${text.why}`;
+    stuck.set(keyOf(place), { offset, refusal: refuse("schema_violation", detail) });
+    return "";
+  }
+  const page = granted(
+    await readGroupPage(http, {
+      ...room,
+      maxRecords: pageRecordsMax,
+      as: "auto",
+      decode: form.decode,
+      filter: null,
+      isolation: undefined,
+      consistency: undefined,
+      textOf: (record, { topic, partition }) => textOf(record, { topic: topic!, partition }),
+    }),
+  );
+  const refused = [...page.refused];
+  const held = page.held.map((one) => {
+    const before = stuck.get(keyOf(one));
+    if (before === undefined) return one;
+    refused.push({ held: one, refusal: before.refusal });
+    return { ...one, next: Math.min(one.next, before.offset) };
+  });
+  return { records: page.records.filter((text) => text !== ""), held, refused };
+}

@@ -1,0 +1,96 @@
+// v2's way to write: a list of records in the format that Content-Type names.
+//
+// Promise: a request with a record that is malformed, or does not fit its schema, writes none.
+
+import type { TopicView } from "../../../../../src/broker/broker.ts";
+import { encodeUtf8 } from "../../../../../src/bytes/unicode.ts";
+import { limits } from "../../../../../src/limits.ts";
+import { recordParts, type RecordPart } from "../../../../../src/records/schema-id.ts";
+import { int32, objectOf, text } from "../../../../../src/registry/json-fields.ts";
+import type { RecordInput } from "../../../record-json.ts";
+import type { RouteContext } from "../../../route-context.ts";
+import { admit, append, newRecord, writableTopic } from "../../kafka-rest/append.ts";
+import { listUpTo, rawJson, recordsBody, type RawJson } from "../../kafka-rest/json-body.ts";
+import type { Operation, RestCall } from "../../kafka-rest/operation.ts";
+import { bytesOfBase64, exactObjectOf } from "../record-fields.ts";
+import { fail, producerErrorCode } from "../errors.ts";
+import { encodeAll, resolveSchema, schemaTypes, type WantedSchema } from "../schemas.ts";
+import { formatOf, reply, type Format } from "./media-types.ts";
+import { partitionIn } from "./topics.ts";
+
+export const produceOperations: readonly Operation[] = [
+  ["POST /topics/{topic}", "write", "topic", produce],
+  ["POST /topics/{topic}/partitions/{partition}", "write", "topic", produce],
+];
+
+const readRecord = exactObjectOf({ key: rawJson, value: rawJson, partition: int32 });
+
+const readRequest = objectOf({
+  records: listUpTo(limits.recordsPerRequestMax, readRecord),
+  key_schema: text,
+  key_schema_id: int32,
+  value_schema: text,
+  value_schema_id: int32,
+});
+
+async function produce({ http, params }: RestCall) {
+  const format = formatOf(http);
+  const request = readRequest((await recordsBody(http, recordParts)) ?? {}, "The body");
+  const sent = request.records ?? fail("unprocessable", "records must not be empty");
+  const records = sent.map(({ key, value }) =>
+    newRecord({ key: key && bytesOf(key, format), value: value && bytesOf(value, format) }),
+  );
+  const schemas = recordParts.flatMap((part) => wantedSchema(request, { part, format }) ?? []);
+  const view = await writableTopic(http);
+  for (const [at, record] of records.entries()) {
+    const partition = params["partition"] ?? sent[at].partition;
+    if (partition !== undefined) record.partition = partitionIn(view, partition);
+  }
+  const ids: Record<RecordPart, number | null> = { key: null, value: null };
+  for (const wanted of schemas) ids[wanted.part] = await encode(http, view, { records, wanted });
+  await admit(http, view, records);
+  const offsets = (await append(http, view, records)).map((one) =>
+    one.ok
+      ? { partition: one.partition, offset: one.offset, error_code: null, error: null }
+      : {
+          partition: null,
+          offset: null,
+          error_code: producerErrorCode(one.code),
+          error: one.detail,
+        },
+  );
+  return reply(http, { offsets, key_schema_id: ids.key, value_schema_id: ids.value });
+}
+
+function bytesOf(data: RawJson, format: Format): Uint8Array {
+  if (format !== "binary") return encodeUtf8(data.compact);
+  return bytesOfBase64(data.string, "With this Content-Type a key or value");
+}
+
+/** null: the part is written as it is. */
+function wantedSchema(
+  request: ReturnType<typeof readRequest>,
+  { part, format }: { readonly part: RecordPart; readonly format: Format },
+): WantedSchema | null {
+  if (format === "binary" || format === "json") return null;
+  const [schema, id] = [request[`${part}_schema`], request[`${part}_schema_id`]];
+  if (id !== undefined) return { part, id };
+  const type = schemaTypes[format.toUpperCase() as Uppercase<typeof format>];
+  if (schema !== undefined) return { part, source: { type, text: schema } };
+  if (request.records?.every((record) => record[part] === undefined)) return null;
+  return fail(`${part}_schema_missing`, `A ${part} needs ${part}_schema or ${part}_schema_id`);
+}
+
+/** In place. Returns the schema's id. */
+async function encode(
+  http: RouteContext,
+  view: TopicView,
+  { records, wanted }: { readonly records: readonly RecordInput[]; readonly wanted: WantedSchema },
+): Promise<number> {
+  const { part } = wanted;
+  const schema = await resolveSchema(http, view, wanted);
+  const filled = records.filter((record) => record[part] !== null);
+  const data = filled.map((record) => ({ schema, bytes: record[part]! }));
+  for (const [at, bytes] of (await encodeAll(http, data)).entries()) filled[at][part] = bytes;
+  return schema.id;
+}
