@@ -12,7 +12,6 @@ import { timestampOf } from "../../receipts.ts";
 import type { RecordInput } from "../../record-json.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { encodeRecords, usesSchemas } from "../../schema-write.ts";
-import { throttle } from "../../throttling.ts";
 import { topicForWrite } from "../../topic-for-write.ts";
 
 export interface Written {
@@ -34,10 +33,8 @@ export function newRecord(parts: RecordParts): RecordInput {
   return { key, value, headers, partition, timestamp, dated: timestamp >= 0 };
 }
 
-/** The call's topic, once the caller's quota lets it write. It is created if the node's settings and the caller's rights
- *  allow. Throws a Fault. */
+/** The call's topic. It is created if the node's settings and the caller's rights allow. Throws a Fault. */
 export async function writableTopic(http: RouteContext): Promise<TopicView> {
-  granted((await throttle(http, "producer_byte_rate")) ?? {});
   return granted(await topicForWrite(http));
 }
 

@@ -216,8 +216,6 @@ function handedOut(
   then: Readonly<Record<"sent" | "broken", () => Promise<unknown>>>,
 ): ReadableStream<Uint8Array> {
   let isTaken = false;
-  // Nobody is left to tell. The next request finds the positions as they were.
-  const run = (step: () => Promise<unknown>): void => void step().catch(refusalOf);
   return new ReadableStream(
     {
       pull(controller) {
@@ -232,3 +230,6 @@ function handedOut(
     { highWaterMark: 0 },
   );
 }
+
+/** Nobody is left to tell of a fault: the next request finds the positions as they were. */
+const run = (step: () => Promise<unknown>): void => void step().catch(refusalOf);

@@ -76,8 +76,8 @@ interface Change {
 
 const level = 3;
 const triesMax = 50;
-/** Characters of one write, up to three bytes each. */
-const writeCharsMax = 100_000;
+/** A write is full with so many characters. With one more instance, and three bytes a character, it still is one batch. */
+const writeCharsMax = 50_000;
 const sweepMs = 60_000;
 const sweptMax = 100;
 

@@ -11,6 +11,7 @@ import type { HttpAnswer } from "../../../http/message.ts";
 import type { CompatApi } from "../../compat-route.ts";
 import type { RouteContext } from "../../route-context.ts";
 import type { Method, Route } from "../../route.ts";
+import { throttle } from "../../throttling.ts";
 
 export interface RestCall {
   /** About the path's topic or group, if the operation's right is on one. */
@@ -48,7 +49,9 @@ export function tableOf({ id, prefix }: Mount, operations: readonly Operation[])
   return operations.flatMap((operation): CompatApi["table"] => {
     const [line, action, on] = operation;
     const [methods, path] = line.split(" ");
-    const template = path.replace(/\/$/, "").replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)");
+    // Clients that join a URL's parts double a slash now and then.
+    const steps = path.split("/").filter((step) => step !== "");
+    const template = steps.map((step) => `/+${step.replace(/\{(\w+)\}/, "(?<$1>[^/]+)")}`).join("");
     const pattern = new RegExp(`^${prefix}${template}/?$`);
     return (methods.split("|") as Method[]).map((method) => {
       const route: Route = {
@@ -78,6 +81,8 @@ async function perform(
   if (action === "read" || action === "write") checkDeliberate(opened);
   const params = paramsOf(context.path, pattern);
   const http = on === "topic" || on === "group" ? about(opened, on, params[on]) : opened;
+  // Before the body is charged: else one that is larger than a second's quota could never be written.
+  if (action === "write") granted((await throttle(http, "producer_byte_rate")) ?? {});
   const answer = await handle({ http, params, query: new URLSearchParams(context.search) });
   if (changesSomething(action) && services.security.mode !== "off") {
     const { path, search: query } = context;

@@ -2,11 +2,11 @@
 
 import type { OffsetSpec, TopicDescription, TopicView } from "../../../../src/broker/broker.ts";
 import type { OfTopic } from "../../../../src/broker/groups.ts";
-import { faultOf, granted } from "../../../../src/errors.ts";
+import { Fault, faultOf, granted } from "../../../../src/errors.ts";
 import { askGroup } from "../../group-requests.ts";
 import { unknownPartition } from "../../placement.ts";
-import { unknownTopic } from "../../positions.ts";
 import type { RouteContext } from "../../route-context.ts";
+import { clipped } from "../../validate.ts";
 import type { Place } from "./json-body.ts";
 
 export interface KnownPlace extends Place {
@@ -24,8 +24,8 @@ export async function topicNamed(http: RouteContext, name: string): Promise<Topi
   const { topics, cluster } = http.services.broker;
   if (topics.named(name) === null) granted(await cluster.catchUp());
   const view = topics.named(name);
-  if (view === null) throw faultOf(unknownTopic(http, name));
-  return view;
+  if (view !== null) return view;
+  throw new Fault("unknown_topic_or_partition", `Topic ${clipped(name)} not found`);
 }
 
 /** The places with their topics' ids, if the caller has the right on them and they are there. */

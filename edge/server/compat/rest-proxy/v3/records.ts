@@ -56,8 +56,6 @@ async function* reportTexts(
   http: RouteContext,
   pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<string> {
-  const textOf = (reports: readonly Report[]): string =>
-    reports.map((report) => `${JSON.stringify(report)}\r\n`).join("");
   const writer = new RecordWriter(http);
   try {
     for await (const some of objectsIn(http, pieces)) {
@@ -71,6 +69,9 @@ async function* reportTexts(
     yield textOf([failureOf(thrown)]);
   }
 }
+
+const textOf = (reports: readonly Report[]): string =>
+  reports.map((report) => `${JSON.stringify(report)}\r\n`).join("");
 
 /** Those that have come, never none. */
 async function* objectsIn(

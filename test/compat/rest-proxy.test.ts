@@ -1,0 +1,191 @@
+import { afterAll, expect, test } from "bun:test";
+import * as fc from "fast-check";
+import { JsonObjects } from "../../edge/server/compat/rest-proxy/v3/json-objects.ts";
+import { startBroker } from "../../src/testing/index.ts";
+import { proxyAt, typeOf, type Told } from "./rest.ts";
+
+const broker = await startBroker();
+afterAll(() => broker[Symbol.asyncDispose]());
+const { ask, instance, produce } = proxyAt(() => [broker.url]);
+const clusters = await ask<{ data: { cluster_id: string }[] }>("GET /kafka/v3/clusters");
+const v3 = `/v3/clusters/${clusters.body.data[0].cluster_id}`;
+const codeOf = async (asked: Promise<Told<Record<string, unknown>>>) =>
+  (await asked).body["error_code"];
+
+async function reader(topic: string, config: object = {}) {
+  const made = await instance(`of-${topic}`, config);
+  await made.ask("POST /assignments", { partitions: [{ topic, partition: 0 }] });
+  return made;
+}
+
+test("JSON is stored without spaces, and digit for digit", async () => {
+  const body = '{"records":[{"key": {"a": "b c"}, "value": [12345678901234567890, 1.50]}]}';
+  await ask("POST /topics/digits", body, typeOf("json"));
+  const [{ key, value }] = await (await reader("digits", { format: "binary" })).records();
+  expect([atob(key as string), atob(value as string)]).toEqual([
+    '{"a":"b c"}',
+    "[12345678901234567890,1.50]",
+  ]);
+});
+
+test("a request becomes as many batches as it takes, and a record that is too large fails alone", async () => {
+  await broker.createTopic("small", { configs: { "max.message.bytes": 200 } });
+  const { body } = await produce("small", ...[90, 90, 300, 90].map((n) => "x".repeat(n)));
+  expect(body["offsets"]).toMatchObject([
+    { offset: 0 },
+    { offset: 1 },
+    { offset: null, error_code: 50002 },
+    { offset: 2 },
+  ]);
+});
+
+test.each([
+  ["avro", '{"type":"record","name":"A","fields":[{"name":"n","type":"int"}]}'],
+  ["protobuf", 'syntax = "proto3"; message A { int32 n = 1; }'],
+  ["jsonschema", '{"type":"object","properties":{"n":{"type":"integer"}}}'],
+])(
+  "%s goes through the registry both ways, and a request with a misfit writes nothing",
+  async (format, value_schema) => {
+    const write = (...values: unknown[]) => {
+      const records = values.map((n) => ({ value: { n } }));
+      return ask(`POST /topics/${format}`, { value_schema, records }, typeOf(format));
+    };
+    expect(await codeOf(write(1, "x"))).toBe(42203);
+    expect((await write(2)).body["value_schema_id"]).toBeNumber();
+    expect(await (await reader(format, { format })).values()).toEqual([{ n: 2 }]);
+  },
+  30_000,
+);
+
+test("a record that is not of the format is told behind those before it, and can be passed", async () => {
+  await broker.send("mixed", [{ value: "1" }, { value: "not JSON" }, { value: "3" }]);
+  const mixed = await reader("mixed");
+  expect(await mixed.values()).toEqual([1]);
+  expect((await mixed.ask("GET /records")).body["message"]).toContain("offset 1 of mixed-0");
+  await mixed.ask("POST /positions", { offsets: [{ topic: "mixed", partition: 0, offset: 2 }] });
+  expect(await mixed.values()).toEqual([3]);
+});
+
+test("an instance seeks by time and to both ends, and is reset where the log is not", async () => {
+  await broker.send(
+    "times",
+    [1, 2, 3].map((n) => ({ value: `${n}`, timestamp: Date.now() - 9_000 + n * 1_000 })),
+  );
+  const times = await reader("times");
+  const place = { topic: "times", partition: 0 };
+  const [, second] = (await times.records()) as unknown as { timestamp: number }[];
+  const timestamp = new Date(second.timestamp).toISOString();
+  await times.ask("POST /positions", { timestamps: [{ ...place, timestamp }] });
+  expect(await times.values()).toEqual([2, 3]);
+  await times.ask("POST /positions/beginning", { partitions: [place] });
+  expect(await times.values("max_bytes=1")).toEqual([1]);
+  await times.ask("POST /positions/end", {});
+  expect(await times.values("timeout=0")).toEqual([]);
+  await times.ask("POST /positions", { offsets: [{ ...place, offset: 99 }] });
+  expect(await times.values()).toEqual([1, 2, 3]);
+});
+
+test("a commit names the last record that is done, or nothing for all that was read", async () => {
+  await produce("commits", 1, 2, 3);
+  const own = await instance("commits", { "auto.commit.enable": "false" });
+  const committed = async () => (await own.ask("GET /offsets")).body["offsets"];
+  await own.ask("POST /subscription", { topic_pattern: "commit." });
+  expect(await own.values()).toEqual([1, 2, 3]);
+  expect((await own.ask("GET /subscription")).body).toEqual({ topics: ["commits"] });
+  expect(await committed()).toMatchObject([{ offset: 0 }]);
+  const offsets = [{ topic: "commits", partition: 0, offset: 0, metadata: "m" }];
+  await own.ask("POST /offsets", { offsets });
+  expect(await committed()).toMatchObject([{ offset: 1, metadata: "m" }]);
+  await own.ask("POST /offsets");
+  expect(await committed()).toMatchObject([{ offset: 3 }]);
+  const summary = await ask(`GET ${v3}/consumer-groups/commits/lag-summary`);
+  expect(summary.body).toMatchObject({ total_lag: 0, max_lag_topic_name: "commits" });
+}, 30_000);
+
+test("what cannot be done has Confluent's code", async () => {
+  await broker.createTopic("codes");
+  const own = await instance("codes", { name: "one" });
+  const partitions = [{ topic: "codes", partition: 0 }];
+  expect(await codeOf(own.ask("GET /records"))).toBe(40903);
+  await own.ask("POST /subscription", { topics: ["codes"] });
+  const codes = await Promise.all(
+    [
+      ask("GET /topics/none"),
+      ask("GET /topics/codes/partitions/7"),
+      ask("GET /consumers/codes/instances/other/records"),
+      ask("POST /consumers/codes", { name: "one" }),
+      ask("POST /consumers/codes", { format: "xml" }),
+      own.ask("POST /assignments", { partitions }),
+      own.ask("POST /subscription", { topics: ["codes"], topic_pattern: "a" }),
+      own.ask("POST /subscription", { topic_pattern: "(" }),
+      own.ask("POST /positions/end", { partitions }),
+      ask(`GET ${v3}/topics/none`),
+      ask(`POST ${v3}/topics`, { topic_name: "codes" }),
+      ask("GET /v3/clusters/other/topics"),
+    ].map(codeOf),
+  );
+  expect(codes).toEqual([
+    40401, 40402, 40403, 40902, 42204, 40903, 40903, 422, 40903, 40403, 40002, 404,
+  ]);
+});
+
+test("v3 reports each record of a stream while the stream is open, and goes on behind a bad one", async () => {
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+  const writer = writable.getWriter();
+  const send = (text: string) => void writer.write(new TextEncoder().encode(text));
+  send('{"value":{"type":"STRING","data":"}\\""}}{"value":{"type":"BI');
+  const response = await fetch(`${broker.url}/compat/rest-proxy${v3}/topics/flow/records`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: readable,
+  });
+  const reports = response.body!.pipeThrough(new TextDecoderStream()).values();
+  const first = JSON.parse((await reports.next()).value!) as unknown;
+  expect(first).toMatchObject({ error_code: 200, offset: 0, value: { type: "STRING", size: 2 } });
+  send('NARY","data":"?"}}\n{"valeu":1}{"key":{"type":"JSON","data":[1]}} [');
+  void writer.close();
+  const rest = (await Array.fromAsync(reports)).join("").trim().split("\r\n");
+  expect(rest.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { error_code: 400 },
+    { error_code: 422 },
+    { error_code: 200, offset: 1 },
+    { error_code: 400, message: "A record must be a JSON object" },
+  ]);
+});
+
+const writeBatch = (...values: object[]) => {
+  const entries = values.map((value, at) => ({ id: `e${at}`, value: { ...value, data: {} } }));
+  type Batch = { successes: { value: { schema_id: number } }[]; failures: unknown[] };
+  return ask<Batch>(`POST ${v3}/topics/named/records:batch`, { entries });
+};
+
+test("v3 finds a schema by its text, its id, its version, or as the latest", async () => {
+  const schema = '{"type":"record","name":"B","namespace":"shop","fields":[]}';
+  const byName = { subject_name_strategy: "RECORD_NAME" };
+  const { value } = (await writeBatch({ type: "AVRO", schema, ...byName })).body.successes[0];
+  expect(value).toMatchObject({ type: "AVRO", subject: "shop.B", schema_version: 1, size: 5 });
+  const subject = "shop.B";
+  const { schema_id } = value;
+  const { body } = await writeBatch(
+    { schema_id, ...byName },
+    { subject, schema_version: 1 },
+    { subject },
+    { schema_id },
+  );
+  expect(body.successes).toMatchObject([{ value }, { value }, { value }]);
+  expect(body.failures).toMatchObject([{ id: "e3", error_code: 42205 }]);
+}, 30_000);
+
+test("objects are found wherever their bytes are cut", () => {
+  const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 2 })));
+  fc.assert(
+    fc.property(objects, fc.integer({ min: 1, max: 40 }), (values, step) => {
+      const texts = values.map((value) => JSON.stringify(value));
+      const [bytes, finder] = [Buffer.from(texts.join(step % 2 ? "" : "\n")), new JsonObjects(1e6)];
+      const found = [];
+      for (let at = 0; at < bytes.length; at += step)
+        found.push(...finder.take(bytes.subarray(at, at + step)));
+      expect(found.map((one) => Buffer.from(one).toString())).toEqual(texts);
+    }),
+  );
+});

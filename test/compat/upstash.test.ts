@@ -1,0 +1,86 @@
+import { Kafka } from "@upstash/kafka";
+import { afterAll, expect, test } from "bun:test";
+import { startBroker } from "../../src/testing/index.ts";
+
+const broker = await startBroker();
+afterAll(() => broker[Symbol.asyncDispose]());
+const url = `${broker.url}/compat/upstash`;
+const kafka = new Kafka({ url, username: "u", password: "p" });
+
+async function ask(path: string, how: RequestInit = {}): Promise<[number, unknown]> {
+  const response = await fetch(`${url}${path}`, how);
+  return [response.status, await response.json().catch(() => null)];
+}
+const post = (path: string, body: unknown) =>
+  ask(path, { method: "POST", body: JSON.stringify(body) });
+
+test("its client writes to several topics, and gets receipts in its own order", async () => {
+  const headers = [{ key: "trace", value: "é" }];
+  const receipts = await kafka.producer().produceMany([
+    { topic: "a", value: "1", key: "k", headers },
+    { topic: "b", value: { n: 2 } },
+    { topic: "a", value: "3" },
+  ]);
+  expect(receipts.map(({ topic, offset }) => `${topic}${offset}`)).toEqual(["a0", "b0", "a1"]);
+  expect(await kafka.consumer().fetch({ topic: "a", partition: 0, offset: 0 })).toMatchObject([
+    { key: "k", value: "1", headers },
+    { key: "", value: "3", offset: 1 },
+  ]);
+  const topicPartition = { topic: "a", partition: 0 };
+  expect(
+    await kafka.admin().topicPartitionOffsets({ timestamp: "latest", topicPartition }),
+  ).toEqual([{ ...topicPartition, offset: 2 }]);
+});
+
+test("a message may stand in the path, and any body is a webhook's", async () => {
+  expect(await ask("/produce/c/hello%20world?key=k")).toMatchObject([200, { offset: 0 }]);
+  const how = { method: "POST", body: "a=1", headers: { "x-event": "push" } };
+  expect(await ask("/webhook?topic=c&user=u&pass=secret", how)).toMatchObject([200, { offset: 1 }]);
+  const [, messages] = await ask("/fetch/c/0/0");
+  expect(messages).toMatchObject([{ key: "k", value: "hello world" }, { value: "a=1" }]);
+  expect(JSON.stringify(messages)).toContain('{"key":"x-event","value":"push"}');
+  expect(JSON.stringify(messages)).not.toMatch(/secret|authorization/);
+});
+
+test("neither an image on another site nor HEAD writes a message", async () => {
+  const [status] = await ask("/produce/d/x", { headers: { "sec-fetch-site": "cross-site" } });
+  expect([status, (await ask("/produce/d/x", { method: "HEAD" }))[0]]).toEqual([403, 405]);
+  expect(await kafka.admin().topics()).not.toHaveProperty("d");
+});
+
+test("a request with one bad message writes none", async () => {
+  await broker.createTopic("e");
+  for (const bad of [{ valeu: "x" }, { value: "x", partition: 9 }, { value: "x", timestamp: "z" }])
+    expect(await post("/produce/e", [{ value: "good" }, bad])).toMatchObject([
+      400,
+      { result: "Error", status: 400 },
+    ]);
+  expect(await ask("/fetch/e/0/0?timeout=0")).toEqual([200, []]);
+});
+
+test("messages are committed as they go out, so a function that runs rarely gets each once", async () => {
+  await kafka.producer().produce("f", "1");
+  const who = { consumerGroupId: "rare", instanceId: "one" };
+  const wanted = { ...who, topics: ["f"], autoOffsetReset: "earliest", timeout: 10_000 } as const;
+  expect(await kafka.consumer().consume({ ...wanted, topics: ["f"] })).toHaveLength(1);
+  const topicPartitions = [{ topic: "f", partition: 0 }];
+  expect(await kafka.consumer().committed({ ...who, topicPartitions })).toMatchObject([
+    { offset: 1 },
+  ]);
+});
+
+test("without auto commit, what was not committed goes to the next instance", async () => {
+  const [consumer, producer] = [kafka.consumer(), kafka.producer()];
+  const read = async (instanceId: string) => {
+    const how = { autoOffsetReset: "earliest", autoCommit: false, timeout: 10_000 } as const;
+    const got = await consumer.consume({ consumerGroupId: "m", instanceId, topics: ["g"], ...how });
+    return got.map(({ value }) => value);
+  };
+  await producer.produce("g", "1");
+  expect(await read("one")).toEqual(["1"]);
+  await consumer.commit({ consumerGroupId: "m", instanceId: "one" });
+  await producer.produce("g", "2");
+  expect(await read("one")).toEqual(["2"]);
+  await kafka.admin().removeConsumerInstance("m", "one");
+  expect(await read("two")).toEqual(["2"]);
+}, 30_000);
