@@ -3,7 +3,7 @@
 // Promise: a record that cannot be shown holds up its own partition, behind the records before it, and no other.
 
 import { granted, refuse, type Refusal } from "../../../../src/errors.ts";
-import type { RecordCursor } from "../../../../src/records/record-iterator.ts";
+import type { RecordView } from "../../../../src/records/record-iterator.ts";
 import type { Held } from "../../group-member.ts";
 import { readGroupPage, type GroupPage } from "../../group-page.ts";
 import type { RouteContext } from "../../route-context.ts";
@@ -18,7 +18,7 @@ export interface RecordForm {
   /** The cursor brings the JSON of what has a schema. */
   readonly decode: boolean;
   /** JSON text, or why there is none. */
-  textOf(record: RecordCursor, place: Place): string | { readonly why: string };
+  textOf(record: RecordView, place: Place): string | { readonly why: string };
 }
 
 export interface PageWanted {
@@ -38,7 +38,7 @@ export type RecordPage = Pick<GroupPage, "records" | "held" | "refused">;
 export async function readRecordPage(http: RouteContext, wanted: PageWanted): Promise<RecordPage> {
   const { form, ...room } = wanted;
   const stuck = new Map<string, { readonly offset: number; readonly refusal: Refusal }>();
-  function textOf(record: RecordCursor, place: Place): string {
+  function textOf(record: RecordView, place: Place): string {
     if (stuck.size > 0 && stuck.has(keyOf(place))) return "";
     const text = form.textOf(record, place);
     if (typeof text === "string") return text;

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { decodeUtf8 } from "../../../../../src/bytes/unicode.ts";
-import type { RecordCursor } from "../../../../../src/records/record-iterator.ts";
+import type { RecordView } from "../../../../../src/records/record-iterator.ts";
 import type { RecordPart } from "../../../../../src/records/schema-id.ts";
 import { isJson } from "../../../json-reader.ts";
 import type { RecordForm } from "../../kafka-rest/record-page.ts";
@@ -27,7 +27,7 @@ export function recordForm(format: Format): RecordForm {
 }
 
 /** null: it is not of the format. */
-function jsonOf(record: RecordCursor, part: RecordPart, format: Format): string | null {
+function jsonOf(record: RecordView, part: RecordPart, format: Format): string | null {
   const bytes = record[part];
   if (bytes === null) return "null";
   if (format === "binary") return base64Of(bytes);
