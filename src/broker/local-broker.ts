@@ -208,6 +208,7 @@ export class LocalBroker implements Broker {
       ...renamed(journal.metrics(), journalMetricNames),
       ...renamed(host.metrics(), { ...hostMetricNames, ...livenessMetricNames }),
       ...this.#parts.transactionMetrics.read(this.#parts.world.now()),
+      ...this.#shares.counters,
       ...logs.metrics(),
       ...server.metrics(),
       ...this.#parts.peerMetrics(),

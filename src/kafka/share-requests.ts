@@ -74,13 +74,15 @@ export function refusePlace({ topicId }: Place, call: Call): Refusal | null {
 /** Each partition that the request names, once, with all that it says of it. */
 export async function partitionsOf({ topics }: ShareRequest, { budget }: Call) {
   const named = new Map<string, Place & { readonly batches: Batches[number][] }>();
-  for (const { topicId, partitions } of topics)
-    await budget.map(partitions, ({ partitionIndex: partition, acknowledgementBatches }) => {
+  for (const { topicId, partitions } of topics) {
+    await budget.spend(1);
+    for (const { partitionIndex: partition, acknowledgementBatches } of partitions) {
       const name = nameOfPlace({ topicId, partition });
       const own = named.get(name) ?? { topicId, partition, batches: [] };
-      own.batches.push(...acknowledgementBatches);
       named.set(name, own);
-    });
+      await budget.map(acknowledgementBatches, (batch) => own.batches.push(batch));
+    }
+  }
   return [...named.values()];
 }
 

@@ -4,12 +4,19 @@ import type { Refusal } from "../../errors.ts";
 import { groupVerbs, shareStateTopic } from "../coordinators.ts";
 import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../groups.ts";
 import type { BrokerParts } from "../local-broker.ts";
+import type { ShareCounters } from "./led-share.ts";
 import { shareVerb, type AnyQuestion } from "./share-calls.ts";
 import type { ShareService } from "./share-service.ts";
 
 export class LazyShares {
   /** The verbs of all groups, with what a deletion and new configs mean for a share group. */
   readonly groups: GroupVerbs;
+  /** Of the partitions that this node leads, under the names that /metrics shows. */
+  readonly counters: ShareCounters = {
+    share_deliveries_total: 0,
+    share_dead_letters_total: 0,
+    share_dead_letter_failures_total: 0,
+  };
   readonly #parts: BrokerParts;
   readonly #plain: GroupVerbs;
   #service: Promise<ShareService> | null = null;
@@ -30,7 +37,8 @@ export class LazyShares {
 
   open(): Promise<ShareService> {
     this.#service ??= import("./share-service.ts").then(
-      (loaded) => new loaded.ShareService({ ...this.#parts, groups: this.#plain }),
+      (loaded) =>
+        new loaded.ShareService({ ...this.#parts, groups: this.#plain, counters: this.counters }),
     );
     return this.#service;
   }

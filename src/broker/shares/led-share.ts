@@ -27,7 +27,12 @@ import { Taking } from "./taking.ts";
 const letterPauseMs = { min: 250, max: 10_000 };
 const barrierMs = 5_000;
 
-export type LedParts = CoordinatorsParts & LetterParts;
+export type ShareCounters = Record<
+  `share_${"deliveries" | "dead_letters" | "dead_letter_failures"}_total`,
+  number
+>;
+
+export type LedParts = CoordinatorsParts & LetterParts & { readonly counters: ShareCounters };
 
 export interface Whose extends Place {
   readonly groupId: string;
@@ -228,7 +233,9 @@ export class LedShare {
     for (const [, letters] of Map.groupBy(all, ({ topic }) => topic)) {
       const written = await writeDeadLetters(this.#parts, origin, letters).catch(() => 0);
       for (const { offset } of letters.slice(0, written)) this.#partition.archive(offset);
-      isAnyWritten ||= written > 0;
+      this.#parts.counters.share_dead_letters_total += written;
+      if (written === 0) this.#parts.counters.share_dead_letter_failures_total += 1;
+      else isAnyWritten = true;
     }
     this.#offer();
     void this.#writer.save();

@@ -55,6 +55,7 @@ export class LedShares {
       const taken = share.ok ? await share.acquire(left, waits ? from : null) : share;
       outcomes.push(taken);
       if (!taken.ok) continue;
+      this.#parts.counters.share_deliveries_total += countOf(taken);
       maxRecords -= countOf(taken);
       maxBytes -= bytesOf(taken);
     }

@@ -27,6 +27,7 @@ import { WaitRoom, type Waiter } from "../wait-room.ts";
 import { Acquiring, type Acquired, type AcquiringParts, type Wanted } from "./acquiring.ts";
 import { KnownGroups } from "./known-groups.ts";
 import { leasedRecords, outside, readSettlement, refuseLease } from "./leases.ts";
+import type { LedParts } from "./led-share.ts";
 import { LedShares } from "./led-shares.ts";
 import { acknowledge, releaseAll } from "./settling.ts";
 import { asking, type AnyQuestion, type Demand, type Question } from "./share-calls.ts";
@@ -38,7 +39,7 @@ const forgetMs = 2_000;
 /** Of one answer; one batch may come on top. */
 const answerBytesMax = limits.responseBytesMax / 2;
 
-export type ShareParts = BrokerParts & { readonly groups: GroupVerbs };
+export type ShareParts = BrokerParts & LedParts & { readonly groups: GroupVerbs };
 
 type Waiting = Pick<LeaseRequest, "waitMs" | "signal" | "internal"> & {
   readonly hasGrown?: () => boolean;

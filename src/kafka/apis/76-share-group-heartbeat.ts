@@ -31,13 +31,16 @@ export const shareGroupHeartbeat = api({
       { nullable: 0, default: null },
     ),
   },
-  handle: async ({ subscribedTopicNames: topics, ...who }, call) => {
+  handle: async ({ subscribedTopicNames: named, ...who }, call) => {
     if (!call.may("read", { type: "group", name: who.groupId }))
       return { errorCode: errorCodes.groupAuthorizationFailed };
-    const allowed = await call.budget.map(topics ?? [], (name) =>
-      call.may("describe", { type: "topic", name }),
-    );
-    if (allowed.includes(false)) return { errorCode: errorCodes.topicAuthorizationFailed };
+    const allowed: string[] = [];
+    await call.budget.map(named ?? [], (name) => {
+      if (call.may("describe", { type: "topic", name })) allowed.push(name);
+    });
+    if (allowed.length < (named?.length ?? 0))
+      return { errorCode: errorCodes.topicAuthorizationFailed };
+    const topics = named && allowed;
     const request = { kind: "shareHeartbeat", ...who, ...clientOf(call), topics } as const;
     const answer = await call.services.groups.ask(request);
     if (!answer.ok) {
