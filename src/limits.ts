@@ -88,6 +88,9 @@ export const limits = {
   partitionsPerNodeMax: 20_000,
   /** Partitions that one tail may follow. */
   tailPartitionsMax: 200,
+  /** Of one tail of many topics: its cursor must fit into a URL. */
+  tailTopicsMax: 200,
+  tailPartitionsOfAllMax: 800,
   /** Bytes buffered for one slow tail. */
   tailBufferBytesMax: 256 * KiB,
   urlBytesMax: 16 * KiB,

@@ -63,18 +63,20 @@ export const tokenShapes = {
   }),
   AddProvider: request(provider, ["name", "issuer"]),
   ProviderList: answer({ items: listOf(answer(provider, ["audience", "clientId"])) }),
-  NewTicket: request(
-    {
-      topic: name("The topic to tail"),
-      ttlMs: {
-        type: "integer",
-        minimum: 1_000,
-        maximum: tokenTimes.ticketMsMax,
-        default: tokenTimes.ticketMsMax,
-      },
+  NewTicket: request({
+    topic: name("The topic to tail"),
+    topicPrefix: {
+      ...text,
+      description:
+        "In place of topic, for /v1/tail: what the caller may read of those that begin so",
     },
-    ["topic"],
-  ),
+    ttlMs: {
+      type: "integer",
+      minimum: 1_000,
+      maximum: tokenTimes.ticketMsMax,
+      default: tokenTimes.ticketMsMax,
+    },
+  }),
   Ticket: answer({
     ticket: text,
     path: { ...text, description: "Of the tail, with the ticket" },
@@ -117,5 +119,5 @@ export interface TokenBodies {
     clientId?: string;
     claim?: string;
   };
-  readonly NewTicket: { topic: string; ttlMs?: number };
+  readonly NewTicket: { topic?: string; topicPrefix?: string; ttlMs?: number };
 }

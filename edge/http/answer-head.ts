@@ -13,6 +13,7 @@ export const idleSeconds = 75;
 const kept = `connection: keep-alive\r\nkeep-alive: timeout=${idleSeconds}`;
 
 const reasons: Readonly<Record<number, string>> = {
+  101: "Switching Protocols",
   200: "OK",
   201: "Created",
   202: "Accepted",
@@ -56,6 +57,7 @@ export function headOf(
 ): string {
   let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\ndate: ${date}\r\n`;
   for (const name in headers) if (name !== "connection") text += `${name}: ${headers[name]}\r\n`;
+  if (status === 101) return `${text}connection: Upgrade\r\n\r\n`;
   if (framing === "chunked") text += "transfer-encoding: chunked\r\n";
   else if (framing !== "close" && status !== 204 && status !== 304)
     text += `content-length: ${framing}\r\n`;

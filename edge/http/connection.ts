@@ -138,6 +138,8 @@ export class Connection implements Member {
     const { budget } = this.#parts;
     if (this.#state === "closed") return;
     if (budget.isSpent) return budget.later(this.address, () => this.end());
+    if (this.#state === "ending" && this.#live?.take !== undefined && this.#unsentBytes === 0)
+      return this.#wire.end();
     this.#isHalfClosed = true;
     if (this.#exchange !== null && this.#isEndless) this.#wire.terminate();
     else {
@@ -209,18 +211,21 @@ export class Connection implements Member {
     if (this.#state === "closed") return;
     this.counted();
     this.dueAt = this.#parts.now() + waits.lingerMs;
-    if (this.#isHalfClosed || (this.#body?.left ?? 0) === 0) this.#wire.end();
+    const maySend = (this.#body?.left ?? 0) > 0 || this.#live?.take !== undefined;
+    if (this.#isHalfClosed || !maySend) this.#wire.end();
     else this.#wire.shutdown();
   }
 
   /** Parses as much of the input as one turn of the event loop allows: a part of a body, and at most one request. */
   #advance(): void {
     // A part of a body whose length is known is only handed on.
-    const parses = this.#exchange === null || this.#body?.left === Infinity;
+    const parses = this.#exchange === null || this.#body?.left === Infinity || this.#isEndless;
     if (this.#parts.budget.isSpent && this.#input !== null && parses) this.#advanceLater();
     if (this.#state === "open" && !this.#isDeferred) {
       if (this.#body?.isWhole === false) this.#fill(this.#body);
-      if (this.#exchange === null && this.#unsentBytes === 0 && !this.#isDeferred) this.#next();
+      if (this.#input !== null && this.#live?.take !== undefined) this.#passOn(this.#input);
+      const isFree = this.#exchange === null && this.#unsentBytes === 0 && this.#state === "open";
+      if (isFree && !this.#isDeferred) this.#next();
     }
     this.counted();
   }
@@ -236,6 +241,16 @@ export class Connection implements Member {
     const { budget, defer } = this.#parts;
     if (budget.isSpent) budget.later(this.address, advance);
     else defer(advance);
+  }
+
+  /** To the protocol that was switched to. */
+  #passOn(input: Buffer): void {
+    const taken = this.#live!.take!(input);
+    if (this.#state === "closed") return;
+    this.#input = rest(input, taken);
+    this.#parts.crowd.take(this);
+    this.#parts.budget.spend(costs.request);
+    if (taken > 0 && this.#input !== null) this.#advanceLater();
   }
 
   /** Moves input into the body. false: its chunks are malformed, so nothing that follows can be understood. */
@@ -382,6 +397,9 @@ export class Connection implements Member {
       },
       end: () => this.#answered(false),
     });
+    // Its first write may have taken more memory than there is for callers.
+    if (this.#state === "closed") this.#live.left();
+    else if (this.#input !== null) this.#advanceLater();
   }
 
   async #stream(

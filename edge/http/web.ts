@@ -32,6 +32,7 @@ export function requestOf(request: Request, address = ""): HttpRequest {
 /** The answer; it closes the connection where a long body was left unread. */
 export async function responseOf(request: HttpRequest, answering: Answering): Promise<Response> {
   const { status, headers, body } = await answering;
+  if (status === 101) return new Response("WebSockets need the node's own port\n", { status: 501 });
   const length = Number(request.headers["content-length"] ?? Infinity);
   const isLeft = request.body instanceof WebBody && !request.body.isOver && length > drainBytesMax;
   const sent = request.method === "HEAD" ? await unread(body) : sendable(body);

@@ -60,6 +60,7 @@ import { registryPath } from "./registry/path.ts";
 import { withTopicIds, type Route, type RouteFinder } from "./route.ts";
 import { openRouteBehind, wantsMore } from "./session.ts";
 import type { DoorOptions, Services } from "./services.ts";
+import { manyTopicsRoute } from "./many-topics/route.ts";
 import { tailRoutes } from "./tail.ts";
 import { LiveFeeds } from "./live-feed.ts";
 import { LiveStats } from "./live-stats.ts";
@@ -129,6 +130,7 @@ export const routes: readonly Route[] = [
   ...loginRoutes,
   ...oidcLoginRoutes,
   blockRoute,
+  manyTopicsRoute,
   ...withTopicIds([
     ...writeRoutes,
     ...readRoutes,

@@ -17,7 +17,7 @@ type Call = Pick<RouteContext, "route" | "caller" | "topic" | "services">;
 const parameters: ReadonlySet<string> = new Set(
   [
     "from last timestamp cursor before lastEventId Last-Event-ID ticket",
-    "key keyPrefix header where as decode isolation maxRecords maxBytes minBytes waitMs",
+    "key keyPrefix header where as decode fields isolation maxRecords maxBytes minBytes waitMs",
     "acks keyBase64 receipts each",
   ].flatMap((names) => names.split(" ")),
 );

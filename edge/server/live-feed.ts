@@ -44,6 +44,7 @@ export class LiveFeeds {
   readonly #feeds = new Map<string, LiveFeed>();
   readonly #watches = new Map<string, KeyWatch>();
   readonly #lagWatches = new Map<string, LagWatch>();
+  readonly #ends = new Set<() => void>();
   /** Oldest first. */
   readonly #chunks = new Set<Chunk>();
   #chunkBytes = 0;
@@ -65,7 +66,7 @@ export class LiveFeeds {
     const host = services.security.mode === "off" ? "" : decodeFor?.host;
     const decode = decodeFor && JSON.stringify([decodeFor.principal, host, decodeFor.narrowed]);
     const form = typeof as === "string" ? as : JSON.stringify([as.form, as.fields.text]);
-    const key = `${topicId} ${form} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
+    const key = `${topicId} ${subject.isListed} ${form} ${decode} ${isolation} ${partitions?.join() ?? "all"} ${filter?.text ?? ""}`;
     const known = this.#feeds.get(key);
     if (known !== undefined) return known;
     const feed = new LiveFeed(services, subject, () => void this.#feeds.delete(key));
@@ -123,7 +124,14 @@ export class LiveFeeds {
     }
   }
 
+  /** For a tail that may have no feed: `end` is called when the door closes, unless the answer was called before. */
+  onClose(end: () => void): () => void {
+    this.#ends.add(end);
+    return () => void this.#ends.delete(end);
+  }
+
   close(): void {
+    for (const end of this.#ends) end();
     for (const feed of this.#feeds.values()) feed.close();
   }
 }

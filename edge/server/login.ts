@@ -7,7 +7,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import { findAcls } from "../../src/security/acls.ts";
 import { everyUser, isSuperUser } from "../../src/security/principals.ts";
 import { providers } from "../../src/security/providers.ts";
-import { rowsFor } from "../../src/security/rights.ts";
+import { readsBelow, rowsFor } from "../../src/security/rights.ts";
 import type { Issued } from "../../src/security/tokens.ts";
 import { tokenTimes } from "../../src/token-times.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -75,7 +75,7 @@ export const loginRoutes: readonly Route[] = [
     id: "createTicket",
     method: "POST",
     path: "/v1/tickets",
-    summary: "Make a ticket for one topic's tail: EventSource cannot send Authorization",
+    summary: "Make a ticket for a tail: EventSource and WebSocket cannot send Authorization",
     action: "read",
     resource: "named_in_body",
     query: {},
@@ -152,21 +152,32 @@ async function createTicket(call: RouteContext): Promise<HttpAnswer> {
   const { tokens, mode } = call.services.security;
   const body = await call.jsonBody("NewTicket");
   if (!body.ok) return call.refuse(body);
-  const { topic, ttlMs = tokenTimes.ticketMsMax } = body.value;
-  const forbidden = call.forbidden("read", { type: "topic", name: topic, byKey: true });
+  const { topic, topicPrefix, ttlMs = tokenTimes.ticketMsMax } = body.value;
+  if ((topic === undefined) === (topicPrefix === undefined))
+    return call.refuse(
+      refuse("invalid_request", "A ticket is for topic or topicPrefix, one of them"),
+    );
+  const forbidden =
+    topic === undefined
+      ? null
+      : call.forbidden("read", { type: "topic", name: topic, byKey: true });
   if (forbidden !== null) return call.refuse(forbidden);
   if (tokens === null || mode === "off") return call.refuse(authOff);
   if (caller.principal === anonymous.principal) return call.refuse(noCredential);
-  const whole = { do: "read", topic } as const;
-  const rows = rowsFor(caller.narrowed ?? [whole], "read", topic);
-  const narrowed = rows.map(({ key, keyPrefix }) => ({ ...whole, key, keyPrefix }));
+  const rights = caller.narrowed ?? [{ do: "read", topicPrefix: "" }];
+  const narrowed =
+    topic === undefined
+      ? readsBelow(rights, topicPrefix!)
+      : rowsFor(rights, "read", topic).map(
+          ({ key, keyPrefix }) => ({ do: "read", topic, key, keyPrefix }) as const,
+        );
   const issued = await tokens.issue("ticket", { ...caller, narrowed }, ttlMs);
   if (!issued.ok) return call.refuse(issued);
   const { text: ticket, expiresAt } = issued;
   call.setHeader("cache-control", "no-store");
-  return call.json(200, {
-    ticket,
-    path: `/v1/topics/${encodeURIComponent(topic)}/tail?ticket=${ticket}`,
-    expiresAt,
-  });
+  const path =
+    topic === undefined
+      ? `/v1/tail?pattern=.*&ticket=${ticket}`
+      : `/v1/topics/${encodeURIComponent(topic)}/tail?ticket=${ticket}`;
+  return call.json(200, { ticket, path, expiresAt });
 }

@@ -22,7 +22,7 @@ import { partText, positionsOf, readPage, type Page, type PagePart } from "./pag
 import { problemOf } from "./problem.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { endTurn, setAgeHeader } from "./request-context.ts";
-import type { ShownAs } from "./record-text.ts";
+import { oneLine, type ShownAs } from "./record-text.ts";
 import { payDebt } from "./throttling.ts";
 
 /** Text of a page. */
@@ -248,7 +248,8 @@ export class ReadAnswer {
   #textsOf({ records }: Page): Utf8Text[] {
     const texts: Utf8Text[] = [];
     if (this.#request.form === "lines") {
-      for (const record of records) texts.push(oneLine(record), "\n");
+      for (const record of records)
+        texts.push(typeof record === "string" ? oneLine(record) : record, "\n");
       return texts;
     }
     for (const record of records) texts.push(",", record);
@@ -281,10 +282,3 @@ const abandoned = refuse(
 const stopping = refuse("shutting_down", "The node is stopping; go on at the cursor", {
   retryAfterMs: 1_000,
 });
-
-/** as=json puts a stored text in as it is, and JSON may hold line ends between its tokens: there any white space means
- *  the same, and inside a string there can be none. */
-function oneLine(record: Utf8Text): Utf8Text {
-  if (typeof record !== "string") return record;
-  return /[\r\n]/.test(record) ? record.replaceAll(/[\r\n]+/g, " ") : record;
-}

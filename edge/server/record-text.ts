@@ -74,6 +74,12 @@ export function recordTextOrBytes(cursor: RecordView, source: Source, as: ShownA
   return bytes;
 }
 
+/** as=json puts a stored text in as it is, and JSON may hold line ends between its tokens: there any white space means
+ *  the same, and inside a string there can be none. */
+export function oneLine(record: string): string {
+  return /[\r\n]/.test(record) ? record.replaceAll(/[\r\n]+/g, " ") : record;
+}
+
 function beforeValue(cursor: RecordView, { topic, partition }: Source, as: Form): string {
   const type =
     cursor.batch?.timestampType === "LogAppendTime" ? ',"timestampType":"LogAppendTime"' : "";

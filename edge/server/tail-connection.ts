@@ -7,47 +7,49 @@
 // Promise: it is written to only when all that was written before has gone out, so that at most one chunk, or one record,
 // waits for it. Left to others: what there is to send (tail-reader.ts, live-feed.ts), the socket (../http).
 
-import { Buffer } from "node:buffer";
-import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refusalOf } from "../../src/errors.ts";
 import type { Member } from "../../src/sockets/crowd.ts";
 import { tailTimes } from "../contract/names.ts";
-import type { LiveLine, LiveSource } from "../http/message.ts";
 import { readCursor, type Position } from "../../src/records/cursor.ts";
 import type { LiveFeed, Subscriber } from "./live-feed.ts";
-import { problemOf } from "./problem.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { Services } from "./services.ts";
 import { TailReader, type Events, type TailEnd, type TailSubject } from "./tail-reader.ts";
 import { storedBytes } from "./filter-ahead.ts";
 import type { Caller } from "../../src/authorize.ts";
 
-const greeting = encodeUtf8(`retry: ${tailTimes.retryMs}\n\n`);
+/** Where a tail's events go; other tails may share it. */
+export interface TailLine {
+  /** All that was sent has gone out; else flow() or resume() follows. */
+  hasRoom(): boolean;
+  /** The first are a checkpoint, which is sent with or without room. */
+  send(events: Events): void;
+  /** Once. null: the door closes, or there are too many tails. */
+  end(why: TailEnd | null): void;
+}
 
 export interface TailStart {
   readonly subject: TailSubject;
   readonly positions: readonly Position[];
 }
 
-export class TailConnection implements LiveSource, Subscriber, Member {
+export class TailConnection implements Subscriber, Member {
   readonly address: string;
   readonly #caller: Caller;
-  readonly #requestId: string;
   readonly #services: Services;
   readonly #subject: TailSubject;
-  readonly #line: LiveLine;
+  readonly #line: TailLine;
   readonly #feed: LiveFeed;
   /** null: it takes the feed's chunks. */
   #reader: TailReader | null;
   /** The chunk that it was sent last, and the cursor behind it. */
   #number = 0;
   #id = "";
-  /** All that was written has gone out. */
-  #hasRoom = false;
   /** It waits for its caller's quota. */
   #isThrottled = false;
   #hasBegun = false;
   #isReading = false;
+  #stepping: Promise<void> | null = null;
   /** There may be more to read than there was. */
   #isWoken = false;
   /** While it reads by itself: monotonic ms at which it was told its position last. */
@@ -56,12 +58,11 @@ export class TailConnection implements LiveSource, Subscriber, Member {
 
   constructor(
     services: Services,
-    { request, requestId, caller }: RequestContext,
-    { subject, positions, line }: TailStart & { readonly line: LiveLine },
+    { request, caller }: RequestContext,
+    { subject, positions, line }: TailStart & { readonly line: TailLine },
   ) {
     this.address = request.address;
     this.#caller = caller;
-    this.#requestId = requestId;
     this.#services = services;
     this.#subject = subject;
     this.#line = line;
@@ -71,23 +72,24 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     services.waiters.take(this);
     this.#reader = new TailReader(services, subject, positions);
     // The position at once, so that a reader who leaves before the first record can come back.
-    const { bytes } = this.#reader.checkpoint();
-    this.#hasRoom = line.write(Buffer.concat([greeting, bytes]));
+    line.send(this.#reader.checkpoint());
     this.flow();
   }
 
-  drained(): void {
-    this.#hasRoom = true;
-    if (!this.#isOver) this.flow();
+  /** flow() of one that has its turn on a line. Settles when it has read once, if it reads by itself; never rejects. */
+  async resume(): Promise<void> {
+    this.flow();
+    if (this.#isReading) await this.#stepping?.catch(() => undefined);
   }
 
   flow(): void {
+    if (this.#isOver) return;
     if (this.#reader !== null) {
       this.#isWoken = true;
       if (!this.#isReading) void this.#readOn();
       return;
     }
-    while (this.#hasRoom && !this.#isThrottled && this.#number < this.#feed.newest) {
+    while (this.#line.hasRoom() && !this.#isThrottled && this.#number < this.#feed.newest) {
       const chunk = this.#feed.chunks.get(this.#number + 1);
       if (chunk === undefined) return this.#fallBehind();
       this.#number = chunk.number;
@@ -97,21 +99,16 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     }
   }
 
-  finish({ over }: TailEnd): void {
-    if (this.#isOver) return;
-    const event =
-      over === "deleted"
-        ? `event: end\ndata: {"reason":"topic_deleted"}\n\n`
-        : `event: problem\ndata: ${JSON.stringify(problemOf(over, this.#requestId))}\n\n`;
-    this.#line.write(encodeUtf8(event));
-    this.drop();
-  }
-
-  /** Idempotent: the tail is over, the door closes, or there are too many tails. */
-  drop(): void {
+  /** Idempotent. */
+  finish(why: TailEnd | null): void {
     if (this.#isOver) return;
     this.left();
-    this.#line.end();
+    this.#line.end(why);
+  }
+
+  /** The door closes, or there are too many tails. */
+  drop(): void {
+    this.finish(null);
   }
 
   /** Idempotent. */
@@ -121,9 +118,9 @@ export class TailConnection implements LiveSource, Subscriber, Member {
     this.#services.waiters.leave(this);
   }
 
-  #send({ bytes, records }: Events): void {
-    this.#services.metrics.recordsTailed += records;
-    this.#hasRoom = this.#line.write(bytes);
+  #send(events: Events): void {
+    this.#services.metrics.recordsTailed += events.records;
+    this.#line.send(events);
   }
 
   #charge(bytes: number): void {
@@ -153,12 +150,13 @@ export class TailConnection implements LiveSource, Subscriber, Member {
       while (
         this.#reader !== null &&
         this.#isWoken &&
-        this.#hasRoom &&
+        this.#line.hasRoom() &&
         !this.#isThrottled &&
         !this.#isOver
       ) {
         this.#isWoken = false;
-        await this.#step(this.#reader);
+        this.#stepping = this.#step(this.#reader);
+        await this.#stepping;
       }
     } catch (thrown) {
       this.finish({ over: refusalOf(thrown) });
@@ -177,6 +175,11 @@ export class TailConnection implements LiveSource, Subscriber, Member {
       return await this.#services.steps.next(this.address);
     }
     const found = await reader.look(apart, this.address);
+    if (!this.#line.hasRoom()) {
+      // Another tail of the line came first.
+      if (!("ok" in found.fetched)) found.fetched.release();
+      return;
+    }
     if (!("ok" in found.fetched)) this.#charge(storedBytes(found.fetched));
     const taken = reader.take(found, this.#feed.reader);
     if (this.#isOver) return;

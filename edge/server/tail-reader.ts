@@ -21,7 +21,13 @@ import { filterAhead } from "./filter-ahead.ts";
 import { outOfRange, tooManyToTail } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import { RecordReader } from "./record-reader.ts";
-import { projectedBytes, projectedBytesMax, recordText, type ShownAs } from "./record-text.ts";
+import {
+  oneLine,
+  projectedBytes,
+  projectedBytesMax,
+  recordText,
+  type ShownAs,
+} from "./record-text.ts";
 import type { Services } from "./services.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 
@@ -41,6 +47,8 @@ export interface TailSubject {
   readonly filter: RecordFilter | null;
   /** In order; null: all, also those that are made later. */
   readonly partitions: readonly number[] | null;
+  /** Records come as the items of a JSON list on one line, each with its topic, and not as server-sent events. */
+  readonly isListed?: true;
 }
 
 /** Bytes to send; never written again, so that every connection can have the same. */
@@ -49,6 +57,8 @@ export interface Events {
   readonly records: number;
   /** The cursor behind them. */
   readonly id: string;
+  /** Retention has passed the position. */
+  readonly gap?: { partition: number; wanted: number; logStartOffset: number };
 }
 
 /** Why a tail is over. */
@@ -235,15 +245,17 @@ export class TailReader {
       filter,
     }: Pick<Found, "filter"> & { readonly part: FetchedPartition; readonly endOffset: number },
   ): void {
-    const { as } = this.#subject;
+    const { as, topic, isListed } = this.#subject;
+    const source = { topic: isListed ? topic : null, partition: place.partition };
     const log = new RecordReader(part, place.offset);
     let record = log.peekWanted(filter);
     for (; record !== null && record.offset < endOffset; record = log.peekWanted(filter)) {
       if (written.text.length >= eventCharsMax || written.projected >= projectedBytesMax) break;
       written.projected += projectedBytes(record, as);
-      const data = dataLines(recordText(record, { topic: null, partition: place.partition }, as));
+      const text = recordText(record, source, as);
       place.offset = record.offset + 1;
-      written.text += `id: ${this.id}\n${data}\n`;
+      if (isListed) written.text += (written.records > 0 ? "," : "") + oneLine(text);
+      else written.text += `id: ${this.id}\n${dataLines(text)}\n`;
       written.records++;
       log.take();
     }
@@ -262,8 +274,9 @@ export class TailReader {
     if (typeof logStartOffset !== "number" || wanted >= logStartOffset) return { over: range };
     place.offset = logStartOffset;
     const { id } = this;
-    const gap = JSON.stringify({ partition, wanted, logStartOffset });
-    return { bytes: encodeUtf8(`event: gap\nid: ${id}\ndata: ${gap}\n\n`), records: 0, id };
+    const gap = { partition, wanted, logStartOffset };
+    const bytes = encodeUtf8(`event: gap\nid: ${id}\ndata: ${JSON.stringify(gap)}\n\n`);
+    return { bytes, records: 0, id, gap };
   }
 }
 

@@ -1,7 +1,10 @@
 // GET /v1/topics/{t}/tail: server-sent events with exact resume. The route.
 
-import type { HttpAnswer } from "../http/message.ts";
-import { headerNames, mediaTypes } from "../contract/names.ts";
+import { Buffer } from "node:buffer";
+import { refuse } from "../../src/errors.ts";
+import type { HttpAnswer, LiveBody, LiveLine, LiveSource } from "../http/message.ts";
+import { problemOf } from "./problem.ts";
+import { headerNames, mediaTypes, tailTimes } from "../contract/names.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { readCursor } from "../../src/records/cursor.ts";
@@ -15,11 +18,12 @@ import {
 import { filterOf } from "./record-filter.ts";
 import { route, type Fields, type Route } from "./route.ts";
 import { followingConsistency } from "./session.ts";
-import { TailConnection, type TailStart } from "./tail-connection.ts";
+import { TailConnection, type TailLine, type TailStart } from "./tail-connection.ts";
+import type { TailEnd } from "./tail-reader.ts";
 import { whileAllowed } from "./while-allowed.ts";
 import { shownAs } from "./record-text.ts";
 
-const tailHeaders = {
+export const tailHeaders = {
   [headerNames.lastEventId]: {
     schema: {
       type: "string",
@@ -34,7 +38,7 @@ const lastEventIdField = {
   repeated: true,
 } as const;
 
-const tailFields = {
+export const tailFields = {
   ...readFields,
   ticket: {
     schema: { type: "string", description: "From POST /v1/tickets, in place of Authorization" },
@@ -72,6 +76,8 @@ export const tailRoutes: readonly Route[] = [
 
 async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { services } = call;
+  if (call.context.headers["sec-websocket-key"] !== undefined)
+    return call.refuse(refuse("invalid_request", `WebSockets are at /v1/tail?topic=${call.topic}`));
   const lastEventId = lastEventIdOf(call);
   const view = services.broker.topics.named(call.topic);
   if (view === null) {
@@ -102,7 +108,8 @@ async function handleTail(call: TailCall): Promise<HttpAnswer> {
   const { decode = false, isolation = "committed" } = call.query;
   const decodeFor = decode ? call.caller : undefined;
   const subject = { topic, topicId, as: shown.as, decodeFor, isolation, filter, partitions };
-  return events(call, { subject, positions });
+  const body: LiveBody = (line) => follow(call, line, { subject, positions });
+  return respondWithEvents(call, whileAllowed(call, body));
 }
 
 function lastEventIdOf({ header, query }: TailCall): string | undefined {
@@ -130,15 +137,41 @@ function gone(call: TailCall): HttpAnswer {
   return respond(context, { status: 204, type: null }, null);
 }
 
-function events(call: TailCall, start: TailStart): HttpAnswer {
+export function respondWithEvents(call: RouteContext, body: LiveBody): HttpAnswer {
   call.setHeader("cache-control", "no-cache, no-transform");
   // Proxies that hold back what is small would hold back the tail.
   call.setHeader("x-accel-buffering", "no");
-  const head = { status: 200, type: mediaTypes.events };
-  const { services, context } = call;
-  return respond(
-    context,
-    head,
-    whileAllowed(call, (line) => new TailConnection(services, context, { ...start, line })),
-  );
+  return respond(call.context, { status: 200, type: mediaTypes.events }, body);
+}
+
+const greeting = Buffer.from(`retry: ${tailTimes.retryMs}\n\n`);
+
+function follow({ services, context }: TailCall, to: LiveLine, start: TailStart): LiveSource {
+  const { requestId } = context;
+  let [hasRoom, isGreeted] = [false, false];
+  const line: TailLine = {
+    hasRoom: () => hasRoom,
+    send({ bytes }) {
+      hasRoom = to.write(isGreeted ? bytes : Buffer.concat([greeting, bytes]));
+      isGreeted = true;
+    },
+    end(why) {
+      if (why !== null) to.write(Buffer.from(lastEvent(why, requestId)));
+      to.end();
+    },
+  };
+  const tail = new TailConnection(services, context, { ...start, line });
+  return {
+    drained() {
+      hasRoom = true;
+      tail.flow();
+    },
+    left: () => tail.left(),
+  };
+}
+
+function lastEvent({ over }: TailEnd, requestId: string): string {
+  return over === "deleted"
+    ? `event: end\ndata: {"reason":"topic_deleted"}\n\n`
+    : `event: problem\ndata: ${JSON.stringify(problemOf(over, requestId))}\n\n`;
 }

@@ -431,6 +431,10 @@ export interface TopicVerbs {
   /** Calls wake after each advance of a partition's high watermark, after new partitions and after deletion, until
    *  the returned function is called. wake must be cheap: it schedules, it does not read. */
   subscribe(name: string, wake: () => void): () => void;
+  /** Of all topics, internal ones too; a copy. */
+  names(): readonly string[];
+  /** Tells the name of each topic that is made, until the returned function is called. As cheap as wake. */
+  onCreated(listener: (name: string) => void): () => void;
 }
 
 /** The verbs about records and their offsets. */

@@ -15,7 +15,7 @@ import type { BrokerParts } from "./local-broker.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import { newProducerId } from "./producer-ids.ts";
 
-export function topicVerbs({ topics, admin, shutdown }: BrokerParts): TopicVerbs {
+export function topicVerbs({ topics, admin, shutdown, controller }: BrokerParts): TopicVerbs {
   return {
     create: (topic, how) => shutdown.whileOpen(() => admin.create(topic, how)),
     delete: (name) => shutdown.whileOpen(() => admin.delete(name)),
@@ -34,6 +34,11 @@ export function topicVerbs({ topics, admin, shutdown }: BrokerParts): TopicVerbs
     forWrite: (name) => (shutdown.isOver ? stopping() : admin.forWrite(name)),
     messageBytesMax: (name) => topics.messageBytesMax(name),
     subscribe: (name, wake) => topics.byName(name)?.subscribe(wake) ?? (() => undefined),
+    names: () => topics.names(),
+    onCreated: (listener) =>
+      controller.onChange((change) => {
+        if (change.kind === "topicCreated") listener(change.topic.name);
+      }),
   };
 }
 

@@ -39,6 +39,17 @@ export function rowsFor(rights: readonly Right[], action: Action, topic: string)
   return rights.filter((right) => rowCovers(right, action, resource));
 }
 
+/** What the rows let read of the topics that begin with the prefix, and nothing else. */
+export function readsBelow(rights: readonly Right[], prefix: string): readonly Right[] {
+  return rights.flatMap((right) => {
+    const { topic, topicPrefix } = right;
+    if (right.do !== "read") return [];
+    if ((topicPrefix ?? topic)?.startsWith(prefix)) return [right];
+    const isWider = topicPrefix !== undefined && prefix.startsWith(topicPrefix);
+    return isWider ? [{ ...right, topicPrefix: prefix }] : [];
+  });
+}
+
 export const hasKey = ({ key, keyPrefix }: Right): boolean => (key ?? keyPrefix) !== undefined;
 
 function rowCovers(right: Right, action: Action, resource: Resource): boolean {

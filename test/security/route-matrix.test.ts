@@ -23,7 +23,7 @@ const decisions: Readonly<Record<string, string>> = {
     deployApp setAppTarget deleteApp getAppLog
     createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement setMaintenance alterRebalance`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats listViews",
-  "read topic each": "readForMirror",
+  "read topic each": "tailTopics readForMirror",
   "describe topic": "runSql exportSql describeTopic listPartitions listOffsets getHistogram",
   "read topic":
     "readRecords readPartitionRecords readBlock tailTopic createTicket readView tailView",
