@@ -33,7 +33,7 @@ export const jobOptions = {
     ...folder,
     flag: "secrets",
     env: "RIVULET_SECRETS",
-    why: "A folder with the files that a connector's settings may name, and seal.key for its passwords, the keys of mirrors and the secrets of subscriptions",
+    why: "A folder with the files that a connector's settings may name, and seal.key for its passwords, the keys of mirrors and the secrets of subscriptions and webhooks",
   },
   files: {
     ...folder,

@@ -10,6 +10,7 @@ import type { ConnectorBodies } from "./connector-schemas.ts";
 import type { AppBodies } from "./app-schemas.ts";
 import type { LeaseBodies } from "./lease-schemas.ts";
 import type { SubscriptionBodies } from "./subscription-schemas.ts";
+import type { WebhookBodies } from "./webhook-schemas.ts";
 import type { MirrorBodies } from "./mirror-schemas.ts";
 
 type ConfigValue = string | number | boolean;
@@ -33,6 +34,7 @@ export interface BodyTypes
     MaintenanceBodies,
     MirrorBodies,
     TokenBodies,
+    WebhookBodies,
     UserBodies {
   readonly NewTopic: TopicFields & { readonly name: string };
   readonly EnsureTopic: TopicFields;

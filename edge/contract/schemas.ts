@@ -21,6 +21,7 @@ import { appShapes } from "./app-schemas.ts";
 import { sqlShapes } from "./sql-schemas.ts";
 import { leaseShapes } from "./lease-schemas.ts";
 import { subscriptionShapes } from "./subscription-schemas.ts";
+import { webhookShapes } from "./webhook-schemas.ts";
 import { mirrorShapes } from "./mirror-schemas.ts";
 
 export { nodeIdSchema, offsetSchema, partitionSchema, timestampSchema } from "./basic-schemas.ts";
@@ -551,6 +552,7 @@ export const shapes = {
   Live: answer({ live: { type: "boolean" } }),
   ...userShapes,
   ...mirrorShapes,
+  ...webhookShapes,
   ...sqlShapes,
   ...connectorShapes,
   ...appShapes,

@@ -138,7 +138,7 @@ export class Connection implements Member {
     const { budget } = this.#parts;
     if (this.#state === "closed") return;
     if (budget.isSpent) return budget.later(this.address, () => this.end());
-    if (this.#state === "ending" && this.#live?.take !== undefined && this.#unsentBytes === 0)
+    if (this.#state === "ending" && this.#live?.receive !== undefined && this.#unsentBytes === 0)
       return this.#wire.end();
     this.#isHalfClosed = true;
     if (this.#exchange !== null && this.#isEndless) this.#wire.terminate();
@@ -211,7 +211,7 @@ export class Connection implements Member {
     if (this.#state === "closed") return;
     this.counted();
     this.dueAt = this.#parts.now() + waits.lingerMs;
-    const maySend = (this.#body?.left ?? 0) > 0 || this.#live?.take !== undefined;
+    const maySend = (this.#body?.left ?? 0) > 0 || this.#live?.receive !== undefined;
     if (this.#isHalfClosed || !maySend) this.#wire.end();
     else this.#wire.shutdown();
   }
@@ -223,7 +223,7 @@ export class Connection implements Member {
     if (this.#parts.budget.isSpent && this.#input !== null && parses) this.#advanceLater();
     if (this.#state === "open" && !this.#isDeferred) {
       if (this.#body?.isWhole === false) this.#fill(this.#body);
-      if (this.#input !== null && this.#live?.take !== undefined) this.#passOn(this.#input);
+      if (this.#input !== null && this.#live?.receive !== undefined) this.#passOn(this.#input);
       const isFree = this.#exchange === null && this.#unsentBytes === 0 && this.#state === "open";
       if (isFree && !this.#isDeferred) this.#next();
     }
@@ -245,7 +245,7 @@ export class Connection implements Member {
 
   /** To the protocol that was switched to. */
   #passOn(input: Buffer): void {
-    const taken = this.#live!.take!(input);
+    const taken = this.#live!.receive!(input);
     if (this.#state === "closed") return;
     this.#input = rest(input, taken);
     this.#parts.crowd.take(this);

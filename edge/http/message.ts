@@ -58,7 +58,7 @@ export interface LiveLine {
 
 export interface LiveSource {
   /** Behind the status 101: what the caller sends, borrowed. Returns how many of the bytes it has used; the others come again. */
-  take?(input: Uint8Array): number;
+  receive?(input: Uint8Array): number;
   /** All that was written has gone out. */
   drained(): void;
   /** The caller is gone: nothing may be written any more. */

@@ -91,7 +91,7 @@ export class ServerWebSocket implements LiveSource {
     this.#line.end();
   }
 
-  take(input: Uint8Array): number {
+  receive(input: Uint8Array): number {
     let at = 0;
     for (let frames = 0; frames < framesPerTurn && !this.#isOver; frames++) {
       const frame = frameIn(input.subarray(at));

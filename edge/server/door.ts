@@ -76,6 +76,7 @@ import { endTurn, openRequest, traceparentOf, type RequestContext } from "./requ
 import { handleThrottled } from "./throttling.ts";
 import { userRoutes } from "./users.ts";
 import { viewRoutes } from "./views.ts";
+import { webhookRoutes } from "./webhook-routes.ts";
 import { writeRoutes } from "./write.ts";
 import { mirrorRoutes } from "./mirrors.ts";
 
@@ -127,6 +128,7 @@ export const routes: readonly Route[] = [
   ...viewRoutes,
   ...sqlRoutes,
   ...issuerRoutes,
+  ...webhookRoutes,
   ...loginRoutes,
   ...oidcLoginRoutes,
   blockRoute,

@@ -73,6 +73,8 @@ export interface DoorOptions {
   readonly settings?: Readonly<Record<string, string>> | undefined;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
+  /** --secrets: the folder that may have seal.key. */
+  readonly secrets?: string | null | undefined;
   /** Its port is bound beyond loopback. */
   readonly isExposed?: boolean;
   /** How long an append may take before the answer is request_timed_out, ms. */

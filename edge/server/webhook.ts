@@ -20,6 +20,9 @@ import { parseJsonBody } from "./route-context.ts";
 import type { HeaderTable } from "../http/message.ts";
 import type { RequestContext } from "./request-context.ts";
 
+/** Of a caller whose signature has let it in (webhook-delivery.ts). */
+export const webhookMechanism = "webhook_signature";
+
 interface WebhookCall extends RawCall {
   readonly context: Pick<RequestContext, "headers" | "search">;
 }

@@ -43,7 +43,7 @@ import { writeBatches, type BatchesPlan } from "./record-batches.ts";
 import { parseRecords, type RecordsInput } from "./record-json.ts";
 import { topicForWrite } from "./topic-for-write.ts";
 import { carryTrace, produce, traceField } from "./traces.ts";
-import { challengeOf, webhookLine, webhookRecord } from "./webhook.ts";
+import { challengeOf, webhookLine, webhookMechanism, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
 import { reachedAt } from "./request-context.ts";
@@ -233,15 +233,21 @@ function handleWrite(call: WriteCall): Answering {
 async function handleWebhook(call: WriteCall, eachLine: boolean): Promise<HttpAnswer> {
   const refused = refusedOptions(call) ?? (eachLine ? notOfLines(call) : null);
   if (refused !== null) return call.refuse(refused);
-  if (!eachLine) {
-    const body = await call.body();
-    const challenge = body instanceof Uint8Array ? challengeOf(call, body) : null;
-    if (challenge === null) return writeWhole(call, webhookRecord, body);
-    return respond(call.context, { status: 200, type: mediaTypes.text }, challenge);
-  }
+  if (!eachLine) return await writeWebhookBody(call, await call.body());
   const parse = webhookLine(call);
   if ("ok" in parse) return call.refuse(parse);
   return writeLines(call, { ...planOf(call), receipts: "summary", parse, atEnd: true });
+}
+
+/** As one record; a challenge is echoed instead. `routed` is of the route writeWebhook. */
+export async function writeWebhookBody(
+  routed: RouteContext,
+  body: Uint8Array | Refusal,
+): Promise<HttpAnswer> {
+  const call = routed as WriteCall;
+  const challenge = body instanceof Uint8Array ? challengeOf(call, body) : null;
+  if (challenge === null) return await writeWhole(call, webhookRecord, body);
+  return respond(call.context, { status: 200, type: mediaTypes.text }, challenge);
 }
 
 type Parse = (call: WriteCall, bytes: Uint8Array) => RecordsInput | Promise<RecordsInput>;
@@ -515,7 +521,10 @@ function idempotencyOf(
     context.headers[headerNames.recordHeaders],
   ];
   const request = [view.topicId, call.partition, call.mediaType, ...raw];
-  const digest = createHash("sha256").update(JSON.stringify(request)).update("\n").update(body);
+  const digest = createHash("sha256");
+  // A sender's event is the same when it comes again, though Stripe's body is not.
+  if (call.caller.mechanism !== webhookMechanism)
+    digest.update(JSON.stringify(request)).update("\n").update(body);
   const bodyHash = new Uint8Array(digest.digest().subarray(0, 16));
   const principal = ownerOf(call.caller);
   const knownCount = call.partition >= 0 ? undefined : (view.knownCount ?? view.partitions);

@@ -15,6 +15,7 @@ export const securityTables = {
   quotas: { since: 2, rowsMax: 10_000 },
   signingKeys: { since: 2, rowsMax: 1_000 },
   revocations: { since: 2, rowsMax: 50_000 },
+  webhooks: { since: 3, rowsMax: 1_000 },
   providers: { since: 2, rowsMax: 100 },
   mirrors: { since: 2, rowsMax: 100 },
   mirrorReports: { since: 2, rowsMax: 100 },

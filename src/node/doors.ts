@@ -89,6 +89,7 @@ async function openDoor(
       tracer: options.monitoring?.tracer,
       diagnostics: options.monitoring?.diagnostics,
       allowDeploy: options.jobs?.allowDeploy ?? false,
+      secrets: options.jobs?.secrets,
       tls: told,
       peer: peer && addressText(peer),
       log: log === silentLog ? null : (line) => logAnswer(log, line),

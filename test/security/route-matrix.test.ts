@@ -14,11 +14,12 @@ import { startShop } from "./shop.ts";
 const decisions: Readonly<Record<string, string>> = {
   login: "logIn finishOidcLogin",
   public:
-    "describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs getRunbook whoAmI getAuthority getPeerPort",
+    "deliverWebhook describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs getRunbook whoAmI getAuthority getPeerPort",
   "describe cluster":
-    "getMetrics getKafkaMetrics listAlerts getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror listApps describeApp",
+    "listWebhooks getMetrics getKafkaMetrics listAlerts getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror listApps describeApp",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
+    setWebhook deleteWebhook
     addAcls removeAcls setAuthMode createInvitation setUser removeUser
     deployApp setAppTarget deleteApp getAppLog
     createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement setMaintenance alterRebalance`,

@@ -1,0 +1,113 @@
+import { afterAll, expect, test } from "bun:test";
+import { createHmac } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { claimOf, isSigned, keyOf } from "../../edge/server/webhook-schemes.ts";
+import { table } from "../../src/cluster/security-state.ts";
+import { addAcls } from "../../src/security/acls.ts";
+import { theNode } from "../../src/security/principals.ts";
+import { aclOf } from "./secure-node.ts";
+import { startShop } from "./shop.ts";
+
+test.each([
+  [
+    "github",
+    "It's a Secret to Everybody",
+    "Hello, World!",
+    {
+      "x-hub-signature-256":
+        "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17",
+    },
+  ],
+  [
+    "standard",
+    "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
+    '{"test": 2432232314}',
+    {
+      "svix-id": "msg_p5jXN8AQM9LWM0D4loKWxJek",
+      "svix-timestamp": "1614265330",
+      "svix-signature": "v1,other v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=",
+    },
+  ],
+] as const)("the example that %s publishes is signed", (scheme, secret, text, headers) => {
+  const [claim, key] = [claimOf(scheme, headers), keyOf(scheme, secret)!];
+  expect(isSigned(scheme, { claim, body: Buffer.from(text) }, key)).toBe(true);
+  expect(isSigned(scheme, { claim, body: Buffer.from(`${text} `) }, key)).toBe(false);
+});
+
+const secrets = mkdtempSync(join(tmpdir(), "rivulet-secrets-"));
+writeFileSync(join(secrets, "seal.key"), "k".repeat(32));
+const node = await startShop({ jobs: { secrets } });
+afterAll(async () => {
+  await node.stop();
+  rmSync(secrets, { recursive: true });
+});
+
+const secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+const hex = (text: string) => createHmac("sha256", secret).update(text).digest("hex");
+const signers = {
+  github: (id: string, body: string) => ({
+    "x-github-delivery": id,
+    "x-hub-signature-256": `sha256=${hex(body)}`,
+  }),
+  stripe: (_: string, body: string, at: number) => ({
+    "stripe-signature": `t=${at},v1=00,v1=${hex(`${at}.${body}`)},v0=00`,
+  }),
+  slack: (_: string, body: string, at: number) => ({
+    "x-slack-request-timestamp": String(at),
+    "x-slack-signature": `v0=${hex(`v0:${at}:${body}`)}`,
+  }),
+  standard: (id: string, body: string, at: number) => ({
+    "webhook-id": id,
+    "webhook-timestamp": String(at),
+    "webhook-signature": `v1,${createHmac("sha256", Buffer.from(secret.slice(6), "base64"))
+      .update(`${id}.${at}.${body}`)
+      .digest("base64")}`,
+  }),
+};
+const now = () => Math.floor(Date.now() / 1_000);
+const deliver = (name: string, body: string, headers: Record<string, string>) =>
+  fetch(`${node.url}/v1/webhooks/${name}?acks=0`, { method: "POST", body, headers });
+
+test.each(["github", "stripe", "slack", "standard"] as const)(
+  "%s: each signed event is written once, and nothing else",
+  async (scheme) => {
+    await node.ask(node.admin, "POST /v1/topics", { name: scheme, partitions: 5 });
+    const settings = { topic: scheme, scheme, secrets: [`whsec_${"A".repeat(32)}`, secret] };
+    await node.ask(node.admin, `PUT /v1/webhooks/${scheme}`, settings);
+    const bodyOf = (id: string, tries = 0) => JSON.stringify({ id, event_id: id, tries });
+    const status = async (id: string, body: string, { at = now(), sent = body } = {}) =>
+      (await deliver(scheme, sent, signers[scheme](id, body, at))).status;
+    for (const tries of [0, 1, 2]) expect(await status("a", bodyOf("a", tries))).toBe(200);
+    expect(await status("b", bodyOf("b"))).toBe(200);
+    expect(await status("c", bodyOf("c"), { sent: bodyOf("d") })).toBe(401);
+    expect((await deliver(scheme, bodyOf("c"), {})).status).toBe(401);
+    for (const at of scheme === "github" ? [] : [now() - 400, now() + 400, Number.NaN])
+      expect(await status("c", bodyOf("c"), { at })).toBe(401);
+    const read = `GET /v1/topics/${scheme}/records`;
+    const { records } = await node.ask<{ records: { value: string }[] }>(node.admin, read);
+    expect(records.map(({ value }) => value).sort()).toEqual([bodyOf("a"), bodyOf("b")]);
+  },
+);
+
+test("secrets are neither shown nor stored, and the rights are the owner's", async () => {
+  await node.allow("ops", "alter", "cluster");
+  const ops = await node.keyOf("ops");
+  const settings = { topic: "orders", scheme: "slack", secrets: [secret] };
+  expect(await node.status(ops, "PUT /v1/webhooks/chat", settings)).toBe(403);
+  await node.allow("ops", "write", "topic", "orders");
+  const made = await node.ask(ops, "PUT /v1/webhooks/chat", settings);
+  expect(made).toMatchObject({ path: "/v1/webhooks/chat", principal: "User:ops", sealed: true });
+  const stored = [...node.security.rows(table("webhooks"))];
+  const listed = await node.ask(ops, "GET /v1/webhooks");
+  expect(JSON.stringify([made, stored, listed])).not.toContain(secret.slice(6));
+
+  const send = (body: string) => deliver("chat", body, signers.slack("", body, now()));
+  expect(await (await send('{"type":"url_verification","challenge":"abc"}')).text()).toBe("abc");
+  const deny = { ...aclOf("ops", "write", "topic", "orders"), permission: "deny" } as const;
+  await addAcls(node.security, theNode, [deny]);
+  expect((await send("{}")).status).toBe(403);
+  await node.ask(ops, "DELETE /v1/webhooks/chat");
+  expect((await send("{}")).status).toBe(404);
+});
