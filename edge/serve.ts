@@ -24,6 +24,8 @@ export interface ServeOptions {
   readonly tls?: ServerTls | undefined;
   /** IP addresses and networks of proxies (http/forwarded.ts). */
   readonly proxies?: readonly string[] | undefined;
+  /** HTTP/2 is spoken beside HTTP/1.1: by prior knowledge, or as TLS has agreed. */
+  readonly http2?: boolean;
   /** Half of the process's descriptors unless given. */
   readonly connectionsMax?: number;
   /** Hears the address of each Kafka client that has come to the wrong port. */
@@ -46,6 +48,7 @@ export async function serve({
   tls,
   proxies = [],
   onKafkaClient,
+  http2 = false,
   world = systemWorld,
   connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
@@ -54,8 +57,10 @@ export async function serve({
     proxies.length === 0
       ? direct
       : (await import("./http/forwarded.ts")).behindProxies(proxies, direct);
+  const speakHttp2 = http2 ? (await import("./http/http2.ts")).speakHttp2 : undefined;
   const server = new HttpServer({
-    listen: await bind({ hostname: host, port, allowHalfOpen: true, tls }, world),
+    speakHttp2,
+    listen: await bind({ hostname: host, port, allowHalfOpen: true, tls, http2 }, world),
     world,
     connectionsMax,
     heldBytesMax: limits.heldBytesMax,

@@ -23,6 +23,15 @@ export const jobOptions = {
     unit: "HOST:PORT",
     why: "A port of its own for ksqlDB's REST API, 8088 by habit; it is always at /compat/ksql too",
   },
+  s2: {
+    flag: "s2",
+    env: "RIVULET_S2",
+    kind: "text",
+    default: "off",
+    form: "addressOrOff",
+    unit: "HOST:PORT",
+    why: "A port of its own for S2's API, on Bun with the HTTP/2 that its SDKs' sessions need; over HTTP/1.1 it is always at /compat/s2 too",
+  },
   plugins: {
     ...folder,
     flag: "plugins",

@@ -10,6 +10,7 @@
 // What is unsent is counted (src/sockets/crowd.ts). Left to others: when a silent connection ends (server.ts).
 
 import { Buffer } from "node:buffer";
+import type { Socket } from "node:net";
 import { freeBytes } from "../../src/bytes/free.ts";
 import { limits } from "../../src/limits.ts";
 import { headOf, idleSeconds, type DateText, type Framing } from "./answer-head.ts";
@@ -42,6 +43,9 @@ export interface ConnectionParts {
   readonly date: DateText;
   readonly isStopping: () => boolean;
   readonly onKafkaClient?: ((address: string) => void) | undefined;
+  /** Takes a socket over, and says what to call when the node stops. Left out: HTTP/2 is refused. */
+  readonly speakHttp2?:
+    ((socket: Socket, parts: ConnectionParts, of: Connection) => () => void) | undefined;
 }
 
 export const waits = {
@@ -82,6 +86,8 @@ export class Connection implements Member {
   #live: LiveSource | null = null;
   /** The answer goes on until one of both sides ends the connection. */
   #isEndless = false;
+  /** Set: HTTP/2 has taken the socket over. */
+  #finishHttp2: (() => void) | null = null;
   /** It takes part of the memory for callers. */
   #isHolding = false;
   #unsent: Uint8Array[] = [];
@@ -188,7 +194,8 @@ export class Connection implements Member {
 
   /** The node stops: what is under way is answered first. */
   finish(): void {
-    if (this.isIdle) this.close();
+    if (this.#finishHttp2 !== null) this.#finishHttp2();
+    else if (this.isIdle) this.close();
   }
 
   /** `dueAt` has passed. */
@@ -280,7 +287,7 @@ export class Connection implements Member {
   #takeHead(): RequestHead | HeadFault | null {
     const input = this.#input === null ? null : withoutEmptyLines(this.#input);
     this.#input = input;
-    if (input !== null && isHttp2(input)) return this.#refuseHttp2(input);
+    if (input !== null && isHttp2(input)) return this.#meetHttp2(input);
     if (input !== null && isKafka(input)) return this.#refuseKafka();
     if (input === null) {
       this.dueAt = this.#parts.now() + waits.idleMs;
@@ -313,7 +320,13 @@ export class Connection implements Member {
   }
 
   /** null: as for any head that is not whole. */
-  #refuseHttp2(input: Buffer): null {
+  #meetHttp2(input: Buffer): null {
+    const { speakHttp2 } = this.#parts;
+    if (speakHttp2 !== undefined) {
+      this.#input = null;
+      this.#finishHttp2 = speakHttp2(this.#wire.release!(input), this.#parts, this);
+      return null;
+    }
     const answer = refusalInHttp2(input, problemText({ status: 505, detail: onlyHttp11 }));
     if (answer === null && input.length <= headBytesMax) {
       this.dueAt = Math.min(this.dueAt, this.#parts.now() + waits.headMs);

@@ -28,6 +28,7 @@ export interface HttpServerOptions {
   readonly answer: (request: HttpRequest) => Answering;
   /** Hears the address of each Kafka client that has come to the wrong port. */
   readonly onKafkaClient?: ((address: string) => void) | undefined;
+  readonly speakHttp2?: ConnectionParts["speakHttp2"];
 }
 
 export class HttpServer {
@@ -43,6 +44,7 @@ export class HttpServer {
     const parts: ConnectionParts = {
       answer,
       onKafkaClient: options.onKafkaClient,
+      speakHttp2: options.speakHttp2,
       crowd: table.crowd,
       held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),

@@ -45,7 +45,7 @@ export async function responseOf(request: HttpRequest, answering: Answering): Pr
 const drainBytesMax = 65_536;
 
 /** A live body as a stream that has room for one piece. */
-function sendable(body: HttpAnswer["body"]): Exclude<HttpAnswer["body"], LiveBody> {
+export function sendable(body: HttpAnswer["body"]): Exclude<HttpAnswer["body"], LiveBody> {
   if (typeof body !== "function") return body;
   let source: LiveSource;
   return new ReadableStream<Uint8Array>(

@@ -34,6 +34,7 @@ import { Encoders } from "./content-encoding.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { durableStreamsPath } from "./compat/durable-streams/path.ts";
+import { s2Path } from "./compat/s2/path.ts";
 import { connectPath } from "./connect/path.ts";
 import { connectorRoutes } from "./connect/routes.ts";
 import { answerConsole, isConsolePath } from "./console.ts";
@@ -251,6 +252,7 @@ const otherApis: readonly OtherApi[] = [
     path: connectPath,
     load: async () => (await import("./connect/api.ts")).answerConnect,
   },
+  { id: "s2", path: s2Path, load: async () => (await import("./compat/s2/api.ts")).answerS2 },
   { id: "ksql", path: ksqlPath, load: async () => (await import("./ksql/api.ts")).answerKsql },
 ];
 

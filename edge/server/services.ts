@@ -4,6 +4,7 @@ import type { Broker } from "../../src/broker/broker.ts";
 import type { SlabPool } from "../../src/bytes/slab.ts";
 import type { DurableStreams } from "../../src/durable-streams/durable-streams.ts";
 import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
+import type { S2 } from "../../src/s2/s2.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
 import type { TurnBudget } from "../http/turn-budget.ts";
@@ -71,6 +72,8 @@ export interface DoorOptions {
   readonly instances?: () => Promise<Instances>;
   /** The node's, as they were given, under Kafka's names. */
   readonly settings?: Readonly<Record<string, string>> | undefined;
+  /** Loaded at the first call. Left out: the door stands without a node. */
+  readonly s2?: () => Promise<S2>;
   /** --allow-deploy: callers may send code for the nodes to run. */
   readonly allowDeploy?: boolean;
   /** --secrets: the folder that may have seal.key. */

@@ -19,6 +19,7 @@ import {
   isInternalTopic,
   jobsTopic,
   subscriptionsTopic,
+  s2Topic,
   topicNameFault,
 } from "../cluster/topic-names.ts";
 import {
@@ -212,6 +213,7 @@ export class TopicAdmin {
         [jobsTopic]: jobsShape,
         [subscriptionsTopic]: jobsShape,
         [instancesTopic]: jobsShape,
+        [s2Topic]: jobsShape,
       }[name] ?? internalShape),
     });
     if (!("ok" in created) || !isOvertaken(created)) return created;

@@ -93,6 +93,7 @@ export class MachineNodes {
       kafka: this.#namesKafka ? countedUp(kafka, n) : null,
       registry: this.#namesRegistry ? countedUp(this.#options.registry, n) : null,
       connect: this.#options.connect === "off" ? null : countedUp(this.#options.connect, n),
+      s2: this.#options.s2 === "off" ? null : countedUp(this.#options.s2, n),
       ksql: this.#options.ksql === "off" ? null : countedUp(this.#options.ksql, n),
       "kafka-advertise": countedUp(kafkaAdvertise, n),
       "advertise-peer": countedUp(advertisePeer, n),

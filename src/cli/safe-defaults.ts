@@ -50,7 +50,7 @@ export function protectionOf(call: Invocation): Protection {
   const conflict = conflictIn(options, { isSecure, hasTls, mode });
   if (conflict !== undefined) throw new WrongUsage(conflict);
   const has = { auth: mode === "on" ? "on" : "none", tls: hasTls ? "on" : "none" };
-  const doors = (["http", "kafka", "registry", "connect", "ksql"] as const).flatMap((name) =>
+  const doors = (["http", "kafka", "registry", "connect", "ksql", "s2"] as const).flatMap((name) =>
     doorOf(name, options, has),
   );
   for (const door of doors) refuseUnsafe(door, options);
@@ -64,7 +64,7 @@ export function protectionOf(call: Invocation): Protection {
 }
 
 function doorOf(
-  name: "http" | "kafka" | "registry" | "connect" | "ksql",
+  name: "http" | "kafka" | "registry" | "connect" | "ksql" | "s2",
   options: Options,
   has: { readonly auth: string; readonly tls: string },
 ): Door[] {

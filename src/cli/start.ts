@@ -196,6 +196,7 @@ async function startOrExplain(
       jobs: {
         ...call.options,
         connect: parseAddress(call.options.connect),
+        s2: parseAddress(call.options.s2),
         ksql: parseAddress(call.options.ksql),
       },
       settings,

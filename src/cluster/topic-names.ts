@@ -28,6 +28,7 @@ export const durableStreamsTopic = "__durable_streams";
 export const jobsTopic = "__jobs";
 export const subscriptionsTopic = "__subscriptions";
 export const instancesTopic = "__consumer_instances";
+export const s2Topic = "__s2";
 
 const internalNames: ReadonlySet<string> = new Set([
   "__consumer_offsets",
@@ -38,6 +39,7 @@ const internalNames: ReadonlySet<string> = new Set([
   durableStreamsTopic,
   jobsTopic,
   subscriptionsTopic,
+  s2Topic,
 ]);
 
 /** Topics that the node makes itself, in its own shape. Others may begin with two underscores too, as Debezium's do. */

@@ -11,6 +11,7 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { lazyDurableStreams } from "../durable-streams/lazy-streams.ts";
 import type { Jobs } from "../jobs/job.ts";
 import { schemasTopic } from "../registry/topic.ts";
+import { lazyS2 } from "../s2/lazy-s2.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import { NodeJobs } from "./jobs.ts";
@@ -69,6 +70,7 @@ async function openDoor(
   const mirrors = new LazyMirrors({ world, broker, security, secrets, warn });
   const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
   const monitoring = new NodeMonitoring(parts, broker, { tls: told, push });
+  const s2 = lazyS2(world, broker);
   const door = createDoor({
     broker,
     slabs,
@@ -83,13 +85,14 @@ async function openDoor(
       views: views.open,
       instances: lazyInstances(parts, broker),
       settings: options.settings,
+      s2: s2.open,
       durableStreams: durableStreams.open,
       push: push.open,
       monitor: () => monitoring.open(),
       tracer: options.monitoring?.tracer,
       diagnostics: options.monitoring?.diagnostics,
       allowDeploy: options.jobs?.allowDeploy ?? false,
-      secrets: options.jobs?.secrets,
+      secrets,
       tls: told,
       peer: peer && addressText(peer),
       log: log === silentLog ? null : (line) => logAnswer(log, line),
@@ -106,14 +109,10 @@ async function openDoor(
     connectionsMax,
     onKafkaClient,
   });
-  mirrors.start();
-  durableStreams.start();
-  push.start();
+  for (const part of [mirrors, s2, durableStreams, push]) part.start();
   await monitoring.start(served.url);
   const stop: Served["stop"] = async (how) => {
-    mirrors.close();
-    durableStreams.close();
-    views.close();
+    for (const part of [mirrors, s2, durableStreams, views]) part.close();
     await Promise.all([monitoring.close(), push.close(how.graceMs), served.stop(how)]);
   };
   return { door, served: { ...served, stop } };

@@ -6,6 +6,7 @@
 import { join, resolve } from "node:path";
 import { below } from "../../edge/http/below.ts";
 import type { Served, ServeOptions } from "../../edge/serve.ts";
+import { s2Path } from "../../edge/server/compat/s2/path.ts";
 import { connectPath } from "../../edge/server/connect/path.ts";
 import { ksqlPath } from "../../edge/server/ksql/path.ts";
 import { addressText, type Address } from "../address.ts";
@@ -23,6 +24,7 @@ import type { Parts } from "./node.ts";
 export interface JobOptions {
   readonly connect?: Address | null;
   readonly ksql?: Address | null;
+  readonly s2?: Address | null;
   readonly plugins?: string | null;
   readonly secrets?: string | null;
   readonly files?: string | null;
@@ -56,7 +58,7 @@ export class NodeJobs {
       const { opened, options } = this.#parts;
       if (options.jobs?.files || options.jobs?.secrets)
         (await import("../jobs/folders.ts")).checkApart({ ...options.jobs, data: opened.dir });
-      for (const api of ["connect", "ksql"] as const)
+      for (const api of ["connect", "ksql", "s2"] as const)
         own.push(...(await this.#openPort(api, door)));
     } catch (fault) {
       await Promise.all([ports, ...own].map((port) => port.stop({ graceMs: 0 })));
@@ -108,14 +110,22 @@ export class NodeJobs {
   }
 
   /** None unless the flag of that name asks for it. */
-  async #openPort(api: "connect" | "ksql", door: ServeOptions["door"]): Promise<Served[]> {
+  async #openPort(api: "connect" | "ksql" | "s2", door: ServeOptions["door"]): Promise<Served[]> {
     const { jobs, tls, proxies } = this.#parts.options;
     const address = jobs?.[api] ?? null;
     if (address === null) return [];
-    const path = api === "connect" ? connectPath : ksqlPath;
+    const path = { connect: connectPath, ksql: ksqlPath, s2: s2Path }[api];
+    // Deno 2.9 aborts the whole process when S2's SDK ends a session (an assertion in nghttp2's find_stream_on_goaway_func).
+    const http2 = api === "s2" && "Bun" in globalThis;
+    if (api === "s2" && !http2)
+      this.#parts.log.write(
+        "warn",
+        "On Deno --s2 speaks HTTP/1.1 only: S2's SDKs need their fetch transport",
+        {},
+      );
     const answer: Answer = (request) => door.answer(below(path, request));
     try {
-      return [await this.#serve({ ...address, tls, proxies }, answer)];
+      return [await this.#serve({ ...address, tls, proxies, http2 }, answer)];
     } catch (cause) {
       const why = (cause as { code?: string }).code ?? String(cause);
       throw new Fault("invalid_config", `Cannot open --${api} ${addressText(address)}: ${why}`);

@@ -17,6 +17,8 @@ export interface Place {
   readonly allowHalfOpen: boolean;
   /** Left out: plain text. */
   readonly tls?: ServerTls | undefined;
+  /** TLS offers it, and wires can be released to node:http2. */
+  readonly http2?: boolean;
 }
 
 /** The part of a socket that a connection needs; Bun.Socket is one. */
@@ -34,6 +36,8 @@ export interface Wire {
   shutdown(): void;
   end(): void;
   terminate(): void;
+  /** Gives up its socket, paused, with these bytes to be read again. Only its close is still told. */
+  release?(unread: Buffer): Socket;
 }
 
 /** What a connection hears of its socket. */
@@ -64,7 +68,7 @@ export type Listen = <Connection extends Listener>(events: SocketEvents<Connecti
  *  call of the answer, others here. */
 export async function bind(place: Place, world: World = systemWorld): Promise<Listen> {
   if (place.tls !== undefined) return await overTls(place, place.tls, world);
-  return "Bun" in globalThis ? onBun(place) : await onNode(place);
+  return "Bun" in globalThis && !place.http2 ? onBun(place) : await onNode(place);
 }
 
 /** Binds when it is listened. Throws what Bun throws when the port cannot be bound. */
@@ -103,7 +107,11 @@ export async function onNode(place: Place): Promise<Listen> {
 /** As onNode(); a connection opens when its handshake is done. */
 async function overTls(place: Place, tls: ServerTls, world: World): Promise<Listen> {
   const { createTlsServer, securedOf } = await import("./tls.ts");
-  const server = createTlsServer(tls, world, { allowHalfOpen: place.allowHalfOpen, noDelay: true });
+  const server = createTlsServer(tls, world, {
+    allowHalfOpen: place.allowHalfOpen,
+    noDelay: true,
+    ...(place.http2 && { ALPNProtocols: ["h2", "http/1.1"] }),
+  });
   const sockets = await listenAt(server, place);
   return (events) => {
     server.on("secureConnection", (socket) => follow(socket, events, securedOf(socket)));
@@ -124,7 +132,7 @@ function listenAt(server: Server, { hostname, port }: Place): Promise<Sockets> {
 function follow(socket: Socket, events: SocketEvents<Listener>, secured?: Secured): void {
   const wire = new NodeWire(socket, secured);
   const connection = events.open(wire);
-  socket.on("data", (bytes: Buffer) => connection.data(bytes));
+  socket.on("data", (wire.onData = (bytes) => connection.data(bytes)));
   socket.on("drain", () => {
     if (wire.isAwaited) connection.drain();
   });
@@ -143,6 +151,7 @@ class NodeWire implements Wire {
   readonly secured: Secured | undefined;
   /** Not all was taken: whoever writes waits for drain(). */
   isAwaited = false;
+  onData: (bytes: Buffer) => void = () => undefined;
 
   constructor(socket: Socket, secured?: Secured) {
     this.secured = secured;
@@ -187,6 +196,10 @@ class NodeWire implements Wire {
   }
   terminate(): void {
     this.#socket.destroy();
+  }
+  release(unread: Buffer): Socket {
+    this.#socket.pause().off("data", this.onData).unshift(unread);
+    return this.#socket;
   }
 }
 

@@ -38,7 +38,8 @@ async function runOnFreshNodes(name: string, suite: Suite): Promise<readonly Sui
   await using cluster = new ClusterProcesses();
   const deno = [join(root, "node_modules/.bin/deno"), "run", "-A", join(root, "src/main.ts")];
   if (values.deno) cluster.program = { command: deno };
-  while (cluster.members.length < Number(values.nodes)) await cluster.add(...(suite.flags ?? []));
+  while (cluster.members.length < Number(values.nodes))
+    await cluster.add(...(suite.flags ?? []), ...((await suite.ownFlags?.()) ?? []));
   const urls = cluster.members.map(({ url }) => url);
   if (urls.length === 3) await untilThreeVoters(urls[0]);
   const killAndRestart = async (url: string): Promise<void> => {

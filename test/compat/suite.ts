@@ -10,6 +10,8 @@ export interface Suite {
   readonly title: string;
   /** Flags of `rivulet start` that its nodes need. */
   readonly flags?: readonly string[];
+  /** More flags, asked for each node: a port of its own. */
+  ownFlags?(): Promise<readonly string[]>;
   /** Tests that are known to fail, each with the reason. Any other failure fails the command. */
   readonly known?: Readonly<Record<string, string>>;
   run(target: Target): Promise<readonly SuiteRow[]>;

@@ -161,7 +161,7 @@ test.each([
 
 test("a caller that answers no ping is closed", async () => {
   const socket = await rawSocket();
-  await door.world.advance(50_000);
+  door.world.advance(50_000);
   expect(await socket.until(Buffer.from("not answered").toString("hex"))).toContain("8900");
 });
 

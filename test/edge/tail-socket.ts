@@ -15,13 +15,13 @@ export async function openTail(url: string, query: string, headers: Record<strin
   const target = `${url.replace("http", "ws")}/v1/tail?${query}`;
   const socket = new WebSocket(target, { headers } as unknown as string[]);
   const unread: TailMessage[] = [];
-  let wake = (): void => undefined;
+  let wake: (() => void) | undefined;
   const closed = new Promise<number>((resolve) => {
     socket.addEventListener("close", ({ code }) => resolve(code));
   });
   socket.addEventListener("message", ({ data }) => {
     unread.push(JSON.parse(data as string) as TailMessage);
-    wake();
+    wake?.();
   });
 
   async function next(): Promise<TailMessage> {

@@ -71,7 +71,7 @@ async function attempt(runtime: string, client: Client): Promise<string> {
   const deno = [join(root, "node_modules/.bin/deno"), "run", "-A", join(root, "src/main.ts")];
   if (runtime === "Deno") cluster.program = { command: deno };
   const done = Promise.withResolvers<string>();
-  await using pages = Bun.serve({
+  using pages = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     fetch({ method, url }) {

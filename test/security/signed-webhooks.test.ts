@@ -69,6 +69,7 @@ const signers = {
 const now = () => Math.floor(Date.now() / 1_000);
 const deliver = (name: string, body: string, headers: Record<string, string>) =>
   fetch(`${node.url}/v1/webhooks/${name}?acks=0`, { method: "POST", body, headers });
+const bodyOf = (id: string, tries = 0) => JSON.stringify({ id, event_id: id, tries });
 
 test.each(["github", "stripe", "slack", "standard"] as const)(
   "%s: each signed event is written once, and nothing else",
@@ -76,7 +77,6 @@ test.each(["github", "stripe", "slack", "standard"] as const)(
     await node.ask(node.admin, "POST /v1/topics", { name: scheme, partitions: 5 });
     const settings = { topic: scheme, scheme, secrets: [`whsec_${"A".repeat(32)}`, secret] };
     await node.ask(node.admin, `PUT /v1/webhooks/${scheme}`, settings);
-    const bodyOf = (id: string, tries = 0) => JSON.stringify({ id, event_id: id, tries });
     const status = async (id: string, body: string, { at = now(), sent = body } = {}) =>
       (await deliver(scheme, sent, signers[scheme](id, body, at))).status;
     for (const tries of [0, 1, 2]) expect(await status("a", bodyOf("a", tries))).toBe(200);
@@ -91,6 +91,8 @@ test.each(["github", "stripe", "slack", "standard"] as const)(
   },
 );
 
+const send = (body: string) => deliver("chat", body, signers.slack("", body, now()));
+
 test("secrets are neither shown nor stored, and the rights are the owner's", async () => {
   await node.allow("ops", "alter", "cluster");
   const ops = await node.keyOf("ops");
@@ -103,7 +105,6 @@ test("secrets are neither shown nor stored, and the rights are the owner's", asy
   const listed = await node.ask(ops, "GET /v1/webhooks");
   expect(JSON.stringify([made, stored, listed])).not.toContain(secret.slice(6));
 
-  const send = (body: string) => deliver("chat", body, signers.slack("", body, now()));
   expect(await (await send('{"type":"url_verification","challenge":"abc"}')).text()).toBe("abc");
   const deny = { ...aclOf("ops", "write", "topic", "orders"), permission: "deny" } as const;
   await addAcls(node.security, theNode, [deny]);

@@ -66,6 +66,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
+  "src/s2": ["src/broker", "src/cluster", "src/records", "src/bytes", "."],
   "src/mirror": [
     "src/broker",
     "src/security",
@@ -154,6 +155,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "edge/server": [
     "src/push",
     "src/monitoring",
+    "src/s2",
     "src/sql",
     "src/streams",
     "src/views",
@@ -177,6 +179,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   "src/node": [
     "src/push",
     "src/monitoring",
+    "src/s2",
     "src/sql",
     "src/views",
     "src/jobs",

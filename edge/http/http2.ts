@@ -1,0 +1,207 @@
+// HTTP/2 on a connection that began with its preface, by node:http2: for a port whose clients need it (S2's
+// sessions). Requests reach the door as those of HTTP/1.1 do.
+//
+// Promise: an answer is taken from its stream no faster than the caller reads; what waits for a caller is counted with the
+// server's other connections. Left to others: how many connections there may be, and closing the silent ones (server.ts).
+
+import { Buffer } from "node:buffer";
+import { constants, createServer, type IncomingHttpHeaders } from "node:http2";
+import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
+import type { Socket } from "node:net";
+import type { Member } from "../../src/sockets/crowd.ts";
+import { waits, type Connection, type ConnectionParts } from "./connection.ts";
+import type { HeaderTable, HttpAnswer, HttpBody, HttpRequest } from "./message.ts";
+import { costs } from "./turn-budget.ts";
+import { sendable } from "./web.ts";
+
+const streamsMax = 100;
+/** What a stream's caller may send ahead; as much again may wait here. */
+const windowBytes = 262_144;
+
+/** The answer ends the session once what is under way is answered. */
+export function speakHttp2(
+  socket: Socket,
+  parts: ConnectionParts,
+  connection: Connection,
+): () => void {
+  const settings = { maxConcurrentStreams: streamsMax, initialWindowSize: windowBytes };
+  const server = createServer({ settings });
+  let session: ServerHttp2Session | undefined;
+  let underWay = 0;
+  server.on("session", (opened) => {
+    session = opened;
+    opened.on("error", () => undefined);
+    // No more than a stream's: Bun 1.4 renews a stream's window when half of this one is used, and larger uploads stalled.
+    opened.setLocalWindowSize(windowBytes);
+  });
+  server.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, flags: number) => {
+    stream.on("error", () => undefined);
+    // A stream that is reset frees its place at once, but its work goes on (CVE-2023-44487).
+    if (underWay === 2 * streamsMax) return connection.drop();
+    underWay += 1;
+    connection.dueAt = Infinity;
+    parts.crowd.take(connection);
+    const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
+    void new Exchange(stream, { parts, connection, headers, hasBody }).answer().finally(() => {
+      if (--underWay === 0) connection.dueAt = parts.now() + waits.idleMs;
+    });
+  });
+  server.emit("connection", socket);
+  socket.resume();
+  return () => session?.close();
+}
+
+interface Begun {
+  readonly parts: ConnectionParts;
+  readonly connection: Connection;
+  readonly headers: IncomingHttpHeaders;
+  readonly hasBody: boolean;
+}
+
+/** One stream: the request, and its body. */
+class Exchange implements HttpRequest, HttpBody, Member {
+  readonly method: string;
+  readonly target: string;
+  readonly headers: HeaderTable;
+  readonly body: HttpBody | null;
+  readonly address: string;
+  readonly secured: HttpRequest["secured"];
+  readonly #stream: ServerHttp2Stream;
+  readonly #parts: ConnectionParts;
+  readonly #left = new AbortController();
+  #unread: Buffer[] = [];
+  readonly #held = { unread: 0, kept: 0, unsent: 0 };
+  #state: "open" | "whole" | "broken" = "open";
+  /** A read() waits for more of the body, or a write for the caller. */
+  #wakeReader = (): void => undefined;
+  #wakeWriter = (): void => undefined;
+
+  constructor(stream: ServerHttp2Stream, { parts, connection, headers, hasBody }: Begun) {
+    this.#stream = stream;
+    this.#parts = parts;
+    this.method = headers[":method"] ?? "";
+    this.target = headers[":path"] ?? "";
+    this.headers = tableOf(headers);
+    this.body = hasBody ? this : null;
+    this.address = connection.address;
+    this.secured = connection.secured;
+    stream.on("data", (bytes: Buffer) => this.#receive(bytes));
+    stream.on("end", () => this.#settle(stream.aborted || stream.rstCode ? "broken" : "whole"));
+    stream.on("close", () => this.#leave());
+  }
+
+  get signal(): AbortSignal {
+    return this.#left.signal;
+  }
+
+  /** Never rejects. */
+  async answer(): Promise<void> {
+    await this.#parts.budget.take(this.address, costs.request);
+    try {
+      if (!this.signal.aborted) await this.#send(await this.#parts.answer(this));
+    } catch {
+      this.drop();
+    }
+    this.cancel();
+  }
+
+  drop(): void {
+    this.#stream.destroy();
+    this.#leave();
+  }
+
+  whole(): null {
+    return null;
+  }
+
+  async read(): Promise<Uint8Array | null> {
+    while (this.#unread.length === 0 && this.#state === "open")
+      await new Promise<void>((resolve) => (this.#wakeReader = resolve));
+    if (this.#state === "broken") throw new Error("The body broke off");
+    const bytes = this.#unread.length === 0 ? null : Buffer.concat(this.#unread);
+    this.#forgetUnread();
+    return bytes;
+  }
+
+  keep(bytes: number): void {
+    this.#hold("kept", bytes);
+  }
+
+  onGone(listener: () => void): void {
+    this.signal.addEventListener("abort", listener);
+  }
+
+  cancel(): void {
+    this.#settle("whole");
+    this.#forgetUnread();
+  }
+
+  async #send({ status, headers, body }: HttpAnswer): Promise<void> {
+    const sent = sendable(body);
+    const reader = sent instanceof ReadableStream ? sent.getReader() : null;
+    const cancel = (): void => void reader?.cancel().catch(() => undefined);
+    if (this.signal.aborted) return cancel();
+    this.onGone(cancel);
+    const { connection: _ofHttp1, ...own } = headers;
+    const endStream = sent === null || this.method === "HEAD";
+    this.#stream.respond({ ...own, ":status": status }, { endStream });
+    if (endStream) return;
+    if (!(sent instanceof ReadableStream)) await this.#write(Buffer.from(sent));
+    for (let piece = await reader?.read(); piece?.value; piece = await reader?.read())
+      await this.#write(piece.value);
+    // A caller that still sends is told to stop (RFC 9113 section 8.1), or its stream would stay open for good.
+    const isSending = this.body !== null && !this.#stream.readableEnded;
+    this.#stream.end(() => isSending && this.#stream.close());
+  }
+
+  async #write(bytes: Uint8Array): Promise<void> {
+    this.#hold("unsent", bytes.length);
+    if (this.signal.aborted) return;
+    await new Promise<void>((resolve) => {
+      this.#wakeWriter = resolve;
+      this.#stream.write(bytes, () => resolve());
+    });
+    this.#hold("unsent", 0);
+  }
+
+  #receive(bytes: Buffer): void {
+    if (this.#state !== "open") return;
+    this.#unread.push(bytes);
+    this.#hold("unread", this.#held.unread + bytes.length);
+    if (this.#held.unread >= windowBytes) this.#stream.pause();
+    this.#wakeReader();
+  }
+
+  #forgetUnread(): void {
+    this.#unread = [];
+    this.#hold("unread", 0);
+    this.#stream.resume();
+  }
+
+  #settle(state: "whole" | "broken"): void {
+    if (this.#state === "open") this.#state = state;
+    this.#wakeReader();
+  }
+
+  #leave(): void {
+    this.#settle("broken");
+    this.#left.abort();
+    this.#parts.held.leave(this);
+    this.#wakeWriter();
+  }
+
+  #hold(what: "unread" | "kept" | "unsent", bytes: number): void {
+    this.#held[what] = bytes;
+    const { unread, kept, unsent } = this.#held;
+    if (unread + kept + unsent === 0 || this.signal.aborted) this.#parts.held.leave(this);
+    else this.#parts.held.take(this, unread + kept + unsent);
+  }
+}
+
+function tableOf(headers: IncomingHttpHeaders): HeaderTable {
+  const fields = Object.entries(headers).filter(([name]) => !name.startsWith(":"));
+  const table = Object.fromEntries(
+    fields.map(([name, value]) => [name, [value].flat().join(", ")]),
+  );
+  return { ...table, host: headers[":authority"] ?? headers.host ?? "" };
+}

@@ -1,0 +1,140 @@
+// POST /streams/{stream}/records: one batch as JSON or Protocol Buffers, or a session of many.
+
+import { Buffer } from "node:buffer";
+import type { Stream } from "../../../../src/s2/catalog.ts";
+import { s2Error } from "../../../../src/s2/errors.ts";
+import { batchLimits, checked, commandOf } from "../../../../src/s2/records.ts";
+import type { AppendAck, AppendInput } from "../../../../src/s2/records.ts";
+import type { Append } from "../../../../src/s2/sequencing.ts";
+import { rowOf } from "../../../../src/s2/streams.ts";
+import type { HttpAnswer } from "../../../http/message.ts";
+import { respond } from "../../response-headers.ts";
+import { payDebt } from "../../throttling.ts";
+import { bodyOf, jsonOf, streamFor, type Call } from "./call.ts";
+import { appendShape, type AppendJson } from "./shapes.ts";
+import { answerSession, formatOf, isProto, Lingering, streamOf } from "./stream-call.ts";
+import { protoType, sessionType } from "./stream-call.ts";
+import { ackAsProto, frameBytesOf, frameOf, inputOfJson, inputOfProto } from "./wire.ts";
+import { messageOf, terminalFrameOf } from "./wire.ts";
+
+/** Of a session, so many are under way at once. */
+const framesMax = 256;
+
+export async function append(call: Call): Promise<HttpAnswer> {
+  const { http } = call;
+  if (http.mediaType === sessionType) {
+    const acks = appendSession(call, await streamOf(call, "write"));
+    return answerSession(call, acks, { type: sessionType, failure: terminalFrameOf });
+  }
+  streamFor(call, "write");
+  const input = checked(
+    isProto(http.mediaType)
+      ? inputOfProto(await bodyOf(call))
+      : inputOfJson((await jsonOf(call, appendShape)) as AppendJson, formatOf(call)),
+  );
+  const stream = await streamOf(call, "write");
+  const ack = await submit(call, stream, { input, session: { hasFailed: false } });
+  if (!isProto(http.context.headers["accept"])) return http.json(200, ack);
+  return respond(http.context, { status: 200, type: protoType }, ackAsProto(ack));
+}
+
+/** Takes its place among the stream's appends before it returns, or throws. */
+function submit(
+  call: Call,
+  stream: Stream,
+  { input, session }: Pick<Append, "input" | "session">,
+): Promise<AppendAck> {
+  const { s2, http } = call;
+  if (trims(input)) streamFor(call, "delete");
+  const { timestamping } = (rowOf(s2.catalog.recent(), stream) ?? stream).config;
+  const appending = s2.streams.open(stream).appender.append({ input, session, timestamping });
+  return appending.then((ack) => {
+    http.services.metrics.recordsWritten += input.records.length;
+    return ack;
+  });
+}
+
+const trims = ({ records }: AppendInput): boolean =>
+  records.some((record) => commandOf(record)?.kind === "trim");
+
+/** Acknowledgements in order, up to the first failure. The frames that are there are appended together. */
+async function* appendSession(call: Call, stream: Stream): AsyncGenerator<Uint8Array, void> {
+  const { http } = call;
+  const session = { hasFailed: false };
+  const frames = new Frames(call, new Lingering(call, "write", stream));
+  while (await frames.wait()) {
+    const acks: Promise<AppendAck>[] = [];
+    try {
+      for (let bytes = 0; acks.length < framesMax && bytes < batchLimits.bytesMax;) {
+        const frame = frames.take();
+        if (frame === null) break;
+        const message = await messageOf(frame);
+        bytes += message.length;
+        http.charge("producer_byte_rate", message.length);
+        acks.push(submit(call, stream, { input: checked(inputOfProto(message)), session }));
+        acks.at(-1)!.catch(() => undefined);
+      }
+    } catch (thrown) {
+      // Those before it are acknowledged first.
+      acks.push(Promise.reject(thrown));
+    }
+    await Promise.allSettled(acks);
+    for (const ack of acks) yield frameOf(ackAsProto(await ack));
+    await payDebt(http, "producer_byte_rate");
+  }
+}
+
+/** The frames of a request's body. */
+class Frames {
+  readonly #body: Call["http"]["context"]["request"]["body"];
+  readonly #lingering: Lingering;
+  #bytes: Uint8Array = new Uint8Array();
+
+  constructor({ http }: Call, lingering: Lingering) {
+    this.#body = http.context.request.body;
+    this.#lingering = lingering;
+  }
+
+  /** Until a whole one is here. False: the body is over. */
+  async wait(): Promise<boolean> {
+    const cancel = (): void => this.#body?.cancel();
+    const { signal } = this.#lingering;
+    signal.addEventListener("abort", cancel);
+    try {
+      return await this.#lingering.during(() => this.#fill());
+    } finally {
+      signal.removeEventListener("abort", cancel);
+    }
+  }
+
+  /** null: no whole one is here. */
+  take(): Uint8Array | null {
+    const length = frameBytesOf(this.#bytes);
+    if (this.#bytes.length < length) return null;
+    const frame = this.#bytes.subarray(0, length);
+    this.#bytes = this.#bytes.subarray(length);
+    return frame;
+  }
+
+  async #fill(): Promise<boolean> {
+    this.#lingering.check();
+    while (this.#bytes.length < frameBytesOf(this.#bytes)) {
+      const pieces = [this.#bytes];
+      for (let length = this.#bytes.length; length < frameBytesOf(this.#bytes);) {
+        this.#body?.keep(length + pieces.length * pieceCostBytes);
+        const piece = await this.#body?.read().catch(() => null);
+        this.#lingering.check();
+        if (!piece && length === 0) return false;
+        if (!piece) throw s2Error("bad_frame", "The body ends within a frame");
+        pieces.push(piece);
+        length += piece.length;
+      }
+      this.#bytes = Buffer.concat(pieces);
+    }
+    this.#body?.keep(this.#bytes.length);
+    return true;
+  }
+}
+
+/** What a piece takes beside its bytes: a caller may send them one by one. */
+const pieceCostBytes = 100;

@@ -1,0 +1,83 @@
+// One call of S2's API: the names in it, the caller's rights on them, and its JSON.
+//
+// Rights on a stream are those on its topic, and rights on a basin those on the name that its topics begin with (src/s2/names.ts).
+// Everything here throws an S2Error or a Fault.
+
+import type { Action } from "../../../../src/authorize.ts";
+import { decodeUtf8 } from "../../../../src/bytes/unicode.ts";
+import { granted } from "../../../../src/errors.ts";
+import type { StreamName } from "../../../../src/s2/catalog.ts";
+import { s2Error } from "../../../../src/s2/errors.ts";
+import { topicOf } from "../../../../src/s2/names.ts";
+import type { S2 } from "../../../../src/s2/s2.ts";
+import type { Schema } from "../../../contract/json-schema.ts";
+import type { RouteContext } from "../../route-context.ts";
+import { throttle } from "../../throttling.ts";
+import { clipped, faultsOf } from "../../validate.ts";
+
+export interface Call {
+  readonly http: RouteContext;
+  readonly s2: S2;
+  readonly query: URLSearchParams;
+  /** The basin or stream that the path names; "" where it names none. */
+  readonly name: string;
+}
+
+/** Of a batch whose every byte is escaped. */
+const bodyBytesMax = 7 * 1_048_576;
+
+export function basinOf({ http }: Call): string {
+  const basin = http.context.headers["s2-basin"];
+  if (basin !== undefined) return basin;
+  throw s2Error("bad_header", "The header s2-basin is missing: set the SDK's basin endpoint");
+}
+
+export function demand({ http }: Call, action: Action, topic: string): void {
+  granted(http.forbiddenTopics(action, [topic]) ?? {});
+}
+
+/** The stream that the call names, if the caller may do that to it. */
+export function streamFor(call: Call, action: Action, name = call.name): StreamName {
+  const basin = basinOf(call);
+  demand(call, action, topicOf(basin, name));
+  return { basin, name };
+}
+
+/** Before a topic is made or deleted. */
+export async function payForMutation({ http }: Call): Promise<void> {
+  granted((await throttle(http, "controller_mutation_rate")) ?? {});
+  http.charge("controller_mutation_rate", 1);
+}
+
+export async function bodyOf({ http }: Call): Promise<Uint8Array> {
+  const bytes = granted(await http.body());
+  if (bytes.length > bodyBytesMax)
+    throw s2Error("invalid", `A body has ${bodyBytesMax} bytes at most`);
+  // The caller chose how long the body took.
+  granted(http.lapsed() ?? {});
+  return bytes;
+}
+
+/** The body, which has the schema's shape; none, and null, count as {}. */
+export async function jsonOf(call: Call, schema: Schema): Promise<object> {
+  const value = parsed(await bodyOf(call)) ?? {};
+  const [fault] = faultsOf(schema, value, "body");
+  if (fault === undefined) return value;
+  throw s2Error("invalid", fault);
+}
+
+function parsed(bytes: Uint8Array): unknown {
+  try {
+    return bytes.length === 0 ? null : JSON.parse(decodeUtf8(bytes) ?? "");
+  } catch {
+    throw s2Error("bad_json", "The body is not JSON");
+  }
+}
+
+/** S2's have 64 bits; beyond 2^53 they are rounded, which no sequence number reaches. */
+export function numberOf({ query }: Call, name: string): number | undefined {
+  const text = query.get(name);
+  if (text === null) return undefined;
+  if (/^\d{1,20}$/.test(text)) return Number(text);
+  throw s2Error("bad_query", `${name} must be a whole number, got ${clipped(text)}`);
+}

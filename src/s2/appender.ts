@@ -1,0 +1,164 @@
+// Appends to one stream through one node. All that wait are sequenced together and written as one batch, on the condition that
+// the log still ends where they were sequenced; if another node came first, they are sequenced anew.
+//
+// Promise: an append is acknowledged or refused against the very end that the stream had, at whichever node it came in. Those of
+// one node are written in the order of the calls.
+
+import type { Broker } from "../broker/broker.ts";
+import type { SlabPool } from "../bytes/slab.ts";
+import { faultOf, granted } from "../errors.ts";
+import { batchBytes, buildBatch, type NewRecord } from "../records/batch-builder.ts";
+import { nextTurn, sleep, type World } from "../world.ts";
+import { streamRecord, type Catalog, type Stream } from "./catalog.ts";
+import { s2Error, S2Error } from "./errors.ts";
+import { batchLimits, meteredBytes, type AppendAck } from "./records.ts";
+import { sequence, type Append, type Sequenced, type StreamEnd } from "./sequencing.ts";
+import { tailOf, type StreamLog } from "./stream-log.ts";
+
+export interface AppenderParts {
+  readonly world: World;
+  readonly slabs: SlabPool;
+  readonly broker: Broker;
+  readonly catalog: Catalog;
+}
+
+interface Waiting extends Append, PromiseWithResolvers<AppendAck> {
+  readonly bytes: number;
+}
+
+const appendMs = 10_000;
+const waitingBytesMax = 64 * batchLimits.bytesMax;
+/** With what we add to each record, a batch stays within its topic's max.message.bytes. */
+const groupRecordsMax = 5_000;
+
+export class Appender {
+  readonly #parts: AppenderParts;
+  readonly #stream: Stream;
+  readonly #log: StreamLog;
+  readonly #waiting: Waiting[] = [];
+  #waitingBytes = 0;
+  #isWriting = false;
+
+  constructor(parts: AppenderParts, stream: Stream, log: StreamLog) {
+    this.#parts = parts;
+    this.#stream = stream;
+    this.#log = log;
+  }
+
+  /** The input is checked, and borrowed until this settles. Rejects with an S2Error or a Fault. */
+  append(append: Append): Promise<AppendAck> {
+    const bytes = append.input.records.reduce((sum, record) => sum + meteredBytes(record), 0);
+    if (this.#waitingBytes + bytes > waitingBytesMax) {
+      append.session.hasFailed = true;
+      return Promise.reject(s2Error("unavailable", "Too many appends wait for this stream"));
+    }
+    const waiting = { ...append, ...Promise.withResolvers<AppendAck>(), bytes };
+    this.#waiting.push(waiting);
+    this.#waitingBytes += bytes;
+    if (!this.#isWriting) void this.#writeAll();
+    return waiting.promise;
+  }
+
+  /** Never rejects. */
+  async #writeAll(): Promise<void> {
+    this.#isWriting = true;
+    await nextTurn(this.#parts.world);
+    while (this.#waiting.length > 0) {
+      const group = this.#takeGroup();
+      try {
+        const { outcomes, end } = await this.#write(group);
+        for (const [i, outcome] of outcomes.entries())
+          if (outcome instanceof S2Error) fail(group[i], outcome);
+          else group[i].resolve({ ...outcome, tail: tailOf(end) });
+      } catch (thrown) {
+        for (const one of group) fail(one, thrown);
+      }
+    }
+    this.#isWriting = false;
+  }
+
+  #takeGroup(): Waiting[] {
+    let [count, bytes, records] = [0, 0, 0];
+    for (const next of this.#waiting) {
+      records += next.input.records.length;
+      if (bytes + next.bytes > batchLimits.bytesMax || records > groupRecordsMax) break;
+      bytes += next.bytes;
+      count += 1;
+    }
+    this.#waitingBytes -= bytes;
+    return this.#waiting.splice(0, count);
+  }
+
+  async #write(group: readonly Append[]): Promise<Sequenced> {
+    const { world } = this.#parts;
+    const until = world.monotonic() + appendMs;
+    for (let tries = 0; world.monotonic() < until; tries++) {
+      if (tries > 1) await sleep(world, Math.min(tries, 20) * world.random());
+      const guess = tries === 0 ? this.#log.knownEnd : null;
+      const before = guess ?? (await this.#log.end());
+      const sequenced = sequence(before, group, world.now());
+      if (sequenced.records.length === 0) {
+        // Nothing is written that would prove the guess right.
+        if (guess === null) return sequenced;
+      } else if (await this.#produce(sequenced.records, before.seqNum)) {
+        this.#log.knownEnd = sequenced.end;
+        await this.#carryOut(sequenced, before);
+        return sequenced;
+      }
+    }
+    throw s2Error(
+      "unavailable",
+      `Others kept writing first for ${appendMs} ms; nothing was written`,
+    );
+  }
+
+  /** False: the log ends elsewhere, and nothing was written. */
+  async #produce(records: readonly NewRecord[], expectedOffset: number): Promise<boolean> {
+    const { slabs, broker } = this.#parts;
+    const batch = slabs.allocate(batchBytes(records));
+    try {
+      buildBatch(batch.bytes, records);
+      const place = { topic: this.#log.topic, topicId: this.#stream.topicId, partition: 0 };
+      const [outcome] = await broker.records.produce({
+        acks: "all",
+        timeoutMs: appendMs,
+        appends: [{ ...place, batch, conditions: { expectedOffset } }],
+        trusted: true,
+      });
+      if (outcome.ok) return true;
+      if (outcome.code === "expected_offset_mismatch" && outcome.sideEffects === "none")
+        return false;
+      throw faultOf(outcome);
+    } finally {
+      batch.release();
+    }
+  }
+
+  /** Commands that are written. The token is copied first: a trim may take the last record that tells it. */
+  async #carryOut({ end, trimBefore }: Sequenced, before: StreamEnd): Promise<void> {
+    const { broker, catalog } = this.#parts;
+    const copied = catalog.known().stream(this.#stream)?.fence?.token ?? null;
+    try {
+      if (end.token !== before.token || end.token !== copied) await this.#copyToken(end);
+      if (trimBefore > 0)
+        granted(await broker.records.deleteRecords(this.#log.topic, 0, trimBefore));
+    } catch {
+      throw s2Error("other", "The records are written, but a trim or fence is not finished");
+    }
+  }
+
+  #copyToken({ token, seqNum: at }: StreamEnd): Promise<void> {
+    return this.#parts.catalog.change((table) => {
+      const row = table.stream(this.#stream);
+      if (token === null || row?.topicId !== this.#stream.topicId) return null;
+      return (row.fence?.at ?? -1) < at
+        ? streamRecord(row, { ...row, fence: { token, at } })
+        : null;
+    });
+  }
+}
+
+function fail({ session, reject }: Waiting, why: unknown): void {
+  session.hasFailed = true;
+  reject(why);
+}

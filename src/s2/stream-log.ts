@@ -1,0 +1,141 @@
+// One stream's records as they are read: its end, a page, the place of a timestamp.
+//
+// Promise: nothing of another topic with the same name is read. Methods reject with a Fault or an S2Error.
+
+import type { Broker } from "../broker/broker.ts";
+import { faultOf, granted } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { nextOffsetAt } from "../records/batch-layout.ts";
+import { openRecords, type RecordCursor } from "../records/record-iterator.ts";
+import type { Catalog, Stream } from "./catalog.ts";
+import { s2Error } from "./errors.ts";
+import { ownValue, sequencedOf, type Position } from "./records.ts";
+import type { StreamEnd } from "./sequencing.ts";
+
+export interface PageRequest {
+  /** Before the log's start counts as its start. */
+  readonly offset: number;
+  /** Stored bytes; one batch always comes. */
+  readonly maxBytes: number;
+  /** For the first record. */
+  readonly wait?: { readonly ms: number; readonly signal: AbortSignal } | undefined;
+}
+
+export class StreamLog {
+  readonly topic: string;
+  readonly #broker: Broker;
+  readonly #catalog: Catalog;
+  readonly #stream: Stream;
+  /** Where the stream ended once: true of that offset for good. */
+  knownEnd: StreamEnd | null = null;
+
+  constructor(broker: Broker, catalog: Catalog, of: { stream: Stream; topic: string }) {
+    this.#broker = broker;
+    this.#catalog = catalog;
+    this.#stream = of.stream;
+    this.topic = of.topic;
+  }
+
+  /** Behind every append that was acknowledged before the call. */
+  async bounds(): Promise<{ readonly start: number; readonly end: number }> {
+    const found = await this.#broker.records.currentBounds(this.topic, [0], "linearizable");
+    this.#mustExist();
+    const [{ logStartOffset, lastStableOffset }] = granted(found);
+    return { start: logStartOffset, end: lastStableOffset };
+  }
+
+  /** As fresh as bounds(). */
+  async end(): Promise<StreamEnd> {
+    return await this.endAt((await this.bounds()).end);
+  }
+
+  /** The end as it was when `seqNum` was the next. Cost: none if it is known, else a fetch of the last batch. */
+  async endAt(seqNum: number): Promise<StreamEnd> {
+    if (this.knownEnd?.seqNum === seqNum) return this.knownEnd;
+    const last = { timestamp: 0, token: undefined as string | undefined, isClosed: false };
+    const { end } = await this.page({ offset: Math.max(0, seqNum - 1), maxBytes: 1 }, (cursor) => {
+      if (cursor.offset >= seqNum) return false;
+      last.timestamp = sequencedOf(cursor).timestamp;
+      last.token = ownValue(cursor.headers(), "fence");
+      last.isClosed = ownValue(cursor.headers(), "closed") !== undefined;
+      return false;
+    });
+    if (end < seqNum) throw s2Error("unavailable", "The stream's leader has just changed");
+    const token = last.token ?? (seqNum === 0 ? null : await this.#copiedToken());
+    return (this.knownEnd = { ...last, seqNum, token });
+  }
+
+  /** Shows the records of one fetch to `take`, borrowed, until it returns false. `next`: the first that it has not taken. */
+  async page(
+    request: PageRequest,
+    take: (cursor: RecordCursor) => boolean,
+  ): Promise<{ readonly next: number; readonly end: number }> {
+    const { offset, maxBytes, wait } = request;
+    const fetched = granted(
+      await this.#broker.records.fetch({
+        positions: [{ topic: this.topic, partition: 0, offset, maxBytes }],
+        maxBytes,
+        minBytes: 1,
+        maxWaitMs: wait?.ms ?? 0,
+        signal: wait?.signal,
+        plain: true,
+      }),
+    );
+    try {
+      this.#mustExist();
+      const [part] = fetched.partitions;
+      if (part.ok) return { next: walk(part.batches, offset, take), end: part.lastStableOffset };
+      const start = Number(part.members?.["logStartOffset"]);
+      if (part.code !== "offset_out_of_range" || !(start > offset)) throw faultOf(part);
+      return await this.page({ offset: start, maxBytes }, take);
+    } finally {
+      fetched.release();
+    }
+  }
+
+  /** The first record before `end` with this timestamp or a later one, else `end`. Cost: log2(end) fetches of one batch. */
+  async seek(timestamp: number, end: number): Promise<number> {
+    let [low, high] = [0, end];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      const { next } = await this.page({ offset: middle, maxBytes: 1 }, (cursor) => {
+        const isEarly = sequencedOf(cursor).timestamp < timestamp;
+        if (isEarly) low = cursor.offset + 1;
+        else high = middle;
+        return false;
+      });
+      // The batch held nothing for a reader.
+      if (low <= middle && middle < high) low = Math.max(next, middle + 1);
+    }
+    return Math.min(low, end);
+  }
+
+  async #copiedToken(): Promise<string | null> {
+    return (await this.#catalog.table()).stream(this.#stream)?.fence?.token ?? null;
+  }
+
+  #mustExist(): void {
+    if (this.#broker.topics.withId(this.#stream.topicId) === null)
+      throw s2Error("stream_not_found", `The stream ${this.#stream.name} was deleted`);
+  }
+}
+
+export const tailOf = ({ seqNum, timestamp }: StreamEnd): Position => ({
+  seq_num: seqNum,
+  timestamp,
+});
+
+function walk(
+  batches: readonly Uint8Array[],
+  fromOffset: number,
+  take: (cursor: RecordCursor) => boolean,
+): number {
+  const { decodedBytesMax } = limits;
+  let next = fromOffset;
+  for (const bytes of batches) {
+    const cursor = granted(openRecords(bytes, 0, { decodedBytesMax, fromOffset }));
+    while (!cursor.control && cursor.next()) if (!take(cursor)) return cursor.offset;
+    next = Math.max(next, nextOffsetAt(bytes, 0));
+  }
+  return next;
+}
