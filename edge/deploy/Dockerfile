@@ -1,7 +1,7 @@
 # One executable: no shell, and not root. From the root of a checkout:
 #
 #   bun edge/deploy/executable.ts linux-x64          # or linux-arm64
-#   docker build -f edge/deploy/Dockerfile -t rivulet dist/executables
+#   docker build -f edge/deploy/Dockerfile -t rivulet out/executables
 FROM gcr.io/distroless/cc-debian12:nonroot AS base
 
 FROM base AS amd64

@@ -7,7 +7,7 @@ name: rivulet
 services:
   rivulet:
     image: rivulet
-    build: { context: ../../dist/executables, dockerfile: ../../edge/deploy/Dockerfile }
+    build: { context: ../../out/executables, dockerfile: ../../edge/deploy/Dockerfile }
     environment:
       # The name by which clients call, for the certificate. Without the gateway Kafka's are sent to the container's address.
       RIVULET_HOST: ${RIVULET_HOST:-localhost}

@@ -1,6 +1,6 @@
 // Builds the node as one file, from the sources that the npm package has.
 //
-//   bun edge/deploy/executable.ts [PLATFORM]       prints its path, dist/executables/rivulet-PLATFORM
+//   bun edge/deploy/executable.ts [PLATFORM]       prints its path, out/executables/rivulet-PLATFORM
 //
 // In it: Bun, every module as bytecode, the connectors' drivers, the addons, the migrations and the console. Three things
 // differ from the package: the entry (src/launcher/executable.ts), where its own files are found (embedded-files.ts), and
@@ -33,7 +33,7 @@ const source = (path: string): string => join(packageRoot, "src", path);
 export async function buildExecutable(platform: Platform): Promise<Executable> {
   // Importing it builds the console.
   const { packages: ofConsole } = await import("../console/build.ts");
-  const path = join(packageRoot, "dist", "executables", `rivulet-${platform}`);
+  const path = join(packageRoot, "out", "executables", `rivulet-${platform}`);
   const entries = Object.entries(workerFiles).map(([name, file]) => [
     name,
     relative(packageRoot, source(file)).replace(/\.ts$/, ".js"),

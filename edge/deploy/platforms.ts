@@ -1,7 +1,7 @@
 // The platforms that have an executable, and the packages that hold their native code: Bun itself, and four addons.
 //
 // Promise: what is not installed is fetched by `npm pack` in the version of package-lock.json, and used only when it has
-// the checksum that stands there. It is kept below dist/platforms.
+// the checksum that stands there. It is kept below out/platforms.
 
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -89,7 +89,7 @@ export function locked(name: string): Locked {
 
 function fetched(name: string): string {
   const { version, integrity } = locked(name);
-  const folder = join(packageRoot, "dist", "platforms", `${name.replace("/", "+")}@${version}`);
+  const folder = join(packageRoot, "out", "platforms", `${name.replace("/", "+")}@${version}`);
   if (existsSync(folder)) return folder;
   const scratch = `${folder}.${process.pid}`;
   mkdirSync(scratch, { recursive: true });

@@ -1,4 +1,4 @@
-// Makes the files of a release in dist/release. It publishes nothing.
+// Makes the files of a release in out/release. It publishes nothing.
 //
 //   bun edge/deploy/release.ts [PLATFORM ...]       all platforms when none is named
 //
@@ -28,7 +28,7 @@ import {
 
 const named = process.argv.slice(2);
 const wanted = (named.length > 0 ? named : Object.keys(platforms)).map(platformNamed);
-const folder = join(packageRoot, "dist", "release");
+const folder = join(packageRoot, "out", "release");
 const sums: string[] = [];
 
 rmSync(folder, { recursive: true, force: true });
