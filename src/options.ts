@@ -21,6 +21,7 @@ import type { Option } from "./option.ts";
 import { sqlOptions } from "./sql-options.ts";
 import { pushOptions } from "./push-options.ts";
 import { monitoringOptions } from "./monitoring-options.ts";
+import { backupOptions } from "./backup-options.ts";
 import { mirrorOptions } from "./mirror-options.ts";
 
 export type { Option };
@@ -304,6 +305,7 @@ export const optionTable = {
   ...userOptions,
   ...mirrorOptions,
   ...monitoringOptions,
+  ...backupOptions,
   ...jobOptions,
   ...sqlOptions,
   ...schemaOptions,

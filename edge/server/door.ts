@@ -80,6 +80,7 @@ import { viewRoutes } from "./views.ts";
 import { webhookRoutes } from "./webhook-routes.ts";
 import { writeRoutes } from "./write.ts";
 import { mirrorRoutes } from "./mirrors.ts";
+import { backupRoutes } from "./backups.ts";
 
 export interface DoorParts {
   readonly broker: Broker;
@@ -124,6 +125,7 @@ export const routes: readonly Route[] = [
   ...userRoutes,
   ...quotaRoutes,
   ...mirrorRoutes,
+  ...backupRoutes,
   ...connectorRoutes,
   ...appRoutes,
   ...viewRoutes,

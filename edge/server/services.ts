@@ -27,6 +27,7 @@ import type { Push } from "../../src/push/push.ts";
 import type { Diagnostics } from "../../src/monitoring/diagnostics.ts";
 import type { Monitor } from "../../src/monitoring/monitor.ts";
 import type { Tracer } from "../../src/monitoring/tracer.ts";
+import type { AnswerBackup } from "../../src/backup/answers.ts";
 import type { Mirrors } from "../../src/mirror/mirrors.ts";
 
 /** One line for the log of the node; the door formats nothing. */
@@ -54,6 +55,7 @@ export interface DoorOptions {
   readonly peer?: string | undefined;
   /** Loaded at the first call. Left out: the door stands without a node. */
   readonly mirrors?: () => Promise<Mirrors>;
+  readonly backups?: AnswerBackup;
   /** Loaded at the first call. Left out: the door stands without a node. */
   readonly jobs?: () => Promise<Jobs>;
   /** Likewise. */

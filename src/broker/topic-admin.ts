@@ -82,8 +82,8 @@ export class TopicAdmin {
     return "ok" in created ? created : this.#parts.topics.describe(created);
   }
 
-  /** For a mirror: the topic is another cluster's from its first moment. */
-  async createCopy(wish: NewTopic, copy: NewCopy): Promise<Topic | Refusal> {
+  /** For a mirror or a restore: the topic is another cluster's from its first moment. */
+  async createCopy(wish: NewTopic, copy: CopyWithId): Promise<Topic | Refusal> {
     const checked = this.#check(wish, copy);
     return "ok" in checked ? checked : await this.#submitNew(checked, copy);
   }
@@ -287,12 +287,12 @@ export class TopicAdmin {
     );
   }
 
-  async #submitNew(topic: CheckedTopic, copy?: NewCopy): Promise<Topic | Refusal> {
+  async #submitNew(topic: CheckedTopic, copy?: CopyWithId): Promise<Topic | Refusal> {
     const { world, topics } = this.#parts;
     const { name, configs, factor } = topic;
     const homeless = this.#checkPlaces(topic, topic.partitions);
     if (homeless !== null) return homeless;
-    const topicId = uuidV4(world);
+    const topicId = copy?.topicId ?? uuidV4(world);
     const assignments = topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, topic);
     const explicitFactor = factor !== null;
     const applied = await this.#command({
@@ -429,6 +429,9 @@ const auditShape = {
     "max.message.bytes": "1048588",
   },
 };
+
+/** `topicId` left out: a new one. */
+type CopyWithId = NewCopy & { readonly topicId?: string };
 
 /** What a new topic will be. */
 interface CheckedTopic {

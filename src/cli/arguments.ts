@@ -46,8 +46,8 @@ export function parseCommandLine(args: readonly string[], env: Env, file: FileLa
   if (first.startsWith("-"))
     return wrong(`The command comes first: rivulet COMMAND ${first} ...`, null);
   const family = commands.some((command) => command.name.startsWith(`${first} `));
-  // "sql" is a command, and the first word of others.
-  const isAlone = commands.some((one) => one.name === first) && (second ?? "-").startsWith("-");
+  // "sql" and "backup" are commands, and the first words of others. A location has a slash, so a misspelt word is none.
+  const isAlone = commands.some((one) => one.name === first) && /^[-.]|\//.test(second ?? "-");
   if (family && !isAlone && (second === undefined || second === "--help" || second === "-h"))
     return { kind: "help", about: first };
   const words = family && !isAlone ? 2 : 1;

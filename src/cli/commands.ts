@@ -16,6 +16,7 @@ import { appCommands } from "./app-commands.ts";
 import { sqlCommands } from "./sql-commands.ts";
 import { queueCommands } from "./queue-commands.ts";
 import { monitoringCommands } from "./monitoring-commands.ts";
+import { backupCommands } from "./backup-commands.ts";
 import { mirrorCommands } from "./mirror-commands.ts";
 
 /** One run of a command. */
@@ -345,6 +346,7 @@ const rows: readonly Command[] = [
   ...userCommands,
   ...mirrorCommands,
   ...monitoringCommands,
+  ...backupCommands,
   ...sqlCommands,
   ...connectCommands,
   ...appCommands,

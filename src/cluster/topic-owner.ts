@@ -32,9 +32,23 @@ export interface TopicOwner {
 
 export const isMirrored = ({ owner }: TopicState): boolean => (owner?.other ?? null) !== null;
 
+/** Begins the originId of a topic that comes from a backup (src/backup). Until it is whole it counts as another's. */
+export const restoredOrigin = "backup ";
+
+export const isBeingRestored = (topic: TopicState): boolean =>
+  isMirrored(topic) &&
+  topic.owner!.mirror === "" &&
+  topic.owner!.originId.startsWith(restoredOrigin);
+
 /** topic_is_mirrored, or null where this cluster owns it. `action`: "write to". */
-export function refuseMirrored({ name, owner }: TopicState, action: string): Refusal | null {
+export function refuseMirrored(topic: TopicState, action: string): Refusal | null {
+  const { name, owner } = topic;
   if (!owner?.other) return null;
+  if (isBeingRestored(topic))
+    return refuse(
+      "topic_is_mirrored",
+      `Cannot ${action} ${name}: it is being restored. If rivulet restore was interrupted, run it again`,
+    );
   const { url } = owner.other;
   const detail = `Cannot ${action} ${name}: it is a mirror here, and ${url} owns it`;
   return refuse("topic_is_mirrored", detail, { members: { owner: url, ownerEpoch: owner.epoch } });

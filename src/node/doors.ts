@@ -67,7 +67,8 @@ async function openDoor(
   const own = [http, peer ?? http].map(({ host }) => host.toLowerCase());
   const warn = (message: string, more: Record<string, unknown>) => log.write("warn", message, more);
   const { secrets, allowPrivate = [] } = options.jobs ?? {};
-  const mirrors = new LazyMirrors({ world, broker, security, secrets, warn });
+  const site = { world, broker, security, secrets, warn };
+  const mirrors = new LazyMirrors(site);
   const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
   const monitoring = new NodeMonitoring(parts, broker, { tls: told, push });
   const s2 = lazyS2(world, broker);
@@ -81,6 +82,8 @@ async function openDoor(
       isExposed: !http.loopback,
       security,
       mirrors: () => mirrors.open(),
+      backups: async (...asked) =>
+        (await import("../backup/answers.ts")).backupAnswers(site)(...asked),
       jobs: () => jobs.open(),
       views: views.open,
       instances: lazyInstances(parts, broker),

@@ -74,7 +74,11 @@ function tokenPartsOf(broker: LocalBroker, key: NodeKey): TokenParts {
   return {
     nodeId,
     key,
-    clusterId: () => controller.state.clusterId ?? clusterId,
+    // After `restore --keep-id`, that of the cluster whose place this one has taken.
+    clusterId: () =>
+      controller.state.security.rows(facts).get("audience") ??
+      controller.state.clusterId ??
+      clusterId,
     publicKeyOf: (id) =>
       id === nodeId ? key.publicKey : (controller.state.nodes.get(id)?.key ?? null),
     clientSecretOf: (name) =>

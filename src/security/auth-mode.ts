@@ -15,7 +15,7 @@ export interface AuthOptions {
   readonly auditRequired?: boolean;
 }
 
-/** "auth": the cluster's mode; "secret": 256 random bits in base64. */
+/** "auth": the cluster's mode; "secret": 256 random bits in base64; "audience" and "backup": see src/backup. */
 export const facts = table<string>("facts");
 
 export function isWeaker(mode: AuthMode, than: AuthMode): boolean {

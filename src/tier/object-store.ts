@@ -25,6 +25,12 @@ export interface ObjectStore {
   list(prefix: string, cursor: string | null, signal: AbortSignal): Promise<KeyPage>;
 }
 
+/** What backups need beyond that. */
+export interface CreatingStore extends ObjectStore {
+  /** As put(), unless the key is there: then false, and nothing has changed. Of two at once, one gets true. */
+  create(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<boolean>;
+}
+
 export interface TierOptions {
   /** By region; "" serves the regions that have none. The same on every node. */
   readonly stores: ReadonlyMap<string, ObjectStore>;

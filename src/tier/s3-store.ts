@@ -3,9 +3,10 @@
 // Promise: no answer is read beyond a bound, no redirect is followed, no message holds a credential. Left to others: signatures
 // (aws4fetch), timeouts and checksums (buckets.ts).
 
+import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { joinBytes } from "../bytes/join.ts";
-import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
+import type { ByteRange, CreatingStore, KeyPage } from "./object-store.ts";
 
 export interface S3Place {
   readonly name: string;
@@ -30,7 +31,17 @@ interface S3Request {
 /** A page of a thousand keys takes about 400 KB. */
 const xmlBytesMax = 4 * 1024 * 1024;
 
-export class S3Store implements ObjectStore {
+/** The store has answered, with another status than 2xx. */
+export class StoreRefusal extends Error {
+  readonly status: number;
+
+  constructor(status: number, code: string) {
+    super(`the store answers ${status} ${code.slice(0, 100)}`.trim());
+    this.status = status;
+  }
+}
+
+export class S3Store implements CreatingStore {
   readonly name: string;
   readonly #place: S3Place;
   /** One a day. */
@@ -45,6 +56,23 @@ export class S3Store implements ObjectStore {
     const headers = { "content-type": "application/octet-stream" };
     const body = bytes as Uint8Array<ArrayBuffer>;
     await this.#send(this.#pathOf(key), { method: "PUT", headers, body, signal });
+  }
+
+  /** The store checks the bytes by their MD5. */
+  async create(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<boolean> {
+    const headers = {
+      "content-type": "application/octet-stream",
+      "content-md5": createHash("md5").update(bytes).digest("base64"),
+      "if-none-match": "*",
+    };
+    const body = bytes as Uint8Array<ArrayBuffer>;
+    try {
+      await this.#send(this.#pathOf(key), { method: "PUT", headers, body, signal });
+      return true;
+    } catch (thrown) {
+      if (thrown instanceof StoreRefusal && thrown.status === 412) return false;
+      throw thrown;
+    }
   }
 
   get(key: string, { position, bytes }: ByteRange, signal: AbortSignal): Promise<Uint8Array> {
@@ -85,7 +113,7 @@ export class S3Store implements ObjectStore {
     const [code = ""] = elementsOf(textOf(await bodyOf(response, xmlBytesMax)), "Code");
     // Google's store answers so where Amazon's says 204.
     if (method === "DELETE" && code === "NoSuchKey") return new Uint8Array(0);
-    throw new Error(`the store answers ${response.status} ${code.slice(0, 100)}`.trim());
+    throw new StoreRefusal(response.status, code);
   }
 }
 

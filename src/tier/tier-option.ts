@@ -11,30 +11,39 @@ import { S3Store, type S3Place } from "./s3-store.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-const form = /^(?:([\w.-]+)=)?s3:\/\/([a-z\d][\w.-]*)((?:\/\w[\w.-]*)*)\/?(?:\?(.*))?$/;
+const form = /^s3:\/\/([a-z\d][\w.-]*)((?:\/\w[\w.-]*)*)\/?(?:\?(.*))?$/;
 const parameters = ["endpoint", "region", "credentials"];
 
 /** Throws Fault invalid_config. */
 export function parseTier(values: readonly string[], env: Environment): TierOptions {
   const stores = new Map<string, ObjectStore>();
   for (const value of values) {
-    const found = form.exec(value);
-    // The value is not repeated: it may hold a secret.
-    if (found === null) throw invalid("[REGION=]s3://BUCKET[/PREFIX][?endpoint=URL] is wanted");
-    const [, region = "", bucket, path, query] = found;
-    if (stores.has(region)) throw invalid(`two buckets are given for ${region || "all regions"}`);
-    stores.set(region, new S3Store(placeOf({ bucket, path }, new URLSearchParams(query), env)));
+    const [, region = "", url] = /^(?:([\w.-]+)=)?(.*)$/s.exec(value)!;
+    const store = parseBucket(url, env, "--tier");
+    if (stores.has(region))
+      throw invalid("--tier", `two buckets are given for ${region || "all regions"}`);
+    stores.set(region, store);
   }
   return { stores };
 }
 
+/** One bucket, without a region before it. `subject` names the value in messages. Throws Fault invalid_config. */
+export function parseBucket(url: string, env: Environment, subject: string): S3Store {
+  const found = form.exec(url);
+  // The value is not repeated: it may hold a secret.
+  if (found === null) throw invalid(subject, "s3://BUCKET[/PREFIX][?endpoint=URL] is wanted");
+  const [, bucket, path, query] = found;
+  return new S3Store(placeOf({ bucket, path, subject }, new URLSearchParams(query), env));
+}
+
 function placeOf(
-  { bucket, path }: { readonly bucket: string; readonly path: string },
+  { bucket, path, subject }: Readonly<Record<"bucket" | "path" | "subject", string>>,
   query: URLSearchParams,
   env: Environment,
 ): S3Place {
   const unknown = [...query.keys()].find((name) => !parameters.includes(name));
-  if (unknown !== undefined) throw invalid(`${unknown} is none of ${parameters.join(", ")}`);
+  if (unknown !== undefined)
+    throw invalid(subject, `${unknown} is none of ${parameters.join(", ")}`);
   const region = query.get("region") ?? env["AWS_REGION"] ?? "us-east-1";
   const endpoint =
     query.get("endpoint") ??
@@ -42,11 +51,11 @@ function placeOf(
     env["AWS_ENDPOINT_URL"] ??
     `https://s3.${region}.amazonaws.com`;
   if (!/^https?:\/\/[^@?#]+$/.test(endpoint) || !URL.canParse(endpoint))
-    throw invalid("the endpoint must be http(s)://HOST[:PORT]");
+    throw invalid(subject, "the endpoint must be http(s)://HOST[:PORT]");
   const owner = query.get("credentials") ?? "AWS";
   const [accessKeyId, secretAccessKey] = ["ACCESS_KEY_ID", "SECRET_ACCESS_KEY"].map((suffix) => {
     const value = env[`${owner}_${suffix}`] ?? "";
-    if (value === "") throw invalid(`${owner}_${suffix} is not set in the environment`);
+    if (value === "") throw invalid(subject, `${owner}_${suffix} is not set in the environment`);
     return value;
   });
   return {
@@ -60,4 +69,5 @@ function placeOf(
   };
 }
 
-const invalid = (what: string): Fault => new Fault("invalid_config", `Cannot use --tier: ${what}`);
+const invalid = (subject: string, what: string): Fault =>
+  new Fault("invalid_config", `Cannot use ${subject}: ${what}`);

@@ -70,9 +70,16 @@ interface Memory {
   /** Start times of the transactions that lack a marker, by transactional id. */
   readonly open: Map<string, number>;
   readonly counters: TransactionMetrics["counters"];
+  /** While there is one, commits are parked. */
+  hold: { readonly token: string; readonly since: number } | null;
+  /** No hold begins earlier, so that commits have at least half of the time. */
+  holdableAt: number;
 }
 
-type Change = Exclude<TransactionRequest, { kind: "markersWritten" | "describe" | "list" }>;
+type Change = Exclude<
+  TransactionRequest,
+  { kind: "markersWritten" | "describe" | "list" | "holdCommits" }
+>;
 
 interface Parked {
   readonly ticket: Ticket;
@@ -81,12 +88,14 @@ interface Parked {
   readonly answer?: TransactionAnswer;
 }
 
-type DeadlineKind = "timeout" | "markers" | "parked" | "sweep";
+type DeadlineKind = "timeout" | "markers" | "parked" | "sweep" | "hold";
 
 /** Tombstones of one sweep. */
 const sweptMax = 1_000;
 /** Ids of one answer to `list`: the longest must fit into a call between nodes. */
 const listedMax = 250;
+/** A hold whose holder has died ends after so long. */
+const holdMsMax = 10_000;
 
 export function transactionMachine(given: {
   readonly newProducerId: () => number;
@@ -120,6 +129,8 @@ export function transactionMachine(given: {
         internal: new InternalIds(),
         open: new Map(),
         counters: metrics.counters,
+        hold: null,
+        holdableAt: 0,
       };
       metrics.open.add(memory.open);
       return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
@@ -206,7 +217,37 @@ function decide(turn: Turn, request: TransactionRequest, ticket: Ticket): void {
       return tell(describe(turn, request));
     case "list":
       return tell(list(turn, request));
+    case "holdCommits":
+      return tell(holdCommits(turn, request));
   }
+}
+
+function holdCommits(turn: Turn, { token, releases }: RequestOf<"holdCommits">): TransactionAnswer {
+  const { memory } = turn;
+  if (!releases && memory.hold?.token !== token) {
+    if (memory.hold !== null || turn.time < memory.holdableAt)
+      return refuse("concurrent_transactions", "Another backup holds the commits, or has just now");
+    memory.hold = { token, since: turn.time };
+    turn.remind("hold", "", holdMsMax);
+  }
+  const since = memory.hold?.token === token ? memory.hold.since : null;
+  const open = [...memory.open.keys()];
+  const committing = open.filter((id) => turn.state(id)?.status === "PrepareCommit").length;
+  if (releases && since !== null) {
+    // A deposed leader's hold has held nothing.
+    turn.confirm = true;
+    endHold(turn);
+  }
+  return { ok: true, since, committing };
+}
+
+function endHold(turn: Turn): void {
+  const { memory, time } = turn;
+  if (memory.hold === null) return;
+  memory.holdableAt = time + Math.min(time - memory.hold.since, holdMsMax);
+  memory.hold = null;
+  const held = [...memory.parked.keys()].filter((id) => !isPrepared(turn.state(id)));
+  for (const parked of held.flatMap((id) => unpark(turn, id))) change(turn, parked);
 }
 
 function change(turn: Turn, { request, ticket }: Parked): void {
@@ -230,7 +271,12 @@ function transitionOf(turn: Turn, request: Change): Transition {
   }
   const before = turn.state(request.transactionalId);
   if (isPrepared(before)) return { answer: "later" };
-  if (request.kind === "end") return end(before, request, turn);
+  if (request.kind === "end") {
+    const isHeld = turn.memory.hold !== null && request.outcome === "commit";
+    return isHeld && before?.status === "Ongoing"
+      ? { answer: "later" }
+      : end(before, request, turn);
+  }
   if (request.kind === "init") {
     const refusal = refuseInit(turn, request);
     return refusal === null ? init(before, request, turn) : { answer: refusal };
@@ -386,6 +432,8 @@ function expire(turn: Turn, name: string): void {
       return;
     case "sweep":
       return sweep(turn);
+    case "hold":
+      return endHold(turn);
   }
 }
 

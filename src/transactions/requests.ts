@@ -87,6 +87,15 @@ interface Exchanges {
     request: object;
     answer: { readonly transactions: readonly ListedTransaction[]; readonly next: string | null };
   };
+  /** Of one partition of the log, since level 3: no commit is decided until the release, or for holdMsMax; so a backup finds
+   *  every transaction wholly before or wholly behind the ends that it notes. May be repeated. Refuses concurrent_transactions
+   *  during the hold of another token, and for as long again after it. */
+  holdCommits: {
+    request: { readonly token: string; readonly releases: boolean };
+    /** `since`: the same as long as the hold has had no break; null: there is none. `committing`: decided before it, and
+     *  without all their markers. */
+    answer: { readonly since: number | null; readonly committing: number };
+  };
   /** The coordinator's own node has tried to write the markers; `left`: where it could not. */
   markersWritten: {
     request: { readonly serial: number; readonly left: readonly TopicPartitions[] };

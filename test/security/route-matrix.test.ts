@@ -16,13 +16,13 @@ const decisions: Readonly<Record<string, string>> = {
   public:
     "deliverWebhook describeSession logOut beginOidcLogin getRoot isLive isReady getLimits getOpenApi getDocs getRunbook whoAmI getAuthority getPeerPort",
   "describe cluster":
-    "listWebhooks getMetrics getKafkaMetrics listAlerts getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror listApps describeApp",
+    "listWebhooks getMetrics getKafkaMetrics listAlerts getCluster getRecovery getPlacement getMaintenance getRebalance listSigningKeys getJwks listProviders listApiKeys listAcls listUsers listMirrors describeMirror readForBackup listApps describeApp",
   "alter cluster": `removeNode transferLeadership recoverCluster changeLevel addApiKey revokeApiKey rotateApiKey
     addSigningKey removeSigningKey revokeSubject addProvider removeProvider
     setWebhook deleteWebhook
     addAcls removeAcls setAuthMode createInvitation setUser removeUser
     deployApp setAppTarget deleteApp getAppLog
-    createMirror deleteMirror switchMirror promoteMirror changeForMirror alterPlacement setMaintenance alterRebalance`,
+    createMirror deleteMirror switchMirror promoteMirror changeForMirror changeForRestore alterPlacement setMaintenance alterRebalance`,
   "describe topic each": "listTopics listClusterPartitions getStats followStats listViews",
   "read topic each": "tailTopics readForMirror",
   "describe topic": "runSql exportSql describeTopic listPartitions listOffsets getHistogram",

@@ -1,0 +1,61 @@
+// /v1/backups: what `rivulet backup` and `rivulet restore` ask of a node (src/backup/protocol.ts).
+
+import type { RouteName } from "../../src/backup/protocol.ts";
+import { refuse } from "../../src/errors.ts";
+import type { HttpAnswer } from "../http/message.ts";
+import { endTurn } from "./request-context.ts";
+import { respond } from "./response-headers.ts";
+import type { RouteContext } from "./route-context.ts";
+import { route, type Route } from "./route.ts";
+
+const messagePack = "application/vnd.msgpack";
+const forCommands = {
+  method: "POST",
+  since: 3,
+  resource: "cluster",
+  auditsItself: true,
+  query: {},
+  headers: {},
+  bodies: { [messagePack]: null },
+  answers: { 200: { description: "The answer", shape: null, mediaType: messagePack } },
+} as const;
+
+export const backupRoutes: readonly Route[] = [
+  route({
+    ...forCommands,
+    id: "readForBackup",
+    path: "/v1/backups/reads",
+    summary:
+      "For rivulet backup: the cluster at one moment, and the records of topics that the caller may read",
+    action: "describe",
+    quota: "consumer_byte_rate",
+    handle: (call) => answer(call, "reads"),
+  }),
+  route({
+    ...forCommands,
+    id: "changeForRestore",
+    path: "/v1/backups/changes",
+    summary:
+      "For rivulet restore: new topics with records at their old offsets, groups, access rules",
+    action: "alter",
+    handle: (call) => answer(call, "changes"),
+  }),
+];
+
+async function answer(call: RouteContext, name: RouteName): Promise<HttpAnswer> {
+  const { caller, context, services } = call;
+  const { backups } = services.options;
+  if (backups === undefined)
+    return call.refuse(refuse("not_found", "A door without a node has no backups"));
+  if (call.mediaType !== messagePack)
+    return call.refuse(refuse("unsupported_media_type", `The body must be ${messagePack}`));
+  const body = await call.body();
+  if (!(body instanceof Uint8Array)) return call.refuse(body);
+  endTurn(context);
+  context.request.body?.keep(body.length);
+  const lapsed = call.lapsed();
+  if (lapsed !== null) return call.refuse(lapsed);
+  const answered = await backups(name, body, { caller, signal: context.request.signal });
+  call.charge("consumer_byte_rate", answered.length);
+  return respond(context, { status: 200, type: messagePack }, answered);
+}

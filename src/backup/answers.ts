@@ -1,0 +1,56 @@
+// A node's side of backups and restores: reads a question (protocol.ts) and has it answered.
+
+import { pack } from "msgpackr";
+import { Fault } from "../errors.ts";
+import { clusterIdOf, type MirrorParts } from "../mirror/site.ts";
+import type { Asked } from "../mirror/source.ts";
+import { unpackFromPeer } from "../transport/message-pack.ts";
+import { restoreAccess, setAudience } from "./access.ts";
+import { finish, takeCut } from "./cut.ts";
+import { restoreGroup } from "./groups.ts";
+import { append, compare, read, sum } from "./logs.ts";
+import { envelope, exchanges } from "./protocol.ts";
+import type { Answer, Question, RouteName, Verb } from "./protocol.ts";
+import { begin, open } from "./restored-topics.ts";
+import { restoreStreams } from "./durable-streams.ts";
+import { restoreS2Streams } from "./s2-streams.ts";
+
+const handlers: {
+  readonly [V in Verb]: (asked: Asked, question: Question<V>) => Promise<Answer<V>>;
+} = {
+  identify: async (asked) => ({ clusterId: clusterIdOf(asked), auth: asked.security.mode }),
+  cut: takeCut,
+  compare,
+  read,
+  finish,
+  begin,
+  append,
+  sum,
+  group: restoreGroup,
+  open,
+  streams: restoreStreams,
+  s2Streams: restoreS2Streams,
+  access: restoreAccess,
+  audience: setAudience,
+};
+
+/** The door has asked for the route's right. The answer is owned by the caller. Throws Fault. */
+export type AnswerBackup = (
+  route: RouteName,
+  body: Uint8Array,
+  by: Pick<Asked, "caller" | "signal">,
+) => Promise<Uint8Array>;
+
+export function backupAnswers(parts: MirrorParts): AnswerBackup {
+  return async (route, body, by) => {
+    const unpacked = unpackFromPeer(body);
+    const { clusterId, verb, question } = envelope(unpacked.ok ? unpacked.value : null, "body");
+    const own = clusterIdOf(parts);
+    if ((clusterId ?? own) !== own)
+      throw new Fault("wrong_cluster", `Another cluster is at this address now: ${own}`);
+    if (exchanges[verb].route !== route)
+      throw new Fault("invalid_request", `${verb} is not one of the ${route}`);
+    const checked = exchanges[verb].question(question, verb) as never;
+    return new Uint8Array(pack(await handlers[verb]({ ...parts, ...by }, checked)));
+  };
+}

@@ -1,0 +1,225 @@
+// The backups in one location, a bucket or a folder, which is trusted with nothing.
+//
+// Promise: nothing is written twice; what is read has passed its checksums. Every method throws Fault: tier_unavailable where
+// the store fails, storage_damaged where something is missing or wrong. Left to others: the layout (manifest.ts).
+
+import { crc32c } from "../bytes/crc32c.ts";
+import { Fault, granted } from "../errors.ts";
+import { checkBatch } from "../records/batch-layout.ts";
+import { parseKey } from "../tier/object-format.ts";
+import type { CreatingStore, KeyPage } from "../tier/object-store.ts";
+import { StoreRefusal } from "../tier/s3-store.ts";
+import { parseBucket } from "../tier/tier-option.ts";
+import { splitBatches } from "./batches.ts";
+import { FolderStore } from "./folder-store.ts";
+import {
+  decodeManifest,
+  decodeSummary,
+  encodeManifest,
+  manifestBytesMax,
+  manifestKey,
+  objectKey,
+  summaryBytesMax,
+  type Manifest,
+  type PlacedObject,
+  type Summary,
+} from "./manifest.ts";
+import { tryPatiently, type Patience } from "./tries.ts";
+
+/** Of one listing: a store that never ends it must not hold the command for ever. */
+const pagesMax = 10_000;
+const mark = {
+  key: "README.txt",
+  text: "Backups of a Rivulet cluster. See: rivulet backup list --help\n",
+};
+
+/** `location`: s3://BUCKET[/PREFIX][?...] as for --tier, or a folder. Throws Fault invalid_config. */
+export function storeAt(location: string, env: Parameters<typeof parseBucket>[1]): CreatingStore {
+  return /^[a-z\d]+:\//i.test(location)
+    ? parseBucket(location, env, "the location")
+    : new FolderStore(location);
+}
+
+export class Archive {
+  readonly name: string;
+  readonly #store: CreatingStore;
+  readonly #patience: Patience;
+  /** Until then a failure is a mistake of setup, and is told at once. */
+  #hasAnswered = false;
+
+  constructor(store: CreatingStore, patience: Patience) {
+    this.name = store.name;
+    this.#store = store;
+    this.#patience = patience;
+  }
+
+  /** Of the backups that are there, ascending. */
+  async numbers(): Promise<number[]> {
+    const keys = await this.#keys("backups/");
+    const numbers = keys.flatMap((key) => /^backups\/(\d{10})\.json$/.exec(key)?.[1] ?? []);
+    return numbers.map(Number).sort((a, b) => a - b);
+  }
+
+  async summary(number: number): Promise<Summary> {
+    const bytes = await this.#get(manifestKey(number), summaryBytesMax);
+    return this.#decoded(number, () => decodeSummary(bytes));
+  }
+
+  async manifest(number: number): Promise<Manifest> {
+    const bytes = await this.#get(manifestKey(number), manifestBytesMax);
+    return this.#decoded(number, () => decodeManifest(bytes));
+  }
+
+  /** Its batches, owned by the caller. */
+  async batches(object: PlacedObject): Promise<Uint8Array[]> {
+    const key = objectKey(object);
+    const bytes = await this.#get(key, object.bytes);
+    if (bytes.length !== object.bytes || crc32c(bytes) !== object.sum)
+      throw this.#damaged(key, "it fails its checksum");
+    return this.#checked(key, () => orderedBatches(bytes, object));
+  }
+
+  /** Every object that is there, with the number of the backup that wrote it; drafts in a folder too. */
+  async objects(): Promise<{ readonly key: string; readonly number: number }[]> {
+    return (await this.#keys("topics/")).flatMap((key) => {
+      const isOurs = /^topics\/[\da-f-]{36}\/\d+\/[^/]+$/.test(key);
+      const found = isOurs ? parseKey(key.replace(/\.[\da-f]{16}\.tmp$/, "")) : null;
+      return found === null ? [] : { key, number: found.term };
+    });
+  }
+
+  /** Shows that the location can be written. False: it ignores the condition that keeps two writers apart. */
+  async prepare(): Promise<boolean> {
+    const create = () =>
+      this.#request("write", mark.key, (signal) =>
+        this.#store.create(mark.key, Buffer.from(mark.text), signal),
+      );
+    return !(await create()) || !(await create());
+  }
+
+  async addObject(object: PlacedObject, bytes: Uint8Array): Promise<void> {
+    const key = objectKey(object);
+    if (!(await this.#create(key, bytes))) throw this.#damaged(key, "other bytes lie there");
+  }
+
+  /** From now on the backup is there. Throws precondition_failed if another writer was faster. */
+  async addManifest(manifest: Manifest): Promise<void> {
+    const { number } = manifest;
+    const bytes = encodeManifest(manifest);
+    if (bytes.length > manifestBytesMax)
+      throw new Fault(
+        "policy_violation",
+        "The backup has too many objects: divide it by --topic, over several locations",
+      );
+    // Its number is free also when another's backup of that number was pruned already.
+    const isNewest = ((await this.numbers()).at(-1) ?? 0) < number;
+    if (isNewest && (await this.#create(manifestKey(number), bytes))) return;
+    const detail = `Another process has written backup ${number} to ${this.name} meanwhile. That one counts, and this run does not`;
+    throw new Fault("precondition_failed", detail);
+  }
+
+  delete(key: string): Promise<void> {
+    return this.#request("delete", key, (signal) => this.#store.delete(key, signal));
+  }
+
+  /** Whether these bytes lie there now: an earlier try may have been taken, and its answer lost. */
+  async #create(key: string, bytes: Uint8Array): Promise<boolean> {
+    if (await this.#request("write", key, (signal) => this.#store.create(key, bytes, signal)))
+      return true;
+    return Buffer.compare(await this.#get(key, bytes.length), bytes) === 0;
+  }
+
+  #get(key: string, bytes: number): Promise<Uint8Array> {
+    return this.#request("read", key, (signal) =>
+      this.#store.get(key, { position: 0, bytes }, signal),
+    );
+  }
+
+  async #keys(prefix: string): Promise<string[]> {
+    const keys: (readonly string[])[] = [];
+    for (let cursor: string | null = null; keys.length < pagesMax;) {
+      const after: string | null = cursor;
+      const page: KeyPage = await this.#request("list", prefix, (signal) =>
+        this.#store.list(prefix, after, signal),
+      );
+      keys.push(page.keys);
+      cursor = page.cursor;
+      if (cursor === null) return keys.flat();
+    }
+    throw new Fault("tier_unavailable", `Cannot list ${this.name}/${prefix}: it does not end`);
+  }
+
+  async #request<T>(
+    action: "read" | "write" | "list" | "delete",
+    key: string,
+    send: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    try {
+      const answer = await tryPatiently(
+        this.#patience,
+        send,
+        (thrown) => this.#hasAnswered && mayPass(thrown),
+      );
+      this.#hasAnswered = true;
+      return answer;
+    } catch (cause) {
+      if (action === "read" && isMissing(cause)) throw this.#damaged(key, "it is missing or empty");
+      const [why] = (cause as Error).message.split(". For more information");
+      throw new Fault("tier_unavailable", `Cannot ${action} ${this.name}/${key}: ${why}`, {
+        cause,
+      });
+    }
+  }
+
+  #decoded<T extends { readonly number: number }>(number: number, decode: () => T): T {
+    const found = this.#checked(manifestKey(number), decode);
+    if (found.number === number) return found;
+    throw this.#damaged(manifestKey(number), `it calls itself ${found.number}`);
+  }
+
+  #checked<T>(key: string, check: () => T): T {
+    try {
+      return check();
+    } catch (thrown) {
+      if (!(thrown instanceof Fault) || thrown.code === "unsupported_version") throw thrown;
+      throw this.#damaged(key, thrown.message.replace(/^Cannot read what .*?: /, ""));
+    }
+  }
+
+  #damaged(key: string, why: string): Fault {
+    return new Fault("storage_damaged", `${this.name}/${key} is damaged: ${why}`);
+  }
+}
+
+/** For catch(): the Fault if it tells of damage; anything else is thrown on. */
+export function damageOf(thrown: unknown): Fault {
+  if (thrown instanceof Fault && thrown.code === "storage_damaged") return thrown;
+  throw thrown;
+}
+
+function orderedBatches(bytes: Uint8Array, object: PlacedObject): Uint8Array[] {
+  const batches = splitBatches(bytes);
+  let end = object.firstOffset;
+  for (const batch of batches) {
+    const { baseOffset, lastOffsetDelta, recordCount, transactional, control } = granted(
+      checkBatch(batch),
+    );
+    if (baseOffset < end || recordCount === 0 || transactional || control)
+      throw new Fault("corrupt_message", `no such batch can lie at offset ${baseOffset}`);
+    end = baseOffset + lastOffsetDelta + 1;
+  }
+  if (end === object.nextOffset) return batches;
+  throw new Fault("corrupt_message", `it must end at offset ${object.nextOffset}, got ${end}`);
+}
+
+/** A range of an empty object is answered with 416. */
+const isMissing = (thrown: unknown): boolean =>
+  thrown instanceof StoreRefusal
+    ? thrown.status === 404 || thrown.status === 416
+    : (thrown as { code?: unknown }).code === "ENOENT";
+
+/** 409: two conditional writes at once. A disk's faults stay. */
+const mayPass = (thrown: unknown): boolean =>
+  thrown instanceof StoreRefusal
+    ? thrown.status >= 500 || [408, 409, 429].includes(thrown.status)
+    : !(thrown instanceof Error && "syscall" in thrown && "path" in thrown);

@@ -1,0 +1,140 @@
+// One backup: a cut, what is new up to it, and last the manifest.
+//
+// Promise: until the manifest is written, no backup has changed; of two runs at once, one counts. A location holds the backups
+// of one cluster, so an empty cluster that took a lost one's place cannot push that one's out.
+
+import { Fault } from "../errors.ts";
+import { objectName } from "../tier/object-format.ts";
+import type { World } from "../world.ts";
+import { damageOf, type Archive } from "./archive.ts";
+import type { Cluster } from "./cluster-client.ts";
+import { objectKey, objectsOf, type Manifest, type SavedTopic } from "./manifest.ts";
+import { PartitionCopy, type CopyParts } from "./partition-copy.ts";
+import { isSelected, type Answer, type Question } from "./protocol.ts";
+import { inLanes } from "./tries.ts";
+
+export interface BackupParts {
+  readonly world: World;
+  readonly cluster: Cluster;
+  readonly archive: Archive;
+  readonly onBytes: (bytes: number) => void;
+  /** Tests make objects tiny. */
+  readonly objectBytes?: number;
+}
+
+export interface BackupWish extends Question<"cut"> {
+  /** It uses nothing of the backup before. */
+  readonly isFull: boolean;
+  /** How often one is taken; null: not known. */
+  readonly everyMs: number | null;
+}
+
+const objectBytes = 8 * 1024 * 1024;
+/** Cuts of one run, each closer to the logs' ends. */
+const roundsMax = 5;
+
+/** The new backup; its notes are for a person. Throws Fault. */
+export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Manifest> {
+  const { world, cluster, archive } = parts;
+  const numbers = await archive.numbers();
+  const number = (numbers.at(-1) ?? 0) + 1;
+  await checkOwner(parts, numbers);
+  const writer = Buffer.from(world.randomBytes(8)).toString("hex");
+  let serial = 0;
+  const nameFor = (firstOffset: number) =>
+    objectName({ firstOffset, term: number, writer, serial: serial++ });
+  const copyParts = { objectBytes, ...parts, nameFor };
+
+  const notes = (await archive.prepare()) ? [] : [ignoresConditions];
+  const before =
+    wish.isFull || number === 1 ? null : await archive.manifest(number - 1).catch(damageOf);
+  if (before instanceof Fault) notes.push(`Everything was copied anew. ${before.message}`);
+  let cut = await cluster.ask("cut", wish);
+  checkSelection(wish.topics, cut);
+  const base = before === null || before instanceof Fault ? [] : await usable(archive, before, cut);
+  let copied = await copyTopics(copyParts, cut, base);
+  for (let rounds = 1; rounds < roundsMax && copied.overtaken.length > 0; rounds += 1) {
+    cut = await cluster.ask("cut", wish);
+    copied = await copyTopics(copyParts, cut, copied.topics);
+  }
+  const manifest = {
+    ...cut,
+    number,
+    selection: wish.topics,
+    topics: copied.topics,
+    notes: [...cut.notes, ...notes, ...copied.overtaken],
+  };
+  await archive.addManifest(manifest);
+  await cluster.ask("finish", { ...wish, location: archive.name, takenAt: cut.takenAt });
+  return manifest;
+}
+
+const ignoresConditions =
+  "This store ignores If-None-Match, so nothing keeps two backups apart: never run two at once";
+
+/** By the newest summary that can be read. */
+async function checkOwner({ archive, cluster }: BackupParts, numbers: readonly number[]) {
+  for (const number of numbers.toReversed()) {
+    const summary = await archive.summary(number).catch(damageOf);
+    if (summary instanceof Fault) continue;
+    if (summary.clusterId === cluster.clusterId) return;
+    const detail = `${archive.name} holds the backups of cluster ${summary.clusterId}, and this is ${cluster.clusterId}. Give it a location of its own`;
+    throw new Fault("wrong_cluster", detail);
+  }
+}
+
+/** Throws unknown_topic_or_partition for a --topic that takes none of them. */
+export function checkSelection(
+  patterns: readonly string[],
+  { topics }: { readonly topics: readonly { readonly name: string }[] },
+): void {
+  const vain = patterns.find((one) => !topics.some(({ name }) => isSelected([one], name)));
+  if (vain !== undefined)
+    throw new Fault("unknown_topic_or_partition", `--topic ${vain} matches no topic`);
+}
+
+/** The topics to go on from. Not one with a missing object; nor a compacted one whose tombstones may have come and gone since,
+ *  or the keys that they deleted would live again. */
+async function usable(
+  archive: Archive,
+  before: Manifest,
+  cut: Answer<"cut">,
+): Promise<SavedTopic[]> {
+  const there = new Set((await archive.objects()).map(({ key }) => key));
+  const tombstonesMs = new Map(cut.topics.map((topic) => [topic.topicId, topic.tombstoneMs]));
+  const ageMs = cut.takenAt - before.takenAt;
+  return before.topics.filter(
+    (topic) =>
+      ageMs < (tombstonesMs.get(topic.topicId) ?? Infinity) / 2 &&
+      objectsOf(topic).every((object) => there.has(objectKey(object))),
+  );
+}
+
+/** `overtaken`: in words, what has changed under the copy; a later cut mends it. */
+async function copyTopics(parts: CopyParts, cut: Answer<"cut">, base: readonly SavedTopic[]) {
+  const before = new Map(base.map(({ topicId, partitions }) => [topicId, partitions]));
+  const overtaken = new Set<string>();
+  const places = cut.topics.flatMap((topic) => topic.partitions.map((_, at) => ({ topic, at })));
+  const saved = await inLanes(places, async ({ topic, at }) => {
+    const copy = new PartitionCopy(parts, topic, at);
+    const partition = await copy.save(before.get(topic.topicId)?.[at]).catch(nullIfGone);
+    if (partition === null) overtaken.add(`${topic.name} is left out: it was deleted meanwhile`);
+    if (copy.wasCompacted)
+      overtaken.add(
+        `${topic.name} may lack keys that were written while it was copied: it is compacted faster`,
+      );
+    return partition;
+  });
+  const topics = cut.topics.flatMap(({ name, topicId, factor, configs, defaults, ...topic }) => {
+    const partitions = saved.splice(0, topic.partitions.length);
+    return partitions.every((one) => one !== null)
+      ? { name, topicId, factor, configs, defaults, partitions }
+      : [];
+  });
+  return { topics, overtaken: [...overtaken] };
+}
+
+function nullIfGone(thrown: unknown): null {
+  if (thrown instanceof Fault && thrown.code === "topic_recreated") return null;
+  throw thrown;
+}

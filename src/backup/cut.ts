@@ -1,0 +1,188 @@
+// The cut: where a backup ends in every partition, with the groups' offsets and the access rules of that moment.
+//
+//   hold commits --> wait for the markers of those decided --> groups' offsets --> ends --> release --> was the hold unbroken?
+//
+// Promise: a transaction that is committed below the ends is so in all its partitions, and so are the offsets that it has
+// committed; no group stands beyond its log. A caller that may not read all it asks for is refused, never given a part.
+// Left to others: the records (partition-copy.ts).
+
+import { theCluster } from "../authorize.ts";
+import { askEveryCoordinator, transactionsTopic } from "../broker/coordinators.ts";
+import { allows, rulesOf } from "../cluster/placement-rules.ts";
+import { isInternalTopic, jobsTopic, subscriptionsTopic } from "../cluster/topic-names.ts";
+import { isBeingRestored } from "../cluster/topic-owner.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import { uuidV4 } from "../cluster/uuid.ts";
+import { Fault, granted } from "../errors.ts";
+import { clusterIdOf, mapBounded } from "../mirror/site.ts";
+import type { Asked } from "../mirror/source.ts";
+import { schemasTopic } from "../registry/topic.ts";
+import { facts } from "../security/auth-mode.ts";
+import type { AnswerOf } from "../transactions/requests.ts";
+import { sleep } from "../world.ts";
+import { requireAuth, savedAccess } from "./access.ts";
+import { lastBackupChange } from "./age.ts";
+import { savedGroups, withConfigs } from "./groups.ts";
+import { isSelected, type Answer, type CutTopic, type Question } from "./protocol.ts";
+import { savedStreams } from "./durable-streams.ts";
+import { savedS2Streams } from "./s2-streams.ts";
+
+const markers = { looksMax: 200, lookMs: 5 } as const;
+
+/** Internal topics whose content a person must put back, with the words for it. */
+const notSaved = [
+  [jobsTopic, "Connectors, SQL queries and deployed apps"],
+  [subscriptionsTopic, "Subscriptions"],
+] as const;
+
+export async function takeCut(asked: Asked, question: Question<"cut">): Promise<Answer<"cut">> {
+  const { broker, security, caller, world } = asked;
+  if (question.withCredentials) requireAuth(security);
+  if (question.withCredentials && !security.authorize(caller, "alter", theCluster))
+    throw new Fault(
+      "cluster_authorization_failed",
+      "--with-credentials needs alter on the cluster",
+    );
+  granted(await broker.cluster.catchUp());
+  const look = async () => {
+    const { topics, notes } = selected(asked, question);
+    const groups = await savedGroups(asked, new Set(topics.map(({ name }) => name)));
+    const takenAt = world.now();
+    return { takenAt, groups, notes, topics: await mapBounded(topics, (one) => cutOf(asked, one)) };
+  };
+  // Logs that sleep hold their elections now, while nobody waits.
+  await look();
+  const { notes, ...cut } = await whileNothingCommits(asked, look);
+  const topicIds = new Set(cut.topics.map(({ topicId }) => topicId));
+  const missing = notSaved
+    .filter(([topic]) => broker.topics.named(topic) !== null)
+    .map(
+      ([, what]) => `${what} are not in a backup: keep their definitions, and create them again`,
+    );
+  return {
+    ...cut,
+    groups: await withConfigs(asked, cut.groups),
+    clusterId: clusterIdOf(asked),
+    audience: security.rows(facts).get("audience") ?? clusterIdOf(asked),
+    auth: security.mode,
+    streams: await savedStreams(asked, topicIds),
+    s2Streams: await savedS2Streams(asked, topicIds),
+    access: savedAccess(security, question),
+    notes: [...notes, ...missing],
+  };
+}
+
+/** Only who could have taken the backup may say so: it silences an alert. */
+export async function finish(asked: Asked, question: Question<"finish">): Promise<object> {
+  const { security, caller, world } = asked;
+  if (selected(asked, question).topics.length === 0) return {};
+  const last = {
+    location: question.location.slice(0, 200),
+    takenAt: Math.min(question.takenAt, world.now()),
+    everyMs: question.everyMs,
+  };
+  granted(await security.change([lastBackupChange(last)]));
+  security.audit.changed(caller, "backup.finish", last);
+  return {};
+}
+
+type Selection = Pick<Question<"cut">, "topics" | "storedIn">;
+
+function selected({ broker, security, caller }: Asked, { topics: patterns, storedIn }: Selection) {
+  const { state } = broker.controller;
+  const mayRead = (name: string) => security.allows(caller, "read", { type: "topic", name });
+  const wanted = state.names
+    .filter((name) => !isInternalTopic(name))
+    .filter((name) => isSelected(patterns, name) || (name === schemasTopic && mayRead(name)));
+  const hidden = wanted.filter((name) => !mayRead(name)).length;
+  if (hidden > 0)
+    throw new Fault(
+      "topic_authorization_failed",
+      `${caller.principal} may not read ${hidden} of the topics. Allow it, or name the others by --topic`,
+    );
+  const notes: string[] = [];
+  if (state.topic(schemasTopic) !== null && !wanted.includes(schemasTopic))
+    notes.push(`Schemas are left out: ${caller.principal} may not read ${schemasTopic}`);
+  const topics = wanted
+    .map((name) => state.topic(name)!)
+    .filter((topic) => {
+      const rules = rulesOf(state, topic.configs);
+      const why = isBeingRestored(topic)
+        ? "it is being restored"
+        : !allows(rules, storedIn) && `its placement.only is ${rules.only!.join()}`;
+      if (storedIn === null && rules.only !== null)
+        throw new Fault(
+          "policy_violation",
+          `${topic.name} may be stored in ${rules.only.join()} only. Say where the backup lies: --stored-in REGION`,
+        );
+      if (why !== false) notes.push(`${topic.name} is left out: ${why}`);
+      return why === false;
+    });
+  return { topics, notes };
+}
+
+async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
+  const { name, topicId, factor, configs } = topic;
+  const { topics } = broker.forMirrors;
+  const told = await broker.records.currentBounds(name, [], "linearizable");
+  const settings = topics.byId(topicId)?.settings;
+  if (settings === undefined) throw again(`${name} was deleted`);
+  const bounds = granted(told);
+  const sizes = settings.compaction && granted(await broker.topics.describePartitions(name));
+  return {
+    name,
+    topicId,
+    factor,
+    configs: Object.entries(configs),
+    defaults: topics
+      .describeConfigs(configs)
+      .filter(({ source }) => source === "broker")
+      .map((config) => [config.name, config.value]),
+    tombstoneMs: settings.compaction?.tombstoneMs ?? null,
+    partitions: bounds.map(({ logStartOffset, lastStableOffset, highWatermark }, at) => ({
+      start: logStartOffset,
+      stable: lastStableOffset,
+      end: highWatermark,
+      bytes: sizes?.[at]?.bytes ?? 0,
+    })),
+  };
+}
+
+type Held = Extract<AnswerOf<"holdCommits">, { readonly ok: true }>;
+
+/** Throws a retryable Fault if a commit may have been decided meanwhile. */
+async function whileNothingCommits<T>(
+  { broker, world }: Asked,
+  work: () => Promise<T>,
+): Promise<T> {
+  const token = uuidV4(world);
+  const tell = async (how: { readonly releases: boolean }) => {
+    const request = { kind: "holdCommits", transactionalId: "", token, ...how };
+    const topic = broker.forMirrors.topics.byName(transactionsTopic);
+    return await askEveryCoordinator<Held>(topic, request, "anywhere");
+  };
+  // Releases nothing, and wakes the coordinators.
+  granted(await tell({ releases: true }));
+  let held: readonly Held[];
+  let done: T;
+  try {
+    for (let looks = 1; ; looks += 1) {
+      held = granted(await tell({ releases: false }));
+      if (held.every(({ committing }) => committing === 0)) break;
+      if (looks === markers.looksMax) throw again("a transaction does not get its markers");
+      await sleep(world, markers.lookMs);
+    }
+    done = await work();
+  } catch (thrown) {
+    await tell({ releases: true });
+    throw thrown;
+  }
+  // The first transaction of a cluster may have come meanwhile.
+  if (held.length === 0) granted(await broker.cluster.catchUp());
+  const released = granted(await tell({ releases: true }));
+  if (released.every(({ since }, at) => since === held[at]?.since)) return done;
+  throw again("a coordinator of transactions has moved, or it took too long");
+}
+
+const again = (why: string): Fault =>
+  new Fault("request_timed_out", `Cannot note where the logs end: ${why}`);

@@ -1,0 +1,54 @@
+// Durable Streams in a backup: the rows of their catalog, which make streams of topics. Subscriptions and the seed of their
+// signatures stay out.
+
+import { durableStreamsTopic } from "../cluster/topic-names.ts";
+import { rows } from "../durable-streams/catalog-table.ts";
+import { Catalog } from "../durable-streams/catalog.ts";
+import { deadlineOf } from "../durable-streams/lifetimes.ts";
+import { checkedPath, topicOf } from "../durable-streams/names.ts";
+import { granted } from "../errors.ts";
+import type { Asked } from "../mirror/source.ts";
+import type { SavedStream } from "./manifest.ts";
+import type { Question } from "./protocol.ts";
+import { restoredIdOf } from "./restored-topics.ts";
+
+/** Those of the topics, a fork behind its source. Cost: the catalog's log is read. */
+export async function savedStreams(
+  { world, broker }: Asked,
+  topicIds: ReadonlySet<string>,
+): Promise<SavedStream[]> {
+  if (broker.topics.named(durableStreamsTopic) === null) return [];
+  const { streams } = await new Catalog(world, broker).table();
+  return [...streams.values()].flatMap(
+    ({ path, topicId, state, contentType, ttlSeconds, expiresAt, fork }) =>
+      state !== "creating" && topicIds.has(topicId)
+        ? { path, topicId, state, contentType, ttlSeconds, expiresAt, fork }
+        : [],
+  );
+}
+
+/** Each gets the id that its restored topic has here, and its whole TTL. Passed over: a path that has a stream, and a fork whose
+ *  source was not restored. */
+export async function restoreStreams(
+  asked: Asked,
+  { streams }: Question<"streams">,
+): Promise<object> {
+  const { world, broker } = asked;
+  granted(await broker.cluster.catchUp());
+  const restoredId = (path: string) => restoredIdOf(asked, topicOf(checkedPath(path)));
+  await new Catalog(world, broker).change((table) => {
+    const added = new Set<string>();
+    const isThere = (path: string) =>
+      added.has(path) || (table.streams.has(path) && restoredId(path) !== null);
+    return streams.flatMap((saved) => {
+      const { path, fork, state } = saved;
+      const topicId = restoredId(path);
+      if (topicId === null || table.streams.has(path) || (fork !== null && !isThere(fork.source)))
+        return [];
+      added.add(path);
+      const deadline = state === "live" ? deadlineOf(saved, world.now()) : null;
+      return rows.stream(path, { ...saved, topicId, deadline });
+    });
+  });
+  return {};
+}

@@ -1,0 +1,129 @@
+// Consumer groups and share groups in a backup: their offsets and configs. Members are not kept; they join again.
+
+import { isBeingRestored } from "../cluster/topic-owner.ts";
+import { Fault, granted } from "../errors.ts";
+import { committedOf } from "../mirror/clients.ts";
+import { mapBounded } from "../mirror/site.ts";
+import type { Asked } from "../mirror/source.ts";
+import type { SavedGroup } from "./manifest.ts";
+
+const anywhere = { where: "anywhere" } as const;
+
+/** Those with offsets in one of the topics, without configs. Throws group_authorization_failed if the caller may not describe one of them. */
+export async function savedGroups(
+  asked: Asked,
+  topics: ReadonlySet<string>,
+): Promise<SavedGroup[]> {
+  const { broker, security, caller } = asked;
+  const listed = granted(await broker.groups.list(anywhere));
+  const isSaved = ({ topic }: { readonly topic: string }) => topics.has(topic);
+  const all = await mapBounded(listed, async ({ groupId, type }) => ({
+    groupId,
+    configs: [],
+    offsets: type === "share" ? [] : (await committedOf(asked, groupId)).filter(isSaved),
+    startOffsets: type === "share" ? (await startOffsetsOf(asked, groupId)).filter(isSaved) : [],
+  }));
+  const groups = all.filter(
+    ({ offsets, startOffsets }) => offsets.length + startOffsets.length > 0,
+  );
+  const hidden = groups.filter(
+    ({ groupId }) => !security.allows(caller, "describe", { type: "group", name: groupId }),
+  );
+  if (hidden.length === 0) return groups;
+  const detail = `${caller.principal} may not describe ${hidden.length} of the groups that read these topics`;
+  throw new Fault("group_authorization_failed", detail);
+}
+
+export async function withConfigs(
+  asked: Asked,
+  groups: readonly SavedGroup[],
+): Promise<SavedGroup[]> {
+  const configured = new Set(granted(await asked.broker.groups.configured(anywhere)));
+  return await mapBounded(groups, async (group) =>
+    configured.has(group.groupId)
+      ? { ...group, configs: await configsOf(asked, group.groupId) }
+      : group,
+  );
+}
+
+async function startOffsetsOf({ broker }: Asked, groupId: string): Promise<SavedGroup["offsets"]> {
+  const told = await (await broker.shares()).progress(groupId);
+  if (!told.ok && told.code === "group_id_not_found") return [];
+  return granted(told).partitions.map(({ topic, partition, startOffset: offset }) => ({
+    topic,
+    partition,
+    offset,
+    metadata: "",
+  }));
+}
+
+async function configsOf({ broker }: Asked, groupId: string): Promise<SavedGroup["configs"]> {
+  const { configs } = granted(
+    await broker.groups.ask<"describeConfigs">({ kind: "describeConfigs", groupId }, anywhere),
+  );
+  return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
+}
+
+/** Configs that the group has here stay. Throws non_empty_group while it has members. */
+export async function restoreGroup(asked: Asked, group: SavedGroup): Promise<object> {
+  const { broker } = asked;
+  const { groupId } = group;
+  const own = new Map(group.configs.length === 0 ? [] : await configsOf(asked, groupId));
+  const changes = group.configs.flatMap(([name, value]) => (own.has(name) ? [] : { name, value }));
+  if (changes.length > 0) {
+    const request = { kind: "alterConfigs", groupId, changes, validateOnly: false } as const;
+    granted(await broker.groups.ask<"alterConfigs">(request, anywhere));
+  }
+  granted(await broker.cluster.catchUp());
+  if (group.offsets.length > 0) await commit(asked, group);
+  if (group.startOffsets.length > 0) await setStartOffsets(asked, group);
+  return {};
+}
+
+async function setStartOffsets(asked: Asked, { groupId, startOffsets }: SavedGroup): Promise<void> {
+  const offsets = byTopic(asked, startOffsets).flatMap(({ topicId, partitions }) =>
+    partitions.map(({ partition, offset: startOffset }) => ({ topicId, partition, startOffset })),
+  );
+  const done = await (await asked.broker.shares()).setOffsets(groupId, offsets);
+  if (!done.ok && done.code === "non_empty_group") throw hasMembers(groupId);
+  granted(done);
+}
+
+async function commit(asked: Asked, { groupId, offsets }: SavedGroup): Promise<void> {
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  const done = await asked.broker.groups.ask<"commitOffsets">(
+    { kind: "commitOffsets", groupId, topics: byTopic(asked, offsets), ...nobody },
+    anywhere,
+  );
+  if (!done.ok && done.code === "unknown_member_id") throw hasMembers(groupId);
+  for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
+    if (code !== null) throw new Fault(code, `Cannot restore the offsets of ${groupId}: ${code}`);
+}
+
+function byTopic({ broker }: Asked, offsets: SavedGroup["offsets"]) {
+  return Array.from(
+    Map.groupBy(offsets, ({ topic }) => topic),
+    ([name, some]) => {
+      const topic = broker.controller.state.topic(name);
+      if (topic === null || !isBeingRestored(topic))
+        throw new Fault(
+          "precondition_failed",
+          `Cannot set offsets in ${name}: it is not being restored`,
+        );
+      // The old cluster's leader epochs mean nothing here.
+      const partitions = some.map(({ partition, offset, metadata }) => ({
+        partition,
+        offset,
+        metadata,
+        leaderEpoch: -1,
+      }));
+      return { topic: name, topicId: topic.topicId, partitions };
+    },
+  );
+}
+
+const hasMembers = (groupId: string): Fault =>
+  new Fault(
+    "non_empty_group",
+    `Cannot restore the offsets of ${groupId}: it has members. Stop them and run this again, or add --skip-groups`,
+  );

@@ -1,0 +1,210 @@
+// One partition's part of a backup: what is new since the backup before, as objects.
+//
+//   log       | 0-4 | 5 committed | 6 aborted | 7-8 markers | 9 open | 10 committed | 11 marker |
+//                                                           ^ stable                            ^ end
+//   objects   | 0-4 | 5 |                                      tail  | 10 |
+//
+// Transactions end here, as for a mirror: committed records lose their producer, all else leaves a hole. What was open at the
+// cut counts as aborted; the next backup reads from `stable` again, and so has its true outcome.
+// Promise: at most one object and one page are in memory.
+
+import { int64At } from "../bytes/big-endian.ts";
+import { crc32c } from "../bytes/crc32c.ts";
+import { joinBytes } from "../bytes/join.ts";
+import { AbortedTransactions, isTransactionData } from "../partition/aborted-transactions.ts";
+import {
+  baseOffsetAt,
+  clearProducer,
+  field,
+  maxTimestampAt,
+  nextOffsetAt,
+  recordCountAt,
+  stampBatch,
+} from "../records/batch-layout.ts";
+import { isControlAt, markerAt } from "../records/control-batch.ts";
+import type { Archive } from "./archive.ts";
+import { splitBatches } from "./batches.ts";
+import type { Cluster } from "./cluster-client.ts";
+import { bytesOf, type SavedObject, type SavedPartition } from "./manifest.ts";
+import type { CutTopic, Question } from "./protocol.ts";
+
+export interface CopyParts {
+  readonly cluster: Cluster;
+  readonly archive: Archive;
+  /** An object is full at so many bytes. */
+  readonly objectBytes: number;
+  /** One that was never used. */
+  readonly nameFor: (firstOffset: number) => string;
+  /** Hears of each object that was written. */
+  readonly onBytes: (bytes: number) => void;
+}
+
+interface Range {
+  readonly from: number;
+  readonly end: number;
+}
+
+export class PartitionCopy {
+  /** Compaction has been at what was read, perhaps for the sake of a record beyond the cut, which this copy lacks. */
+  wasCompacted = false;
+  readonly #parts: CopyParts;
+  readonly #place: Pick<Question<"read">, "topic" | "topicId" | "partition">;
+  readonly #cut: CutTopic["partitions"][number];
+  readonly #isCompacted: boolean;
+  /** Rises when retention overtakes the copy. */
+  #start: number;
+
+  constructor(parts: CopyParts, topic: CutTopic, partition: number) {
+    this.#parts = parts;
+    this.#place = { topic: topic.name, topicId: topic.topicId, partition };
+    this.#cut = topic.partitions[partition];
+    this.#isCompacted = topic.tombstoneMs !== null;
+    this.#start = this.#cut.start;
+  }
+
+  /** `before`: the same partition in an earlier backup. Throws topic_recreated if the topic is gone. */
+  async save(before: SavedPartition | undefined): Promise<SavedPartition> {
+    const { stable, end } = this.#cut;
+    const { differs, sample } = await this.#parts.cluster.ask("compare", {
+      ...this.#place,
+      sample: before?.sample ?? null,
+      end: stable,
+    });
+    const base = before !== undefined && !differs && this.#continues(before) ? before : null;
+    const from = Math.max(base?.stable ?? 0, this.#start);
+    const older = base?.objects.filter(({ nextOffset }) => nextOffset > this.#start) ?? [];
+    const objects = [
+      ...(await this.#merged(older)),
+      ...(await this.#store(this.#committed({ from, end: stable }, null))),
+    ];
+    const rest = { from: Math.max(stable, this.#start), end };
+    const tail = await this.#store(this.#committed(rest, await this.#uncommittedIn(rest)));
+    const start = Math.min(this.#start, end);
+    const isKept = ({ nextOffset }: SavedObject) => nextOffset > start;
+    return {
+      start,
+      stable,
+      end,
+      sample,
+      objects: objects.filter(isKept),
+      tail: tail.filter(isKept),
+    };
+  }
+
+  /** Not a log that has lost its end, nor one that compaction has made much smaller than its objects. */
+  #continues({ stable, objects }: SavedPartition): boolean {
+    const isBloated = bytesOf(objects) > 2 * this.#cut.bytes + this.#parts.objectBytes;
+    return stable <= this.#cut.stable && !(this.#isCompacted && isBloated);
+  }
+
+  /** Small objects at the end become one once they are of like size, so that frequent backups leave few. They are read from
+   *  the archive: the log may have lost a tombstone whose key lives on in an older object. */
+  async #merged(objects: readonly SavedObject[]): Promise<readonly SavedObject[]> {
+    const { archive, objectBytes } = this.#parts;
+    let at = objects.length - 1;
+    for (let bytes = objects[at]?.bytes ?? 0; at > 0; bytes += objects[at].bytes) {
+      const next = objects[at - 1].bytes;
+      if (next > 2 * bytes || next + bytes > objectBytes) break;
+      at -= 1;
+    }
+    if (at === objects.length - 1) return objects;
+    const parts: Uint8Array[][] = [];
+    for (const object of objects.slice(at))
+      parts.push(await archive.batches({ ...object, ...this.#place }));
+    return [...objects.slice(0, at), await this.#write(parts.flat())];
+  }
+
+  /** The transactions that have no commit marker in the range. */
+  async #uncommittedIn(range: Range): Promise<AbortedTransactions> {
+    const found = new AbortedTransactions();
+    const firstOffsets = new Map<number, number>();
+    for await (const { batches } of this.#pages(range, "uncommitted"))
+      for (const batch of batches) {
+        const [producerId, offset] = [int64At(batch, field.producerId), baseOffsetAt(batch, 0)];
+        const firstOffset = firstOffsets.get(producerId);
+        if (isTransactionData(batch)) firstOffsets.set(producerId, firstOffset ?? offset);
+        if (!isControlAt(batch, 0) || recordCountAt(batch, 0) === 0) continue;
+        if (firstOffset !== undefined && markerAt(batch, 0).type === "abort")
+          found.add({ producerId, firstOffset, markerOffset: offset });
+        firstOffsets.delete(producerId);
+      }
+    for (const [producerId, firstOffset] of firstOffsets)
+      found.add({ producerId, firstOffset, markerOffset: Infinity });
+    return found;
+  }
+
+  /** Batches as an object holds them. `dropped` null: the range is stable, and the node tells what was aborted. */
+  async *#committed(
+    range: Range,
+    dropped: AbortedTransactions | null,
+  ): AsyncGenerator<Uint8Array[]> {
+    for await (const page of this.#pages(range, dropped === null ? "committed" : "uncommitted")) {
+      const aborted = dropped ?? new AbortedTransactions(page.aborted);
+      const batches = page.batches.filter(
+        (batch) =>
+          recordCountAt(batch, 0) > 0 && !isControlAt(batch, 0) && aborted.of(batch) === null,
+      );
+      for (const batch of batches) {
+        if (isTransactionData(batch)) clearProducer(batch, 0);
+        stampBatch(batch, 0, { baseOffset: baseOffsetAt(batch, 0), leaderEpoch: 0 });
+      }
+      yield batches;
+    }
+  }
+
+  async *#pages({ from, end }: Range, isolation: Question<"read">["isolation"]) {
+    for (let offset = from; offset < end;) {
+      const page = await this.#parts.cluster.ask("read", { ...this.#place, offset, isolation });
+      if (page.batches.length === 0) offset = this.#start = page.logStartOffset;
+      const batches: Uint8Array[] = [];
+      for (const batch of splitBatches(page.batches)) {
+        if (offset >= end) break;
+        if (this.#isCompacted && lacksRecords(batch, offset)) this.wasCompacted = true;
+        if (baseOffsetAt(batch, 0) < end) batches.push(batch);
+        offset = nextOffsetAt(batch, 0);
+      }
+      yield { batches, aborted: page.aborted };
+    }
+  }
+
+  async #store(pages: AsyncIterable<readonly Uint8Array[]>): Promise<SavedObject[]> {
+    const objects: SavedObject[] = [];
+    let held: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const batches of pages) {
+      // One piece a page: a few committed batches must not keep a whole page of aborted ones alive.
+      const piece = joinBytes(batches);
+      if (piece.length > 0) held.push(piece);
+      bytes += piece.length;
+      if (bytes < this.#parts.objectBytes) continue;
+      objects.push(await this.#write(held));
+      [held, bytes] = [[], 0];
+    }
+    return bytes === 0 ? objects : [...objects, await this.#write(held)];
+  }
+
+  async #write(pieces: readonly Uint8Array[]): Promise<SavedObject> {
+    const { archive, nameFor, onBytes } = this.#parts;
+    const bytes = joinBytes(pieces);
+    const batches = splitBatches(bytes);
+    const firstOffset = baseOffsetAt(bytes, 0);
+    const object = {
+      name: nameFor(firstOffset),
+      firstOffset,
+      nextOffset: nextOffsetAt(batches.at(-1)!, 0),
+      bytes: bytes.length,
+      sum: crc32c(bytes),
+      oldest: batches.reduce((min, batch) => Math.min(min, maxTimestampAt(batch, 0)), Infinity),
+    };
+    await archive.addObject({ ...object, ...this.#place }, bytes);
+    onBytes(bytes.length);
+    return object;
+  }
+}
+
+/** Between `offset` and the batch's end. An empty batch without a producer is a hole that a mirror or a restore has made. */
+function lacksRecords(batch: Uint8Array, offset: number): boolean {
+  const [baseOffset, records] = [baseOffsetAt(batch, 0), recordCountAt(batch, 0)];
+  const isHole = records === 0 && int64At(batch, field.producerId) < 0;
+  return baseOffset > offset || (!isHole && records < nextOffsetAt(batch, 0) - baseOffset);
+}

@@ -1,0 +1,266 @@
+// A restore: first a plan that changes nothing, then its steps.
+//
+//   make the topics --> each object: append it, read it back, compare --> groups --> open the topics --> access rules
+//
+// Promise: every step may be repeated, and what the cluster has decides where to go on. No topic takes writes before all are
+// whole. Left to others: asking a person (cli/restore.ts), the nodes' part (restored-topics.ts).
+
+import { crc32c } from "../bytes/crc32c.ts";
+import { joinBytes } from "../bytes/join.ts";
+import { Fault } from "../errors.ts";
+import { baseOffsetAt, nextOffsetAt } from "../records/batch-layout.ts";
+import { schemasTopic } from "../registry/topic.ts";
+import { isCredential, needsAuth } from "./access.ts";
+import type { Archive } from "./archive.ts";
+import { checkSelection } from "./back-up.ts";
+import type { Cluster } from "./cluster-client.ts";
+import {
+  objectsOf,
+  type Manifest,
+  type SavedGroup,
+  type SavedRow,
+  type SavedTopic,
+} from "./manifest.ts";
+import { isSelected, pageBatchesMax, pageBytes, rowsMax } from "./protocol.ts";
+import type { Answer, RestoredTopic } from "./protocol.ts";
+import { inLanes } from "./tries.ts";
+
+export interface RestoreParts {
+  readonly cluster: Cluster;
+  readonly archive: Archive;
+  /** Hears of each object that is restored and compared. */
+  readonly onBytes: (bytes: number) => void;
+}
+
+export interface RestoreWish {
+  /** As for a backup; with any, no access rules are taken. */
+  readonly topics: readonly string[];
+  /** Another name for the one topic, which then comes alone. */
+  readonly as: string | null;
+  readonly keepsIds: boolean;
+  readonly keepsRetention: boolean;
+  readonly withGroups: boolean;
+  readonly withAccess: boolean;
+  readonly withCredentials: boolean;
+}
+
+interface PlannedTopic extends Answer<"begin"> {
+  readonly saved: SavedTopic;
+  readonly topic: RestoredTopic;
+}
+
+export interface Plan {
+  readonly manifest: Manifest;
+  readonly wish: RestoreWish;
+  /** Without those that an earlier run has restored. */
+  readonly topics: readonly PlannedTopic[];
+  readonly groups: readonly SavedGroup[];
+  readonly streams: Manifest["streams"];
+  readonly s2Streams: Manifest["s2Streams"];
+  readonly rows: readonly SavedRow[];
+  /** For a person: the rows that would be added, and what is not as it was. */
+  readonly added: readonly string[];
+  readonly notes: readonly string[];
+}
+
+/** Throws Fault: topic_already_exists names all that are in the way. */
+export async function planRestore(
+  cluster: Cluster,
+  manifest: Manifest,
+  wish: RestoreWish,
+): Promise<Plan> {
+  checkSelection(wish.topics, manifest);
+  if (wish.keepsIds && manifest.clusterId === cluster.clusterId)
+    throw new Fault(
+      "invalid_request",
+      "--keep-id is for a new cluster, and this one has made the backup",
+    );
+  const isNamed = ({ name }: SavedTopic) => isSelected(wish.topics, name);
+  const wanted = manifest.topics.filter(
+    (one) => isNamed(one) || (one.name === schemasTopic && wish.as === null),
+  );
+  const all = await inLanes(wanted, async (saved): Promise<PlannedTopic> => {
+    const topic = restoredTopicOf(saved, { manifest, wish });
+    return { saved, topic, ...(await cluster.ask("begin", { topic, isDryRun: true })) };
+  });
+  const taken = all.filter(({ state }) => state === "taken");
+  refuseTaken(taken.filter(({ saved }) => isNamed(saved)));
+  const topics = all.filter(({ state }) => state !== "taken" && state !== "restored");
+  const wantedIds = new Set(wish.as === null ? wanted.map(({ topicId }) => topicId) : []);
+  const isWhole = wish.topics.length === 0;
+  const wantedRows = manifest.access.filter(
+    (row) => isWhole && (isCredential(row) ? wish.withCredentials : wish.withAccess),
+  );
+  const rows = wantedRows.filter((row) => cluster.auth !== "off" || !needsAuth(row));
+  const hasCredentials = manifest.access.some(isCredential);
+  const cautions = [
+    [
+      rows.length < wantedRows.length,
+      "ACLs and credentials are left out, because auth is off here. Once it is on, run this again",
+    ],
+    [
+      taken.length > 0 && manifest.clusterId !== cluster.clusterId,
+      "Schemas are left out: this cluster has its own, whose ids may mean other schemas",
+    ],
+    [
+      manifest.auth === "on" && cluster.auth !== "on",
+      "The backup's cluster checked its callers, and this one does not: anybody can read what is restored",
+    ],
+    [
+      isWhole && hasCredentials && !wish.withCredentials,
+      "The backup has credentials; --with-credentials takes them",
+    ],
+    [!hasCredentials && wish.withCredentials, "The backup has no credentials"],
+  ] as const;
+  return {
+    manifest,
+    wish,
+    topics,
+    groups: wish.withGroups && wish.as === null ? groupsIn(manifest, topics) : [],
+    streams: manifest.streams.filter(({ topicId }) => wantedIds.has(topicId)),
+    s2Streams: manifest.s2Streams.filter(({ topicId }) => wantedIds.has(topicId)),
+    rows,
+    added: await addRows(cluster, rows, { isDryRun: true }),
+    notes: [
+      ...(isWhole ? manifest.notes : []),
+      ...topics.flatMap(({ notes }) => notes),
+      ...cautions.flatMap(([holds, words]) => (holds ? words : [])),
+    ],
+  };
+}
+
+/** Resolves to notes for a person. Throws Fault; a new plan then goes on from there. */
+export async function restore(parts: RestoreParts, plan: Plan): Promise<string[]> {
+  const { cluster } = parts;
+  const { manifest, wish } = plan;
+  const begun = await inLanes(plan.topics, async (one) => ({
+    ...one,
+    ...(await cluster.ask("begin", { topic: one.topic, isDryRun: false })),
+  }));
+  refuseTaken(begun.filter(({ state }) => state === "taken"));
+  const places = begun.flatMap((topic) => topic.ends.map((_, partition) => ({ topic, partition })));
+  await inLanes(places, ({ topic, partition }) => fill(parts, topic, partition));
+  await inLanes(plan.groups, (group) => cluster.ask("group", group));
+  const opened = await inLanes(begun, ({ topic, saved }) => {
+    const objects = wish.keepsRetention ? [] : objectsOf(saved);
+    const oldest =
+      objects.length === 0
+        ? null
+        : objects.reduce((min, one) => Math.min(min, one.oldest), Infinity);
+    const bounds = saved.partitions.map(({ start, end }) => ({ start, end }));
+    return cluster.ask("open", { topic, bounds, takenAt: manifest.takenAt, oldest });
+  });
+  // Not earlier: a stream that has expired takes its topic with it.
+  for (const streams of portionsOf(plan.streams)) await cluster.ask("streams", { streams });
+  for (const streams of portionsOf(plan.s2Streams)) await cluster.ask("s2Streams", { streams });
+  // Last: a rule may shut out this very command.
+  if (wish.keepsIds && cluster.auth !== "off")
+    await cluster.ask("audience", { audience: manifest.audience });
+  await addRows(cluster, plan.rows, { isDryRun: false });
+  return opened.flatMap(({ notes }) => notes);
+}
+
+function restoredTopicOf(
+  saved: SavedTopic,
+  { manifest, wish }: Pick<Plan, "manifest" | "wish">,
+): RestoredTopic {
+  return {
+    ...saved,
+    name: wish.as ?? saved.name,
+    origin: `${new Date(manifest.takenAt).toISOString()} ${saved.topicId}`,
+    partitions: saved.partitions.length,
+    keepsId: wish.keepsIds,
+  };
+}
+
+function refuseTaken(taken: readonly PlannedTopic[]): void {
+  if (taken.length === 0) return;
+  const names = taken
+    .slice(0, 20)
+    .map(({ topic, notes }) => topic.name + notes.map((note) => ` (${note})`).join(""));
+  const more = taken.length > names.length ? ` and ${taken.length - names.length} more` : "";
+  const detail = `A restore never overwrites, and the cluster has ${names.join(", ")}${more}. Delete what is in the way, choose others by --topic, or give one another name by --as`;
+  throw new Fault("topic_already_exists", detail);
+}
+
+/** With their offsets in the topics that are not open yet. */
+function groupsIn({ groups }: Manifest, topics: readonly PlannedTopic[]): SavedGroup[] {
+  const names = new Set(
+    topics.filter(({ state }) => state !== "opening").map(({ saved }) => saved.name),
+  );
+  const isWanted = ({ topic }: { readonly topic: string }) => names.has(topic);
+  return groups
+    .map((group) => ({
+      ...group,
+      offsets: group.offsets.filter(isWanted),
+      startOffsets: group.startOffsets.filter(isWanted),
+    }))
+    .filter(({ offsets, startOffsets }) => offsets.length + startOffsets.length > 0);
+}
+
+async function addRows(
+  cluster: Cluster,
+  rows: readonly SavedRow[],
+  how: { readonly isDryRun: boolean },
+): Promise<string[]> {
+  const added: string[] = [];
+  for (const some of portionsOf(rows))
+    added.push(...(await cluster.ask("access", { rows: some, ...how })).added);
+  return added;
+}
+
+async function fill(
+  parts: RestoreParts,
+  { topic, saved, ends }: PlannedTopic,
+  partition: number,
+): Promise<void> {
+  const { cluster, archive, onBytes } = parts;
+  const { start: logStartOffset, end, objects, tail } = saved.partitions[partition];
+  const target = { topic: topic.name, origin: topic.origin, partition, logStartOffset };
+  const all = [...objects, ...tail];
+  // The object that an earlier run has written last may not have been compared.
+  const first = Math.max(
+    0,
+    all.findLastIndex(({ firstOffset }) => firstOffset < ends[partition]),
+  );
+  let from = all[first - 1]?.nextOffset ?? 0;
+  for (const object of all.slice(first)) {
+    const stored = await archive.batches({ ...object, topicId: saved.topicId, partition });
+    const batches = stored.filter((batch) => nextOffsetAt(batch, 0) > logStartOffset);
+    for (const page of pagesOf(batches)) {
+      const nextOffset = nextOffsetAt(page.at(-1)!, 0);
+      await cluster.ask("append", { ...target, from, batches: joinBytes(page), nextOffset });
+      from = nextOffset;
+    }
+    const { sum } = await cluster.ask("sum", {
+      ...target,
+      from: baseOffsetAt(batches[0], 0),
+      end: from,
+    });
+    if (sum !== batches.reduce((before, batch) => crc32c(batch, before), 0)) {
+      const detail = `${topic.name}-${partition} reads back as other records than the backup's, from offset ${object.firstOffset} on. Delete the topic, and restore it again`;
+      throw new Fault("storage_damaged", detail);
+    }
+    onBytes(object.bytes);
+  }
+  if (from < end)
+    await cluster.ask("append", { ...target, from, batches: new Uint8Array(0), nextOffset: end });
+}
+
+function* pagesOf(batches: readonly Uint8Array[]): Generator<readonly Uint8Array[]> {
+  let page: Uint8Array[] = [];
+  let bytes = 0;
+  for (const batch of batches) {
+    if (page.length === pageBatchesMax || (page.length > 0 && bytes + batch.length > pageBytes)) {
+      yield page;
+      [page, bytes] = [[], 0];
+    }
+    page.push(batch);
+    bytes += batch.length;
+  }
+  yield page;
+}
+
+function* portionsOf<T>(rows: readonly T[]): Generator<readonly T[]> {
+  for (let at = 0; at < rows.length; at += rowsMax) yield rows.slice(at, at + rowsMax);
+}

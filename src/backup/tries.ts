@@ -1,0 +1,56 @@
+// How the commands wait: requests with a time limit, tried again for about a minute, and a few at once.
+
+import type { World } from "../world.ts";
+
+export interface Patience {
+  readonly world: World;
+  /** Keeps the process alive meanwhile. */
+  readonly pause: (ms: number) => Promise<void>;
+}
+
+const triesMax = 12;
+/** An object of 12 MiB needs 100 KB/s. */
+const requestMsMax = 120_000;
+/** Each holds an object and a page, twice while they are copied: this bounds the memory. */
+const lanes = 4;
+
+/** Throws what the last try threw. */
+export async function tryPatiently<T>(
+  { world, pause }: Patience,
+  request: (signal: AbortSignal) => Promise<T>,
+  mayPass: (thrown: unknown, tries: number) => boolean,
+): Promise<T> {
+  for (let tries = 1; ; tries += 1) {
+    const abort = new AbortController();
+    const late = () => abort.abort(new Error(`no answer within ${requestMsMax} ms`));
+    const timer = world.setTimer(requestMsMax, late);
+    try {
+      return await request(abort.signal);
+    } catch (thrown) {
+      if (tries === triesMax || !mayPass(thrown, tries)) throw thrown;
+    } finally {
+      timer.cancel();
+    }
+    await pause(Math.min(50 * 2 ** tries, 10_000));
+  }
+}
+
+/** In order. After a failure nothing more begins, and it is thrown once nothing is under way. */
+export async function inLanes<T, R>(
+  items: readonly T[],
+  work: (item: T) => Promise<R>,
+): Promise<R[]> {
+  const done: R[] = [];
+  const waiting = [...items.entries()].reverse();
+  const all = Array.from({ length: lanes }, async () => {
+    try {
+      for (let next = waiting.pop(); next !== undefined; next = waiting.pop())
+        done[next[0]] = await work(next[1]);
+    } finally {
+      waiting.length = 0;
+    }
+  });
+  await Promise.allSettled(all);
+  await Promise.all(all);
+  return done;
+}

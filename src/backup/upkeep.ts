@@ -1,0 +1,82 @@
+// What needs the location alone: finding a backup, verifying, pruning.
+
+import { Fault } from "../errors.ts";
+import { damageOf, type Archive } from "./archive.ts";
+import { manifestKey, objectKey, objectsOf, type Manifest } from "./manifest.ts";
+import { inLanes } from "./tries.ts";
+
+/** Ascending, at least one. Throws resource_not_found. */
+export async function numbersIn(archive: Archive): Promise<number[]> {
+  const numbers = await archive.numbers();
+  if (numbers.length > 0) return numbers;
+  throw new Fault("resource_not_found", `There is no backup in ${archive.name}`);
+}
+
+/** The newest one that was taken by that time; null: the newest, and never an older one in place of a damaged one. */
+export async function findBackup(archive: Archive, until: number | null): Promise<Manifest> {
+  const numbers = await numbersIn(archive);
+  if (until === null) return await archive.manifest(numbers.at(-1)!);
+  for (const number of numbers.toReversed()) {
+    const summary = await archive.summary(number).catch(damageOf);
+    if (!(summary instanceof Fault) && summary.takenAt <= until)
+      return await archive.manifest(number);
+  }
+  const detail = `No backup in ${archive.name} was taken by ${new Date(until).toISOString()}. See: rivulet backup list`;
+  throw new Fault("resource_not_found", detail);
+}
+
+/** Reads every object of these backups, each once. Yields for each backup what is damaged, in words. */
+export async function* verify(
+  archive: Archive,
+  numbers: readonly number[],
+  onBytes: (bytes: number) => void,
+): AsyncGenerator<{ readonly number: number; readonly damage: readonly string[] }> {
+  /** Of the backup before: no older one shares an object that it lacks. */
+  let known = new Map<string, string | null>();
+  for (const number of numbers) {
+    const manifest = await archive.manifest(number).catch(damageOf);
+    if (manifest instanceof Fault) {
+      yield { number, damage: [manifest.message] };
+      continue;
+    }
+    const found = await inLanes(manifest.topics.flatMap(objectsOf), async (object) => {
+      const claim = JSON.stringify(object);
+      if (known.has(claim)) return [claim, known.get(claim)!] as const;
+      const read = await archive.batches(object).catch(damageOf);
+      onBytes(object.bytes);
+      return [claim, read instanceof Fault ? read.message : null] as const;
+    });
+    known = new Map(found);
+    yield { number, damage: found.flatMap(([, damage]) => damage ?? []) };
+  }
+}
+
+/**
+ * Deletes the backups that were taken before `before`, but never the newest; then the objects that no backup needs, also those
+ * of killed runs. A run that is under way has a higher number than any manifest, and is left alone.
+ * Cost: a listing, and the oldest manifest that stays.
+ */
+export async function prune(
+  archive: Archive,
+  { before, isDryRun }: { readonly before: number; readonly isDryRun: boolean },
+): Promise<{ readonly backups: number; readonly objects: number }> {
+  const numbers = await numbersIn(archive);
+  // If the newest is damaged, the older ones may be all there is.
+  await archive.manifest(numbers.at(-1)!);
+  let backups = 0;
+  for (; backups < numbers.length - 1; backups += 1) {
+    const summary = await archive.summary(numbers[backups]).catch(damageOf);
+    if (!(summary instanceof Fault) && summary.takenAt >= before) break;
+  }
+  const oldest = await archive.manifest(numbers[backups]);
+  const needed = new Set(oldest.topics.flatMap(objectsOf).map(objectKey));
+  const dead = (await archive.objects()).filter(
+    ({ key, number }) => number <= oldest.number && !needed.has(key),
+  );
+  if (!isDryRun) {
+    // Manifests first: no backup is ever listed without its objects.
+    for (const number of numbers.slice(0, backups)) await archive.delete(manifestKey(number));
+    await inLanes(dead, ({ key }) => archive.delete(key));
+  }
+  return { backups, objects: dead.length };
+}

@@ -1,0 +1,185 @@
+// rivulet backup, and its list, verify and prune.
+
+import { connect, RivuletError } from "../../edge/client/client.ts";
+import { Archive, damageOf, storeAt } from "../backup/archive.ts";
+import { backUp } from "../backup/back-up.ts";
+import { reachCluster, type Cluster } from "../backup/cluster-client.ts";
+import { summaryOf } from "../backup/manifest.ts";
+import { inLanes } from "../backup/tries.ts";
+import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
+import { Fault } from "../errors.ts";
+import { systemWorld as world } from "../world.ts";
+import { unreachable, urlsOf } from "./client.ts";
+import type { Invocation } from "./commands.ts";
+import { Failure, WrongUsage } from "./failure.ts";
+import { byteText, plural, tableLines, timeText } from "./format.ts";
+
+const followMs = 600_000;
+/** With --follow, after a run that has failed. */
+const againMsMax = 60_000;
+const unitsMs: Readonly<Record<string, number>> = {
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
+
+export async function takeBackups(call: Invocation): Promise<number> {
+  const { options, terminal } = call;
+  const everyMs = options.every ?? (options.follow ? followMs : null);
+  const archive = archiveOf(call);
+  // The first run's failure ends --follow too: it is most likely a mistake of setup.
+  for (let runs = 0; ; runs += 1) {
+    let dueAt = world.monotonic() + (everyMs ?? 0);
+    try {
+      const isFull = options.full && runs === 0;
+      await withCluster(call, (cluster) =>
+        takeBackup(call, { cluster, archive }, { isFull, everyMs }),
+      );
+      if (options.keep !== null) await pruneAndTell(call, archive);
+    } catch (thrown) {
+      if (runs === 0 || !(thrown instanceof Failure || thrown instanceof Fault)) throw thrown;
+      say(call, `This backup has failed, and will be tried again. ${thrown.message}`);
+      dueAt = Math.min(dueAt, world.monotonic() + againMsMax);
+    }
+    if (!options.follow) return 0;
+    await terminal.pause(Math.max(0, dueAt - world.monotonic()));
+  }
+}
+
+async function takeBackup(
+  call: Invocation,
+  parts: { readonly cluster: Cluster; readonly archive: Archive },
+  how: { readonly isFull: boolean; readonly everyMs: number | null },
+): Promise<void> {
+  const { backupTopics: topics, storedIn, withCredentials } = call.options;
+  const meter = meterOf(call, "Copied");
+  const wish = { topics, storedIn, withCredentials, ...how };
+  const manifest = await backUp({ ...parts, world, onBytes: meter.add }, wish).catch((thrown) => {
+    throw new Failure(
+      `${damageOf(thrown).message}. If that is in the backup, --full does without it`,
+    );
+  });
+  const [summary, { notes }] = [summaryOf(manifest), manifest];
+  const { words, ...added } = meter.end();
+  for (const note of notes) say(call, note);
+  await tell(
+    call,
+    { ...summary, addedBytes: added.bytes, ms: added.ms, notes },
+    `Backup ${summary.number} of ${dateOf(summary.takenAt)}: ${plural(summary.topics, "topic")}, ${plural(summary.groups, "group")}, ${byteText(summary.bytes)}. ${words}`,
+  );
+}
+
+export async function listBackups(call: Invocation): Promise<number> {
+  const archive = archiveOf(call);
+  const found = await inLanes(await numbersIn(archive), (one) =>
+    archive.summary(one).catch(damageOf),
+  );
+  const whole = found.flatMap((one) => (one instanceof Fault ? [] : one));
+  const rows = whole.map(({ number, takenAt, topics, selection, groups, bytes }) => [
+    `${number}`,
+    dateOf(takenAt),
+    selection === "all" ? `${topics}` : `${topics} by --topic`,
+    `${groups}`,
+    byteText(bytes),
+  ]);
+  const lines = call.options.json
+    ? whole.map((one) => JSON.stringify(one))
+    : tableLines([["backup", "taken", "topics", "groups", "size"], ...rows]);
+  await call.terminal.out(lines.map((line) => `${line}\n`).join(""));
+  for (const one of found) if (one instanceof Fault) say(call, one.message);
+  return whole.length === found.length ? 0 : 1;
+}
+
+export async function verifyBackups(call: Invocation): Promise<number> {
+  const [archive, until] = [archiveOf(call), untilOf(call)];
+  const numbers =
+    until === null ? await numbersIn(archive) : [(await findBackup(archive, until)).number];
+  const meter = meterOf(call, "Read");
+  const said = new Set<string>();
+  const damaged: number[] = [];
+  for await (const { number, damage } of verify(archive, numbers, meter.add)) {
+    if (damage.length > 0) damaged.push(number);
+    for (const words of damage) if (!said.has(words)) say(call, words);
+    for (const words of damage) said.add(words);
+  }
+  const { words, bytes } = meter.end();
+  const verdict =
+    damaged.length === 0
+      ? `${plural(numbers.length, "backup")}, nothing is damaged. ${words}`
+      : `Damaged: backup ${damaged.join(", ")} of ${numbers.length}. The next one is whole with: rivulet backup --full`;
+  await tell(call, { backups: numbers.length, bytes, damaged, damage: [...said] }, verdict);
+  return damaged.length === 0 ? 0 : 1;
+}
+
+export async function pruneBackups(call: Invocation): Promise<number> {
+  if (call.options.keep === null) throw new WrongUsage("--keep TIME is needed, like --keep 30d");
+  await pruneAndTell(call, archiveOf(call));
+  return 0;
+}
+
+async function pruneAndTell(call: Invocation, archive: Archive): Promise<void> {
+  const { keep, dryRun: isDryRun } = call.options;
+  const gone = await prune(archive, { before: world.now() - keep!, isDryRun });
+  const what = `${plural(gone.backups, "backup")} and ${plural(gone.objects, "object")}`;
+  await tell(call, { pruned: gone }, `${isDryRun ? "Would delete" : "Deleted"} ${what}.`);
+}
+
+export function archiveOf({ positionals: [location], terminal }: Invocation): Archive {
+  return new Archive(storeAt(location, terminal.env), { world, pause: (ms) => terminal.pause(ms) });
+}
+
+export async function withCluster<T>(
+  { options: { url, token, fetch }, terminal }: Invocation,
+  work: (cluster: Cluster) => Promise<T>,
+): Promise<T> {
+  const urls = urlsOf(url);
+  try {
+    const patience = { world, pause: (ms: number) => terminal.pause(ms) };
+    return await work(await reachCluster(connect(urls, { token, fetch }), patience));
+  } catch (thrown) {
+    if (thrown instanceof RivuletError) throw unreachable(urls.join(", "), thrown);
+    throw thrown instanceof Fault ? new Failure(printable(thrown.message)) : thrown;
+  }
+}
+
+/** --until, ms since the epoch. A time without a zone is refused: it would mean another moment on each machine. */
+export function untilOf({ options: { backupUntil: until } }: Invocation): number | null {
+  if (until === null) return null;
+  const ago = /^(\d{1,6})([smhd])$/.exec(until);
+  if (ago !== null) return world.now() - Number(ago[1]) * unitsMs[ago[2]];
+  const at = /^\d{4}-\d\d-\d\dT.*(?:Z|[+-]\d\d:\d\d)$/.test(until) ? Date.parse(until) : Number.NaN;
+  if (!Number.isNaN(at)) return at;
+  throw new WrongUsage(
+    `--until must be like 2026-03-01T14:00:00Z, or 1d for a day ago, got "${until}"`,
+  );
+}
+
+/** Shows the bytes so far. `verb`: "Copied". */
+export function meterOf({ terminal }: Invocation, verb: string) {
+  const began = world.monotonic();
+  let bytes = 0;
+  return {
+    add: (more: number): void => terminal.progress(`${verb} ${byteText((bytes += more))}`),
+    end() {
+      terminal.progress("");
+      const ms = Math.ceil(world.monotonic() - began);
+      const rate = bytes < 1e6 ? "" : `, ${byteText((bytes / ms) * 1_000)}/s`;
+      return { bytes, ms, words: `${verb} ${byteText(bytes)} in ${timeText(ms)}${rate}.` };
+    },
+  };
+}
+
+export async function tell(call: Invocation, json: unknown, words: string): Promise<void> {
+  if (call.options.json) await call.terminal.out(`${JSON.stringify(json)}\n`);
+  else say(call, words);
+}
+
+export const say = ({ terminal }: Invocation, words: string): void =>
+  terminal.say(printable(words));
+
+/** Words from a bucket must not move the cursor, and so hide an ACL. */
+const printable = (words: string): string =>
+  words.replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) => `\\u{${char.codePointAt(0)!.toString(16)}}`);
+
+export const dateOf = (ms: number): string => new Date(ms).toISOString();

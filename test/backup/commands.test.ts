@@ -1,0 +1,214 @@
+// A whole cluster by the commands, with auth on at both ends.
+
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { backupSamples } from "../../src/backup/age.ts";
+import { manifestKey } from "../../src/backup/manifest.ts";
+import { granted } from "../../src/errors.ts";
+import { aclTable } from "../../src/security/acls.ts";
+import { quotaTable } from "../../src/security/quota-table.ts";
+import { systemWorld, withWallClock } from "../../src/world.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+import { newFolder, startSite, type Site } from "./site.ts";
+
+async function registry(site: Site, line: string, body?: unknown): Promise<unknown> {
+  return await (await site.send(site.admin, line.replace(" ", " /compat/registry"), body)).json();
+}
+
+async function lease({ broker }: Site) {
+  const request = {
+    groupId: "workers",
+    topics: ["work"],
+    maxRecords: 9,
+    maxBytes: 9_999,
+    waitMs: 5_000,
+    from: "earliest",
+  } as const;
+  return granted(await (await broker.shares()).lease(request)).records;
+}
+
+const s2 = (site: Site, line: string, body?: unknown) =>
+  site.send(site.admin, line.replace(" ", " /compat/s2/v1"), body, { "s2-basin": "my-basin" });
+
+async function ran(site: Site, line: string, input = ""): Promise<string> {
+  const { code, out, err } = await site.run(line, { input });
+  expect(code, err).toBe(0);
+  return out + err;
+}
+
+test("topics, groups, schemas, ACLs, quotas and, on request, credentials come back", async () => {
+  using folder = newFolder();
+  await using a = await startSite({ settings: { "log.retention.ms": "-1" } });
+  await using b = await startSite();
+  await a.create("orders", 2, { "max.message.bytes": "5000" });
+  await a.write("orders", ["a=1", "b=2"], { partition: 1 });
+  await ran(a, "groups reset billing --topic orders --to latest");
+  for (const type of ["int", "string"])
+    await registry(a, `POST /subjects/${type}/versions`, { schema: `"${type}"` });
+  const key = await a.keyOf("shop");
+  await a.allow("shop", "read", "topic", "orders");
+  await ran(a, "quotas set --user shop --rate producer_byte_rate=1000");
+  await ran(a, "users add shop --password-stdin", "a long enough password\n");
+
+  expect(await ran(a, `backup ${folder.path}`)).toMatch(/Backup 1 of .*: 2 topics, 1 group/);
+  expect(readFileSync(join(folder.path, manifestKey(1)), "utf8")).not.toMatch(/sha256|storedKey/);
+  await ran(a, `backup ${folder.path} --with-credentials`);
+  expect(await ran(a, `backup list ${folder.path}`)).toMatch(/\n1 .*\n2 .* 2 +1 /);
+
+  const restore = `restore ${folder.path} --keep-id --with-credentials`;
+  const asked = await b.run(restore);
+  expect(asked.err).toContain("ACL: allow User:shop read topic literal orders");
+  expect(asked.err).toMatch(/API key \w+ of User:shop, made 20.*Password of shop/s);
+  expect([asked.code, b.broker.status().partitions]).toEqual([
+    2,
+    b.broker.topics.named("__audit_log") ? 1 : 0,
+  ]);
+  await ran(b, `${restore} --yes`);
+
+  expect(await b.read("orders", 1)).toEqual(["0 a=1", "1 b=2"]);
+  expect(b.broker.controller.state.topic("orders")).toMatchObject({
+    topicId: a.broker.topics.named("orders")!.topicId,
+  });
+  expect(b.broker.controller.state.topic("orders")!.configs).toEqual({
+    "max.message.bytes": "5000",
+    "retention.ms": "-1",
+  });
+  expect(await ran(b, "groups describe billing")).toBe(await ran(a, "groups describe billing"));
+  expect(await registry(b, "GET /schemas/ids/2")).toMatchObject({ schema: '"string"' });
+  expect(await registry(b, "POST /subjects/new/versions", { schema: '"long"' })).toMatchObject({
+    id: 3,
+  });
+  expect(b.security.rows(aclTable)).toEqual(a.security.rows(aclTable));
+  expect(b.security.rows(quotaTable)).toEqual(a.security.rows(quotaTable));
+  expect((await b.send(key, "GET /v1/topics/orders/records")).status).toBe(200);
+  expect(b.security.tokens!.audience).toBe(a.cluster.clusterId);
+
+  await b.write("orders", ["mine=1"]);
+  expect(await ran(b, restore)).toContain("Every topic was restored before");
+  expect(await b.read("orders")).toEqual(["0 mine=1"]);
+  expect((await a.run(`restore ${folder.path}`)).err).toContain(
+    "never overwrites, and the cluster has _schemas, orders",
+  );
+}, 30_000);
+
+test("a share group goes on behind what it has done, and streams are streams again", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  await a.create("work");
+  await a.write("work", ["a=1", "b=2", "c=3"]);
+  const [first] = await lease(a);
+  await (
+    await a.broker.shares()
+  ).settle({ groupId: "workers", settlements: [{ lease: first.lease, type: "ack" }] });
+  const streams = "/compat/durable-streams/v1/stream";
+  await a.send(a.admin, `PUT ${streams}/chat`, ["hello"]);
+  await a.send(a.admin, `PUT ${streams}/branch`, undefined, {
+    "stream-forked-from": `${streams}/chat`,
+  });
+  await s2(a, "POST /basins", { basin: "my-basin" });
+  await s2(a, "POST /streams", { stream: "log" });
+  await s2(a, "POST /streams/log/records", { records: [{ body: "one" }] });
+  await ran(a, `backup ${folder.path}`);
+  await ran(b, `restore ${folder.path}`);
+  const appended = await s2(b, "POST /streams/log/records", { records: [{ body: "two" }] });
+  expect(await appended.json()).toMatchObject({ start: { seq_num: 1 } });
+  expect((await lease(b)).map(({ offset }) => offset)).toEqual([1, 2]);
+  await b.send(b.admin, `POST ${streams}/branch`, ["again"]);
+  expect(await (await b.send(b.admin, `GET ${streams}/branch?offset=-1`)).json()).toEqual([
+    "hello",
+    "again",
+  ]);
+}, 30_000);
+
+test("a key that may not read everything gets no backup that looks whole", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  for (const topic of ["open", "secret"]) await a.create(topic);
+  await ran(a, "groups reset billing --topic open --to latest");
+  const env = { RIVULET_TOKEN: await a.keyOf("saver") };
+  const said = async (more = "") => (await a.run(`backup ${folder.path}${more}`, { env })).err;
+  expect(await said()).toContain("cluster_authorization_failed");
+  await a.allow("saver", "describe", "cluster");
+  await a.allow("saver", "read", "topic", "open");
+  expect(await said()).toContain("may not read 1 of the topics");
+  expect(await said(" --topic open")).toContain("may not describe 1 of the groups");
+  await a.allow("saver", "describe", "group", "*");
+  expect(await said(" --topic open --with-credentials")).toContain("needs alter on the cluster");
+  expect(await said(" --topic opne")).toContain("matches no topic");
+  expect(await said(" --topic op*")).toContain("1 topic, 1 group");
+  expect((await a.run(`restore ${folder.path} --topic open --as x`, { env })).err).toContain(
+    "cluster_authorization_failed",
+  );
+});
+
+test("while auth is off, nobody can plant an ACL or a key, or read verifiers", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using open = await startSite({ auth: { mode: "off" } });
+  await a.allow("shop", "read", "topic", "orders");
+  const { access } = await a.backUp(folder, { withCredentials: true });
+  expect(await ran(open, `restore ${folder.path} --with-credentials --keep-id`)).toContain(
+    "left out, because auth is off",
+  );
+  for (const row of access)
+    expect(
+      await open.cluster.ask("access", { rows: [row], isDryRun: false }).catch(String),
+    ).toContain("security_disabled");
+  const cut = open.cluster.ask("cut", { topics: [], storedIn: null, withCredentials: true });
+  expect(await cut.catch(String)).toContain("security_disabled");
+});
+
+test("--follow goes on after a failure, prunes, and tells the cluster when the next is due", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await a.create("t");
+  expect(backupSamples(a.security)).toEqual([]);
+  const steps = [
+    () => a.broker.topics.delete("t"),
+    () => a.create("t"),
+    () => Promise.reject(new Error("enough")),
+  ];
+  const { err } = await a.run(`backup ${folder.path} --topic t --follow --every 1m --keep 0s`, {
+    onPause: async () => void (await steps.shift()!()),
+  });
+  expect(err).toMatch(/Backup 1 .*will be tried again.*Backup 2 .*Deleted 1 backup .*enough/s);
+  const { takenAt } = await folder.archive.summary(2);
+  const later = {
+    rows: a.security.rows.bind(a.security),
+    world: withWallClock(systemWorld, () => takenAt + 150_000),
+  };
+  expect(backupSamples(later).map(({ value }) => value)).toEqual([150, 30]);
+});
+
+test("what a cluster cannot do of a topic's settings is left out, and said; placement.only is not", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await a.create("t");
+  const manifest = await a.backUp(folder);
+  const withConfigs = (number: number, configs: Record<string, string>) =>
+    folder.archive.addManifest({
+      ...manifest,
+      number,
+      topics: [{ ...manifest.topics[0], factor: 3, configs: Object.entries(configs) }],
+    });
+  await withConfigs(2, { "remote.storage.enable": "true", "min.insync.replicas": "2" });
+  expect(await ran(a, `restore ${folder.path} --topic t --as u`)).toMatch(
+    /factor of 3.*remote.storage.enable=true.*min.insync/s,
+  );
+  await a.write("u", ["k=1"]);
+  await withConfigs(3, { "placement.only": "eu" });
+  expect((await a.run(`restore ${folder.path} --topic t --as v`)).err).toContain("invalid_config");
+});
+
+test.each([
+  ["backup lsit", 'Did you mean "backup list"'],
+  ["backup gs://bucket", "s3://BUCKET"],
+  ["backup s3://bucket", "AWS_ACCESS_KEY_ID is not set"],
+  ["backup prune ./x", "--keep TIME is needed"],
+  ["restore ./x --until 2026-03-01T14:00", "--until must be like"],
+  ["restore ./x --as y", "exactly one --topic"],
+])("rivulet %s says what is wrong", async (line, words) => {
+  expect((await runLine(line)).err).toContain(words);
+});

@@ -1,0 +1,182 @@
+// The location: what is written twice, two writers, killed runs, pruning, damage and forgery.
+
+import { afterAll, expect, test } from "bun:test";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Archive, storeAt } from "../../src/backup/archive.ts";
+import { encodeManifest, manifestKey, type Manifest } from "../../src/backup/manifest.ts";
+import { prune } from "../../src/backup/upkeep.ts";
+import { aclOf } from "../security/secure-node.ts";
+import { newFolder, patience, startSite, watched, type Folder } from "./site.ts";
+
+const [a, b] = [await startSite(), await startSite()];
+afterAll(() => Promise.all([a.stop(), b.stop()]));
+await a.create("t");
+await a.write("t", [`k=${"v".repeat(1_000)}`]);
+
+const verified = async ({ path }: Folder) => (await a.run(`backup verify ${path}`)).err;
+
+test("a second backup writes only what is new, and many small ones leave few objects", async () => {
+  using folder = newFolder();
+  await a.backUp(folder);
+  await a.backUp(folder);
+  const [first] = folder.objects();
+  expect(folder.objects()).toHaveLength(1);
+  for (let i = 0; i < 12; i += 1) {
+    await a.write("t", [`k=${i}`]);
+    await a.backUp(folder);
+  }
+  expect((await a.run(`backup prune ${folder.path} --keep 0s --dry-run`)).err).toContain(
+    "Would delete 13 backups",
+  );
+  expect(await verified(folder)).toContain("14 backups, nothing is damaged");
+  await a.run(`backup prune ${folder.path} --keep 0s`);
+  expect(folder.objects()[0]).toBe(first);
+  expect(folder.objects().length).toBeLessThan(6);
+  expect(await verified(folder)).toContain("1 backup, nothing is damaged");
+  await b.run(`restore ${folder.path} --topic t --as merged`);
+  expect(await b.read("merged")).toEqual(await a.read("t"));
+}, 30_000);
+
+test("of two writers one counts; pruning spares one that is under way, and removes what the other left", async () => {
+  using folder = newFolder();
+  await a.backUp(folder);
+  const all = { before: Infinity, isDryRun: false };
+  const meanwhile = (work: () => Promise<unknown>) => {
+    const { archive } = folder;
+    const addManifest = (manifest: Manifest) => work().then(() => archive.addManifest(manifest));
+    const get = (_: Archive, name: keyof Archive) =>
+      name === "addManifest"
+        ? addManifest
+        : name === "name"
+          ? archive.name
+          : archive[name].bind(archive);
+    return a.backUp({ archive: new Proxy(archive, { get }) }, { isFull: true });
+  };
+  await meanwhile(() => prune(folder.archive, all));
+  expect(await verified(folder)).toContain("2 backups, nothing is damaged");
+  expect(await meanwhile(() => a.backUp(folder)).catch(String)).toContain(
+    "Another process has written backup 3",
+  );
+  await prune(folder.archive, all);
+  expect(folder.objects()).toHaveLength(1);
+  expect(await verified(folder)).toContain("1 backup, nothing is damaged");
+});
+
+test("a run that dies leaves no backup, and another cluster cannot write into the location", async () => {
+  using folder = newFolder();
+  const dying = watched(
+    a.cluster,
+    (verb) => verb === "read" && Promise.reject(new Error("killed")),
+  );
+  expect(await a.backUp(folder, {}, dying).catch(String)).toContain("killed");
+  expect((await b.run(`restore ${folder.path}`)).err).toContain("There is no backup");
+  await a.backUp(folder);
+  expect((await b.run(`backup ${folder.path}`)).err).toContain("Give it a location of its own");
+});
+
+function flip(path: string, at: number): void {
+  const bytes = readFileSync(path);
+  bytes[at] ^= 1;
+  writeFileSync(path, bytes);
+}
+
+test.each<[string, (folder: Folder) => void, string]>([
+  ["a bit of an offset", (folder) => flip(folder.objects()[0], 7), "fails its checksum"],
+  ["a short object", (folder) => writeFileSync(folder.objects()[0], "x"), "fails its checksum"],
+  ["a missing object", (folder) => rmSync(folder.objects()[0]), "is missing"],
+  [
+    "a bit of the summary",
+    ({ path }) => flip(join(path, manifestKey(1)), 60),
+    "fails its checksum",
+  ],
+  [
+    "a bit of the manifest",
+    ({ path }) => flip(join(path, manifestKey(1)), 400),
+    "fails its checksum",
+  ],
+])("%s is found by verify and by restore, and --full mends it", async (_, damage, words) => {
+  using folder = newFolder();
+  await a.backUp(folder);
+  damage(folder);
+  expect(await a.run(`backup verify ${folder.path}`)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining(words),
+  });
+  expect(await b.run(`restore ${folder.path}`)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining(words),
+  });
+  await b.broker.topics.delete("t");
+  await a.run(`backup ${folder.path} --full`);
+  expect((await a.run(`backup verify ${folder.path} --until 0s`)).code).toBe(0);
+});
+
+const row = (table: string, value: unknown) => ({ access: [{ table, key: "k", row: value }] });
+const topicWith = (of: Manifest, change: object) => ({ topics: [{ ...of.topics[0], ...change }] });
+
+test.each<[string, (of: Manifest) => object, string]>([
+  ["a path as a topic's id", (of) => topicWith(of, { topicId: "../../etc" }), "wrong form"],
+  ["an internal topic", (of) => topicWith(of, { name: "__jobs" }), "the node makes __jobs itself"],
+  ["an unknown config", (of) => topicWith(of, { configs: [["x", "1"]] }), "invalid_config"],
+  [
+    "records beyond the end",
+    (of) => topicWith(of, { partitions: [{ ...of.topics[0].partitions[0], end: 0 }] }),
+    "not in order",
+  ],
+  ["a row of the cluster's facts", () => row("facts", "off"), "table must be"],
+  [
+    "an ACL that is none",
+    () => row("acls", { ...aclOf("x", "all", "topic", "t"), host: "?" }),
+    "a host must be",
+  ],
+  [
+    "an ACL that hides itself",
+    () => row("acls", aclOf("x", "all", "topic", "\x1b[2K")),
+    "literal \\u{1b}[2K from",
+  ],
+])("a forged manifest with %s changes nothing", async (_, forge, words) => {
+  using folder = newFolder();
+  const manifest = await a.backUp(folder);
+  writeFileSync(
+    join(folder.path, manifestKey(1)),
+    encodeManifest({ ...manifest, ...forge(manifest) }),
+  );
+  const { code, err } = await b.run(`restore ${folder.path} --with-credentials`);
+  expect([code > 0, b.broker.topics.named("t")]).toEqual([true, null]);
+  expect(err).toContain(words);
+});
+
+test("a bucket: a write whose answer is lost counts once, and a store without conditions is named", async () => {
+  const objects = new Map<string, Uint8Array<ArrayBuffer>>();
+  let heedsConditions = true;
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { pathname, searchParams } = new URL(request.url);
+      const key = pathname.slice("/bucket/".length);
+      const keys = [...objects.keys()].filter((one) =>
+        one.startsWith(searchParams.get("prefix") ?? ""),
+      );
+      if (key === "")
+        return new Response(
+          `<ListBucketResult><Key>${keys.join("</Key><Key>")}</Key></ListBucketResult>`,
+        );
+      if (request.method === "GET") return new Response(objects.get(key));
+      const isThere = objects.has(key);
+      if (isThere && heedsConditions && request.headers.get("if-none-match") === "*")
+        return new Response(null, { status: 412 });
+      objects.set(key, await request.bytes());
+      return new Response(null, { status: isThere ? 200 : 503 });
+    },
+  });
+  const env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
+  const archive = new Archive(
+    storeAt(`s3://bucket/a?endpoint=${server.url.origin}`, env),
+    patience,
+  );
+  expect(await a.backUp({ archive })).toMatchObject({ number: 1, notes: [] });
+  heedsConditions = false;
+  expect((await a.backUp({ archive })).notes.join()).toContain("ignores If-None-Match");
+});

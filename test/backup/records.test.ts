@@ -1,0 +1,243 @@
+// What comes back of a log: transactions, gaps, deletions, and logs that change under a backup.
+
+import { afterAll, expect, test } from "bun:test";
+import { planRestore, restore } from "../../src/backup/restore.ts";
+import { granted } from "../../src/errors.ts";
+import { committedOf } from "../../src/mirror/clients.ts";
+import { newFolder, startSite, watched, type Folder } from "./site.ts";
+
+const [a, b] = [
+  await startSite({ settings: { "log.cleaner.backoff.ms": "20" } }),
+  await startSite(),
+];
+afterAll(() => Promise.all([a.stop(), b.stop()]));
+
+let copies = 0;
+
+/** The name under which the newest backup of the topic is in `b` now. */
+async function restored({ path }: Folder, topic: string, more = ""): Promise<string> {
+  const name = `copy-${(copies += 1)}`;
+  const { code, err } = await b.run(`restore ${path} --topic ${topic} --as ${name}${more}`);
+  expect(code, err).toBe(0);
+  return name;
+}
+
+async function until(holds: () => Promise<boolean>): Promise<void> {
+  while (!(await holds())) await Bun.sleep(10);
+}
+
+test("an open transaction is left out, one behind it is not, and the next backup has the outcome", async () => {
+  using folder = newFolder();
+  await a.create("tx", 2);
+  await a.write("tx", ["plain=1"]);
+  await (
+    await a.begin("tx", "aborted=1")
+  )("abort");
+  const endOpen = await a.begin("tx", "open=1");
+  await (
+    await a.begin("tx", "committed=1", [0, 1])
+  )("commit");
+  await (
+    await a.begin("tx", "aborted=2", [0, 1])
+  )("abort");
+  await a.backUp(folder, { topics: ["tx"] });
+  const first = await restored(folder, "tx");
+  expect(await b.read(first)).toEqual(["0 plain=1", "4 committed=1"]);
+  expect(await b.read(first, 1)).toEqual(["0 committed=1"]);
+  expect([await a.bounds("tx"), await b.bounds(first)]).toEqual([
+    ["0-3-8", "0-4-4"],
+    ["0-8-8", "0-4-4"],
+  ]);
+  expect((await b.write(first, ["next=1"])).baseOffset).toBe(8);
+
+  await endOpen("commit");
+  await a.backUp(folder, { topics: ["tx"] });
+  expect(await b.read(await restored(folder, "tx"))).toEqual([
+    "0 plain=1",
+    "3 open=1",
+    "4 committed=1",
+  ]);
+});
+
+test("under commits, every cut has each transaction in all its partitions and in its group's offset, or in none", async () => {
+  using folder = newFolder();
+  const topics = ["whole-a", "whole-b"];
+  for (const topic of topics) await a.create(topic, 4);
+  const writing = new AbortController();
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  const { topicId } = a.broker.topics.named("whole-a")!;
+  const writers = ["g0", "g1", "g2"].map(async (groupId) => {
+    const record = { key: Buffer.from(groupId), value: null, headers: [], timestamp: -1 };
+    const records = topics.flatMap((topic) =>
+      [0, 1, 2, 3].map((partition) => ({ ...record, topic, partition })),
+    );
+    for (let offset = 1; !writing.signal.aborted; offset += 1) {
+      const partitions = [{ partition: 0, offset, leaderEpoch: -1, metadata: "" }];
+      const offsets = { groupId, ...nobody, topics: [{ topic: "whole-a", topicId, partitions }] };
+      granted(await a.broker.atomic.commit({ records, offsets, timeoutMs: 30_000 }));
+    }
+  });
+  await until(async () => (await a.read("whole-b")).length > 6);
+  const manifests = [];
+  while (manifests.length < 4) manifests.push(await a.backUp(folder, { topics }));
+  writing.abort();
+  await Promise.all(writers);
+  for (const { takenAt, groups } of manifests) {
+    const wanted = new Map(groups.map(({ groupId, offsets }) => [groupId, offsets[0].offset]));
+    for (const topic of topics) {
+      const copy = await restored(folder, topic, ` --until ${new Date(takenAt).toISOString()}`);
+      for (const partition of [0, 1, 2, 3]) {
+        const byKey = Map.groupBy(await b.read(copy, partition), (line) => line.split(" ")[1]);
+        expect(new Map(Array.from(byKey, ([key, { length }]) => [key, length]))).toEqual(wanted);
+      }
+    }
+  }
+}, 60_000);
+
+test("deleted records stay deleted, also within a batch, and an empty log keeps its place", async () => {
+  using folder = newFolder();
+  await a.create("cut", 2);
+  for (const partition of [0, 1, 0]) await a.write("cut", ["a=1", "b=2", "c=3"], { partition });
+  await a.backUp(folder, { topics: ["cut"] });
+  granted(await a.broker.records.deleteRecords("cut", 0, 4));
+  granted(await a.broker.records.deleteRecords("cut", 1, 3));
+  await a.backUp(folder, { topics: ["cut"] });
+  const copy = await restored(folder, "cut");
+  expect(await b.bounds(copy)).toEqual(["4-6-6", "3-3-3"]);
+  expect(await b.read(copy)).toEqual(["4 b=2", "5 c=3"]);
+});
+
+test("retention that overtakes a backup moves its start", async () => {
+  using folder = newFolder();
+  await a.create("short");
+  for (const text of ["a=1", "b=2", "c=3"]) await a.write("short", [text]);
+  const racing = watched(
+    a.cluster,
+    (verb) => verb === "read" && a.broker.records.deleteRecords("short", 0, 2),
+  );
+  await a.backUp(folder, { topics: ["short"] }, racing);
+  const copy = await restored(folder, "short");
+  expect([await b.bounds(copy), await b.read(copy)]).toEqual([["2-3-3"], ["2 c=3"]]);
+});
+
+test("a topic that is made anew, also during a backup, is never mixed with the old one", async () => {
+  using folder = newFolder();
+  const renew = async (texts: string[]) => {
+    await a.broker.topics.delete("again");
+    await a.create("again");
+    await a.write("again", texts);
+  };
+  await renew(["old=1"]);
+  const { takenAt } = await a.backUp(folder, { topics: ["again"] });
+  await renew(["middle=1", "middle=2"]);
+  let isDue = true;
+  const racing = watched(a.cluster, async (verb) => {
+    if (verb !== "read" || !isDue) return;
+    isDue = false;
+    await renew(["new=1", "new=2", "new=3"]);
+  });
+  await a.backUp(folder, { topics: ["again"] }, racing);
+  expect(await b.read(await restored(folder, "again"))).toEqual(await a.read("again"));
+  const old = await restored(folder, "again", ` --until ${new Date(takenAt).toISOString()}`);
+  expect(await b.read(old)).toEqual(["0 old=1"]);
+});
+
+const eager = {
+  "cleanup.policy": "compact",
+  "min.cleanable.dirty.ratio": "0",
+  "max.compaction.lag.ms": "1",
+  "segment.ms": "1",
+};
+
+test("a key that compaction takes from under a backup is not lost", async () => {
+  using folder = newFolder();
+  await a.create("keys", 1, eager);
+  for (const text of ["k=old", "other=1", "gone"]) await a.write("keys", [text]);
+  let isDue = true;
+  const racing = watched(a.cluster, async (verb) => {
+    if (verb !== "read" || !isDue) return;
+    isDue = false;
+    for (const text of ["k=new", "last=1"]) await a.write("keys", [text]);
+    await until(async () => !(await a.read("keys")).includes("0 k=old"));
+  });
+  await a.backUp(folder, { topics: ["keys"] }, racing);
+  expect(await b.read(await restored(folder, "keys"))).toEqual([
+    "1 other=1",
+    "2 gone",
+    "3 k=new",
+    "4 last=1",
+  ]);
+});
+
+test("a key whose tombstone came and went between two backups does not live again", async () => {
+  using folder = newFolder();
+  await a.create("tombs", 1, { ...eager, "delete.retention.ms": "1" });
+  await a.write("tombs", ["k=secret"]);
+  await a.backUp(folder, { topics: ["tombs"] });
+  for (const text of ["k", "last=1"]) await a.write("tombs", [text]);
+  await until(async () => (await a.read("tombs")).length === 1);
+  await a.backUp(folder, { topics: ["tombs"] });
+  expect(await b.read(await restored(folder, "tombs"))).toEqual(["2 last=1"]);
+});
+
+test("a log that has lost its end and grown again is copied anew", async () => {
+  using folder = newFolder();
+  await a.create("lost");
+  await a.write("lost", ["a=1", "b=2"]);
+  const [partition] = (await a.backUp(folder, { topics: ["lost"] })).topics[0].partitions;
+  const manifest = await folder.archive.manifest(1);
+  const other = { ...partition, sample: { offset: 1, timestamp: 5 } };
+  await folder.archive.addManifest({
+    ...manifest,
+    number: 2,
+    topics: [{ ...manifest.topics[0], partitions: [other] }],
+  });
+  const [next] = (await a.backUp(folder, { topics: ["lost"] })).topics[0].partitions;
+  expect(next.objects.map(({ name }) => name.split(".")[1][0])).toEqual(["3"]);
+});
+
+test("retention does not eat what was restored, unless that is wanted", async () => {
+  using folder = newFolder();
+  await a.create("aged", 1, { "retention.ms": "3600000" });
+  await a.write("aged", ["a=1"], { timestamp: Date.now() - 3_600_001 });
+  await a.backUp(folder, { topics: ["aged"] });
+  const [raised, kept] = [
+    await restored(folder, "aged"),
+    await restored(folder, "aged", " --keep-retention"),
+  ];
+  await b.broker.runRetention();
+  expect([await b.read(raised), await b.read(kept)]).toEqual([["0 a=1"], []]);
+});
+
+test("a restore that is interrupted at any question takes no writes, and goes on when it is run again", async () => {
+  using folder = newFolder();
+  await a.create("steps", 1, { "retention.bytes": "9999999" });
+  for (let i = 0; i < 3; i += 1) {
+    await a.write("steps", [`k${i}=${"v".repeat(1_000)}`]);
+    await a.run("groups reset readers --topic steps --to latest");
+    await a.backUp(folder, { topics: ["steps"] });
+  }
+  const manifest = await folder.archive.manifest(3);
+  const how = { as: null, keepsIds: false, keepsRetention: false, withGroups: true };
+  const wish = { ...how, topics: ["steps"], withAccess: false, withCredentials: false };
+  let tries = 0;
+  for (let isDone = false; !isDone; tries += 1) {
+    await b.broker.topics.delete("steps");
+    let left = tries;
+    const dying = watched(b.cluster, () => left-- === 0 && Promise.reject(new Error("killed")));
+    const parts = { cluster: dying, archive: folder.archive, onBytes: () => undefined };
+    isDone = await restore(parts, await planRestore(b.cluster, manifest, wish)).then(
+      () => true,
+      () => false,
+    );
+    if (!isDone && tries > 0)
+      expect(await b.write("steps", ["x=1"]).catch(String)).toContain("being restored");
+    expect((await b.run(`restore ${folder.path} --topic steps`)).code).toBe(0);
+    expect(await b.read("steps")).toEqual(await a.read("steps"));
+    expect(b.broker.controller.state.topic("steps")!.configs).toEqual({
+      "retention.bytes": "9999999",
+    });
+    expect(await committedOf(b as never, "readers")).toMatchObject([{ topic: "steps", offset: 3 }]);
+  }
+  expect(tries).toBe(10);
+}, 60_000);
