@@ -83,7 +83,7 @@ async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {
   return [resultOf({ check: "alerts", found }, trouble)];
 }
 
-async function checkNode(target: Target): Promise<readonly CheckResult[]> {
+async function checkNode(target: Target | null): Promise<readonly CheckResult[]> {
   const [ready, page] = await Promise.all([askAt(target, "/readyz"), askAt(target, "/metrics")]);
   if (!ready.ok) {
     const advice = "Start it. If it runs, look at its firewall and its --advertise-http";
@@ -91,7 +91,7 @@ async function checkNode(target: Target): Promise<readonly CheckResult[]> {
   }
   const { reason } = JSON.parse(ready.text) as { readonly reason: string | null };
   const state = resultOf(
-    { check: "ready", found: reason ?? `at ${target.url}` },
+    { check: "ready", found: reason ?? `at ${target?.url}` },
     reason === null ? null : ["fail", "See NodeNotReady at /docs/alerts"],
   );
   if (page.ok) return [state, ...checkMetrics(readPage(page.text))];

@@ -4,6 +4,7 @@
 
 import { systemWorld } from "../world.ts";
 import { Client, describeProblem, type Target } from "./client.ts";
+import { isLocalKey } from "./credential.ts";
 import { Failure } from "./failure.ts";
 
 /** Of GET /v1/cluster. */
@@ -22,10 +23,10 @@ export interface VisitedCluster {
   readonly nodes: readonly VisitedNode[];
 }
 
-/** What a node answered, or why it did not. `status`: 0 without an answer. */
+/** What a node answered, or why it did not. */
 export type Told =
   | { readonly ok: true; readonly text: string }
-  | { readonly ok: false; readonly status: number; readonly why: string };
+  | { readonly ok: false; readonly why: string };
 
 const patienceMs = 8_000;
 const local = { "rivulet-consistency": "local" };
@@ -37,13 +38,18 @@ export async function askCluster(target: Target): Promise<VisitedCluster> {
   return JSON.parse(told.text) as VisitedCluster;
 }
 
-/** The node that was named is asked where it was found: what it advertises may not be reached from here. */
-export function targetOf(target: Target, cluster: VisitedCluster, node: VisitedNode): Target {
-  const isNamed = node.nodeId === cluster.nodeId && !target.url.includes(",");
-  return isNamed || node.http === null ? target : { ...target, url: node.http };
+/** The node that was named is asked where it was found: what it advertises may not be reached from here. Its local.key goes to
+ *  no other. null: the node advertises no URL. */
+export function targetOf(target: Target, cluster: VisitedCluster, node: VisitedNode): Target | null {
+  const isNamed = node.nodeId === cluster.nodeId;
+  if (isNamed && (node.http === null || !target.url.includes(","))) return target;
+  if (node.http === null) return null;
+  const token = !isNamed && isLocalKey(target.token) ? undefined : target.token;
+  return { ...target, url: node.http, token };
 }
 
-export async function askAt(target: Target, path: string): Promise<Told> {
+export async function askAt(target: Target | null, path: string): Promise<Told> {
+  if (target === null) return { ok: false, why: "It advertises no URL" };
   const late = new AbortController();
   const timer = systemWorld.setTimer(patienceMs, () => late.abort());
   try {
@@ -52,9 +58,9 @@ export async function askAt(target: Target, path: string): Promise<Told> {
     const [{ status }, text] = [response, await response.text()];
     if (response.ok || (path === "/readyz" && status === 503)) return { ok: true, text };
     const problem: unknown = text.startsWith("{") ? JSON.parse(text) : null;
-    return { ok: false, status, why: describeProblem(status, problem, target.url) };
+    return { ok: false, why: describeProblem(status, problem, target.url) };
   } catch (thrown) {
-    return { ok: false, status: 0, why: (thrown as Error).message };
+    return { ok: false, why: (thrown as Error).message };
   } finally {
     timer.cancel();
   }

@@ -49,6 +49,11 @@ const lacks = ({ inSync, replicas }: ToldPartition): boolean => inSync < replica
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1_000);
 const count = <T>(all: readonly T[], is: (one: T) => boolean): number => all.filter(is).length;
 
+function tiered({ topic, partition }: Place): number {
+  const objects = topic.ledLog(partition)?.here?.manifest?.objects ?? [];
+  return objects.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
 /** Replicas in sync beyond those that a write needs: a majority, or min.insync.replicas if that is more. */
 function spare({ topic, replicas, inSync }: ToldPartition): number {
   return inSync - Math.max(topic.settings.minInsyncReplicas, Math.floor(replicas.length / 2) + 1);
@@ -95,6 +100,7 @@ const jmxExporter = [
   section(
     { each: "partition", labels: place },
     {
+      kafka_log_log_tiersize: ["Bytes in the tier, as its leader knows", tiered],
       kafka_cluster_partition_replicascount: ["Replicas", ({ replicas }) => replicas.length],
       kafka_cluster_partition_atminisr: [
         "1: the loss of one more replica stops writes",

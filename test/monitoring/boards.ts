@@ -110,10 +110,11 @@ async function checkPages(): Promise<void> {
   );
   const told = new Set(pages.flat().map(({ name }) => name));
   const clusterId = cluster.node(1).running!.broker.status().clusterId;
+  const node = new URL(cluster.url).host;
   const report = async (title: string, board: unknown): Promise<readonly string[]> => {
     const queries = [...new Set(queriesOf(board))];
     const names = [...new Set(queries.flatMap(namesOf))];
-    const asked = queries.map((one) => query(prometheus, filledIn(one, clusterId)).catch(() => []));
+    const asked = queries.map((one) => query(prometheus, filledIn(one, { clusterId, node })).catch(() => []));
     const answers = await Promise.all(asked);
     const empty = queries.filter((_, i) => answers[i].length === 0);
     const missing = names.filter((name) => !told.has(name));
@@ -153,13 +154,13 @@ function namesOf(promql: string): readonly string[] {
 }
 
 /** Grafana's variables as a person would choose them: the only value, or all. */
-function filledIn(promql: string, clusterId: string): string {
+function filledIn(promql: string, { clusterId, node }: { clusterId: string; node: string }): string {
   const chosen: Readonly<Record<string, string>> = {
     job: "rivulet",
     env: "prod",
     namespace: "prod",
     kubernetes_namespace: "prod",
-    instance: clusterId,
+    instance: promql.includes("kafka-broker") ? node : clusterId,
     cluster_name: clusterId,
   };
   return promql

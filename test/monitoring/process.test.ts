@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { targetOf } from "../../src/cli/node-visits.ts";
 import { withoutSecrets } from "../../src/monitoring/diagnostics.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
@@ -107,6 +108,10 @@ test("no planted secret and no record gets into a bundle", async () => {
   expect(diagnostics.options).toMatchObject({ "alert-webhook": "(hidden)", "num.partitions": "2" });
   expect(diagnostics.log.join()).toContain("Ready");
   expect((await runLine(`bundle --url ${node.url}`)).err).toContain("RIVULET_TOKEN");
+
+  const other = { nodeId: 2, state: "up", version: "", http: "http://n2", kafka: null, peer: null } as const;
+  const visit = targetOf({ url: node.url, token: key }, { nodeId: 1, nodes: [] }, other);
+  expect(visit).toEqual({ url: "http://n2", token: undefined });
 }, 60_000);
 
 test.each([

@@ -167,6 +167,7 @@ export const rules: readonly Rule[] = [
       "No members: start the application. A group that nobody needs any more: `rivulet groups delete GROUP`.",
       "One partition stands still: its consumer fails at one record. Read that application's log.",
       "All move, but slowly: add consumers, up to one for each partition.",
+      "The group of a subscription: `rivulet subscriptions list` shows whether that is paused or failing.",
     ],
   },
   {

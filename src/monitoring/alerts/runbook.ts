@@ -8,7 +8,7 @@ export const runbookTitle = "Alerts: what to do";
 
 export const runbookOpening = [
   "Find your alert below. A page needs somebody now; a ticket can wait for the morning. An alert ends by itself when its cause is gone.",
-  "Commands ask the node at 127.0.0.1:7480; name another by `--url`. Where keys are needed, add `--token-file DIR/local.key` on a node's machine, DIR being its data folder. `rivulet alerts` shows what fires now, and `rivulet doctor` checks every node. To ask for help, attach what `rivulet bundle` prints.",
+  "Commands ask the node at 127.0.0.1:7480; name another by `--url`. On a node's machine, `--data` and its data folder is enough, also with `--secure`; elsewhere a secured cluster wants a key in `RIVULET_TOKEN`, and `--ca`. `rivulet alerts` shows what fires now, and `rivulet doctor` checks every node. To ask for help, attach what `rivulet bundle` prints.",
 ];
 
 /** "Page, after 30s." */
