@@ -37,7 +37,10 @@ export async function bundle({ options, terminal }: Invocation): Promise<number>
   return 0;
 }
 
-async function gather(target: Target | null, paths: Readonly<Record<string, string>>): Promise<object> {
+async function gather(
+  target: Target | null,
+  paths: Readonly<Record<string, string>>,
+): Promise<object> {
   const answers = Object.entries(paths).map(async ([name, path]) => {
     const told = await askAt(target, path);
     if (!told.ok) return [name, { notTold: told.why }] as const;

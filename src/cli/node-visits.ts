@@ -25,8 +25,7 @@ export interface VisitedCluster {
 
 /** What a node answered, or why it did not. */
 export type Told =
-  | { readonly ok: true; readonly text: string }
-  | { readonly ok: false; readonly why: string };
+  { readonly ok: true; readonly text: string } | { readonly ok: false; readonly why: string };
 
 const patienceMs = 8_000;
 const local = { "rivulet-consistency": "local" };
@@ -40,7 +39,11 @@ export async function askCluster(target: Target): Promise<VisitedCluster> {
 
 /** The node that was named is asked where it was found: what it advertises may not be reached from here. Its local.key goes to
  *  no other. null: the node advertises no URL. */
-export function targetOf(target: Target, cluster: VisitedCluster, node: VisitedNode): Target | null {
+export function targetOf(
+  target: Target,
+  cluster: VisitedCluster,
+  node: VisitedNode,
+): Target | null {
   const isNamed = node.nodeId === cluster.nodeId;
   if (isNamed && (node.http === null || !target.url.includes(","))) return target;
   if (node.http === null) return null;

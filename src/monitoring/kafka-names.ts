@@ -16,7 +16,7 @@ type Column<Subject> = readonly [help: string, value: (of: Subject) => number | 
 
 interface Section {
   readonly rows: Readonly<Record<string, MetricRow>>;
-  samples(survey: KafkaSurvey, cluster: string): readonly Sample[];
+  families(survey: KafkaSurvey, cluster: string): Iterable<readonly Sample[]>;
 }
 
 function section<Kind extends keyof Subjects>(
@@ -31,14 +31,15 @@ function section<Kind extends keyof Subjects>(
   const named = Object.entries(columns);
   return {
     rows: Object.fromEntries(named.map(([name, [help]]) => [name, { type, help }])),
-    samples: (survey, cluster) =>
-      survey[each].flatMap((subject) => {
-        const labels = labelsOf(subject, cluster);
-        return named.flatMap(([name, [, valueOf]]) => {
+    *families(survey, cluster) {
+      const subjects = survey[each];
+      const labels = subjects.map((subject) => labelsOf(subject, cluster));
+      for (const [name, [, valueOf]] of named)
+        yield subjects.flatMap((subject, i) => {
           const value = valueOf(subject);
-          return value === null ? [] : [{ name, labels, value }];
+          return value === null ? [] : [{ name, labels: labels[i], value }];
         });
-      }),
+    },
   };
 }
 
@@ -279,6 +280,10 @@ export const kafkaRows: Readonly<Record<string, MetricRow>> = Object.fromEntries
   sections.flatMap(({ rows }) => Object.entries(rows)),
 );
 
-export function kafkaSamples(survey: KafkaSurvey, clusterId: string): readonly Sample[] {
-  return sections.flatMap((one) => one.samples(survey, clusterId));
+/** The samples of one name at a time. */
+export function* kafkaFamilies(
+  survey: KafkaSurvey,
+  clusterId: string,
+): Generator<readonly Sample[]> {
+  for (const one of sections) yield* one.families(survey, clusterId);
 }

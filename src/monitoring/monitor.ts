@@ -7,12 +7,12 @@
 import process from "node:process";
 import { metricRows } from "../../edge/contract/metric-rows.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import type { World } from "../world.ts";
+import { nextTurn, type World } from "../world.ts";
 import { AlertWatch, type AlertWatchParts, type ShownAlert } from "./alerts/alert-watch.ts";
 import { metricsOf } from "./alerts/evaluation.ts";
 import { rules, runbookUrl } from "./alerts/rules.ts";
 import { GroupSurvey, groupSamples } from "./group-survey.ts";
-import { kafkaRows, kafkaSamples } from "./kafka-names.ts";
+import { kafkaFamilies, kafkaRows } from "./kafka-names.ts";
 import { surveyForKafka } from "./kafka-survey.ts";
 import { healthSamples, trafficSamples } from "./node-samples.ts";
 import { fileSystemOf, processSamples } from "./process-samples.ts";
@@ -80,12 +80,16 @@ export class Monitor {
     ];
   }
 
-  /** The page of /metrics/kafka. */
+  /** The page of /metrics/kafka. Cost: 2 KB and 0.1 ms a partition, in many turns, so that heartbeats are not held up. */
   async kafkaPage(): Promise<string> {
     const { broker, world } = this.#parts;
     const survey = await surveyForKafka(broker, (await this.#groups.read()).groups);
-    const samples = [...kafkaSamples(survey, broker.status().clusterId), ...processSamples(world)];
-    return pageOf(samples, { ...metricRows, ...kafkaRows });
+    let page = pageOf(processSamples(world), metricRows);
+    for (const family of kafkaFamilies(survey, broker.status().clusterId)) {
+      page += pageOf(family, kafkaRows);
+      await nextTurn(world);
+    }
+    return page;
   }
 
   /** With what the runbook says of each. `url`: where the caller has found this node. */

@@ -114,7 +114,9 @@ async function checkPages(): Promise<void> {
   const report = async (title: string, board: unknown): Promise<readonly string[]> => {
     const queries = [...new Set(queriesOf(board))];
     const names = [...new Set(queries.flatMap(namesOf))];
-    const asked = queries.map((one) => query(prometheus, filledIn(one, { clusterId, node })).catch(() => []));
+    const asked = queries.map((one) =>
+      query(prometheus, filledIn(one, { clusterId, node })).catch(() => []),
+    );
     const answers = await Promise.all(asked);
     const empty = queries.filter((_, i) => answers[i].length === 0);
     const missing = names.filter((name) => !told.has(name));
@@ -154,7 +156,10 @@ function namesOf(promql: string): readonly string[] {
 }
 
 /** Grafana's variables as a person would choose them: the only value, or all. */
-function filledIn(promql: string, { clusterId, node }: { clusterId: string; node: string }): string {
+function filledIn(
+  promql: string,
+  { clusterId, node }: { clusterId: string; node: string },
+): string {
   const chosen: Readonly<Record<string, string>> = {
     job: "rivulet",
     env: "prod",

@@ -109,7 +109,14 @@ test("no planted secret and no record gets into a bundle", async () => {
   expect(diagnostics.log.join()).toContain("Ready");
   expect((await runLine(`bundle --url ${node.url}`)).err).toContain("RIVULET_TOKEN");
 
-  const other = { nodeId: 2, state: "up", version: "", http: "http://n2", kafka: null, peer: null } as const;
+  const other = {
+    nodeId: 2,
+    state: "up",
+    version: "",
+    http: "http://n2",
+    kafka: null,
+    peer: null,
+  } as const;
   const visit = targetOf({ url: node.url, token: key }, { nodeId: 1, nodes: [] }, other);
   expect(visit).toEqual({ url: "http://n2", token: undefined });
 }, 60_000);
