@@ -47,6 +47,10 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_subscription_failing_seconds: gauge(
     "How long a subscription has delivered nothing for failures, told by the node that drives it",
   ),
+  rivulet_backup_age_seconds: gauge(
+    "Age of the cluster's last backup, told by the node that leads the controller",
+  ),
+  rivulet_backup_overdue_seconds: gauge("How much older the last backup is than twice its --every"),
   rivulet_throttled_seconds_total: counter("Time that quotas have told clients to wait"),
   rivulet_alert_webhook_failures_total: counter("Calls of the alert webhook that failed"),
   process_cpu_seconds_total: counter("CPU time of all threads, user and system"),

@@ -70,7 +70,7 @@ async function openDoor(
   const site = { world, broker, security, secrets, warn };
   const mirrors = new LazyMirrors(site);
   const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
-  const monitoring = new NodeMonitoring(parts, broker, { tls: told, push });
+  const monitoring = new NodeMonitoring(parts, broker, { tls: told, push, security });
   const s2 = lazyS2(world, broker);
   const door = createDoor({
     broker,

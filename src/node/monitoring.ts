@@ -3,6 +3,7 @@
 // Promise: a node without a webhook and without a collector loads neither before somebody asks, and sets no timer for them.
 
 import type { DoorTls } from "../../edge/server/joining.ts";
+import { backupSamples } from "../backup/age.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { JsonCall } from "../cluster/json-call.ts";
 import type { NodeReport } from "../monitoring/alerts/alert-watch.ts";
@@ -11,6 +12,7 @@ import type { Diagnostics } from "../monitoring/diagnostics.ts";
 import type { Monitor, MonitorParts } from "../monitoring/monitor.ts";
 import type { Sample } from "../monitoring/samples.ts";
 import type { Tracer } from "../monitoring/tracer.ts";
+import type { Security } from "../security/security.ts";
 import type { Parts } from "./node.ts";
 
 export interface MonitoringOptions {
@@ -26,6 +28,7 @@ export interface MonitoringOptions {
 /** Parts of the node that have samples of their own. */
 interface Watched {
   readonly tls: DoorTls | undefined;
+  readonly security: Security;
   readonly push: { samples(): Promise<readonly Sample[]> };
 }
 
@@ -40,10 +43,15 @@ export class NodeMonitoring {
   #url = "";
   #monitor: Promise<Monitor> | null = null;
 
-  constructor(parts: Parts, broker: LocalBroker, { tls, push }: Watched) {
+  constructor(parts: Parts, broker: LocalBroker, { tls, push, security }: Watched) {
     this.#parts = parts;
     this.#broker = broker;
-    this.#sources = [() => certificateSamples(tls, parts.world.now()), () => push.samples()];
+    this.#sources = [
+      () => certificateSamples(tls, parts.world.now()),
+      () => push.samples(),
+      // Every node knows it, and one tells it.
+      () => (broker.controller.leads ? backupSamples(security) : []),
+    ];
     const { calls, nodeId } = broker.forMonitoring;
     this.#reports = new JsonCall(
       { calls, nodeId, verb: "alert-report", timeoutMs: askMs },

@@ -152,6 +152,12 @@ export const ruleCases: readonly RuleCase[] = [
     fires: [["SubscriptionFailing", "hook", "Subscription hook has been failing for 360 seconds"]],
   },
   {
+    title: "backups have stopped",
+    series: [["rivulet_backup_overdue_seconds", (at) => at, { backup: "s3://backups/shop" }]],
+    seconds: 600,
+    fires: [["BackupOverdue", "s3://backups/shop", "Backups to s3://backups/shop have stopped"]],
+  },
+  {
     title: "what can wait for the morning",
     series: [
       ["rivulet_peer_lag_seconds", () => 90, { node: 2 }],

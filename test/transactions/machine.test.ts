@@ -96,6 +96,10 @@ class OpenTrial extends Trial<Transactions> {
   end(n: number, outcome: "commit" | "abort", more = {}) {
     return this.ask({ kind: "end", transactionalId, ...epoch(n), outcome, version: 2, ...more });
   }
+  hold(token: string, more = {}) {
+    return this.ask({ kind: "holdCommits", transactionalId: "", token, releases: false, ...more })
+      .answer;
+  }
   written(left = of().slice(1), serial = this.state!.serial) {
     this.ask({ kind: "markersWritten", transactionalId, serial, left });
   }
@@ -115,6 +119,31 @@ test("markers are sent until each partition has one, by a new leader all again",
   expect(trial.state?.status).toBe("PrepareCommit");
   trial.written();
   expect(trial.state).toMatchObject({ status: "CompleteCommit", topics: [] });
+});
+
+test("a hold parks commits until its release, and the next one waits as long", () => {
+  const trial = new OpenTrial();
+  const held = trial.hold("a");
+  const ended = trial.end(0, "commit");
+  trial.pass(500);
+  expect([trial.state?.status, trial.hold("b")]).toMatchObject([
+    "Ongoing",
+    { code: "concurrent_transactions" },
+  ]);
+  expect(trial.hold("a", { releases: true })).toEqual(held);
+  expect([ended.answer, trial.hold("b")]).toMatchObject([{ ok: true }, { ok: false }]);
+  trial.pass(500);
+  expect(trial.hold("b")).toMatchObject({ committing: 1 });
+});
+
+test.each<[string, (trial: OpenTrial) => void]>([
+  ["its time", (trial) => trial.pass(10_000)],
+  ["its leader", (trial) => trial.moveLeader()],
+])("a hold ends with %s, and its holder hears of that", (_, happen) => {
+  const trial = new OpenTrial();
+  trial.hold("a");
+  happen(trial);
+  expect(trial.hold("a", { releases: true })).toMatchObject({ since: null });
 });
 
 test("the next transaction waits for the markers, a second at most", () => {

@@ -188,6 +188,23 @@ export const rules: readonly Rule[] = [
     ],
   },
   {
+    name: "BackupOverdue",
+    severity: "ticket",
+    term: now("rivulet_backup_overdue_seconds"),
+    is: ">",
+    threshold: 0,
+    by: "backup",
+    forSeconds: 5 * minutes,
+    summary: "Backups to {backup} have stopped",
+    meaning:
+      "The last one is older than twice its `--every`. If the cluster were lost now, all that was written since would be too.",
+    steps: [
+      "See whether the backup command still runs, and read what it says.",
+      "Take one by hand, with the same `--every`: `rivulet backup s3://BUCKET/PREFIX --every 10m`.",
+      "If backups were ended on purpose, take a last one without `--every`.",
+    ],
+  },
+  {
     name: "DiskFullSoon",
     severity: "ticket",
     term: predicted("rivulet_disk_free_bytes", { seconds: 1 * hours, ahead: 6 * hours }),
