@@ -1,6 +1,6 @@
 // What comes back of a log: transactions, gaps, deletions, and logs that change under a backup.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { granted } from "../../src/errors.ts";
 import { committedOf } from "../../src/mirror/clients.ts";
@@ -78,8 +78,16 @@ test("under commits, every cut has each transaction in all its partitions and in
     }
   });
   await until(async () => (await a.read("whole-b")).length > 6);
+  // A slow leader, so that commits would fall between the ends of the two topics.
+  const ask = a.broker.records.currentBounds.bind(a.broker.records);
+  using _slow = spyOn(a.broker.records, "currentBounds").mockImplementation(
+    async (topic, ...more) => {
+      if (topic === "whole-b") await Bun.sleep(100);
+      return await ask(topic, ...more);
+    },
+  );
   const manifests = [];
-  while (manifests.length < 4) manifests.push(await a.backUp(folder, { topics }));
+  while (manifests.length < 2) manifests.push(await a.backUp(folder, { topics }));
   writing.abort();
   await Promise.all(writers);
   for (const { takenAt, groups } of manifests) {
