@@ -194,14 +194,19 @@ test("under auth: tickets, keys of a token, foreign pages, and a right that ends
   }
 }, 30_000);
 
-test("in a cluster, topics that are made through another node join", async () => {
+test("in a cluster, topics that are made through another node join, and a killed leader ends no tail", async () => {
   await using cluster = await startCluster({ nodes: 3 });
+  await cluster.formed();
   const tail = await openTail(cluster.urls[2], "pattern=c.*");
-  for (let i = 0; i < 5; i++)
-    await fetch(`${cluster.urls[0]}/v1/topics/c${i}/records`, {
+  const send = (through: number, topic: string) =>
+    fetch(`${cluster.urls[through]}/v1/topics/${topic}/webhook`, {
       method: "POST",
-      headers: { "content-type": "text/plain" },
       body: "x",
+      headers: { "idempotency-key": `k${through}` },
     });
+  for (let i = 0; i < 5; i++) await send(0, `c${i}`);
   expect((await tail.take(5)).values.sort()).toEqual([0, 1, 2, 3, 4].map((i) => `c${i}:x`));
+  await cluster.kill(1);
+  for (let i = 0; i < 5; i++) while (!(await send(1, `c${i}`)).ok) continue;
+  expect(new Set((await tail.take(5)).values).size).toBe(5);
 }, 60_000);

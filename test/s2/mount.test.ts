@@ -79,6 +79,34 @@ test("writers at three nodes: one wins each sequence number, a fence holds at al
   expect(times.length).toBe(12);
 }, 60_000);
 
+test("the leader is killed: what was acknowledged is where it was said, what was refused is nowhere", async () => {
+  await using cluster = await startCluster({ nodes: 3 });
+  await cluster.formed();
+  const asks = cluster.urls.map((url) => clientOf(url, null));
+  const append = "POST /streams/k/records";
+  await asks[0](`PUT /basins/${basin}`, { config: { create_stream_on_append: true } });
+  await asks[0](append, { records: [fence("mine")] });
+  const leader = await cluster.leaderOf(`s2.${basin}.k`, 0);
+  const survivors = asks.filter((_, i) => i + 1 !== leader);
+  const [acknowledged, refused] = [new Map<string, number>(), new Set<string>()];
+  const writers = survivors.map(async (one, writer) => {
+    for (let i = 0; acknowledged.size < 40; i++) {
+      const body = `${writer}-${i}`;
+      const answering = one(append, { records: [{ body }], fencing_token: "mine" });
+      if (body === "0-5") await cluster.kill(leader);
+      const { status, start } = await answering;
+      expect([200, 500, 503]).toContain(status);
+      if (status === 200) acknowledged.set(body, start.seq_num);
+      if (status === 503) refused.add(body);
+    }
+  });
+  await Promise.all(writers);
+  const { records } = await survivors[0]("GET /streams/k/records?seq_num=0");
+  for (const [body, seqNum] of acknowledged) expect(records[seqNum].body).toBe(body);
+  expect(records.filter(({ body }) => refused.has(body))).toEqual([]);
+  expect(new Set(records.map(({ body }) => body)).size).toBe(records.length);
+}, 90_000);
+
 test("a trim takes records away, and the fencing token outlives them", async () => {
   await ask("POST /streams/t/records", { records: [fence("mine"), { body: "a" }, trim(1)] });
   expect((await ask("GET /streams/t/records?seq_num=0")).records[0].body).toBe("a");

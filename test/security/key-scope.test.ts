@@ -28,7 +28,7 @@ async function keysRead(token: string, path: string, headers = {}): Promise<stri
 test("these routes, and no others, take a token for some keys", () => {
   expect(
     routes.filter(({ byKey, id }) => byKey && !id.endsWith("ById")).map(({ id }) => id),
-  ).toEqual(["writeRecords", "writeWebhook", "readRecords", "tailTopic"]);
+  ).toEqual(["tailTopics", "writeRecords", "writeWebhook", "readRecords", "tailTopic"]);
 });
 
 test.each([

@@ -24,7 +24,8 @@ export interface Call {
 }
 
 /** Of a batch whose every byte is escaped. */
-const bodyBytesMax = 7 * 1_048_576;
+const batchBodyBytesMax = 7 * 1_048_576;
+const otherBodyBytesMax = 16_384;
 
 export function basinOf({ http }: Call): string {
   const basin = http.context.headers["s2-basin"];
@@ -51,6 +52,7 @@ export async function payForMutation({ http }: Call): Promise<void> {
 
 export async function bodyOf({ http }: Call): Promise<Uint8Array> {
   const bytes = granted(await http.body());
+  const bodyBytesMax = http.route.action === "write" ? batchBodyBytesMax : otherBodyBytesMax;
   if (bytes.length > bodyBytesMax)
     throw s2Error("invalid", `A body has ${bodyBytesMax} bytes at most`);
   // The caller chose how long the body took.
