@@ -1,16 +1,18 @@
 // Appends to one stream through one node. All that wait are sequenced together and written as one batch, on the condition that
-// the log still ends where they were sequenced; if another node came first, they are sequenced anew.
+// the log still ends where they were sequenced; if another node came first, they are sequenced anew. That is done by the
+// stream's leader where it can be reached (forwarding.ts).
 //
 // Promise: an append is acknowledged or refused against the very end that the stream had, at whichever node it came in. Those of
 // one node are written in the order of the calls.
 
-import type { Broker } from "../broker/broker.ts";
+import type { LocalBroker } from "../broker/local-broker.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { faultOf, granted } from "../errors.ts";
 import { batchBytes, buildBatch, type NewRecord } from "../records/batch-builder.ts";
 import { nextTurn, sleep, type World } from "../world.ts";
 import { streamRecord, type Catalog, type Stream } from "./catalog.ts";
 import { s2Error, S2Error } from "./errors.ts";
+import { forward } from "./forwarding.ts";
 import { batchLimits, meteredBytes, type AppendAck } from "./records.ts";
 import { sequence, type Append, type Sequenced, type StreamEnd } from "./sequencing.ts";
 import { tailOf, type StreamLog } from "./stream-log.ts";
@@ -18,12 +20,13 @@ import { tailOf, type StreamLog } from "./stream-log.ts";
 export interface AppenderParts {
   readonly world: World;
   readonly slabs: SlabPool;
-  readonly broker: Broker;
+  readonly broker: LocalBroker;
   readonly catalog: Catalog;
 }
 
 interface Waiting extends Append, PromiseWithResolvers<AppendAck> {
   readonly bytes: number;
+  readonly from: "caller" | "node";
 }
 
 const appendMs = 10_000;
@@ -45,14 +48,15 @@ export class Appender {
     this.#log = log;
   }
 
-  /** The input is checked, and borrowed until this settles. Rejects with an S2Error or a Fault. */
-  append(append: Append): Promise<AppendAck> {
+  /** The input is checked, and borrowed until this settles. What another node has sent is not sent on. Rejects
+   *  with an S2Error or a Fault. */
+  append(append: Append, from: Waiting["from"] = "caller"): Promise<AppendAck> {
     const bytes = append.input.records.reduce((sum, record) => sum + meteredBytes(record), 0);
     if (this.#waitingBytes + bytes > waitingBytesMax) {
       append.session.hasFailed = true;
       return Promise.reject(s2Error("unavailable", "Too many appends wait for this stream"));
     }
-    const waiting = { ...append, ...Promise.withResolvers<AppendAck>(), bytes };
+    const waiting = { ...append, ...Promise.withResolvers<AppendAck>(), bytes, from };
     this.#waiting.push(waiting);
     this.#waitingBytes += bytes;
     if (!this.#isWriting) void this.#writeAll();
@@ -66,10 +70,9 @@ export class Appender {
     while (this.#waiting.length > 0) {
       const group = this.#takeGroup();
       try {
-        const { outcomes, end } = await this.#write(group);
-        for (const [i, outcome] of outcomes.entries())
+        for (const [i, outcome] of (await this.#settle(group)).entries())
           if (outcome instanceof S2Error) fail(group[i], outcome);
-          else group[i].resolve({ ...outcome, tail: tailOf(end) });
+          else group[i].resolve(outcome);
       } catch (thrown) {
         for (const one of group) fail(one, thrown);
       }
@@ -87,6 +90,14 @@ export class Appender {
     }
     this.#waitingBytes -= bytes;
     return this.#waiting.splice(0, count);
+  }
+
+  async #settle(group: readonly Waiting[]): Promise<readonly (AppendAck | S2Error)[]> {
+    const mayGoOn = group.every(({ from }) => from === "caller");
+    const forwarded = mayGoOn ? await forward(this.#parts.broker, this.#stream, group) : null;
+    if (forwarded !== null) return forwarded;
+    const { outcomes, end } = await this.#write(group);
+    return outcomes.map((one) => (one instanceof S2Error ? one : { ...one, tail: tailOf(end) }));
   }
 
   async #write(group: readonly Append[]): Promise<Sequenced> {

@@ -5,6 +5,8 @@ import { s2Topic } from "../cluster/topic-names.ts";
 import type { World } from "../world.ts";
 import type { S2 } from "./s2.ts";
 
+export const appendVerb = "basin-append";
+
 export function lazyS2(world: World, broker: LocalBroker) {
   let loading: Promise<S2> | null = null;
   let stopHearing: (() => void) | undefined;
@@ -13,6 +15,7 @@ export function lazyS2(world: World, broker: LocalBroker) {
   const look = (): void => {
     if (broker.topics.named(s2Topic) !== null) void open();
   };
+  broker.forJobs.calls.serve(appendVerb, async (call) => await (await open()).answer(call));
   return {
     open,
     start(): void {

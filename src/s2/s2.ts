@@ -5,9 +5,11 @@
 import { Buffer } from "node:buffer";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { s2Topic } from "../cluster/topic-names.ts";
+import type { CallResult, IncomingCall } from "../transport/calls.ts";
 import type { Timer, World } from "../world.ts";
 import { Basins } from "./basins.ts";
 import { Catalog, streamRecord, type Stream } from "./catalog.ts";
+import { answerForwarded } from "./forwarding.ts";
 import { rowOf, Streams } from "./streams.ts";
 
 const sweepMs = 60_000;
@@ -43,6 +45,13 @@ export class S2 {
       for (const stream of Array.from(table?.streams.get(name)?.values() ?? []))
         if (this.#timer !== null) await this.#sweepStream(stream).catch(() => undefined);
     }
+  }
+
+  /** Appends that another node hands over. */
+  answer(call: IncomingCall): Promise<CallResult> {
+    return answerForwarded(call, (stream, append) =>
+      this.streams.open(stream).appender.append(append, "node"),
+    );
   }
 
   close(): void {

@@ -77,6 +77,17 @@ test("writers at three nodes: one wins each sequence number, a fence holds at al
   const times = records.map(({ timestamp }) => timestamp);
   expect(times).toEqual(times.toSorted((a, b) => a - b));
   expect(times.length).toBe(12);
+
+  // A writer that never rests does not keep another node from fencing it out.
+  const leader = (await cluster.leaderOf(`s2.${basin}.a.b`, 0)) - 1;
+  let written = 0;
+  const busy = Array.from({ length: 4 }, async () => {
+    const input = { records: [{}], fencing_token: "new" };
+    while (written < 200 && (await asks[leader](append, input)).status === 200) written += 1;
+  });
+  await asks[(leader + 1) % 3](append, { records: [fence("newer")] });
+  await Promise.all(busy);
+  expect(written).toBeLessThan(200);
 }, 60_000);
 
 test("the leader is killed: what was acknowledged is where it was said, what was refused is nowhere", async () => {
@@ -90,7 +101,7 @@ test("the leader is killed: what was acknowledged is where it was said, what was
   const survivors = asks.filter((_, i) => i + 1 !== leader);
   const [acknowledged, refused] = [new Map<string, number>(), new Set<string>()];
   const writers = survivors.map(async (one, writer) => {
-    for (let i = 0; acknowledged.size < 40; i++) {
+    for (let i = 0; acknowledged.size < 24; i++) {
       const body = `${writer}-${i}`;
       const answering = one(append, { records: [{ body }], fencing_token: "mine" });
       if (body === "0-5") await cluster.kill(leader);

@@ -66,7 +66,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/bytes",
     ".",
   ],
-  "src/s2": ["src/broker", "src/cluster", "src/records", "src/bytes", "."],
+  "src/s2": ["src/broker", "src/transport", "src/cluster", "src/records", "src/bytes", "."],
   "src/mirror": [
     "src/broker",
     "src/security",
