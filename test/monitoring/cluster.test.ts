@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { metricRows } from "../../edge/contract/metric-rows.ts";
+import { lastBackupChange } from "../../src/backup/age.ts";
 import { grafanaBoard } from "../../src/monitoring/board.ts";
 import { kafkaRows } from "../../src/monitoring/kafka-names.ts";
 import type { Labels } from "../../src/monitoring/samples.ts";
@@ -168,6 +169,21 @@ test(
       own,
     );
     await expectSums("/metrics", {}, { rivulet_ready: 3, rivulet_partitions_offline: 0 }, own);
+  },
+  patienceMs,
+);
+
+test(
+  "an overdue backup is an alert",
+  async () => {
+    await using own = await startCluster({ nodes: 1 });
+    const last = {
+      location: "s3://backups/shop",
+      takenAt: Date.now() - 3_600_000,
+      everyMs: 600_000,
+    };
+    await own.node(1).running!.security.change([lastBackupChange(last)]);
+    expect((await runLine(`alerts --url ${own.url}`)).out).toStartWith("pending  BackupOverdue");
   },
   patienceMs,
 );

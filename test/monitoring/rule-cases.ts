@@ -158,6 +158,12 @@ export const ruleCases: readonly RuleCase[] = [
     fires: [["BackupOverdue", "s3://backups/shop", "Backups to s3://backups/shop have stopped"]],
   },
   {
+    title: "dead letters fail again and again",
+    series: [["rivulet_share_dead_letter_failures_total", (at) => at]],
+    seconds: 660,
+    fires: [["DeadLettersStuck", "", "A share group cannot write its dead letters"]],
+  },
+  {
     title: "what can wait for the morning",
     series: [
       ["rivulet_peer_lag_seconds", () => 90, { node: 2 }],

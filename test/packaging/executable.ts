@@ -114,6 +114,13 @@ const checks: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(await first("greetings"), "hello");
   },
 
+  async "monitoring, and the SDK for traces"() {
+    const tracing = { ...env, OTEL_EXPORTER_OTLP_ENDPOINT: "http://127.0.0.1:9" };
+    await using traced = await startNodeProcess({ data: "traced", env: tracing, command: [file] });
+    for (const path of ["/metrics/kafka", "/v1/alerts", "/docs/alerts", "/v1/diagnostics"])
+      assert.equal((await fetch(`${traced.url}${path}`)).status, 200, path);
+  },
+
   async "the console and the API's pages"() {
     const page = await (await fetch(`${node.url}/console/`)).text();
     const script = /src="(\/console\/[^"]+\.js)"/.exec(page)?.[1] ?? "/no-script";

@@ -205,6 +205,22 @@ export const rules: readonly Rule[] = [
     ],
   },
   {
+    name: "DeadLettersStuck",
+    severity: "ticket",
+    term: increase("rivulet_share_dead_letter_failures_total", 5 * minutes),
+    is: ">",
+    threshold: 0,
+    unless: [noMajority],
+    forSeconds: 10 * minutes,
+    summary: "A share group cannot write its dead letters",
+    meaning:
+      "The records that it has given up are not lost: they stay in its lag until they are written.",
+    steps: [
+      "`rivulet groups list` shows the share groups, and `rivulet groups configs GROUP` the dead-letter topic of each.",
+      "Create that topic if it is missing. If it has a schema, that may refuse the records.",
+    ],
+  },
+  {
     name: "DiskFullSoon",
     severity: "ticket",
     term: predicted("rivulet_disk_free_bytes", { seconds: 1 * hours, ahead: 6 * hours }),
