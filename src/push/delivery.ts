@@ -12,9 +12,6 @@ import type { Settings } from "./subscription.ts";
 import type { Attempt, Outcome } from "./target.ts";
 import { backOffMs, verdictOf, type Tried, type Verdict } from "./verdict.ts";
 
-/** The records of a node that died go to its successor after so long. */
-export const leaseMs = 6_000;
-
 export interface Pending extends Tried {
   readonly lease: string;
   /** JSON. */
@@ -26,6 +23,8 @@ export interface DeliveryParts {
   readonly world: World;
   readonly settings: Settings;
   readonly lanes: Slots;
+  /** How long leases are to last, ms. */
+  leaseMs(): number;
   /** How long the target has asked to be left alone, from now. */
   quietMs(): number;
   /** null: nothing may be sent any more. */
@@ -47,10 +46,10 @@ export class Delivery {
     this.#parts = parts;
   }
 
-  /** Holds these leases too. */
-  add(records: readonly Pending[]): void {
+  /** Holds these leases too, which last `leaseMs` from now. */
+  add(records: readonly Pending[], leaseMs: number): void {
     this.#records = [...this.#records, ...records];
-    if (this.#renewal === null) this.#renewLater();
+    if (this.#renewal === null) this.#renewLater(leaseMs);
   }
 
   get records(): readonly Pending[] {
@@ -120,16 +119,18 @@ export class Delivery {
 
   /** One extension covers the whole wait: thousands of failing subscriptions must not renew every two seconds. */
   async #rest(ms: number): Promise<void> {
+    const leaseMs = this.#parts.leaseMs();
     this.#renewal?.cancel();
     await this.#extend(ms + leaseMs);
     await pause(this.#parts.world, ms, this.#over.signal);
     if (this.#goesOn) await this.#extend(leaseMs);
-    this.#renewLater();
+    this.#renewLater(leaseMs);
   }
 
-  #renewLater(): void {
-    this.#renewal = this.#parts.world.setTimer(leaseMs / 3, () => {
-      this.#renewLater();
+  #renewLater(leftMs: number): void {
+    this.#renewal = this.#parts.world.setTimer(leftMs / 3, () => {
+      const leaseMs = this.#parts.leaseMs();
+      this.#renewLater(leaseMs);
       void this.#extend(leaseMs);
     });
   }

@@ -5,11 +5,11 @@
 
 import type { Caller } from "../authorize.ts";
 import type { Broker } from "../broker/broker.ts";
-import { leaseLimits, type LeasedRecord, type Settlement } from "../broker/shares.ts";
+import { leaseLimits, type Leased, type LeasedRecord, type Settlement } from "../broker/shares.ts";
 import { granted } from "../errors.ts";
 import type { Security } from "../security/security.ts";
 import { nextTurn, pause } from "../world.ts";
-import { Delivery, leaseMs, type DeliveryParts, type Pending } from "./delivery.ts";
+import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
 import type { History } from "./history.ts";
 import { callerFor, rightsFault } from "./owner.ts";
 import { Slots } from "./slots.ts";
@@ -36,6 +36,9 @@ const heldCharsMax = 128 * 1_048_576;
 const batchBytes = { min: 16_384, max: 1_048_576 } as const;
 /** Of values that are filtered and shown before others have their turn. */
 const turnBytes = 262_144;
+/** The records of a node that died go to its successor after so long. More for each subscription of the node: one write may wake
+ *  them all, and leases that end while they stand in line only make the line longer. */
+const leaseMs = { min: 6_000, forEach: 10 } as const;
 /** Deliveries that wait for another attempt without a lane. */
 const restingMax = 64;
 const waitMs = { busy: 1_000, idle: 600_000, afterFault: 1_000 } as const;
@@ -101,6 +104,7 @@ export class Driver {
       world,
       settings,
       lanes: this.#lanes,
+      leaseMs: () => this.#leaseMs,
       quietMs: () => Math.ceil(this.#quietUntil - world.monotonic()),
       send: (records, attempt) => this.#send(() => target.deliver(records, attempt)),
       settle: (settlements) => this.#settle(settlements),
@@ -125,6 +129,10 @@ export class Driver {
     await this.#lanes.during(() => undefined);
     const debtMs = security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
     if (debtMs > 0) await pause(world, debtMs, this.#stop.signal);
+  }
+
+  get #leaseMs(): number {
+    return leaseMs.min + leaseMs.forEach * this.#parts.load.drivers;
   }
 
   get #isCrowded(): boolean {
@@ -154,11 +162,11 @@ export class Driver {
       await add(Math.max(1, Math.ceil(until - world.monotonic())));
   }
 
-  async #lease(maxRecords: number, ms: number): Promise<readonly LeasedRecord[]> {
+  async #lease(maxRecords: number, ms: number): Promise<Leased> {
     const { broker, security, load } = this.#parts;
     const { settings } = this.subscription;
     const { signal } = this.#stop;
-    if (signal.aborted) return [];
+    if (signal.aborted) return { ok: true, records: [], leaseMs: 0 };
     const fault = rightsFault(security, this.#owner, settings);
     if (fault !== null) throw new Error(fault);
     // One write may wake every subscription that rests.
@@ -173,7 +181,7 @@ export class Driver {
       maxBytes: Math.floor(Math.min(batchBytes.max, Math.max(batchBytes.min, share))),
       // After a fault it does not wait: an answer ends the problem.
       waitMs: this.#history.problem === null ? ms : 0,
-      leaseMs,
+      leaseMs: this.#leaseMs,
       // Of partitions that are added later. Where the others begin was fixed when it was stored.
       from: "earliest",
       // Attempts are counted here; there, only how often a record changed hands.
@@ -182,17 +190,17 @@ export class Driver {
       internal: true,
       signal,
     });
-    const { records } = granted(leased);
+    const taken = granted(leased);
     this.#history.leased();
-    this.#isBusy = records.length > 0;
-    return records;
+    this.#isBusy = taken.records.length > 0;
+    return taken;
   }
 
-  async #keepWanted(delivery: Delivery, leased: readonly LeasedRecord[], show: Show) {
+  async #keepWanted(delivery: Delivery, leased: Leased, show: Show) {
     const wanted: Pending[] = [];
     const passed: Settlement[] = [];
     let bytes = 0;
-    for (const record of leased) {
+    for (const record of leased.records) {
       if (bytes > turnBytes) {
         await nextTurn(this.#parts.world);
         bytes = 0;
@@ -203,7 +211,7 @@ export class Driver {
       if (text === null) passed.push({ lease, type: "ack" });
       else wanted.push({ topic, partition, offset, lease, text, failures: 0 });
     }
-    if (wanted.length > 0) delivery.add(wanted);
+    if (wanted.length > 0) delivery.add(wanted, leased.leaseMs);
     await this.#settle(passed);
   }
 

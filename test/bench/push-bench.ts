@@ -21,6 +21,8 @@ const restMs = report.smoke ? 10 : 15_000;
 const data = mkdtempSync(join(tmpdir(), "rivulet-push-"));
 const node = await startNodeProcess({ data, args: ["--push-allow", "127.0.0.1"] });
 const client = connect(node.url);
+// A run that is ended by a timeout must not leave its node.
+process.once("SIGTERM", () => void node.killHard().then(() => process.exit(143)));
 const usage = () => usageOf(node.pid) ?? { cpuSeconds: NaN, anonMb: NaN };
 let [requests, records] = [0, 0];
 const receiver = startReceiver((received) => {
@@ -53,7 +55,7 @@ async function measure(count: number, start: () => Promise<unknown>): Promise<Be
 
 async function drain(ordered: string, maxRecords: number): Promise<BenchRow> {
   const name = `${ordered}-${maxRecords}`;
-  const count = report.smoke ? 20 : maxRecords === 1 ? 10_000 : 200_000;
+  const count = report.smoke ? 20 : maxRecords === 1 ? 3_000 : 100_000;
   await client.admin.createTopic(name, { partitions: 16 });
   const producer = client.producer();
   for (let n = 0; n < count; n += 1) {
@@ -67,8 +69,9 @@ async function drain(ordered: string, maxRecords: number): Promise<BenchRow> {
   return { ordered, batch: maxRecords, ...row };
 }
 
-async function rest(what: string): Promise<BenchRow> {
-  await Bun.sleep(restMs / 3);
+async function rest(what: string, settleMs: number): Promise<BenchRow> {
+  // The collector is still busy with what came before.
+  await Bun.sleep(settleMs);
   const before = usage().cpuSeconds;
   await Bun.sleep(restMs);
   const { cpuSeconds, anonMb } = usage();
@@ -84,13 +87,13 @@ async function rateSection(): Promise<void> {
 
 async function restSection(): Promise<void> {
   await client.admin.createTopic("quiet");
-  const before = await rest("no subscription");
+  const before = await rest("no subscription", restMs / 3);
   let next = 0;
   const maker = async (): Promise<void> => {
     while (next < subscriptions) await subscribe(`s${next++}`, { topics: ["quiet"] });
   };
   await Promise.all(Array.from({ length: 64 }, maker));
-  report.table("At rest", [before, await rest(`${subscriptions} subscriptions`)]);
+  report.table("At rest", [before, await rest(`${subscriptions} subscriptions`, 3 * restMs)]);
   const woken = await measure(subscriptions, () => client.send("quiet", { value: "x" }));
   report.table(`One record for all ${subscriptions}`, [woken]);
 }
