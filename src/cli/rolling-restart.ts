@@ -20,6 +20,7 @@ import { Failure, WrongUsage } from "./failure.ts";
 import { commandFor, runInShell } from "./node-command.ts";
 
 const lookMs = 500;
+const tellMs = 10_000;
 const answerMsMax = 15_000;
 /** Under load a follower nearly always lacks some entries; it is behind when it has lacked one for so long. */
 const behindMs = 2_000;
@@ -66,7 +67,9 @@ export class RollingRestart {
     terminal.say(`Node ${nodeId}: hands its leaderships over`);
     await this.#until(`Node ${nodeId} is not ready to stop`, async () => {
       const { pending } = await this.#client.maintenance(nodeId, during);
-      return pending > 0 ? `${pending} are still to leave it` : await this.#trouble();
+      return pending > 0
+        ? `leaderships or replicas still to move: ${pending}`
+        : await this.#trouble();
     });
     await this.#refuseNeeded(nodeId);
     terminal.say(`Node ${nodeId}: ${command}`);
@@ -121,14 +124,18 @@ export class RollingRestart {
   async #until(otherwise: string, look: () => Promise<string | null>, times = 1): Promise<void> {
     const { terminal, options } = this.#call;
     const deadline = systemWorld.monotonic() + options.waitSeconds * 1_000;
+    let toldAt = systemWorld.monotonic();
     for (let good = 0; ; await terminal.pause(lookMs)) {
       const reason = await look().catch(reasonToWait);
       good = reason === null ? good + 1 : 0;
-      terminal.progress(reason === null ? "" : `Waiting: ${reason}`);
       if (good === times) return;
-      if (reason === null || systemWorld.monotonic() < deadline) continue;
-      terminal.progress("");
-      throw new Failure(`${otherwise}: after ${options.waitSeconds} s, ${reason}`);
+      if (reason === null) continue;
+      const now = systemWorld.monotonic();
+      if (now >= deadline)
+        throw new Failure(`${otherwise}: after ${options.waitSeconds} s, ${reason}`);
+      if (now - toldAt < tellMs) continue;
+      terminal.say(`  waiting: ${reason}`);
+      toldAt = now;
     }
   }
 }
