@@ -22,8 +22,8 @@ if (typeof classes !== "string") {
 }
 
 const shapes = [
-  { consumers: 4, perPoll: 500, records: 300_000 },
-  { consumers: 8, perPoll: 10, records: 20_000 },
+  { consumers: 4, perPoll: 500, records: 200_000 },
+  { consumers: 8, perPoll: 10, records: 5_000 },
 ];
 
 await using kafka = await kafkaServer(classes);
@@ -46,6 +46,9 @@ async function lease(server: Server, { records, consumers, perPoll }: (typeof sh
   const load = `${records} ${consumers} ${perPoll}`;
   const [count, ms] = await ask(`lease ${server.address} jobs group-${++groups} ${load}`);
   const cpuSeconds = used(server, "cpuSeconds") - before;
+  console.error(
+    `${server.name}, ${perPoll} a poll: ${count} in ${Math.round(ms)} ms, ${cpuSeconds.toFixed(2)} s of CPU`,
+  );
   return { rate: (count * 1_000) / ms, micros: (cpuSeconds * 1e6) / count };
 }
 

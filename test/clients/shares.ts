@@ -81,7 +81,7 @@ async function mixed(): Promise<void> {
   const stop = new AbortController();
   const work = async (): Promise<void> => {
     for (let ack: string[] = []; !stop.signal.aborted; await Bun.sleep(200)) {
-      const asked = { topics: ["jobs"], maxRecords: 5, ack };
+      const asked = { topics: ["jobs"], maxRecords: 5, waitMs: 1_000, ack };
       const records = await lease("mixed", asked).catch(() => []);
       for (const { value } of records) seen.http.add(value);
       ack = records.map((one) => one.lease);
@@ -89,10 +89,15 @@ async function mixed(): Promise<void> {
   };
   const workers = [work(), work()];
   let sent = 0;
+  const tally = (): string =>
+    Object.entries(seen)
+      .map(([name, { size }]) => `${name} ${size}`)
+      .join(", ");
   /** Until each kind of worker has had new ones. */
-  const feed = (): Promise<void> => {
+  const feed = async (step: string): Promise<void> => {
     const from = sent;
-    return until("records at every worker", async () => {
+    using _ = { [Symbol.dispose]: () => console.log(`${step}: ${sent} sent; ${tally()}`) };
+    await until("records at every worker", async () => {
       await cluster.send(
         "jobs",
         Array.from({ length: 10 }, () => ({ key: `${sent}`, value: sent++ })),
@@ -101,9 +106,9 @@ async function mixed(): Promise<void> {
     });
   };
   for (const id of [1, 2, 3]) {
-    await feed();
+    await feed("all nodes run");
     await cluster.kill(id);
-    await feed();
+    await feed(`node ${id} is killed`);
     await cluster.restart(id);
   }
   await until("no lag", async () => (await cluster.lagOf("mixed")) === 0);
@@ -114,8 +119,7 @@ async function mixed(): Promise<void> {
   const all = seen.accepts.union(seen.varies).union(seen.http).union(dead);
   assert.equal(all.size, sent);
   assert.ok(dead.size > 0 && dead.isSubsetOf(seen.varies), "only what was rejected is given up");
-  const shares = Object.entries(seen).map(([name, { size }]) => `${name} ${size}`);
-  console.log(`mixed: all ${sent} records done (${shares.join(", ")}), ${dead.size} dead letters`);
+  console.log(`mixed: all ${sent} records done (${tally()}), ${dead.size} dead letters`);
 }
 
 async function tool(): Promise<void> {
