@@ -70,7 +70,7 @@ export interface DoorOptions {
   readonly tracer?: Tracer | undefined;
   /** Left out: whoever started the node keeps neither its options nor its log. */
   readonly diagnostics?: (() => Promise<Diagnostics>) | undefined;
-  /** Likewise: those of Upstash's API and the REST Proxy's. */
+  /** Of Upstash's API and the REST Proxy's; loaded at the first call. Left out: the door stands without a node. */
   readonly instances?: () => Promise<Instances>;
   /** The node's, as they were given, under Kafka's names. */
   readonly settings?: Readonly<Record<string, string>> | undefined;

@@ -57,6 +57,12 @@ test.each([
   30_000,
 );
 
+test("an answer has more records than are decoded at a time", async () => {
+  const records = Array.from({ length: 700 }, (_, value) => ({ value }));
+  await ask("POST /topics/many", { value_schema: '"int"', records }, typeOf("avro"));
+  expect(await (await reader("many", { format: "avro" })).values()).toHaveLength(700);
+}, 30_000);
+
 test("a record that is not of the format is told behind those before it, and can be passed", async () => {
   await broker.send("mixed", [{ value: "1" }, { value: "not JSON" }, { value: "3" }]);
   const mixed = await reader("mixed");

@@ -36,7 +36,24 @@ export type RecordPage = Pick<GroupPage, "records" | "held" | "refused">;
 
 /** Throws a Fault where nothing could be read; a partition that cannot is among `refused`. */
 export async function readRecordPage(http: RouteContext, wanted: PageWanted): Promise<RecordPage> {
-  const { form, ...room } = wanted;
+  const records: string[] = [];
+  // One slice of the Worker's time may decode a single record.
+  for (let rest = { ...wanted, maxRecords: pageRecordsMax }; ;) {
+    const part = await readPart(http, rest);
+    records.push(...part.records);
+    const { held, refused } = part;
+    const [maxBytes, maxRecords] = [rest.maxBytes - part.bytes, pageRecordsMax - records.length];
+    const isFull = part.full || maxBytes <= 0 || maxRecords === 0;
+    const isOver = part.records.length === 0 || part.lag === 0 || refused.length > 0;
+    if (!wanted.form.decode || isFull || isOver) return { records, held, refused };
+    rest = { ...rest, held, maxBytes, maxRecords, waitMs: 0 };
+  }
+}
+
+async function readPart(
+  http: RouteContext,
+  { form, ...room }: PageWanted & { readonly maxRecords: number },
+): Promise<GroupPage> {
   const stuck = new Map<string, { readonly offset: number; readonly refusal: Refusal }>();
   function textOf(record: RecordView, place: Place): string {
     if (stuck.size > 0 && stuck.has(keyOf(place))) return "";
@@ -50,7 +67,6 @@ export async function readRecordPage(http: RouteContext, wanted: PageWanted): Pr
   const page = granted(
     await readGroupPage(http, {
       ...room,
-      maxRecords: pageRecordsMax,
       as: "auto",
       decode: form.decode,
       filter: null,
@@ -66,5 +82,5 @@ export async function readRecordPage(http: RouteContext, wanted: PageWanted): Pr
     refused.push({ held: one, refusal: before.refusal });
     return { ...one, next: Math.min(one.next, before.offset) };
   });
-  return { records: page.records.filter((text) => text !== ""), held, refused };
+  return { ...page, records: page.records.filter((text) => text !== ""), held, refused };
 }

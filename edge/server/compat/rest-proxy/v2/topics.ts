@@ -72,7 +72,9 @@ function partitionJson({ partition, leader, replicas, inSyncReplicas }: Partitio
     partition,
     leader: leader ?? -1,
     replicas: replicas.map((broker) => {
-      return { broker, leader: broker === leader, in_sync: inSyncReplicas.includes(broker) };
+      // The leader of a partition that was never used tells of nobody, not even of itself.
+      const inSync = broker === leader || inSyncReplicas.includes(broker);
+      return { broker, leader: broker === leader, in_sync: inSync };
     }),
   };
 }

@@ -91,7 +91,7 @@ function replicasJson(made: Resources, of: Partition) {
     partition_id: of.partition,
     broker_id: nodeId,
     is_leader: nodeId === of.leader,
-    is_in_sync: of.inSyncReplicas.includes(nodeId),
+    is_in_sync: nodeId === of.leader || of.inSyncReplicas.includes(nodeId),
     broker: made.related("brokers", nodeId),
   }));
 }
