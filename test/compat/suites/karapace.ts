@@ -72,6 +72,8 @@ export const suite: Suite = {
     const cluster = await fetch(`${url}/v1/cluster`);
     const { nodes } = (await cluster.json()) as { nodes: { kafka: string }[] };
     const report = join(folder, `report-${process.pid}.xml`);
+    const log = join(folder, "last-run.log");
+    writeFileSync(log, "");
     const args = [
       ["-m", "pytest", "tests/integration/kafka_rest_apis", "-p", "unbuilt", "-n", "3"],
       ["--rest-url", proxy.url, "--registry-url", schemas.url],
@@ -85,7 +87,7 @@ export const suite: Suite = {
         PYTHONPATH: [folder, join(source, "src"), source].join(":"),
         KARAPACE_DOTENV: "/dev/null",
       },
-      stdout: Bun.file(join(folder, "last-run.log")),
+      stdout: Bun.file(log),
       stderr: "ignore",
     }).exited;
     return junitRows(report);
