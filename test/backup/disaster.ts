@@ -61,8 +61,8 @@ async function rivulet(line: string): Promise<string> {
     new Response(child.stderr).text(),
   ]);
   assert.equal(await child.exited, 0, `rivulet ${line}: ${err}`);
-  const { maxRSS, cpuTime } = child.resourceUsage()!;
-  const cost = `${Math.round(maxRSS / 1e6)} MB of memory, ${(Number(cpuTime.total) / 1e6).toFixed(1)} s of CPU`;
+  const { cpuTime } = child.resourceUsage()!;
+  const cost = `${(Number(cpuTime.total) / 1e6).toFixed(1)} s of CPU`;
   if (/^(backup|restore) /.test(line))
     console.log(`${err.trim()} (${cost})`.replaceAll(/^/gm, "  "));
   return out.trim();
