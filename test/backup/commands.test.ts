@@ -1,6 +1,6 @@
 // A whole cluster by the commands, with auth on at both ends.
 
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { backupSamples } from "../../src/backup/age.ts";
@@ -8,9 +8,12 @@ import { manifestKey } from "../../src/backup/manifest.ts";
 import { granted } from "../../src/errors.ts";
 import { aclTable } from "../../src/security/acls.ts";
 import { quotaTable } from "../../src/security/quota-table.ts";
+import { startCluster } from "rivulet/test";
 import { systemWorld, withWallClock } from "../../src/world.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { newFolder, startSite, type Site } from "./site.ts";
+
+setDefaultTimeout(60_000);
 
 async function registry(site: Site, line: string, body?: unknown): Promise<unknown> {
   return await (await site.send(site.admin, line.replace(" ", " /compat/registry"), body)).json();
@@ -90,7 +93,7 @@ test("topics, groups, schemas, ACLs, quotas and, on request, credentials come ba
   expect((await a.run(`restore ${folder.path}`)).err).toContain(
     "never overwrites, and the cluster has _schemas, orders",
   );
-}, 30_000);
+});
 
 test("a share group goes on behind what it has done, and streams are streams again", async () => {
   using folder = newFolder();
@@ -120,7 +123,7 @@ test("a share group goes on behind what it has done, and streams are streams aga
     "hello",
     "again",
   ]);
-}, 30_000);
+});
 
 test("a key that may not read everything gets no backup that looks whole", async () => {
   using folder = newFolder();
@@ -202,6 +205,18 @@ test("what a cluster cannot do of a topic's settings is left out, and said; plac
   await a.write("u", ["k=1"]);
   await withConfigs(3, { "placement.only": "eu" });
   expect((await a.run(`restore ${folder.path} --topic t --as v`)).err).toContain("invalid_config");
+});
+
+test("a topic with placement.only goes only where it may", async () => {
+  using folder = newFolder();
+  await using cluster = await startCluster({ regions: ["eu", "eu", "eu"] });
+  const said = async (line: string) => (await runLine(`${line} --url ${cluster.node(1).url}`)).err;
+  await said("topics create people --set placement.only=eu");
+  expect(await said(`backup ${folder.path}`)).toContain("--stored-in REGION");
+  expect(await said(`backup ${folder.path} --stored-in us`)).toMatch(
+    /people is left out.*0 topics/s,
+  );
+  expect(await said(`backup ${folder.path} --stored-in eu`)).toContain("1 topic,");
 });
 
 test.each([

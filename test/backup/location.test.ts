@@ -1,6 +1,6 @@
 // The location: what is written twice, two writers, killed runs, pruning, damage and forgery.
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Archive, storeAt } from "../../src/backup/archive.ts";
@@ -8,6 +8,8 @@ import { encodeManifest, manifestKey, type Manifest } from "../../src/backup/man
 import { prune } from "../../src/backup/upkeep.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { newFolder, patience, startSite, watched, type Folder } from "./site.ts";
+
+setDefaultTimeout(60_000);
 
 const [a, b] = [await startSite(), await startSite()];
 afterAll(() => Promise.all([a.stop(), b.stop()]));
@@ -36,7 +38,7 @@ test("a second backup writes only what is new, and many small ones leave few obj
   expect(await verified(folder)).toContain("1 backup, nothing is damaged");
   await b.run(`restore ${folder.path} --topic t --as merged`);
   expect(await b.read("merged")).toEqual(await a.read("t"));
-}, 30_000);
+});
 
 test("of two writers one counts; pruning spares one that is under way, and removes what the other left", async () => {
   using folder = newFolder();

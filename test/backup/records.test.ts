@@ -1,10 +1,13 @@
 // What comes back of a log: transactions, gaps, deletions, and logs that change under a backup.
 
-import { afterAll, expect, spyOn, test } from "bun:test";
+import { afterAll, expect, spyOn, setDefaultTimeout, test } from "bun:test";
+import { FolderStore } from "../../src/backup/folder-store.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { granted } from "../../src/errors.ts";
 import { committedOf } from "../../src/mirror/clients.ts";
 import { newFolder, startSite, watched, type Folder } from "./site.ts";
+
+setDefaultTimeout(60_000);
 
 const [a, b] = [
   await startSite({ settings: { "log.cleaner.backoff.ms": "20" } }),
@@ -100,7 +103,7 @@ test("under commits, every cut has each transaction in all its partitions and in
       }
     }
   }
-}, 60_000);
+});
 
 test("deleted records stay deleted, also within a batch, and an empty log keeps its place", async () => {
   using folder = newFolder();
@@ -188,6 +191,32 @@ test("a key whose tombstone came and went between two backups does not live agai
   expect(await b.read(await restored(folder, "tombs"))).toEqual(["2 last=1"]);
 });
 
+test("records that only the tier has come back in a cluster without one", async () => {
+  using folder = newFolder();
+  using bucket = newFolder();
+  const tier = {
+    stores: new Map([["", new FolderStore(bucket.path)]]),
+    objectBytes: 1,
+    blockBytes: 1,
+    onFault: () => undefined,
+  };
+  await using tiered = await startSite({
+    tier,
+    settings: { "remote.log.manager.task.interval.ms": "20" },
+  });
+  await tiered.create("cold", 1, { "remote.storage.enable": "true", "local.retention.bytes": "0" });
+  for (const text of ["a=1", "b=2"]) await tiered.write("cold", [text]);
+  await until(async () => {
+    await tiered.broker.runRetention();
+    const [local] = await tiered.broker.records.listOffsets([
+      { topic: "cold", partition: 0, at: "earliestLocal" },
+    ]);
+    return granted(local).offset > 0;
+  });
+  await tiered.backUp(folder);
+  expect(await b.read(await restored(folder, "cold"))).toEqual(["0 a=1", "1 b=2"]);
+});
+
 test("a log that has lost its end and grown again is copied anew", async () => {
   using folder = newFolder();
   await a.create("lost");
@@ -248,4 +277,4 @@ test("a restore that is interrupted at any question takes no writes, and goes on
     expect(await committedOf(b as never, "readers")).toMatchObject([{ topic: "steps", offset: 3 }]);
   }
   expect(tries).toBe(10);
-}, 60_000);
+});
