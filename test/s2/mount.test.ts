@@ -149,6 +149,15 @@ test("a client's small timestamps are found, and other doors' records are read",
   );
 });
 
+test("an append is not decided on an end that another door has moved", async () => {
+  await ask("POST /streams/m/records", { records: [{}] });
+  await node.send(node.admin, `POST /v1/topics/s2.${basin}.m/records`, {
+    records: [{ value: "" }],
+  });
+  const late = await ask("POST /streams/m/records", { records: [{}], match_seq_num: 1 });
+  expect(late["seq_num_mismatch"]).toBe(2);
+});
+
 test("a sweep deletes a stream that was empty for long enough, and no other", async () => {
   for (const name of ["empty", "written", "young"])
     await ask(`PUT /streams/e-${name}`, {
