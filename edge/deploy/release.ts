@@ -71,7 +71,10 @@ function sbomOf(
     licenses: [{ expression: manifest.license }],
     hashes: [{ alg: "SHA-256", content: sha256 }],
   };
-  const components = [bunPackage(platform), ...addons, ...packages].map(componentOf);
+  const components = Array.from(
+    new Set([bunPackage(platform), ...addons, ...packages]),
+    componentOf,
+  );
   const sbom = { bomFormat: "CycloneDX", specVersion: "1.6", version: 1, metadata: { component } };
   return `${JSON.stringify({ ...sbom, components }, null, 2)}\n`;
 }
