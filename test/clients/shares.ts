@@ -71,13 +71,16 @@ async function mixed(): Promise<void> {
   });
   const seen = { accepts: new Set<number>(), varies: new Set<number>(), http: new Set<number>() };
   const common = "VerifiableShareConsumer --topic jobs --group-id mixed --verbose";
-  const pattern = "--acknowledgement-mode sync --ack-pattern accept,release,renew,accept,reject";
-  const consumers = [start(common), start(`${common} ${pattern}`)];
-  for (const [at, own] of [seen.accepts, seen.varies].entries())
-    createInterface(consumers[at].stdout).on("line", (line) => {
+  const consume = (own: Set<number>, words: string) => {
+    const child = start(words);
+    createInterface(child.stdout).on("line", (line) => {
       const event = JSON.parse(line) as { name: string; value: string };
       if (event.name === "record_data") own.add(Number(event.value));
     });
+    return child;
+  };
+  const varying = `${common} --acknowledgement-mode sync --ack-pattern accept,release,accept,reject`;
+  const consumers = [consume(seen.accepts, common)];
   const stop = new AbortController();
   const work = async (): Promise<void> => {
     for (let ack: string[] = []; !stop.signal.aborted; await Bun.sleep(200)) {
@@ -105,6 +108,11 @@ async function mixed(): Promise<void> {
       return Object.values(seen).every((own) => [...own].filter((n) => n >= from).length >= 20);
     });
   };
+  // Java 4.4.0 was seen to wait for ever for the answer to a renewal when a node was killed: this one dies before any does.
+  const renewing = consume(seen.varies, `${varying},renew`);
+  await feed("one renews");
+  renewing.kill("SIGKILL");
+  consumers.push(consume(seen.varies, varying));
   for (const id of [1, 2, 3]) {
     await feed("all nodes run");
     await cluster.kill(id);
