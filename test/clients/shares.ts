@@ -50,7 +50,7 @@ async function configure(resourceName: string, values: Record<string, string>): 
 }
 
 interface Leased {
-  readonly value: number;
+  readonly value: string;
   readonly lease: string;
 }
 
@@ -59,6 +59,16 @@ async function lease(group: string, body: object): Promise<readonly Leased[]> {
   const init = { method: "POST", headers, body: JSON.stringify(body) };
   const answer = await cluster.fetch(`/v1/groups/${group}/lease`, init);
   return answer.ok ? ((await answer.json()) as { records: Leased[] }).records : [];
+}
+
+/** A VerifiableShareConsumer, whose records' values go into `own`. */
+function consume(own: Set<number>, words: string) {
+  const child = start(words);
+  createInterface(child.stdout).on("line", (line) => {
+    const event = JSON.parse(line) as { name: string; value: string };
+    if (event.name === "record_data") own.add(Number(event.value));
+  });
+  return child;
 }
 
 async function mixed(): Promise<void> {
@@ -71,14 +81,6 @@ async function mixed(): Promise<void> {
   });
   const seen = { accepts: new Set<number>(), varies: new Set<number>(), http: new Set<number>() };
   const common = "VerifiableShareConsumer --topic jobs --group-id mixed --verbose";
-  const consume = (own: Set<number>, words: string) => {
-    const child = start(words);
-    createInterface(child.stdout).on("line", (line) => {
-      const event = JSON.parse(line) as { name: string; value: string };
-      if (event.name === "record_data") own.add(Number(event.value));
-    });
-    return child;
-  };
   const varying = `${common} --acknowledgement-mode sync --ack-pattern accept,release,accept,reject`;
   const consumers = [consume(seen.accepts, common)];
   const stop = new AbortController();
@@ -86,7 +88,7 @@ async function mixed(): Promise<void> {
     for (let ack: string[] = []; !stop.signal.aborted; await Bun.sleep(200)) {
       const asked = { topics: ["jobs"], maxRecords: 5, waitMs: 1_000, ack };
       const records = await lease("mixed", asked).catch(() => []);
-      for (const { value } of records) seen.http.add(value);
+      for (const { value } of records) seen.http.add(Number(value));
       ack = records.map((one) => one.lease);
     }
   };
