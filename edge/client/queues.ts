@@ -48,6 +48,8 @@ export interface Worked {
 }
 
 const pollMs = 20_000;
+/** While a handler works, however short `idleMs` is. */
+const busyPollMs = 250;
 
 /** Works until `signal` aborts, or until nothing has come for `idleMs`. It outlasts nodes that are away and waits for topics
  *  that are not there yet; it rejects with the RivuletError of any other refusal. */
@@ -64,7 +66,8 @@ export async function lease(
   try {
     while (!isStopped()) {
       await worker.room();
-      const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, idleIn())));
+      const waitMsMin = worker.inHand > 0 ? busyPollMs : 0;
+      const waitMs = Math.ceil(Math.max(waitMsMin, Math.min(pollMs, idleIn())));
       const count = await worker
         .lease(Math.max(1, maxRecords - worker.inHand), waitMs)
         .catch((thrown: unknown) => worker.outlast(thrown));

@@ -3,7 +3,7 @@
 // A subscription has no ACLs of its own. DESCRIBE on its group shows it; who may read its group and its topics may change it;
 // to everybody else it is not there. Left to others: all that it does (src/push).
 
-import { topicNameFault, isInternalTopic } from "../../src/cluster/topic-names.ts";
+import { topicNameFault } from "../../src/cluster/topic-names.ts";
 import { Fault, faultOf, refuse, type Refusal } from "../../src/errors.ts";
 import type { Guard, Push } from "../../src/push/push.ts";
 import type { Settings, Subscription } from "../../src/push/subscription.ts";
@@ -215,7 +215,7 @@ function settingsFault(name: string, { topics, retry, deadLetterTopic }: Setting
   if (topics.length === 0) return "topics must name at least one";
   if (retry.minMs > retry.maxMs) return "retry.minMs must not be above retry.maxMs";
   if (deadLetterTopic === null) return null;
-  if (topics.includes(deadLetterTopic) || isInternalTopic(deadLetterTopic))
+  if (topics.includes(deadLetterTopic) || deadLetterTopic.startsWith("__"))
     return "deadLetterTopic must be neither one of its topics nor an internal one";
   const topicFault = topicNameFault(deadLetterTopic);
   return topicFault === null ? null : `deadLetterTopic is no topic's name: ${topicFault}`;

@@ -254,7 +254,12 @@ export class LocalBroker implements Broker {
     const { host, journal, logs } = this.#parts;
     const { fault } = host.clock;
     const clock = fault === null ? [] : [`${fault}: nothing expires by it`];
-    return [...clock, ...damageWarning(journal), ...leaderlessWarning(logs.leaderless())];
+    return [
+      ...clock,
+      ...damageWarning(journal),
+      ...leaderlessWarning(logs.leaderless()),
+      ...this.#shares.warnings(),
+    ];
   }
 
   #unreadable(): string | null {

@@ -152,6 +152,8 @@ export interface ShareVerbs {
    *  unknown_topic_or_partition, overloaded (too many wait), unsupported_version (the cluster's level), and as
    *  coordinators do. */
   lease(request: LeaseRequest): Promise<Leased | Refusal>;
+  /** Makes the group and fixes where it begins the topics, as a first lease does, and touches no record. Refuses as lease(). */
+  begin(request: Pick<LeaseRequest, "groupId" | "topics" | "from">): Promise<Done>;
   /** Each by itself; on any node. Cost: one write for each partition, shared with whoever settles meanwhile. */
   settle(request: SettleRequest): Promise<Settled | Refusal>;
   /** Of the partitions that the group has begun, by topic and partition. Refuses group_id_not_found. */

@@ -71,6 +71,8 @@ export class Delivery {
       while (this.#goesOn && this.#parts.quietMs() > 0) await this.#rest(this.#parts.quietMs());
       const outcome = this.#goesOn ? await this.#parts.send(this.#records, attempt) : null;
       if (outcome === null || outcome.attempt.status === 410) break;
+      // A node that stops cuts its requests off: that is not the target's failure, and must not be a record's last.
+      if (outcome.attempt.status === null && this.#over.signal.aborted) break;
       const works = outcome.attempt.status === 207;
       await this.#decide(outcome);
       if (this.#records.length === 0) break;

@@ -83,7 +83,7 @@ export class Push {
 
   /** Makes or replaces it, with the caller as its owner. `secret`: of a new one alone. */
   async put(wanted: Wanted, guard: Guard) {
-    const { world, security, secrets, outbound, showOf } = this.#parts;
+    const { world, broker, security, secrets, outbound, showOf } = this.#parts;
     const { name, settings, caller } = wanted;
     showOf(settings);
     const url = new URL(wanted.url);
@@ -91,7 +91,8 @@ export class Push {
     if (forbidden !== null) throw new Fault("invalid_request", forbidden);
     const existing = (await this.#log.current()).get(name);
     if (existing !== undefined) guard(existing);
-    await this.#begin(wanted);
+    const { group: groupId, topics } = settings;
+    granted(await (await broker.shares()).begin({ groupId, topics, from: wanted.from }));
     const id = Buffer.from(world.randomBytes(12)).toString("base64url");
     const secret = wanted.secret ?? newSecret(world);
     const owner = ownerFrom(security, caller);
@@ -188,29 +189,6 @@ export class Push {
     const { problem, acknowledged, givenUp, attempts } =
       this.#drivers.historyOf(name) ?? new History();
     return { problem, acknowledged, givenUp, attempts };
-  }
-
-  /** A first lease makes the group, or finds it of another kind, and fixes where it begins before the caller hears of it. */
-  async #begin({ settings: { group: groupId, topics, ordered }, from }: Wanted): Promise<void> {
-    const { broker } = this.#parts;
-    const shares = await broker.shares();
-    const partitions = topics.reduce(
-      (sum, topic) => sum + (broker.topics.named(topic)?.partitions ?? Infinity),
-      0,
-    );
-    const hasBegun = async (): Promise<boolean> => {
-      const progress = await shares.progress(groupId);
-      const begun = progress.ok ? progress.partitions : [];
-      return begun.filter(({ topic }) => topics.includes(topic)).length >= partitions;
-    };
-    const one = { groupId, topics, from, order: ordered, maxRecords: 1, maxBytes: 1 };
-    for (const waitMs of [0, 200, 1_000, 5_000]) {
-      const { records } = granted(await shares.lease({ ...one, waitMs }));
-      const settlements = records.map(({ lease }) => ({ lease, type: "return" }) as const);
-      if (records.length > 0) await shares.settle({ groupId, settlements });
-      if (from === "earliest" || (await hasBegun())) return;
-    }
-    throw new Fault("request_timed_out", "Cannot begin at the end: a partition has no leader");
   }
 
   #change<After extends Subscription | null>(

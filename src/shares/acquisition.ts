@@ -26,6 +26,8 @@ export class Acquisition {
   readonly acquired: AcquiredRecords[] = [];
   /** Of their offsets. */
   count = 0;
+  /** It has ended records that were not done: those of their keys that it kept back may go in another walk. */
+  hasFreedKeys = false;
   readonly #partition: SharePartition;
   readonly #wish: Wish;
   /** For each key the first offset that is not done. */
@@ -60,7 +62,9 @@ export class Acquisition {
 
   /** The log has nothing to deliver between the last offset that was named and `end`. */
   pass(end: number): void {
+    const { size } = this.#partition.slots;
     this.#partition.pass(this.#cursor, end);
+    if (this.#partition.slots.size < size) this.#freed();
     this.#cursor = Math.max(this.#cursor, end);
   }
 
@@ -78,9 +82,15 @@ export class Acquisition {
     const slot = isNew ? partition.add(offset) : partition.slots.get(offset);
     if (slot?.state !== "available") return false;
     if (key !== undefined) slot.key = key;
-    if (!this.#mayHave(offset, slot) || !partition.acquire(offset, this.#wish, now)) return false;
-    this.#note(offset, slot.count);
-    return true;
+    if (!this.#mayHave(offset, slot)) return false;
+    const isLeased = partition.acquire(offset, this.#wish, now);
+    if (isLeased) this.#note(offset, slot.count);
+    else this.#freed();
+    return isLeased;
+  }
+
+  #freed(): void {
+    this.hasFreedKeys = this.#wish.order === "key";
   }
 
   #mayHave(offset: number, { state, key }: Slot): boolean {

@@ -54,7 +54,9 @@ interface Exchanges {
     answer: { readonly state: Snapshot | null };
   };
   write: {
-    request: Place & SavedProgress & { readonly stateEpoch: number; readonly leaderEpoch: number };
+    request: Place &
+      SavedProgress &
+      Pick<Snapshot, "stateEpoch" | "leaderEpoch" | "createTimestamp">;
     answer: object;
   };
   set: { request: { readonly offsets: readonly StartOffset[] }; answer: object };
@@ -177,7 +179,9 @@ function write(request: StateRequest<"write">, { states }: At): Outcome {
   const before = states.get(nameOf(key))?.value;
   if (before !== undefined && before.leaderEpoch > leaderEpoch)
     return { answer: laterLeader(leaderEpoch, before) };
-  if (before?.stateEpoch !== request.stateEpoch || before.leaderEpoch !== leaderEpoch) {
+  // A state that was deleted counts its epochs from 1 again.
+  const isSame = before?.createTimestamp === request.createTimestamp;
+  if (!isSame || before.stateEpoch !== request.stateEpoch || before.leaderEpoch !== leaderEpoch) {
     const detail = `Cannot write for group ${groupId}: its offsets were set anew, or deleted`;
     return { answer: refuse("fenced_state_epoch", detail) };
   }

@@ -122,6 +122,20 @@ test("lease() hands back what throws, gives up what is rejected, and lets go of 
   expect((await broker.waitFor(`${queue.group}.dead`, 1))[0].value).toBe("rejected");
 });
 
+test("lease() with a short idleMs does not ask without a pause while a handler works", async () => {
+  const queue = await queueOf("a");
+  const waits: number[] = [];
+  const gate = Promise.withResolvers<void>();
+  const counting = connect(broker.url);
+  const asking = counting.ask.bind(counting);
+  counting.ask = (request) => {
+    if (request.path.endsWith("/lease") && waits.push(request.waitMs!) === 2) gate.resolve();
+    return asking(request);
+  };
+  await lease(counting, { ...queue, concurrency: 2, idleMs: 0 }, () => gate.promise);
+  expect(waits[1]).toBeGreaterThan(0);
+});
+
 test("leaseOnce() has settled all of its records when it resolves", async () => {
   const queue = await queueOf("a", "b", "c");
   const seen: unknown[] = [];

@@ -1,8 +1,13 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { Webhook } from "standardwebhooks";
+import { Delivery } from "../../src/push/delivery.ts";
+import { Slots } from "../../src/push/slots.ts";
+import type { Settings } from "../../src/push/subscription.ts";
+import type { Outcome } from "../../src/push/target.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { until } from "../world/real-time.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 import { allowLoopback, ask, startReceiver, status, type Answering } from "./receiver.ts";
 
 setDefaultTimeout(60_000);
@@ -70,6 +75,38 @@ test("the standardwebhooks library accepts a delivery, and both secrets while on
   expect([one.secret, second].map(accepts)).toEqual([true, true]);
   const third = await rotate({ keepMs: 0 }, "c");
   expect([one.secret, second, third].map(accepts)).toEqual([false, false, true]);
+});
+
+test("storing a subscription gives up no record, however often it has changed hands", async () => {
+  const [group, topics] = ["handed", ["handed"]];
+  await broker.createTopic(group);
+  await broker.send(group, [{ value: "a" }]);
+  const { records } = await ask(broker, `POST /v1/groups/${group}/lease`, { topics });
+  await ask(broker, `POST /v1/groups/${group}/nack`, { leases: [records[0].lease] });
+  await ask(broker, `PATCH /v1/groups/${group}/configs`, { "share.delivery.count.limit": 1 });
+  await using one = await subscribe([], { group, topics });
+  await one.done();
+  expect(one.receiver.values()).toEqual(["a"]);
+});
+
+test("a request that the node's own stop cuts off is not the last attempt", async () => {
+  const settled: string[] = [];
+  const delivery: Delivery = new Delivery({
+    world: new VirtualWorld(1),
+    settings: { ordered: "none", retry: { attempts: 1, ...quick } } as Settings,
+    lanes: new Slots(1),
+    leaseMs: () => 6_000,
+    quietMs: () => 0,
+    send() {
+      delivery.stop();
+      return Promise.resolve({ attempt: { status: null } } as Outcome);
+    },
+    settle: (all) => Promise.resolve(settled.push(...all.map(({ type }) => type)) > 0),
+    decided: () => undefined,
+  });
+  delivery.add([{ topic: "t", partition: 0, offset: 0, lease: "l", text: "", failures: 0 }], 6_000);
+  await delivery.run([]);
+  expect(settled).toEqual(["return"]);
 });
 
 test("a retry is the same message, whatever was written meanwhile, and heeds Retry-After", async () => {

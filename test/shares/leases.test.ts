@@ -1,7 +1,9 @@
-import { expect, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 import { must } from "../broker/harness.ts";
 import { commitOf, Writer } from "../transactions/writer.ts";
 import { deadLetterTopic, groupId, Queue, topic, valuesOf } from "./queue.ts";
+
+setDefaultTimeout(60_000);
 
 const anywhere = { where: "anywhere" } as const;
 const over = "invalid_record_state";

@@ -47,8 +47,9 @@ function begun(hasTopic = (): boolean => true) {
   ask({ kind: "begin", ...place, startOffsets: [5] });
   const open = (leaderEpoch: number, more = {}) =>
     ask({ kind: "open", ...place, leaderEpoch, endOffset: 100, isConfirmed: false, ...more });
+  const createTimestamp = Date.UTC(2026, 0) + trial.now;
   const write = (leaderEpoch: number, stateEpoch: number) => {
-    const progress = { startOffset: 7, stateBatches: [batch(9, 20)] };
+    const progress = { createTimestamp, startOffset: 7, stateBatches: [batch(9, 20)] };
     return ask({ kind: "write", ...place, leaderEpoch, stateEpoch, ...progress });
   };
   return { trial, ask, open, write };
@@ -63,6 +64,16 @@ test("a leader writes nothing behind its successor's first read, or behind new o
   expect(open(1)).toMatchObject({ code: "fenced_leader_epoch" });
   ask({ kind: "set", groupId: "g", offsets: [{ ...place, startOffset: 0 }] });
   expect(write(2, 3)).toMatchObject({ code: "fenced_state_epoch" });
+});
+
+test("a write that comes late does not count for a group that was deleted and has begun anew", () => {
+  const { trial, ask, open, write } = begun();
+  open(1);
+  trial.pass(1);
+  ask({ kind: "delete", groupId: "g", topicIds: null });
+  ask({ kind: "begin", ...place, startOffsets: [0] });
+  expect(open(1)).toMatchObject({ state: { stateEpoch: 2 } });
+  expect(write(1, 2)).toMatchObject({ code: "fenced_state_epoch" });
 });
 
 test("a partition that a recovery has set back is read again from where it ends", () => {

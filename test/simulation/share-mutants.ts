@@ -44,8 +44,8 @@ export const shareMutants: readonly Mutant[] = [
   {
     id: "shares: a record is archived though its dead letter failed",
     file: "src/broker/shares/led-share.ts",
-    find: ".catch(() => 0)",
-    replace: ".catch(() => letters.length)",
+    find: "    return 0;",
+    replace: "    return letters.length;",
     test: leases,
   },
   {
@@ -79,8 +79,8 @@ export const shareMutants: readonly Mutant[] = [
   {
     id: "shares: a write from before new offsets counts",
     file: "src/shares/state-machine.ts",
-    find: "before?.stateEpoch !== request.stateEpoch || before.leaderEpoch !== leaderEpoch",
-    replace: "before === undefined",
+    find: " || before.stateEpoch !== request.stateEpoch || before.leaderEpoch !== leaderEpoch",
+    replace: "",
     test: "test/shares/state.test.ts",
   },
 ];

@@ -5,7 +5,7 @@
 //    \_________________________________________________________/
 //
 // Promise: the first partition is drawn by lot, so none starves; a quiet one is not asked; a partition without a leader holds
-// up the others for a moment at most. Left to others: being woken (waits.ts), what the leader does (led-shares.ts).
+// up the others for a moment at most, and a silent leader uses up a tenth of their leases at most. Left to others: being woken (waits.ts), what the leader does (led-shares.ts).
 
 import { codes, type Refusal } from "../../errors.ts";
 import type { ShareConfigs } from "../../groups/share/share-configs.ts";
@@ -20,7 +20,8 @@ import { unknownPartition } from "../unknown-names.ts";
 import type { Waiter } from "../wait-room.ts";
 import type { KnownGroups } from "./known-groups.ts";
 import { bytesOf, countOf } from "./led-shares.ts";
-import { keyOf, type Ask, type Demand, type Taken } from "./share-calls.ts";
+import { keyOf, type Answer, type Ask, type Demand, type Taken } from "./share-calls.ts";
+import { acknowledge } from "./settling.ts";
 import type { Wait, Waits } from "./waits.ts";
 
 /** How long an election is waited for in one round, and a leader's answer, ms. */
@@ -30,6 +31,8 @@ const answerMs = 10_000;
 const laterMs = 500;
 /** Rounds that follow at once where leaders were elsewhere. */
 const movesMax = 3;
+/** The part of a lease for which further leaders are waited for, once there are records. */
+const patience = 0.1;
 
 export interface AcquiringParts {
   readonly world: World;
@@ -57,6 +60,8 @@ export interface Acquired {
   readonly partitions: readonly (Place & { readonly outcome: Taken | Refusal })[];
   readonly leaseMs: number;
 }
+
+type Told = Answer<"acquire"> | Refusal;
 
 /** One partition of the request. */
 interface Source extends Omit<Wait, "order"> {
@@ -176,12 +181,23 @@ export class Acquiring {
     const byLeader = Map.groupBy(due, (source) => this.#leaderOf(source));
     // Begun in any case: others may always have enough.
     const electing = (byLeader.get(null) ?? []).map((source) => this.#elect(source));
+    let timer: Timer | null = null;
+    const late = Promise.withResolvers<null>();
     for (const [leader, sources] of byLeader) {
       const maxRecords = demand.maxRecords - this.#records;
       const maxBytes = demand.maxBytes - this.#bytes;
-      if (leader !== null && maxRecords > 0 && maxBytes > 0)
-        await this.#ask(leader, sources, { ...demand, maxRecords, maxBytes });
+      if (leader === null || maxRecords <= 0 || maxBytes <= 0) continue;
+      if (this.#records > 0)
+        timer ??= this.#parts.world.setTimer(demand.leaseMs * patience, () => late.resolve(null));
+      const asking = this.#ask(leader, sources, { ...demand, maxRecords, maxBytes });
+      const answer = await Promise.race([asking, late.promise]);
+      if (answer === null) {
+        void asking.then((tooLate) => this.#handBack(sources, tooLate, demand));
+        break;
+      }
+      this.#heard(leader, sources, answer);
     }
+    timer?.cancel();
     if (this.#partitions.length === 0) await Promise.all(electing);
   }
 
@@ -200,7 +216,7 @@ export class Acquiring {
     if (typeof found !== "number") this.#refused(source, found);
   }
 
-  async #ask(leader: number, sources: readonly Source[], demand: Demand): Promise<void> {
+  #ask(leader: number, sources: readonly Source[], demand: Demand): Promise<Told> {
     const { ask, waits } = this.#parts;
     for (const source of sources) {
       source.state = "asked";
@@ -210,8 +226,23 @@ export class Acquiring {
     const { groupId } = this.#wanted;
     const asked = { groupId, places: sources.map(({ place }) => place), demand };
     const question = { kind: "acquire", ...asked, waits: this.#waiter !== null } as const;
-    const answer = await ask(leader, question, answerMs);
-    if (answer.ok) waits.heard(leader, answer.process);
+    return ask(leader, question, answerMs);
+  }
+
+  /** Nobody has seen these records: it was no delivery. */
+  async #handBack(sources: readonly Source[], answer: Told, { holder }: Demand): Promise<void> {
+    const partitions = (answer.ok ? answer.outcomes : []).flatMap((taken, at) => {
+      const acks = (taken.ok ? taken.acquired : []).map(({ firstOffset, lastOffset }) => {
+        return { holder, first: firstOffset, last: lastOffset, type: "return" } as const;
+      });
+      return acks.length === 0 ? [] : { ...sources[at].place, acks };
+    });
+    const { groupId, where } = this.#wanted;
+    await acknowledge(this.#parts, { groupId, where, partitions, isAtomic: false });
+  }
+
+  #heard(leader: number, sources: readonly Source[], answer: Told): void {
+    if (answer.ok) this.#parts.waits.heard(leader, answer.process);
     for (const [at, source] of sources.entries()) {
       const outcome = answer.ok ? answer.outcomes.at(at) : answer;
       if (outcome?.ok === true) this.#took(source, outcome);

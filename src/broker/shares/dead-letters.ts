@@ -30,15 +30,17 @@ export interface Origin {
   readonly partition: number;
   readonly log: PartitionLog;
   readonly copiesRecord: boolean;
+  /** The topic that the letters go to. */
+  readonly target: string;
 }
 
-/** Writes the first of the letters, which are for one topic and by offset, in one batch; how many. Throws why not. */
+/** Writes the first of the letters, which are by offset, in one batch; how many. Throws why not. */
 export async function writeDeadLetters(
   parts: LetterParts,
   origin: Origin,
   letters: readonly DeadLetter[],
 ): Promise<number> {
-  const target = granted(await parts.admin.forWrite(letters[0].topic));
+  const target = granted(await parts.admin.forWrite(origin.target));
   const roomBytes = Math.min(batchBytesMax, target.maxMessageBytes) - batchHeaderBytes;
   const timestamp = parts.world.now();
   const records: NewRecord[] = [];

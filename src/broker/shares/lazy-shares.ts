@@ -20,6 +20,7 @@ export class LazyShares {
   readonly #parts: BrokerParts;
   readonly #plain: GroupVerbs;
   #service: Promise<ShareService> | null = null;
+  #loaded: ShareService | null = null;
 
   constructor(parts: BrokerParts) {
     this.#parts = parts;
@@ -38,9 +39,17 @@ export class LazyShares {
   open(): Promise<ShareService> {
     this.#service ??= import("./share-service.ts").then(
       (loaded) =>
-        new loaded.ShareService({ ...this.#parts, groups: this.#plain, counters: this.counters }),
+        (this.#loaded = new loaded.ShareService({
+          ...this.#parts,
+          groups: this.#plain,
+          counters: this.counters,
+        })),
     );
     return this.#service;
+  }
+
+  warnings(): readonly string[] {
+    return this.#loaded?.warnings() ?? [];
   }
 
   close(): void {

@@ -5,7 +5,7 @@
 // Promise: an acknowledgement is answered when it is committed; a record is archived when its dead letter is; at rest there is
 // no timer. Left to others: which there are, and who waits where (led-shares.ts).
 
-import { refuse, type Refusal } from "../../errors.ts";
+import { refusalOf, refuse, type Refusal } from "../../errors.ts";
 import { readEnd } from "../../partition/append.ts";
 import type { Partition } from "../../partition/partition.ts";
 import {
@@ -40,6 +40,8 @@ export interface Whose extends Place {
   readonly log: PartitionLog;
   /** Tells a node that there may be something to lease. */
   readonly tell: (nodeId: number) => void;
+  /** Why dead letters wait, for a person; null: none does. */
+  readonly warn: (warning: string | null) => void;
   readonly dropped: () => void;
 }
 
@@ -96,8 +98,8 @@ export class LedShare {
     this.#whose = whose;
     this.#partition = new SharePartition(state);
     const { groupId, topicId, partition } = whose;
-    const { stateEpoch, leaderEpoch } = state;
-    const fence = { groupId, topicId, partition, stateEpoch, leaderEpoch };
+    const { stateEpoch, leaderEpoch, createTimestamp } = state;
+    const fence = { groupId, topicId, partition, stateEpoch, leaderEpoch, createTimestamp };
     this.#writer = new StateWriter({
       world: parts.world,
       partition: this.#partition,
@@ -150,6 +152,7 @@ export class LedShare {
     this.#isOver = true;
     this.#timer?.timer.cancel();
     this.#stopHearing();
+    this.#whose.warn(null);
     this.#whose.dropped();
     this.#tellAll();
   }
@@ -228,17 +231,31 @@ export class LedShare {
 
   /** A batch for each topic. False: none could be written. */
   async #writeSome(all: readonly DeadLetter[]): Promise<boolean> {
-    const origin = { ...this.#whose, copiesRecord: this.#demand?.copiesRecord ?? true };
     let isAnyWritten = false;
-    for (const [, letters] of Map.groupBy(all, ({ topic }) => topic)) {
-      const written = await writeDeadLetters(this.#parts, origin, letters).catch(() => 0);
+    for (const [topic, letters] of Map.groupBy(all, (letter) => letter.topic)) {
+      const written = await this.#writeTo(topic, letters);
       for (const { offset } of letters.slice(0, written)) this.#partition.archive(offset);
       this.#parts.counters.share_dead_letters_total += written;
       if (written === 0) this.#parts.counters.share_dead_letter_failures_total += 1;
       else isAnyWritten = true;
     }
+    if (isAnyWritten) this.#whose.warn(null);
     this.#offer();
     void this.#writer.save();
     return isAnyWritten;
+  }
+
+  /** How many were written. What their own topic refuses goes to the one that the group names by now: a wrong one can be mended. */
+  async #writeTo(own: string, letters: readonly DeadLetter[]): Promise<number> {
+    const origin = { ...this.#whose, copiesRecord: this.#demand?.copiesRecord ?? true };
+    for (const target of new Set([own, this.#demand?.deadLetterTopic || own])) {
+      try {
+        return await writeDeadLetters(this.#parts, { ...origin, target }, letters);
+      } catch (thrown) {
+        const warning = `The share group ${origin.groupId} cannot write dead letters of ${origin.topic} to ${target}: ${refusalOf(thrown).detail}`;
+        if (!this.#isOver) this.#whose.warn(warning);
+      }
+    }
+    return 0;
   }
 }

@@ -16,6 +16,7 @@ import { keyOf, type Answer, type Question, type Taken } from "./share-calls.ts"
 const sharesMax = 100_000;
 /** What nobody has used for so long goes, ms. */
 const idleMs = 300_000;
+const warningsMax = 5;
 
 interface Entry {
   readonly groupId: string;
@@ -35,6 +36,8 @@ export class LedShares {
   readonly #process: string;
   readonly #entries = new Map<string, Entry>();
   readonly #news = new Map<number, News>();
+  /** By share partition. */
+  readonly #warnings = new Map<string, string>();
   #sweep: Timer | null = null;
 
   constructor(parts: LedParts & { readonly nodeId: number }, tellHere: (key: string) => void) {
@@ -45,12 +48,12 @@ export class LedShares {
 
   async acquire(from: number, question: Question<"acquire">): Promise<Answer<"acquire">> {
     const { groupId, places, demand, waits } = question;
-    const opening = places.map((place) => this.#open(groupId, place));
+    // All before the first is leased from: an opening may wait for an election, and leases would run out meanwhile.
+    const shares = await Promise.all(places.map((place) => this.#open(groupId, place)));
     const outcomes: (Taken | Refusal)[] = [];
     let { maxRecords, maxBytes } = demand;
-    for (const one of opening) {
+    for (const share of shares) {
       if (maxRecords <= 0 || maxBytes <= 0) break;
-      const share = await one;
       const left = { ...demand, maxRecords, maxBytes };
       const taken = share.ok ? await share.acquire(left, waits ? from : null) : share;
       outcomes.push(taken);
@@ -97,6 +100,11 @@ export class LedShares {
     return { ok: true, keys, process: this.#process };
   }
 
+  /** Why dead letters wait; some of the reasons, where there are many. */
+  warnings(): readonly string[] {
+    return [...new Set(this.#warnings.values().take(warningsMax))];
+  }
+
   /** Those of one group; null: all. */
   drop(groupId: string | null): void {
     for (const [key, entry] of this.#entries) {
@@ -127,6 +135,8 @@ export class LedShares {
       topic: this.#parts.topics.byId(place.topicId)?.name ?? "",
       log,
       tell: (nodeId) => this.#tell(nodeId, key),
+      warn: (text) =>
+        void (text === null ? this.#warnings.delete(key) : this.#warnings.set(key, text)),
       dropped: () => void (isOwn() && this.#entries.delete(key)),
     }).then((share) => {
       if (share.ok && isOwn()) entry.share = share;

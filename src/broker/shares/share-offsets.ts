@@ -62,7 +62,24 @@ export async function setOffsets(
   parts.known.forget(groupId);
   const used = await parts.known.use(groupId, topics);
   if ("ok" in used) return used;
-  return await whileEmpty(parts, groupId, () => askState(parts, { kind: "set", groupId, offsets }));
+  const within = await withinLogs(parts, offsets);
+  if ("ok" in within) return within;
+  const request = { kind: "set", groupId, offsets: within } as const;
+  return await whileEmpty(parts, groupId, () => askState(parts, request));
+}
+
+/** An offset beyond the end would pass over what is written until the group's next lease. */
+async function withinLogs(parts: OffsetsParts, offsets: readonly StartOffset[]) {
+  const wanted = offsets.map(({ topicId, partition }) => {
+    return { topic: parts.topics.byId(topicId)?.name ?? "", partition, at: "latest" } as const;
+  });
+  const ends = await parts.offsets.list(wanted, { isolation: "uncommitted" });
+  const within: StartOffset[] = [];
+  for (const [at, end] of ends.entries()) {
+    if (!end.ok) return end;
+    within.push({ ...offsets[at], startOffset: Math.min(offsets[at].startOffset, end.offset) });
+  }
+  return within;
 }
 
 export function deleteOffsets(

@@ -91,6 +91,16 @@ export class ShareService implements ShareVerbs {
     }
   }
 
+  readonly begin: ShareVerbs["begin"] = async ({ groupId, topics: names, from }) => {
+    const { topics, known } = this.#parts;
+    const missing = names.find((name) => topics.byName(name) === null);
+    const refusal = this.#refusal() ?? (missing === undefined ? null : unknownTopic(missing));
+    if (refusal !== null) return refusal;
+    known.forget(groupId);
+    const used = await known.use(groupId, new Set(names.map((name) => topics.byName(name)!)), from);
+    return "ok" in used ? used : { ok: true };
+  };
+
   async settle({ groupId, settlements, allows }: SettleRequest): Promise<Settled | Refusal> {
     const refusal =
       this.#refusal() ??
@@ -170,6 +180,10 @@ export class ShareService implements ShareVerbs {
     this.#parts.known.forget(question.groupId);
     if (question.what === "offsets") this.#led.drop(question.groupId);
     return { ok: true };
+  }
+
+  warnings(): readonly string[] {
+    return this.#led.warnings();
   }
 
   close(): void {

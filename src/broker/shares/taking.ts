@@ -35,13 +35,15 @@ export class Taking {
   isCutShort = false;
   readonly #parts: TakingParts;
   readonly #demand: Demand;
-  readonly #walk: Acquisition;
+  readonly #partition: SharePartition;
   readonly #batches: Uint8Array[] = [];
+  #walk: Acquisition;
   #bytes = 0;
 
   constructor(parts: TakingParts, partition: SharePartition, demand: Demand) {
     this.#parts = parts;
     this.#demand = demand;
+    this.#partition = partition;
     partition.pass(partition.startOffset, parts.log.bounds().logStartOffset);
     this.#walk = new Acquisition(partition, demand);
   }
@@ -50,12 +52,19 @@ export class Taking {
   async run(): Promise<Taken | Refusal> {
     try {
       let reads = 0;
-      while (reads < readsMax && (await this.#readOn())) reads += 1;
+      while (reads < readsMax && ((await this.#readOn()) || this.#beginsAnew())) reads += 1;
       this.isCutShort = reads === readsMax;
     } catch (thrown) {
       if (this.#walk.count === 0) return refusalOf(thrown);
     }
     return { ok: true, batches: this.#batches, acquired: this.#walk.acquired };
+  }
+
+  /** Else a waiter would be told that there is nothing, and nothing would wake it. */
+  #beginsAnew(): boolean {
+    if (this.#walk.count > 0 || !this.#walk.hasFreedKeys) return false;
+    this.#walk = new Acquisition(this.#partition, this.#demand);
+    return true;
   }
 
   get #isFull(): boolean {

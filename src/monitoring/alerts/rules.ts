@@ -216,8 +216,8 @@ export const rules: readonly Rule[] = [
     meaning:
       "The records that it has given up are not lost: they stay in its lag until they are written.",
     steps: [
-      "`rivulet groups list` shows the share groups, and `rivulet groups configs GROUP` the dead-letter topic of each.",
-      "Create that topic if it is missing. If it has a schema, that may refuse the records.",
+      "`rivulet status` at the node says which group, which topic, and why.",
+      "Create that topic if it is missing, mend what it refuses, or name another: the letters that wait go there.",
     ],
   },
   {

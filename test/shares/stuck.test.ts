@@ -1,0 +1,75 @@
+// Ways in which a record was passed over, held back, or handed out when its lease was over.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { must } from "../broker/harness.ts";
+import { deadLetterTopic, groupId, Queue, topic } from "./queue.ts";
+
+setDefaultTimeout(60_000);
+
+test("an offset beyond the end is the end as it is now: what is written later is delivered", async () => {
+  const queue = await Queue.of();
+  await queue.send(["a"]);
+  const { topicId } = queue.broker.topics.named(topic)!;
+  const shares = await queue.broker.shares();
+  const offsets = [{ topicId, partition: 0, startOffset: 100 }];
+  must(await queue.cluster.until(shares.setOffsets(groupId, offsets)));
+  await queue.send(["b"]);
+  expect(await queue.values()).toEqual(["b"]);
+});
+
+test("a key goes on at once when its first record turns out to be compacted away, or spent", async () => {
+  const configs = { "cleanup.policy": "compact", "max.compaction.lag.ms": "100" };
+  const queue = await Queue.of({ configs, settings: { "log.cleaner.backoff.ms": "500" } });
+  await queue.send(["x:1"]);
+  await queue.settle(await queue.lease({ order: "key" }), { type: "nack", delayMs: 20_000 });
+  await queue.send(["x:2"]);
+  expect(await queue.values({ order: "key", waitMs: 25_000 })).toEqual(["x:2"]);
+
+  const plain = await Queue.of();
+  await plain.send(["x:1", "x:2"]);
+  await plain.settle(await plain.lease({ order: "key" }), { type: "nack" });
+  expect(await plain.values({ order: "key", deliveryLimit: 1 })).toEqual(["x:2"]);
+});
+
+test("the node says why dead letters wait, and they follow the group to another topic", async () => {
+  const queue = await Queue.of();
+  const keyed = { name: "keyed", configs: { "cleanup.policy": "compact" } };
+  must(await queue.cluster.until(queue.broker.topics.create(keyed)));
+  must(await queue.configure({ "errors.deadletterqueue.topic.name": "keyed" }));
+  await queue.send(["no key"]);
+  await queue.settle(await queue.lease(), { type: "reject" });
+  await queue.pass(1_000);
+  const { warnings } = queue.broker.status();
+  must(await queue.configure({ "errors.deadletterqueue.topic.name": deadLetterTopic }));
+  await queue.lease({ waitMs: 11_000 });
+  expect(await queue.deadLetters()).toMatchObject([{ value: "no key" }]);
+  expect(warnings.join()).toMatch(/group workers .* to keyed: .*key/);
+  expect(queue.broker.status().warnings).toEqual([]);
+});
+
+test("a leader that is silent does not use up the leases that another has given", async () => {
+  const queue = await Queue.of({ nodes: 3, partitions: 2 });
+  const { cluster } = queue;
+  for (const partition of [0, 1]) {
+    const { nodeId, broker } = cluster.leaderOf(topic, partition)!;
+    const moving = () => broker.cluster.transferLeadership({ topic, partition }, partition + 1);
+    if (nodeId !== partition + 1) must(await cluster.until(moving()));
+  }
+  await queue.lease({ waitMs: 2_000 });
+  // Which leader is asked first is drawn by lot.
+  for (const value of ["a", "b", "c"]) {
+    await queue.send([value], 0);
+    await queue.send([value], 1);
+    cluster.network.clog(3, 1);
+    cluster.world.setTimer(400, () => cluster.network.unclog(3, 1));
+    const first = await queue.lease({ leaseMs: 200 });
+    const shares = await cluster.broker(2).shares();
+    const settlements = first.map(({ lease }) => ({ lease, type: "ack" }) as const);
+    const { outcomes } = must(await cluster.until(shares.settle({ groupId, settlements })));
+    expect(outcomes).toEqual(first.map(() => null));
+    await queue.pass(1_000);
+    const rest = await queue.lease();
+    await queue.settle(rest, { type: "ack" });
+    expect([...first, ...rest].map(({ deliveryCount }) => deliveryCount)).toEqual([1, 1]);
+  }
+});
