@@ -13,11 +13,22 @@ export interface LastBackup {
 
 export const lastBackupChange = (last: LastBackup) => facts.put("backup", JSON.stringify(last));
 
+function lastBackup(security: Pick<Security, "rows">): LastBackup | null {
+  const fact = security.rows(facts).get("backup");
+  return fact === undefined ? null : (JSON.parse(fact) as LastBackup);
+}
+
+/** Not one that was taken by hand to another location: nobody would hear any more that the scheduled ones have stopped. */
+export function takesOver(security: Pick<Security, "rows">, next: LastBackup): boolean {
+  const { everyMs = null, location } = lastBackup(security) ?? {};
+  return everyMs === null || next.everyMs !== null || next.location === location;
+}
+
 /** None before the first backup. It is overdue from two intervals on: one may be under way. */
 export function backupSamples(security: Pick<Security, "rows" | "world">) {
-  const fact = security.rows(facts).get("backup");
-  if (fact === undefined) return [];
-  const { location, takenAt, everyMs } = JSON.parse(fact) as LastBackup;
+  const last = lastBackup(security);
+  if (last === null) return [];
+  const { location, takenAt, everyMs } = last;
   const ageMs = Math.max(0, security.world.now() - takenAt);
   const overdueMs = everyMs === null ? 0 : Math.max(0, ageMs - 2 * everyMs);
   const labels = { backup: location };

@@ -1,7 +1,8 @@
 // The backups in one location, a bucket or a folder, which is trusted with nothing.
 //
-// Promise: nothing is written twice; what is read has passed its checksums. Every method throws Fault: tier_unavailable where
-// the store fails, storage_damaged where something is missing or wrong. Left to others: the layout (manifest.ts).
+// Promise: nothing is written twice, and nothing that could not be read back; what is read has passed its checksums. Every method
+// throws Fault: tier_unavailable where the store fails, storage_damaged where something is missing or wrong.
+// Left to others: the layout (manifest.ts).
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault, granted } from "../errors.ts";
@@ -99,6 +100,7 @@ export class Archive {
 
   async addObject(object: PlacedObject, bytes: Uint8Array): Promise<void> {
     const key = objectKey(object);
+    orderedBatches(bytes, object);
     if (!(await this.#create(key, bytes))) throw this.#damaged(key, "other bytes lie there");
   }
 
@@ -111,6 +113,7 @@ export class Archive {
         "policy_violation",
         "The backup has too many objects: divide it by --topic, over several locations",
       );
+    decodeManifest(bytes);
     // Its number is free also when another's backup of that number was pruned already.
     const isNewest = ((await this.numbers()).at(-1) ?? 0) < number;
     if (isNewest && (await this.#create(manifestKey(number), bytes))) return;

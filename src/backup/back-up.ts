@@ -1,7 +1,7 @@
 // One backup: a cut, what is new up to it, and last the manifest.
 //
 // Promise: until the manifest is written, no backup has changed; of two runs at once, one counts. A location holds the backups
-// of one cluster, so an empty cluster that took a lost one's place cannot push that one's out.
+// of one cluster, so an empty cluster that took a lost one's place cannot push that one's out; nor can a part push out the whole.
 
 import { Fault } from "../errors.ts";
 import { objectName } from "../tier/object-format.ts";
@@ -38,7 +38,7 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
   const { world, cluster, archive } = parts;
   const numbers = await archive.numbers();
   const number = (numbers.at(-1) ?? 0) + 1;
-  await checkOwner(parts, numbers);
+  await checkOwner(parts, numbers, wish);
   const writer = Buffer.from(world.randomBytes(8)).toString("hex");
   let serial = 0;
   const nameFor = (firstOffset: number) =>
@@ -57,6 +57,11 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
     cut = await cluster.ask("cut", wish);
     copied = await copyTopics(copyParts, cut, copied.topics);
   }
+  if (copied.torn !== null)
+    throw new Fault(
+      "request_timed_out",
+      `Cannot copy ${copied.torn}: it is compacted faster, and a transaction might be there in part. Raise its min.compaction.lag.ms`,
+    );
   const manifest = {
     ...cut,
     number,
@@ -73,10 +78,19 @@ const ignoresConditions =
   "This store ignores If-None-Match, so nothing keeps two backups apart: never run two at once";
 
 /** By the newest summary that can be read. */
-async function checkOwner({ archive, cluster }: BackupParts, numbers: readonly number[]) {
+async function checkOwner(
+  { archive, cluster }: BackupParts,
+  numbers: readonly number[],
+  wish: BackupWish,
+) {
   for (const number of numbers.toReversed()) {
     const summary = await archive.summary(number).catch(damageOf);
     if (summary instanceof Fault) continue;
+    if (summary.selection === "all" && wish.topics.length > 0)
+      throw new Fault(
+        "invalid_request",
+        `${archive.name} holds backups of all topics, and restoring and pruning go by the newest. Give one with --topic a location of its own`,
+      );
     if (summary.clusterId === cluster.clusterId) return;
     const detail = `${archive.name} holds the backups of cluster ${summary.clusterId}, and this is ${cluster.clusterId}. Give it a location of its own`;
     throw new Fault("wrong_cluster", detail);
@@ -110,16 +124,18 @@ async function usable(
   );
 }
 
-/** `overtaken`: in words, what has changed under the copy; a later cut mends it. */
+/** `overtaken`: in words, what has changed under the copy; a later cut mends it. `torn`: a topic that is of no use before that. */
 async function copyTopics(parts: CopyParts, cut: Answer<"cut">, base: readonly SavedTopic[]) {
   const before = new Map(base.map(({ topicId, partitions }) => [topicId, partitions]));
   const overtaken = new Set<string>();
+  const torn = new Set<string>();
   const places = cut.topics.flatMap((topic) => topic.partitions.map((_, at) => ({ topic, at })));
   const saved = await inLanes(places, async ({ topic, at }) => {
     const copy = new PartitionCopy(parts, topic, at);
     const partition = await copy.save(before.get(topic.topicId)?.[at]).catch(nullIfGone);
     if (partition === null) overtaken.add(`${topic.name} is left out: it was deleted meanwhile`);
-    if (copy.wasCompacted)
+    if (copy.mayBeTorn) torn.add(topic.name);
+    if (copy.wasCompacted || copy.mayBeTorn)
       overtaken.add(
         `${topic.name} may lack keys that were written while it was copied: it is compacted faster`,
       );
@@ -131,7 +147,7 @@ async function copyTopics(parts: CopyParts, cut: Answer<"cut">, base: readonly S
       ? { name, topicId, factor, configs, defaults, partitions }
       : [];
   });
-  return { topics, overtaken: [...overtaken] };
+  return { topics, overtaken: [...overtaken], torn: [...torn].at(0) ?? null };
 }
 
 function nullIfGone(thrown: unknown): null {

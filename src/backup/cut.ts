@@ -1,6 +1,6 @@
 // The cut: where a backup ends in every partition, with the groups' offsets and the access rules of that moment.
 //
-//   hold commits --> wait for the markers of those decided --> groups' offsets --> ends --> release --> was the hold unbroken?
+//   hold commits --> wait for the markers of those decided --> groups' offsets --> ends, the schemas' last --> release --> was the hold unbroken?
 //
 // Promise: a transaction that is committed below the ends is so in all its partitions, and so are the offsets that it has
 // committed; no group stands beyond its log. A caller that may not read all it asks for is refused, never given a part.
@@ -21,7 +21,7 @@ import { facts } from "../security/auth-mode.ts";
 import type { AnswerOf } from "../transactions/requests.ts";
 import { sleep } from "../world.ts";
 import { requireAuth, savedAccess } from "./access.ts";
-import { lastBackupChange } from "./age.ts";
+import { lastBackupChange, takesOver } from "./age.ts";
 import { savedGroups, withConfigs } from "./groups.ts";
 import { isSelected, type Answer, type CutTopic, type Question } from "./protocol.ts";
 import { savedStreams } from "./durable-streams.ts";
@@ -43,12 +43,18 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
       "cluster_authorization_failed",
       "--with-credentials needs alter on the cluster",
     );
-  granted(await broker.cluster.catchUp());
   const look = async () => {
+    // Each time: the last transaction before the hold may have written to a topic that is new.
+    granted(await broker.cluster.catchUp());
     const { topics, notes } = selected(asked, question);
     const groups = await savedGroups(asked, new Set(topics.map(({ name }) => name)));
     const takenAt = world.now();
-    return { takenAt, groups, notes, topics: await mapBounded(topics, (one) => cutOf(asked, one)) };
+    const cutsOf = (some: readonly TopicState[] = []) =>
+      mapBounded(some, (one) => cutOf(asked, one));
+    const kinds = Map.groupBy(topics, ({ name }) => name === schemasTopic);
+    const others = await cutsOf(kinds.get(false));
+    // Last, or a record could name a schema that the backup lacks, and whose id would be given anew.
+    return { takenAt, groups, notes, topics: [...(await cutsOf(kinds.get(true))), ...others] };
   };
   // Logs that sleep hold their elections now, while nobody waits.
   await look();
@@ -81,7 +87,7 @@ export async function finish(asked: Asked, question: Question<"finish">): Promis
     takenAt: Math.min(question.takenAt, world.now()),
     everyMs: question.everyMs,
   };
-  granted(await security.change([lastBackupChange(last)]));
+  if (takesOver(security, last)) granted(await security.change([lastBackupChange(last)]));
   security.audit.changed(caller, "backup.finish", last);
   return {};
 }

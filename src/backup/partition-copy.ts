@@ -47,6 +47,8 @@ interface Range {
 export class PartitionCopy {
   /** Compaction has been at what was read, perhaps for the sake of a record beyond the cut, which this copy lacks. */
   wasCompacted = false;
+  /** Compaction may have taken a transaction that was open at the cut for committed since, and so the tail may have a part of it. */
+  mayBeTorn = false;
   readonly #parts: CopyParts;
   readonly #place: Pick<Question<"read">, "topic" | "topicId" | "partition">;
   readonly #cut: CutTopic["partitions"][number];
@@ -79,6 +81,7 @@ export class PartitionCopy {
     ];
     const rest = { from: Math.max(stable, this.#start), end };
     const tail = await this.#store(this.#committed(rest, await this.#uncommittedIn(rest)));
+    this.mayBeTorn = this.#isCompacted && tail.length > 0 && !(await this.#beginsOpen(rest));
     const start = Math.min(this.#start, end);
     const isKept = ({ nextOffset }: SavedObject) => nextOffset > start;
     return {
@@ -133,6 +136,14 @@ export class PartitionCopy {
     return found;
   }
 
+  /** Whether the first open transaction is still one. Compaction goes from the front, so it has not been at the others either. */
+  async #beginsOpen({ end }: Range): Promise<boolean> {
+    const { stable } = this.#cut;
+    for await (const { batches } of this.#pages({ from: stable, end }, "uncommitted"))
+      return batches.some((one) => baseOffsetAt(one, 0) === stable && isTransactionData(one));
+    return false;
+  }
+
   /** Batches as an object holds them. `dropped` null: the range is stable, and the node tells what was aborted. */
   async *#committed(
     range: Range,
@@ -153,6 +164,7 @@ export class PartitionCopy {
   }
 
   async *#pages({ from, end }: Range, isolation: Question<"read">["isolation"]) {
+    let lastBaseOffset = -1;
     for (let offset = from; offset < end;) {
       const page = await this.#parts.cluster.ask("read", { ...this.#place, offset, isolation });
       if (page.batches.length === 0) offset = this.#start = page.logStartOffset;
@@ -160,7 +172,10 @@ export class PartitionCopy {
       for (const batch of splitBatches(page.batches)) {
         if (offset >= end) break;
         if (this.#isCompacted && lacksRecords(batch, offset)) this.wasCompacted = true;
-        if (baseOffsetAt(batch, 0) < end) batches.push(batch);
+        const baseOffset = baseOffsetAt(batch, 0);
+        // It comes again if the replica before had compacted its last records away, and this one has not.
+        if (baseOffset > lastBaseOffset && baseOffset < end) batches.push(batch);
+        lastBaseOffset = baseOffset;
         offset = nextOffsetAt(batch, 0);
       }
       yield { batches, aborted: page.aborted };

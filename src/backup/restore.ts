@@ -122,7 +122,9 @@ export async function planRestore(
     rows,
     added: await addRows(cluster, rows, { isDryRun: true }),
     notes: [
-      ...(isWhole ? manifest.notes : []),
+      ...manifest.notes.filter(
+        (note) => isWhole || wanted.some(({ name }) => note.startsWith(`${name} `)),
+      ),
       ...topics.flatMap(({ notes }) => notes),
       ...cautions.flatMap(([holds, words]) => (holds ? words : [])),
     ],

@@ -40,8 +40,9 @@ export async function begin(
     const state = stateOf(there, wanted.origin);
     const ends = state === "begun" && !isDryRun ? await endsOf(asked, there) : [];
     const from = isBeingRestored(there) && there.owner!.originId.split(" ")[1];
-    const notes =
-      state === "taken" && from ? [`it is half restored from the backup of ${from}`] : [];
+    // "The newest" and "--until 1d" mean another backup by now.
+    const goOn = `it is half restored from another backup; to go on with that: --until ${from}`;
+    const notes = state === "taken" && from ? [goOn] : [];
     return { state, ends, notes };
   }
   const { wish, notes } = await fitted(asked, wanted);

@@ -25,7 +25,8 @@ export async function findBackup(archive: Archive, until: number | null): Promis
   throw new Fault("resource_not_found", detail);
 }
 
-/** Reads every object of these backups, each once. Yields for each backup what is damaged, in words. */
+/** Reads every object of these backups, each once. Yields for each backup what is damaged, in words; nothing for one that
+ *  was pruned meanwhile, as `backup --follow --keep` does beside a long verify. */
 export async function* verify(
   archive: Archive,
   numbers: readonly number[],
@@ -33,12 +34,9 @@ export async function* verify(
 ): AsyncGenerator<{ readonly number: number; readonly damage: readonly string[] }> {
   /** Of the backup before: no older one shares an object that it lacks. */
   let known = new Map<string, string | null>();
-  for (const number of numbers) {
+  const damageIn = async (number: number): Promise<readonly string[]> => {
     const manifest = await archive.manifest(number).catch(damageOf);
-    if (manifest instanceof Fault) {
-      yield { number, damage: [manifest.message] };
-      continue;
-    }
+    if (manifest instanceof Fault) return [manifest.message];
     const found = await inLanes(manifest.topics.flatMap(objectsOf), async (object) => {
       const claim = JSON.stringify(object);
       if (known.has(claim)) return [claim, known.get(claim)!] as const;
@@ -47,7 +45,11 @@ export async function* verify(
       return [claim, read instanceof Fault ? read.message : null] as const;
     });
     known = new Map(found);
-    yield { number, damage: found.flatMap(([, damage]) => damage ?? []) };
+    return found.flatMap(([, damage]) => damage ?? []);
+  };
+  for (const number of numbers) {
+    const damage = await damageIn(number);
+    if (damage.length === 0 || (await archive.numbers()).includes(number)) yield { number, damage };
   }
 }
 

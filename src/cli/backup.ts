@@ -98,17 +98,20 @@ export async function verifyBackups(call: Invocation): Promise<number> {
   const meter = meterOf(call, "Read");
   const said = new Set<string>();
   const damaged: number[] = [];
+  let backups = 0;
   for await (const { number, damage } of verify(archive, numbers, meter.add)) {
+    backups += 1;
     if (damage.length > 0) damaged.push(number);
     for (const words of damage) if (!said.has(words)) say(call, words);
     for (const words of damage) said.add(words);
   }
   const { words, bytes } = meter.end();
+  if (backups === 0) throw new Failure("What was to be verified has been pruned meanwhile");
   const verdict =
     damaged.length === 0
-      ? `${plural(numbers.length, "backup")}, nothing is damaged. ${words}`
-      : `Damaged: backup ${damaged.join(", ")} of ${numbers.length}. The next one is whole with: rivulet backup --full`;
-  await tell(call, { backups: numbers.length, bytes, damaged, damage: [...said] }, verdict);
+      ? `${plural(backups, "backup")}, nothing is damaged. ${words}`
+      : `Damaged: backup ${damaged.join(", ")} of ${backups}. The next one is whole with: rivulet backup --full`;
+  await tell(call, { backups, bytes, damaged, damage: [...said] }, verdict);
   return damaged.length === 0 ? 0 : 1;
 }
 

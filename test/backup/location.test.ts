@@ -3,9 +3,11 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { backupSamples } from "../../src/backup/age.ts";
 import { Archive, storeAt } from "../../src/backup/archive.ts";
+import type { Cluster } from "../../src/backup/cluster-client.ts";
 import { encodeManifest, manifestKey, type Manifest } from "../../src/backup/manifest.ts";
-import { prune } from "../../src/backup/upkeep.ts";
+import { prune, verify } from "../../src/backup/upkeep.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { newFolder, patience, startSite, watched, type Folder } from "./site.ts";
 
@@ -181,4 +183,67 @@ test("a bucket: a write whose answer is lost counts once, and a store without co
   expect(await a.backUp({ archive })).toMatchObject({ number: 1, notes: [] });
   heedsConditions = false;
   expect((await a.backUp({ archive })).notes.join()).toContain("ignores If-None-Match");
+});
+
+test("a backup that is pruned while it is verified is not called damaged", async () => {
+  using folder = newFolder();
+  for (let i = 0; i < 3; i += 1) await a.backUp(folder, { isFull: true });
+  const found = [];
+  for await (const one of verify(folder.archive, [1, 2, 3], () => undefined)) {
+    found.push(one);
+    await prune(folder.archive, { before: Infinity, isDryRun: false });
+  }
+  expect(found).toEqual([1, 3].map((number) => ({ number, damage: [] })));
+});
+
+test("what could not be read back is not written", async () => {
+  using folder = newFolder();
+  const manifest = await a.backUp(folder);
+  const twice = { ...manifest, number: 2, topics: [...manifest.topics, ...manifest.topics] };
+  expect(await folder.archive.addManifest(twice).catch(String)).toContain("a topic twice");
+  const rotting: Cluster = {
+    ...a.cluster,
+    async ask(verb, question) {
+      const answer = await a.cluster.ask(verb, question);
+      if ("batches" in answer) answer.batches[100] ^= 1;
+      return answer;
+    },
+  };
+  expect(await a.backUp(folder, { isFull: true }, rotting).catch(String)).toContain("CRC");
+  expect(await folder.archive.numbers()).toEqual([1]);
+});
+
+test("a backup of some topics does not take the place of a backup of all", async () => {
+  using folder = newFolder();
+  await a.backUp(folder, { topics: ["t"] });
+  await a.backUp(folder);
+  expect((await a.run(`backup ${folder.path} --topic t --keep 0s`)).err).toContain(
+    "Give one with --topic a location of its own",
+  );
+  expect(await folder.archive.numbers()).toEqual([1, 2]);
+});
+
+test("a backup by hand to another location leaves the schedule watched", async () => {
+  using scheduled = newFolder();
+  using other = newFolder();
+  await a.backUp(scheduled, { everyMs: 60_000 });
+  await a.backUp(other);
+  expect(backupSamples(a.security)[0].labels.backup).toBe(scheduled.path);
+  await a.backUp(scheduled);
+  await a.backUp(other);
+  expect(backupSamples(a.security)[0].labels.backup).toBe(other.path);
+});
+
+test("a restore that was interrupted says how to go on when there is a newer backup", async () => {
+  using folder = newFolder();
+  await a.backUp(folder);
+  const [object] = folder.objects();
+  const line = `restore ${folder.path} --topic t --as resumed`;
+  flip(object, 7);
+  await b.run(line);
+  flip(object, 7);
+  await a.backUp(folder);
+  const [until] = /--until \S+Z/.exec((await b.run(line)).err)!;
+  expect((await b.run(`${line} ${until}`)).code).toBe(0);
+  expect(await b.read("resumed")).toEqual(await a.read("t"));
 });

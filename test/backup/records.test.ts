@@ -1,6 +1,7 @@
 // What comes back of a log: transactions, gaps, deletions, and logs that change under a backup.
 
 import { afterAll, expect, spyOn, setDefaultTimeout, test } from "bun:test";
+import type { Cluster } from "../../src/backup/cluster-client.ts";
 import { FolderStore } from "../../src/backup/folder-store.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { granted } from "../../src/errors.ts";
@@ -277,4 +278,68 @@ test("a restore that is interrupted at any question takes no writes, and goes on
     expect(await committedOf(b as never, "readers")).toMatchObject([{ topic: "steps", offset: 3 }]);
   }
   expect(tries).toBe(10);
+});
+
+test("a transaction that was open at the cut, and is committed and compacted before it is read, is not torn", async () => {
+  using folder = newFolder();
+  await a.create("torn", 2, eager);
+  const end = await a.begin("torn", "both=1", [0, 1]);
+  let isDue = true;
+  const racing = watched(a.cluster, async (verb) => {
+    if (verb !== "compare" || !isDue) return;
+    isDue = false;
+    await end("commit");
+    for (const text of ["k=old", "k=new", "last=1"]) await a.write("torn", [text]);
+    await until(async () => !(await a.read("torn")).includes("2 k=old"));
+  });
+  await a.backUp(folder, { topics: ["torn"] }, racing);
+  const copy = await restored(folder, "torn");
+  expect([(await b.read(copy))[0], await b.read(copy, 1)]).toEqual(["0 both=1", ["0 both=1"]]);
+});
+
+test("a batch that comes from a replica that has compacted its end away, and again from another, is kept once", async () => {
+  using folder = newFolder();
+  await a.create("twice", 1, { "cleanup.policy": "compact" });
+  await a.create("twice-compacted");
+  await a.write("twice-compacted", ["a=1"]);
+  for (const texts of [["a=1", "b=old"], ["b=new"]]) await a.write("twice", texts);
+  const compacted = {
+    topic: "twice-compacted",
+    topicId: a.broker.topics.named("twice-compacted")!.topicId,
+  };
+  const moving: Cluster = {
+    ...a.cluster,
+    ask: (verb, question) =>
+      a.cluster.ask(
+        verb,
+        "offset" in question && question.offset === 0 ? { ...question, ...compacted } : question,
+      ),
+  };
+  await a.backUp(folder, { topics: ["twice"] }, moving);
+  expect(await b.read(await restored(folder, "twice"))).toEqual(["0 a=1", "2 b=new"]);
+});
+
+test("no record is in a backup without the schemas that were there before it", async () => {
+  using folder = newFolder();
+  await using site = await startSite();
+  await site.create("typed");
+  const register = (subject: string) =>
+    site.send(site.admin, `POST /compat/registry/subjects/${subject}/versions`, {
+      schema: JSON.stringify({ type: "fixed", name: subject, size: 1 }),
+    });
+  await register("first");
+  const ask = site.broker.records.currentBounds.bind(site.broker.records);
+  let written = 0;
+  using _busy = spyOn(site.broker.records, "currentBounds").mockImplementation(
+    async (topic, ...more) => {
+      if (topic === "typed") {
+        await register(`s${(written += 1)}`);
+        await site.write("typed", [`s${written}=1`]);
+      }
+      return await ask(topic, ...more);
+    },
+  );
+  const { topics } = await site.backUp(folder);
+  const ends = Object.fromEntries(topics.map(({ name, partitions }) => [name, partitions[0].end]));
+  expect(ends).toEqual({ typed: written, _schemas: (await site.read("_schemas")).length });
 });

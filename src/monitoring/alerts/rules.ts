@@ -201,7 +201,7 @@ export const rules: readonly Rule[] = [
     steps: [
       "See whether the backup command still runs, and read what it says.",
       "Take one by hand, with the same `--every`: `rivulet backup s3://BUCKET/PREFIX --every 10m`.",
-      "If backups were ended on purpose, take a last one without `--every`.",
+      "If backups were ended on purpose, take a last one to the same location without `--every`.",
     ],
   },
   {
