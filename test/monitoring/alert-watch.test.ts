@@ -21,6 +21,10 @@ class Watches {
   readonly older = new Set<number>();
   /** They are reached, and their answers come too late. */
   readonly slow = new Set<number>();
+  /** Their samples throw. */
+  readonly broken = new Set<number>();
+  /** The rule whose alerts the receiver does not take. */
+  refused = "";
   hasWebhook = true;
   isAlertmanager = false;
 
@@ -35,6 +39,7 @@ class Watches {
   async start(nodeId: number): Promise<void> {
     const send = (alerts: readonly Alert[]): Promise<string | null> => {
       if (this.walledIn.has(nodeId)) return Promise.resolve("no route");
+      if (alerts.some(({ name }) => name === this.refused)) return Promise.resolve("413");
       const told = alerts.map(({ key, endsAt }) => `${endsAt === null ? "+" : "-"}${key.trim()}`);
       this.heard.push(told.join(", "));
       return Promise.resolve(null);
@@ -76,6 +81,7 @@ class Watches {
   }
 
   #samplesOf(own: number): readonly Sample[] {
+    if (this.broken.has(own)) throw new Error("no samples");
     const instance = `node ${own}`;
     const peers = this.#peersOf(own);
     const values = {
@@ -186,4 +192,29 @@ test("without a webhook no timer runs before somebody looks, nor long after", as
   expect(await watch.alerts()).toMatchObject([{ name: "DiskFull", state: "firing" }]);
   await watches.world.run(61 * minute);
   expect(watches.world.timers).toBe(0);
+});
+
+test("a speaker that cannot evaluate the rules leaves the call to one that can", async () => {
+  const watches = await Watches.start();
+  watches.broken.add(1);
+  watches.fullDisks.add(3);
+  expect(await watches.hears(5 * minute)).toEqual(["+DiskFull node 3"]);
+});
+
+test("Alertmanager is reminded also while a node keeps answering late", async () => {
+  const watches = await Watches.start((one) => (one.isAlertmanager = true));
+  watches.fullDisks.add(2);
+  await watches.hears(minute);
+  for (let round = 0; round < 48; round += 1) {
+    if (!watches.slow.delete(3)) watches.slow.add(3);
+    await watches.world.run(5_000);
+  }
+  expect(watches.heard.length).toBeGreaterThan(1);
+});
+
+test("each rule has calls of its own, so one that the receiver refuses holds up no other", async () => {
+  const watches = await Watches.start((one) => (one.refused = "DiskFull"));
+  watches.fullDisks.add(2);
+  watches.kill(3);
+  expect(await watches.hears(5 * minute)).toEqual(["+NodeDown 3"]);
 });

@@ -2,6 +2,7 @@
 
 export interface Notification {
   readonly text?: string;
+  readonly groupKey: string;
   readonly status: string;
   readonly alerts: readonly {
     readonly status: string;

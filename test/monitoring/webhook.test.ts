@@ -55,3 +55,17 @@ test("--send-test sends an alert and its end", async () => {
   expect((await runLine(`alerts --send-test --alert-webhook ${receiver.url}`)).code).toBe(0);
   expect(receiver.heard).toEqual(["firing RivuletTest", "resolved RivuletTest"]);
 });
+
+test("alerts that begin together and end apart are one incident, which the last one closes", async () => {
+  using receiver = new Receiver();
+  const webhook = new Webhook(receiver.url, systemWorld);
+  const other = { ...alert, key: "ConsumerBehind b", labels: { group: "b" } };
+  await webhook.send([alert, other], sender);
+  await webhook.send([{ ...alert, endsAt: 1 }], sender, [other]);
+  await webhook.send([{ ...other, endsAt: 2 }], sender);
+  webhook.close();
+  const { groupKey } = receiver.calls[0];
+  expect(receiver.calls).toMatchObject(
+    ["firing", "firing", "resolved"].map((status) => ({ status, groupKey })),
+  );
+});

@@ -3,7 +3,7 @@
 //   each round:  ask every node that is reached for its samples and its book  ->  evaluate  ->  the speaker tells what is new
 //
 // The speaker is the node with a webhook that has watched longest, of those that answer: it needs no controller and no majority,
-// knows for how long a condition has held, and is not displaced by a node that comes back. One whose calls fail steps back.
+// knows for how long a condition has held, and is not displaced by a node that comes back. One whose calls or rounds fail steps back.
 // Promise: an alert is told at least once. It is told twice if the speaker dies within a round of telling it, if a call arrives
 // and its answer does not, or if nodes cannot hear each other. Each side of a split network tells what it sees.
 
@@ -19,7 +19,7 @@ export const roundMs = 5_000;
 const answerKeptMs = 30_000;
 /** Two whole rounds. */
 const calmMs = 1.5 * roundMs;
-/** After a call that failed, other nodes go first for so long. */
+/** After a call or a round that failed, other nodes go first for so long. */
 const stepBackMs = 60_000;
 /** Alertmanager forgets after five minutes. */
 const repeatMs = 60_000;
@@ -63,6 +63,12 @@ interface Answer {
   readonly at: number;
   /** None has come in this round. */
   isLate: boolean;
+}
+
+/** What the webhook is to hear: what has begun or ended, and what Alertmanager would forget. */
+interface Due {
+  readonly news: readonly Alert[];
+  readonly repeated: readonly Alert[];
 }
 
 export class AlertWatch {
@@ -146,6 +152,7 @@ export class AlertWatch {
     do {
       const next = sleep(world, roundMs);
       await this.#round(evaluation).catch((cause: unknown) => {
+        this.#failedAt = world.monotonic();
         if (!this.#isClosed) log("warn", "Cannot evaluate the alert rules", { cause });
       });
       afterRound();
@@ -173,11 +180,18 @@ export class AlertWatch {
     this.#shown.note(this.#told.firing, now);
     this.#shown.note(this.#shown.news(round), now);
     const news = this.#told.news(round);
-    if (this.#maySpeak(reports, news) && !this.#isSending) void this.#tell(news);
+    const due = { news, repeated: this.#repeated() };
+    if (this.#maySpeak(reports, due) && !this.#isSending) void this.#tell(due);
+  }
+
+  #repeated(): readonly Alert[] {
+    const { world, webhook } = this.#parts;
+    const isDue = webhook?.isAlertmanager && world.monotonic() - this.#sentAt >= repeatMs;
+    return isDue ? this.#told.firing : [];
   }
 
   /** While nodes come, go or answer late, two may take themselves for the speaker: wait for calm, but not for ever. */
-  #maySpeak(reports: readonly NodeReport[], news: readonly Alert[]): boolean {
+  #maySpeak(reports: readonly NodeReport[], { news, repeated }: Due): boolean {
     const { world, nodeId } = this.#parts;
     const now = world.monotonic();
     const speaker = speakerOf(reports);
@@ -185,7 +199,7 @@ export class AlertWatch {
     const isLate = [...this.#answers.values()].some(({ isLate }) => isLate);
     if (view !== this.#view || isLate) this.#calmSince = now;
     this.#view = view;
-    if (speaker !== nodeId || news.length === 0) this.#waitingSince = now;
+    if (speaker !== nodeId || news.length + repeated.length === 0) this.#waitingSince = now;
     if (speaker !== nodeId) return false;
     return now - this.#calmSince >= calmMs || now - this.#waitingSince >= answerKeptMs;
   }
@@ -209,23 +223,41 @@ export class AlertWatch {
     );
   }
 
-  async #tell(news: readonly Alert[]): Promise<void> {
-    const { world, webhook, sender, log } = this.#parts;
-    if (webhook === null || this.#isClosed) return;
-    const repeats = webhook.isAlertmanager && world.monotonic() - this.#sentAt >= repeatMs;
-    const repeated = repeats ? this.#told.firing : [];
-    const alerts = new Map([...repeated, ...news].map((alert) => [alert.key, alert]));
-    if (alerts.size === 0) return;
+  /** A call for each rule: receivers make one incident of a call. */
+  async #tell({ news, repeated }: Due): Promise<void> {
+    const { world } = this.#parts;
+    const names = new Set([...news, ...repeated].map(({ name }) => name));
+    if (names.size === 0 || this.#isClosed) return;
+    const tellsAll = repeated.length === this.#told.firing.length;
     this.#isSending = true;
-    const why = await webhook.send([...alerts.values()], sender());
+    const whys = await Promise.all(
+      [...names].map((rule) => {
+        const isOfRule = ({ name }: Alert) => name === rule;
+        return this.#call({ news: news.filter(isOfRule), repeated: repeated.filter(isOfRule) });
+      }),
+    );
     this.#isSending = false;
-    if (why !== null) return this.#failed(why);
+    const why = whys.find((one) => one !== null);
+    if (why !== undefined) return this.#failed(why);
     this.#failedAt = -Infinity;
-    if (repeats) this.#sentAt = world.monotonic();
+    if (tellsAll) this.#sentAt = world.monotonic();
+  }
+
+  /** Of one rule. Resolves as Webhook.send() does. */
+  async #call({ news, repeated }: Due): Promise<string | null> {
+    const { world, webhook, sender, log } = this.#parts;
+    const byKey = new Map([...repeated, ...news].map((alert) => [alert.key, alert]));
+    const alerts = [...byKey.values()];
+    const still = this.#told.firing.filter(
+      ({ name, key }) => name === alerts[0].name && !byKey.has(key),
+    );
+    const why = await webhook!.send(alerts, sender(), still);
+    if (why !== null) return why;
     this.#told.note(news, world.now());
     for (const { name, summary, endsAt } of news)
       if (endsAt === null) log("warn", "An alert fires", { name, summary });
       else log("info", "An alert is resolved", { name, summary });
+    return null;
   }
 
   #failed(why: string): void {

@@ -40,11 +40,15 @@ export class Webhook {
     this.#outbound = new Outbound({ world, allowPrivate, signal: this.#closing.signal, timeoutMs });
   }
 
-  /** null: it has taken them; else why not. Never rejects. */
-  async send(alerts: readonly Alert[], sender: Sender): Promise<string | null> {
+  /** `alerts`: of one rule; `still`: its others that fire. null: it has taken them; else why not. Never rejects. */
+  async send(
+    alerts: readonly Alert[],
+    sender: Sender,
+    still: readonly Alert[] = [],
+  ): Promise<string | null> {
     const body = this.isAlertmanager
       ? alerts.map((alert) => postable(alert, sender))
-      : notification(alerts, sender);
+      : notification(alerts, sender, still);
     try {
       const headers = { "content-type": "application/json", ...credentialOf(this.#url) };
       const asked = { method: "POST", headers, body: JSON.stringify(body) };
@@ -85,8 +89,8 @@ function postable(alert: Alert, { clusterId, url }: Sender) {
   };
 }
 
-function notification(alerts: readonly Alert[], sender: Sender) {
-  const told = alerts.map((alert) => ({
+function notification(alerts: readonly Alert[], sender: Sender, still: readonly Alert[]) {
+  const told = [...alerts, ...still].map((alert) => ({
     status: alert.endsAt === null ? "firing" : "resolved",
     endsAt: "0001-01-01T00:00:00Z",
     ...postable(alert, sender),
@@ -96,12 +100,12 @@ function notification(alerts: readonly Alert[], sender: Sender) {
   return {
     text: textOf(alerts, sender),
     version: "4",
-    // Receivers close an incident by it: it must be the same when the same alerts end.
-    groupKey: hashOf(told.map(({ fingerprint }) => fingerprint).join()),
+    // Receivers keep one incident for it, until the status is "resolved": as with Alertmanager's group_by: [alertname].
+    groupKey: hashOf(`${sender.clusterId} ${alerts[0].name}`),
     truncatedAlerts: 0,
     status: told.some(({ status }) => status === "firing") ? "firing" : "resolved",
     receiver: "rivulet",
-    groupLabels: commonLabels,
+    groupLabels: { alertname: commonLabels["alertname"], cluster: sender.clusterId },
     commonLabels,
     commonAnnotations: shared(told.map(({ annotations }) => annotations)),
     externalURL: sender.url,
