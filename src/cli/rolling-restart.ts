@@ -1,6 +1,6 @@
 // rivulet cluster upgrade --each COMMAND: the operator's own command, node by node.
 //
-//   nobody is behind --> the node hands its leaderships over --> COMMAND --> it is back, nobody is behind --> in service
+//   nobody is behind --> the node hands its leaderships over, still nobody is behind --> COMMAND --> it is back, nobody is behind --> in service
 //
 // Promise: one node at a time, and none while another is down or behind; it stops at the first that does not come back. It
 // asks only --url, so a credential goes to no address that a node has named. It may be run again after any end.
@@ -24,7 +24,7 @@ const tellMs = 10_000;
 const answerMsMax = 15_000;
 /** Under load a follower nearly always lacks some entries; it is behind when it has lacked one for so long. */
 const behindMs = 2_000;
-/** Good looks in a row after a restart: the others take a moment to miss a node, and a new version may die soon. */
+/** Good looks in a row, which last longer than behindMs: the others take a moment to miss a node, and a new version may die soon. */
 const steadyLooks = 6;
 
 export class RollingRestart {
@@ -65,12 +65,13 @@ export class RollingRestart {
     // One that a person has drained stays so.
     const [during, after] = maintenance === "drain" ? drained : restarted;
     terminal.say(`Node ${nodeId}: hands its leaderships over`);
-    await this.#until(`Node ${nodeId} is not ready to stop`, async () => {
+    const notReady = `Node ${nodeId} is not ready to stop`;
+    await this.#until(notReady, async () => {
       const { pending } = await this.#client.maintenance(nodeId, during);
-      return pending > 0
-        ? `leaderships or replicas still to move: ${pending}`
-        : await this.#trouble();
+      return pending > 0 ? `leaderships or replicas still to move: ${pending}` : null;
     });
+    // In an idle cluster, the change of mode is the first entry that a node with a failed disk lacks.
+    await this.#until(notReady, () => this.#trouble(), steadyLooks);
     await this.#refuseNeeded(nodeId);
     terminal.say(`Node ${nodeId}: ${command}`);
     const failed = await runInShell(command, options.waitSeconds * 1_000);
@@ -106,6 +107,12 @@ export class RollingRestart {
     for await (const partition of this.#client.allPartitions()) {
       const trouble = this.#troubleOf(partitionName(partition), partition);
       if (trouble !== null) return trouble;
+      const voters = partition.members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
+      const learner = partition.assigned.find(
+        (id) => !voters.includes(id) && this.#counts({ nodeId: id }),
+      );
+      if (learner !== undefined)
+        return `node ${learner} does not vote in ${partitionName(partition)} yet`;
     }
     return null;
   }

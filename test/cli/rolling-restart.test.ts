@@ -22,13 +22,18 @@ const node = (nodeId: number, more: Partial<NodeRow> = {}): NodeRow => ({
   ...more,
 });
 
-const group = (lagMs: number) => ({ leader: 1, members: [{ nodeId: 2, lagMs }] });
+const group = (lagMs: number, voter = true) => ({
+  leader: 1,
+  members: [{ nodeId: 2, lagMs, voter }],
+});
 
 interface Play {
   /** Each is told what has happened so far: modes that were set, and commands that ran. */
   readonly nodes?: (story: string) => readonly NodeRow[];
   /** Of node 2, in a partition of the second page. */
   readonly lagMs?: (story: string) => number;
+  /** Of node 2, in all partitions. */
+  readonly isLearner?: (story: string) => boolean;
   /** The node without which a partition stops. */
   readonly needed?: number;
   readonly command?: string;
@@ -52,7 +57,14 @@ async function upgrade(play: Play, ...flags: readonly string[]) {
       "/v1/cluster/partitions": ({ url }) => {
         const isFirst = !url.includes("after=");
         const lagMs = isFirst ? 0 : (play.lagMs?.(story()) ?? 0);
-        const items = [{ topic: "t", partition: isFirst ? 0 : 1, ...group(lagMs) }];
+        const items = [
+          {
+            topic: "t",
+            partition: isFirst ? 0 : 1,
+            assigned: [2],
+            ...group(lagMs, !play.isLearner?.(story())),
+          },
+        ];
         return Response.json({ items, next: isFirst ? "t/0" : null });
       },
       "/v1/cluster/nodes/:id/maintenance": async (request) => {
@@ -132,4 +144,25 @@ test("only plain words are filled in", () => {
   const odd = ["a;b", "a b", "`a`", "$a", "a'", 'a"', "a\n", "-oProxyCommand", "*", "~", "", null];
   for (const region of odd) expect(() => commandFor("{region}", node(1, { region }))).toThrow();
   expect(() => commandFor("{host}", node(1, { peer: "-oa:1" }))).toThrow();
+});
+
+test.concurrent(
+  "no node is stopped while another, unnoticed in an idle cluster, takes no entries",
+  async () => {
+    let looks = 0;
+    // The change of mode is the first entry that it lacks, and a look is half a second.
+    const lagMs = (story: string) => (story === "" ? 0 : 500 * (looks += 1));
+    const { code, story } = await upgrade({ lagMs }, "--wait", "1");
+    expect({ code, story }).toEqual({ code: 1, story: "restart 2" });
+  },
+);
+
+test.concurrent("a replica that has caught up counts only once it votes", async () => {
+  const { err, story } = await upgrade(
+    { isLearner: (told) => told.includes("ran") },
+    "--wait",
+    "1",
+  );
+  expect(story).toBe("restart 2, ran host-2");
+  expect(err).toContain("node 2 does not vote in t-0");
 });
