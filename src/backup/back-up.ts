@@ -75,7 +75,7 @@ export async function backUp(parts: BackupParts, wish: BackupWish): Promise<Mani
 }
 
 const ignoresConditions =
-  "This store ignores If-None-Match, so nothing keeps two backups apart: never run two at once";
+  "This store ignores If-None-Match, or has no hard links, so nothing keeps two backups apart: never run two at once";
 
 /** By the newest summary that can be read. */
 async function checkOwner(

@@ -3,9 +3,13 @@
 // Promise: what was written is on the disk, and readable by its owner alone. A killed writer leaves a file that ends in .tmp.
 
 import { randomBytes } from "node:crypto";
+import type { PathLike } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
 import type { ByteRange, CreatingStore, KeyPage } from "../tier/object-store.ts";
+
+/** How FAT, shares and mounted buckets say that they have no hard links, or cannot flush a folder. */
+const unsupported = new Set<unknown>(["EPERM", "EINVAL", "ENOSYS", "ENOTSUP", "EOPNOTSUPP"]);
 
 export class FolderStore implements CreatingStore {
   readonly name: string;
@@ -18,10 +22,10 @@ export class FolderStore implements CreatingStore {
     await this.#write(key, bytes, rename);
   }
 
+  /** Without hard links it is put(), as in a bucket that ignores the condition. */
   async create(key: string, bytes: Uint8Array): Promise<boolean> {
     try {
-      // Unlike a rename, a link fails where the name is taken.
-      await this.#write(key, bytes, link);
+      await this.#write(key, bytes, linkOrRename);
       return true;
     } catch (thrown) {
       if (codeOf(thrown) === "EEXIST" && (thrown as { syscall?: string }).syscall === "link")
@@ -73,10 +77,24 @@ export class FolderStore implements CreatingStore {
     // Each folder on the way may be new.
     for (let folder = dirname(path); ; folder = dirname(folder)) {
       await using handle = await open(folder);
-      await handle.sync();
+      await handle.sync().catch(unlessUnsupported);
       if (folder === this.name) return;
     }
   }
+}
+
+/** Unlike a rename, a link fails where the name is taken. */
+async function linkOrRename(draft: PathLike, path: PathLike): Promise<void> {
+  try {
+    await link(draft, path);
+  } catch (thrown) {
+    unlessUnsupported(thrown);
+    await rename(draft, path);
+  }
+}
+
+function unlessUnsupported(thrown: unknown): void {
+  if (!unsupported.has(codeOf(thrown))) throw thrown;
 }
 
 const codeOf = (thrown: unknown): unknown => (thrown as { code?: unknown }).code;

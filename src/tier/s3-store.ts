@@ -35,8 +35,8 @@ const xmlBytesMax = 4 * 1024 * 1024;
 export class StoreRefusal extends Error {
   readonly status: number;
 
-  constructor(status: number, code: string) {
-    super(`the store answers ${status} ${code.slice(0, 100)}`.trim());
+  constructor(status: number, code: string, advice = "") {
+    super(`the store answers ${status} ${code.slice(0, 100)}`.trim() + advice);
     this.status = status;
   }
 }
@@ -46,6 +46,7 @@ export class S3Store implements CreatingStore {
   readonly #place: S3Place;
   /** One a day. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
+  #takesConditions = true;
 
   constructor(place: S3Place) {
     this.name = place.name;
@@ -58,20 +59,24 @@ export class S3Store implements CreatingStore {
     await this.#send(this.#pathOf(key), { method: "PUT", headers, body, signal });
   }
 
-  /** The store checks the bytes by their MD5. */
+  /** The store checks the bytes by their MD5. One that refuses the condition, as Backblaze's, is treated as if it ignored it. */
   async create(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<boolean> {
+    const isConditional = this.#takesConditions;
     const headers = {
       "content-type": "application/octet-stream",
       "content-md5": createHash("md5").update(bytes).digest("base64"),
-      "if-none-match": "*",
+      ...(isConditional ? { "if-none-match": "*" } : {}),
     };
     const body = bytes as Uint8Array<ArrayBuffer>;
     try {
       await this.#send(this.#pathOf(key), { method: "PUT", headers, body, signal });
       return true;
     } catch (thrown) {
-      if (thrown instanceof StoreRefusal && thrown.status === 412) return false;
-      throw thrown;
+      const status = thrown instanceof StoreRefusal ? thrown.status : null;
+      if (status === 412) return false;
+      if (status !== 501 || !isConditional) throw thrown;
+      this.#takesConditions = false;
+      return await this.create(key, bytes, signal);
     }
   }
 
@@ -113,8 +118,17 @@ export class S3Store implements CreatingStore {
     const [code = ""] = elementsOf(textOf(await bodyOf(response, xmlBytesMax)), "Code");
     // Google's store answers so where Amazon's says 204.
     if (method === "DELETE" && code === "NoSuchKey") return new Uint8Array(0);
-    throw new StoreRefusal(response.status, code);
+    throw new StoreRefusal(response.status, code, adviceOn(response, code, this.#place));
   }
+}
+
+/** Of the refusals that a person mends in the bucket's URL. */
+function adviceOn({ headers }: Response, code: string, { region }: S3Place): string {
+  const actual = headers.get("x-amz-bucket-region") ?? region;
+  if (actual !== region && /^[\w-]{1,40}$/.test(actual))
+    return `; add region=${actual} to the bucket's URL`;
+  const wantsName = code === "SecondLevelDomainForbidden" || code === "PathStyleDomainForbidden";
+  return wantsName ? "; add style=virtual to the bucket's URL" : "";
 }
 
 async function bodyOf({ body }: Response, bytesMax: number): Promise<Uint8Array> {

@@ -1,6 +1,6 @@
 // --tier: which bucket serves which region.
 //
-//   [REGION=]s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME&credentials=NAME]
+//   [REGION=]s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME&credentials=NAME&style=virtual]
 //
 // Promise: credentials come from the environment alone, for others can read a command line. Nothing is asked of the store:
 // a node starts while that is down.
@@ -12,7 +12,7 @@ import { S3Store, type S3Place } from "./s3-store.ts";
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const form = /^s3:\/\/([a-z\d][\w.-]*)((?:\/\w[\w.-]*)*)\/?(?:\?(.*))?$/;
-const parameters = ["endpoint", "region", "credentials"];
+const parameters = ["endpoint", "region", "credentials", "style"];
 
 /** Throws Fault invalid_config. */
 export function parseTier(values: readonly string[], env: Environment): TierOptions {
@@ -44,29 +44,47 @@ function placeOf(
   const unknown = [...query.keys()].find((name) => !parameters.includes(name));
   if (unknown !== undefined)
     throw invalid(subject, `${unknown} is none of ${parameters.join(", ")}`);
-  const region = query.get("region") ?? env["AWS_REGION"] ?? "us-east-1";
+  // Templates leave variables empty, and a secret that was made by echo ends in a newline.
+  const variable = (name: string): string | undefined => env[name]?.trim() || undefined;
+  const region =
+    query.get("region") ?? variable("AWS_REGION") ?? variable("AWS_DEFAULT_REGION") ?? "us-east-1";
   const endpoint =
     query.get("endpoint") ??
-    env["AWS_ENDPOINT_URL_S3"] ??
-    env["AWS_ENDPOINT_URL"] ??
+    variable("AWS_ENDPOINT_URL_S3") ??
+    variable("AWS_ENDPOINT_URL") ??
     `https://s3.${region}.amazonaws.com`;
   if (!/^https?:\/\/[^@?#]+$/.test(endpoint) || !URL.canParse(endpoint))
     throw invalid(subject, "the endpoint must be http(s)://HOST[:PORT]");
   const owner = query.get("credentials") ?? "AWS";
   const [accessKeyId, secretAccessKey] = ["ACCESS_KEY_ID", "SECRET_ACCESS_KEY"].map((suffix) => {
-    const value = env[`${owner}_${suffix}`] ?? "";
+    const value = variable(`${owner}_${suffix}`) ?? "";
     if (value === "") throw invalid(subject, `${owner}_${suffix} is not set in the environment`);
     return value;
   });
   return {
     name: `s3://${bucket}${path}`,
-    url: `${endpoint.replace(/\/$/, "")}/${bucket}`,
+    url: urlOf(
+      { endpoint: endpoint.replace(/\/$/, ""), bucket, subject },
+      query.get("style") ?? "path",
+    ),
     prefix: `${path}/`.slice(1),
     region,
     accessKeyId,
     secretAccessKey,
-    sessionToken: env[`${owner}_SESSION_TOKEN`],
+    sessionToken: variable(`${owner}_SESSION_TOKEN`),
   };
+}
+
+/** Some stores, as Alibaba's and Tencent's, want the bucket in the host's name. */
+function urlOf(
+  { endpoint, bucket, subject }: Readonly<Record<"endpoint" | "bucket" | "subject", string>>,
+  style: string,
+): string {
+  if (style === "path") return `${endpoint}/${bucket}`;
+  if (style !== "virtual") throw invalid(subject, `style must be path or virtual, got ${style}`);
+  const url = endpoint.replace("://", `://${bucket}.`);
+  if (URL.canParse(url)) return url;
+  throw invalid(subject, "style=virtual needs an endpoint with a name, not an address");
 }
 
 const invalid = (subject: string, what: string): Fault =>

@@ -1,7 +1,8 @@
 // The location: what is written twice, two writers, killed runs, pruning, damage and forgery.
 
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import * as files from "node:fs/promises";
 import { join } from "node:path";
 import { backupSamples } from "../../src/backup/age.ts";
 import { Archive, storeAt } from "../../src/backup/archive.ts";
@@ -77,6 +78,14 @@ test("a run that dies leaves no backup, and another cluster cannot write into th
   expect((await b.run(`restore ${folder.path}`)).err).toContain("There is no backup");
   await a.backUp(folder);
   expect((await b.run(`backup ${folder.path}`)).err).toContain("Give it a location of its own");
+});
+
+test("a folder without hard links, as on a USB disk or a share, takes backups", async () => {
+  using folder = newFolder();
+  const refusal = Object.assign(new Error("no"), { code: "EPERM", syscall: "link", path: "" });
+  using _ = spyOn(files, "link").mockRejectedValue(refusal);
+  expect((await a.backUp(folder)).notes.join()).toContain("no hard links");
+  expect(await verified(folder)).toContain("1 backup, nothing is damaged");
 });
 
 function flip(path: string, at: number): void {

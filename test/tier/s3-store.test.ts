@@ -1,7 +1,7 @@
 // --tier and the S3 client against scripted answers. A real server is real-store.ts's part.
 
-import { expect, test } from "bun:test";
-import { parseTier } from "../../src/tier/tier-option.ts";
+import { expect, spyOn, test } from "bun:test";
+import { parseBucket, parseTier } from "../../src/tier/tier-option.ts";
 
 const env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
 const { signal } = new AbortController();
@@ -21,6 +21,8 @@ test.each([
   [["s3://a", "s3://b"], "two buckets"],
   [["s3://a?endpont=x"], "endpont is none"],
   [["s3://a?endpoint=minio:9000"], "endpoint must"],
+  [["s3://a?style=dns"], "style must"],
+  [["s3://a?style=virtual&endpoint=http://127.0.0.1:9"], "not an address"],
   [["s3://a?credentials=EU"], "EU_ACCESS_KEY_ID"],
 ])("--tier %j is refused", (values, why) => {
   expect(() => parseTier(values, env)).toThrow(why);
@@ -56,4 +58,44 @@ test.each([
 ])("a wrong answer with status %d is an error", async (status, body, why) => {
   await using s3 = scripted(() => new Response(body, { status, headers: { location: "/" } }));
   expect(await s3.store.list("", null, signal).catch(String)).toContain(why);
+});
+
+test("a bucket in another region says which", async () => {
+  const headers = { "x-amz-bucket-region": "eu-west-1" };
+  await using s3 = scripted(() => new Response("", { status: 301, headers }));
+  expect(await s3.store.list("", null, signal).catch(String)).toContain("region=eu-west-1");
+});
+
+test("a store that refuses If-None-Match is written without it, and asked once", async () => {
+  const seen: (string | null)[] = [];
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ headers }) {
+      seen.push(headers.get("if-none-match"));
+      return new Response("", { status: headers.has("if-none-match") ? 501 : 200 });
+    },
+  });
+  const store = parseBucket(`s3://bucket?endpoint=${server.url.origin}`, env, "it");
+  for (const key of ["a", "b"])
+    expect(await store.create(key, Buffer.from("x"), signal)).toBe(true);
+  expect(seen).toEqual(["*", null, null]);
+});
+
+test.each([
+  [
+    "",
+    { AWS_REGION: "", AWS_DEFAULT_REGION: "eu-west-1" },
+    "https://s3.eu-west-1.amazonaws.com/b/p/k",
+  ],
+  [
+    "",
+    { AWS_ENDPOINT_URL: "", AWS_ACCESS_KEY_ID: "id\n" },
+    "https://s3.us-east-1.amazonaws.com/b/p/k",
+  ],
+  ["?style=virtual&endpoint=https://oss.example", {}, "https://b.oss.example/p/k"],
+])("s3://b/p%s with %j is at %s", async (query, more, url) => {
+  using fetched = spyOn(globalThis, "fetch").mockResolvedValue(new Response(""));
+  await parseBucket(`s3://b/p${query}`, { ...env, ...more }, "it").delete("k", signal);
+  expect(fetched.mock.calls[0][0]).toEqual(new URL(url));
 });
