@@ -62,5 +62,11 @@ async function tracerOf(log: Log): Promise<Tracer | undefined> {
     log.write("warn", "Traces are sent as http/protobuf: name that port, 4318 as a rule", {
       protocol,
     });
-  return (await import("../monitoring/tracer.ts")).createTracer();
+  const { createTracer } = await import("../monitoring/tracer.ts");
+  return createTracer((fault) => {
+    if (fault === null) return log.write("info", "The collector takes traces again");
+    const check =
+      "OTEL_EXPORTER_OTLP_ENDPOINT names the HTTP port, 4318 as a rule, without /v1/traces";
+    log.write("warn", "The collector takes no traces", { fault, check });
+  });
 }

@@ -7,7 +7,7 @@
 import { ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, TraceFlags } from "@opentelemetry/api";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
-import { BatchSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
+import { BatchSpanProcessor, TracerProvider, type SpanExporter } from "@opentelemetry/sdk-trace";
 import { version } from "../version.ts";
 
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -28,11 +28,14 @@ export interface Tracer {
 
 const kinds = { server: SpanKind.SERVER, internal: SpanKind.INTERNAL } as const;
 
-export function createTracer(): Tracer {
+/** `onChange`: why the collector has begun to lose spans, or null when it takes them again. */
+export function createTracer(onChange: (fault: string | null) => void): Tracer {
   const own = resourceFromAttributes({ "service.name": "rivulet", "service.version": version });
   const provider = new TracerProvider({
     resource: own.merge(detectResources({ detectors: [envDetector] })),
-    spanProcessors: [new BatchSpanProcessor({ exporter: new OTLPTraceExporter() })],
+    spanProcessors: [
+      new BatchSpanProcessor({ exporter: watched(new OTLPTraceExporter(), onChange) }),
+    ],
   });
   const tracer = provider.getTracer("rivulet", version);
   return {
@@ -58,3 +61,23 @@ export function createTracer(): Tracer {
     close: () => provider.shutdown().catch(() => undefined),
   };
 }
+
+/** The SDK by itself drops spans without a word. */
+function watched(exporter: SpanExporter, onChange: (fault: string | null) => void): SpanExporter {
+  let wasFailing = false;
+  return {
+    export: (spans, done) =>
+      exporter.export(spans, (result) => {
+        const { error } = result;
+        const isFailing = error !== undefined;
+        if (isFailing !== wasFailing) onChange(isFailing ? faultOf(error) : null);
+        wasFailing = isFailing;
+        done(result);
+      }),
+    shutdown: () => exporter.shutdown(),
+  };
+}
+
+/** `code`: an HTTP status, or the system's. */
+const faultOf = ({ code, message }: Error & { readonly code?: number | string }): string =>
+  `${code ?? ""} ${message}`.trim();
