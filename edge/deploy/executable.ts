@@ -73,7 +73,9 @@ export async function buildExecutable(platform: Platform): Promise<Executable> {
 }
 
 function embedding(platform: Platform): BunPlugin {
-  const addon = (user: AddonUser): string => `require(${JSON.stringify(addonFor(user, platform))})`;
+  const loader = JSON.stringify(source("launcher/embedded-addon.ts"));
+  const addon = (user: AddonUser): string =>
+    `require(${loader}).loadAddon(() => require(${JSON.stringify(addonFor(user, platform))}))`;
   return {
     name: "embedding",
     setup(build) {

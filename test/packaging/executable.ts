@@ -114,6 +114,11 @@ const checks: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(await first("greetings"), "hello");
   },
 
+  async "a TMPDIR that cannot take the addons is named"() {
+    const child = Bun.spawn([file, "status"], { env: { TMPDIR: "/missing" }, stderr: "pipe" });
+    assert.match(await new Response(child.stderr).text(), /^rivulet: .* \/missing.*Set TMPDIR/);
+  },
+
   async "monitoring, and the SDK for traces"() {
     const tracing = { ...env, OTEL_EXPORTER_OTLP_ENDPOINT: "http://127.0.0.1:9" };
     await using traced = await startNodeProcess({ data: "traced", env: tracing, command: [file] });
