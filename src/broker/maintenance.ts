@@ -41,7 +41,7 @@ export function maintenanceVerbs(parts: BrokerParts): MaintenanceVerbs {
 }
 
 async function statusOf(
-  { controller, cluster, rebalancer, sessions }: BrokerParts,
+  { controller, cluster, rebalancer, sessions, topics }: BrokerParts,
   nodeId: number,
 ): Promise<MaintenanceStatus | Refusal> {
   // A node that is cut off would find nothing that can move, and call the drain finished.
@@ -59,17 +59,26 @@ async function statusOf(
   const held = [...holdingsOf(state, nodeId, silent)];
   const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
   const groups = [
-    [idsOf(controller.replica.members.voters)],
-    ...held.map(({ quorums }) => quorums),
+    { quorums: [idsOf(controller.replica.members.voters)], inSyncMin: 1 },
+    ...held.map(({ name, quorums }) => ({
+      quorums,
+      inSyncMin: topics.byName(name)?.settings.minInsyncReplicas ?? 1,
+    })),
   ];
-  const needsIt = (voters: readonly number[]) =>
-    voters.includes(nodeId) && !hasMajority(voters, without);
+  const needsIt = (voters: readonly number[], inSyncMin: number): boolean => {
+    const left = voters.filter((id) => !without.has(id)).length;
+    // One that asks for more replicas than it has takes no such writes anyway.
+    const tooFew = left < inSyncMin && inSyncMin <= voters.length;
+    return voters.includes(nodeId) && (tooFew || !hasMajority(voters, without));
+  };
   return {
     nodeId,
     mode,
     pending: mode === "none" ? 0 : leads + leaving,
     replicas: held.length,
-    neededBy: groups.filter((quorums) => quorums.some(needsIt)).length,
+    neededBy: groups.filter(({ quorums, inSyncMin }) =>
+      quorums.some((one) => needsIt(one, inSyncMin)),
+    ).length,
   };
 }
 
@@ -87,6 +96,7 @@ function* holdingsOf(state: ClusterState, nodeId: number, silent: ReadonlySet<nu
       const voting = idsOf([...assignment, ...removing]);
       if (![...voting, ...idsOf(readersOf(topic, partition))].includes(nodeId)) continue;
       yield {
+        name,
         quorums: [idsOf(assignment), voting],
         isMoving: !settled || planned.has(`${topic.topicId}/${partition}`),
       };

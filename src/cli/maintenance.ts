@@ -102,7 +102,7 @@ function faultsOf({ nodeId, mode, replicas, neededBy }: MaintenanceStatus): read
       : []),
     ...(neededBy > 0
       ? [
-          `Partitions, the metadata included, that have no majority without node ${nodeId}: ${neededBy}.`,
+          `Partitions, the metadata included, that fall below min.insync.replicas or have no majority without node ${nodeId}: ${neededBy}.`,
         ]
       : []),
   ];

@@ -92,8 +92,8 @@ export class RollingRestart {
     const { neededBy } = await this.#client.maintenance(nodeId);
     if (neededBy > 0)
       throw new Failure(
-        `Partitions, the metadata included, that have no majority while node ${nodeId} restarts: ${neededBy}.\n` +
-          "Give them three replicas, or let them wait for it: --allow-outage",
+        `Partitions, the metadata included, that fall below min.insync.replicas or have no majority while node ${nodeId} restarts: ${neededBy}.\n` +
+          "Give them three replicas and min.insync.replicas=2 at most, or let them wait for it: --allow-outage",
       );
   }
 

@@ -53,6 +53,7 @@ export interface MaintenanceStatus {
   readonly pending: number;
   /** On it, with those that are leaving. */
   readonly replicas: number;
-  /** Partitions, and the controller as one more, that have no majority of reachable voters without it. */
+  /** Partitions, and the controller as one more, that have no majority of reachable voters without it, or fewer than
+   *  min.insync.replicas. */
   readonly neededBy: number;
 }

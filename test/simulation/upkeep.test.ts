@@ -1,6 +1,7 @@
 // A cluster's upkeep with whole nodes in virtual time; controller/upkeep.ts says how to run seeds of it.
 
 import { expect, spyOn, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
 
 import { idsOf } from "../../src/cluster/layout.ts";
 import { LoadReports } from "../../src/cluster/load-reports.ts";
@@ -80,6 +81,18 @@ test("a node that is drained for a restart leads nothing until it is back in ser
   site.machines[2].kill();
   site.run(2_000);
   expect(site.await(cluster.maintenance(1))).toMatchObject({ neededBy: 2 });
+}, 60_000);
+
+test("a node is needed by a topic that would fall below min.insync.replicas, not by one that is below it", () => {
+  using site = new Site(1);
+  const { cluster } = formed(site, 3, [[1, 2, 3]]);
+  const neededWith = (wanted: string) => {
+    const configs = { "min.insync.replicas": wanted };
+    const topic = { name: wanted, partitions: 1, replicationFactor: 3, configs };
+    granted(site.await(site.machines[0].broker!.topics.create(topic)));
+    return granted(site.await(cluster.maintenance(2))).neededBy;
+  };
+  expect(["2", "4", "3"].map(neededWith)).toEqual([0, 0, 1]);
 }, 60_000);
 
 test("--replace is refused for a stranger, a node that runs, and one that alone has a partition", () => {
