@@ -61,7 +61,7 @@ main() {
 
   gzip -dc "$work/$name" >"$work/rivulet"
   chmod 755 "$work/rivulet"
-  version=$("$work/rivulet" --version) || fail "it does not run here (on Alpine: apk add libstdc++); nothing was installed"
+  version=$("$work/rivulet" --version) || fail "it does not run here (on Alpine: apk add libstdc++; on x64 the processor needs SSE4.2); nothing was installed"
   mv -f "$work/rivulet" "$folder/rivulet"
   echo "Rivulet $version is $folder/rivulet"
 }
