@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { join } from "node:path";
 import type { Alert } from "../../src/monitoring/alerts/alert-book.ts";
 import { Webhook } from "../../src/monitoring/alerts/webhook.ts";
 import { systemWorld } from "../../src/world.ts";
@@ -68,4 +69,27 @@ test("alerts that begin together and end apart are one incident, which the last 
   expect(receiver.calls).toMatchObject(
     ["firing", "firing", "resolved"].map((status) => ({ status, groupKey })),
   );
+});
+
+test.each([
+  ["https://discord.com/api/webhooks/1/a", ["content", "allowed_mentions"]],
+  ["https://chat.googleapis.com/v1/spaces/a/messages?key=b", ["text"]],
+])("%s gets only the fields that it knows, and a short text", async (url, fields) => {
+  using fetched = spyOn(globalThis, "fetch").mockResolvedValue(new Response(""));
+  const many = Array.from({ length: 30 }, () => alert);
+  expect(await new Webhook(url, systemWorld).send(many, sender)).toBeNull();
+  const body = JSON.parse(fetched.mock.calls[0][1]!.body as string) as Record<string, string>;
+  expect(Object.keys(body)).toEqual(fields);
+  expect(body["content"]?.length ?? 0).toBeLessThanOrEqual(2_000);
+});
+
+test("a call goes through the proxy that the environment names", async () => {
+  using proxy = new Receiver();
+  const line = "alerts --send-test --alert-webhook http://127.0.0.2:9/hook".split(" ");
+  const main = join(import.meta.dirname, "../../src/main.ts");
+  const env = { HTTP_PROXY: new URL(proxy.url).origin };
+  expect(await Bun.spawn([process.execPath, main, ...line], { env, stderr: "ignore" }).exited).toBe(
+    0,
+  );
+  expect(proxy.calls).toHaveLength(2);
 });

@@ -1,14 +1,15 @@
 // Calls the operator's URL with alerts that have begun or ended.
 //
 //   .../api/v2/alerts    Alertmanager itself: its list of alerts, which it forgets unless they are repeated
+//   Discord, Google Chat  the text alone: the one wants it under another name, the other refuses fields that it does not know
 //   any other URL        what Alertmanager sends to a webhook (version 4), with `text` beside it, which is all that Slack reads
 //
+// It calls by fetch, which heeds HTTPS_PROXY, and not by outbound.ts: the operator has named the place, not a stranger.
 // Promise: no message holds more of the URL than its host. Left to others: when to call (alert-watch.ts).
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { Fault } from "../../errors.ts";
-import { Outbound } from "../../outbound.ts";
 import type { World } from "../../world.ts";
 import type { Alert } from "./alert-book.ts";
 import { rules, runbookUrl } from "./rules.ts";
@@ -23,21 +24,20 @@ export interface Sender {
 const timeoutMs = 10_000;
 /** Lines of `text`: Slack cuts long messages. */
 const linesMax = 20;
+const discordCharsMax = 2_000;
 
 export class Webhook {
   /** It wants to hear of what fires again and again. */
   readonly isAlertmanager: boolean;
   readonly #url: URL;
-  readonly #outbound: Outbound;
+  readonly #world: World;
   readonly #closing = new AbortController();
 
   /** Throws Fault invalid_config. */
   constructor(text: string, world: World) {
     this.#url = webhookUrl(text);
     this.isAlertmanager = this.#url.pathname.endsWith("/api/v2/alerts");
-    // The operator has named it, not a stranger.
-    const allowPrivate = [this.#url.hostname.replaceAll(/^\[|\]$/g, "")];
-    this.#outbound = new Outbound({ world, allowPrivate, signal: this.#closing.signal, timeoutMs });
+    this.#world = world;
   }
 
   /** `alerts`: of one rule; `still`: its others that fire. null: it has taken them; else why not. Never rejects. */
@@ -48,21 +48,49 @@ export class Webhook {
   ): Promise<string | null> {
     const body = this.isAlertmanager
       ? alerts.map((alert) => postable(alert, sender))
-      : notification(alerts, sender, still);
-    try {
-      const headers = { "content-type": "application/json", ...credentialOf(this.#url) };
-      const asked = { method: "POST", headers, body: JSON.stringify(body) };
-      const { status } = await this.#outbound.send(this.#url, asked);
-      return status < 300 ? null : `${this.#url.host} answered ${status}`;
-    } catch (thrown) {
-      return (thrown as Error).message;
-    }
+      : (chatMessage(this.#url, textOf(alerts, sender)) ?? notification(alerts, sender, still));
+    return await this.#post(JSON.stringify(body));
   }
 
   close(): void {
     this.#closing.abort();
-    this.#outbound.close();
   }
+
+  async #post(body: string): Promise<string | null> {
+    const { origin, host, pathname, search } = this.#url;
+    const late = new AbortController();
+    const timer = this.#world.setTimer(timeoutMs, () => late.abort());
+    try {
+      const answer = await fetch(origin + pathname + search, {
+        method: "POST",
+        headers: { "content-type": "application/json", ...credentialOf(this.#url) },
+        body,
+        redirect: "manual",
+        signal: AbortSignal.any([late.signal, this.#closing.signal]),
+      });
+      await answer.body?.cancel();
+      return answer.ok ? null : `${host} answered ${answer.status}`;
+    } catch (thrown) {
+      if (late.signal.aborted) return `${host} did not answer within ${timeoutMs} ms`;
+      // Deno tells why in the cause, and both runtimes may name the URL.
+      const { cause, message } = thrown as Error;
+      const why = cause instanceof Error ? cause.message : message;
+      return `Cannot reach ${host}: ${why.replaceAll(/https?:\/\/\S*[^\s):]/g, host)}`;
+    } finally {
+      timer.cancel();
+    }
+  }
+}
+
+/** null: the URL is of no chat that needs its own form. */
+function chatMessage({ hostname, pathname }: URL, text: string): object | null {
+  if (hostname === "chat.googleapis.com") return { text };
+  const isDiscord = /(?:^|\.)discord(?:app)?\.com$/.test(hostname) && !pathname.endsWith("/slack");
+  if (!isDiscord) return null;
+  return {
+    content: text.slice(0, discordCharsMax).toWellFormed(),
+    allowed_mentions: { parse: [] },
+  };
 }
 
 /** Throws Fault invalid_config, without the text: it may be a secret. */
