@@ -89,8 +89,8 @@ test("a node is needed by a topic that would fall below min.insync.replicas, not
   const neededWith = (wanted: string) => {
     const configs = { "min.insync.replicas": wanted };
     const topic = { name: wanted, partitions: 1, replicationFactor: 3, configs };
-    granted(site.await(site.machines[0].broker!.topics.create(topic)));
-    return granted(site.await(cluster.maintenance(2))).neededBy;
+    granted(site.await(site.machines[0].broker!.topics.create(topic))!);
+    return granted(site.await(cluster.maintenance(2))!).neededBy;
   };
   expect(["2", "4", "3"].map(neededWith)).toEqual([0, 0, 1]);
 }, 60_000);
