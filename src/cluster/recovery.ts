@@ -63,6 +63,7 @@ export interface RecoveryPlan {
 }
 
 interface Copies {
+  /** The latest that the node knows of, whether or not it took place. */
   readonly recovery: number;
   readonly copies: ReadonlyMap<string, Copy>;
 }
@@ -81,8 +82,11 @@ export interface Survivor {
   keeps(logId: string): boolean;
   /** For a while its replicas say nothing to those of other nodes, so that they commit nothing. */
   halt(): void;
-  /** Writes the order down as a notice, and stays halted until the outcome is known. Throws Fault where the halt is over. */
+  /** Writes the order down as a notice, and stays halted until the outcome is known. Throws Fault where the halt is over,
+   *  or another recovery is under way. */
   expect(order: RecoveryOrder): void;
+  /** Number of the latest recovery of which it has a notice; 0: of none. */
+  readonly latestNotice: number;
   /** After a no it never takes that notice. */
   hasNotice(recovery: number): boolean;
   /** Set by who can ask the other survivors. */
@@ -108,10 +112,10 @@ export class Recovery {
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
-    const { calls, recovery, survivor } = parts;
+    const { calls, survivor } = parts;
     calls.serve(verbs.copies, () => {
       const copies = [...this.#copiesHere()];
-      return Promise.resolve({ head: { recovery, copies } });
+      return Promise.resolve({ head: { recovery: this.#latest, copies } });
     });
     calls.serve(verbs.halt, async () => {
       await this.#halt();
@@ -132,6 +136,10 @@ export class Recovery {
       survivor.obey(order);
       return Promise.resolve({ head: null });
     });
+  }
+
+  get #latest(): number {
+    return Math.max(this.#parts.recovery, this.#parts.survivor.latestNotice);
   }
 
   /** What would be left. Never rejects. */
@@ -232,7 +240,8 @@ export class Recovery {
   }
 
   async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly told: Told } | Refusal> {
-    const { controller, nodeId, reachable, recovery } = this.#parts;
+    const { controller, nodeId, reachable } = this.#parts;
+    const recovery = this.#latest;
     const { state, reachesLeader: isLed } = controller;
     const told = new Map<number, Copies>([[nodeId, { recovery, copies: this.#copiesHere() }]]);
     for (const other of state.nodes.keys()) {

@@ -176,15 +176,15 @@ export class PeerSide {
     const restart = (why: Fault) => this.end({ why, next: "restart" });
     const { recovery = 0 } = this.#identity;
     this.survivor =
-      dir === null ? null : new SurvivingNode({ world, dir, recovery, onResume, restart });
+      dir === null ? null : new SurvivingNode({ world, log, dir, recovery, onResume, restart });
   }
 
-  /** Why this node may be cut off from the others; null: nobody has refused it. */
+  /** Why this node may be cut off from the others; null: nobody has refused it, and it is not halted. */
   get disconnectReason(): string | null {
     if (this.#removed) return removedReason(this.#nodeId);
     for (const [peerId, { message }] of this.#refusals)
       return `node ${peerId} refuses this node: ${message}`;
-    return null;
+    return this.survivor?.haltReason ?? null;
   }
 
   /** Under the names that /metrics shows. */
@@ -258,7 +258,7 @@ export class PeerSide {
     const recovery = recoveryIn(cluster, this.#identity);
     if (recovery === null) return this.founding?.called(from, cluster);
     if (recovery <= (this.#identity.recovery ?? 0)) return;
-    if (this.survivor?.follow(recovery) === true) return;
+    if (this.survivor?.follow(recovery, from) === true) return;
     const detail = `The cluster went on without this node (node ${from} says so): what it alone has is set aside`;
     const why = new Fault("wrong_cluster", detail, { members: { recovery } });
     this.leftBehind = why;

@@ -11,25 +11,33 @@ import type { RecoveryOrder } from "../cluster/recovery-order.ts";
 import { syncFolder } from "../journal/file-sync.ts";
 import { becomeMember, readOrNull, writeWhole, type Identity } from "./data-folder.ts";
 
+type Written = RecoveryOrder & { readonly earlier?: readonly RecoveryOrder[] };
+
 const orderFile = (dir: string): string => join(dir, "recovery.json");
 const noticeFile = (dir: string): string => join(dir, "recovery-notice.json");
 
-/** The order that is to come. It does nothing by itself: the recovery may break off. */
-export function writeNotice(dir: string, order: RecoveryOrder): void {
-  writeWhole(dir, noticeFile(dir), `${JSON.stringify(order)}\n`);
+/** Orders that may come, the latest first. The release before reads only that one. */
+export function writeNotices(dir: string, [latest, ...earlier]: readonly RecoveryOrder[]): void {
+  writeWhole(dir, noticeFile(dir), `${JSON.stringify({ ...latest, earlier })}\n`);
+}
+
+export function readNotices(dir: string): readonly RecoveryOrder[] {
+  const written = orderIn(noticeFile(dir));
+  if (written === null) return [];
+  const { earlier = [], ...latest } = written;
+  return [latest, ...earlier];
 }
 
 export function writeOrder(dir: string, order: RecoveryOrder): void {
   writeWhole(dir, orderFile(dir), `${JSON.stringify(order)}\n`);
 }
 
-export const readNotice = (dir: string): RecoveryOrder | null => orderIn(noticeFile(dir));
 export const readOrder = (dir: string): RecoveryOrder | null => orderIn(orderFile(dir));
 
 /** null: there is none. */
-function orderIn(file: string): RecoveryOrder | null {
+function orderIn(file: string): Written | null {
   const text = readOrNull(file);
-  return text === null ? null : (JSON.parse(text) as RecoveryOrder);
+  return text === null ? null : (JSON.parse(text) as Written);
 }
 
 /** The order that waits here, and the node's identity under its recovery number: from now on no former member is let in. */

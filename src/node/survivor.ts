@@ -3,22 +3,28 @@
 //   halt --> expect: the notice is on the disk --> obey: the order is on the disk --> restart --> end: the order is forgotten
 //
 // Promise: a node that has a notice obeys it whenever another survivor calls, however long it was down or cut off. Until it
-// knows whether the recovery takes place it stays halted, over restarts too. A recovery that breaks off before its notices
-// costs haltMs. Left to others: the files (recovering.ts), what an order does.
+// knows whether the recovery takes place it stays halted, over restarts too, and says so. A later notice is settled first,
+// and takes no earlier one away: its recovery may break off. One that breaks off before its notices costs haltMs.
+// Left to others: the files (recovering.ts), what an order does.
 
 import type { Controller } from "../cluster/controller.ts";
 import { endOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { Outcome, Survivor } from "../cluster/recovery.ts";
 import { Fault } from "../errors.ts";
 import { sleep, type Timer, type World } from "../world.ts";
-import { forgetOrder, readNotice, readOrder, writeNotice, writeOrder } from "./recovering.ts";
+import type { Log } from "./logs.ts";
+import { forgetOrder, readNotices, readOrder, writeNotices, writeOrder } from "./recovering.ts";
 
 /** Outlasts the calls of a recovery, of which each may take five seconds. */
 const haltMs = 30_000;
 const againMs = 1_000;
 
+/** Its recovery may or may not take place. The release before names no survivors: its notice waits for a call. */
+const isInDoubt = ({ survivors }: RecoveryOrder): boolean => survivors !== undefined;
+
 export interface SurvivingNodeParts {
   readonly world: World;
+  readonly log: Log;
   readonly dir: string;
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
@@ -31,8 +37,11 @@ export class SurvivingNode implements Survivor {
   readonly #parts: SurvivingNodeParts;
   #order: RecoveryOrder | null;
   #halt: Timer | null = null;
-  /** The notice of a recovery that may or may not take place. */
-  #inDoubt: RecoveryOrder | null = null;
+  /** As on the disk, the latest first. */
+  #notices: readonly RecoveryOrder[];
+  /** Until then the latest notice may be followed by its order, monotonic ms. */
+  #orderDueBy = -Infinity;
+  #hasWarned = false;
   /** The latest recovery of which this node has said that it has no notice. */
   #denied = 0;
   outcomeOf = (_notice: RecoveryOrder): Promise<Outcome> => Promise.resolve("unknown");
@@ -42,10 +51,24 @@ export class SurvivingNode implements Survivor {
   constructor(parts: SurvivingNodeParts) {
     this.#parts = parts;
     this.#order = readOrder(parts.dir);
-    const notice = readNotice(parts.dir);
-    if (notice?.survivors === undefined || notice.recovery <= parts.recovery) return;
-    this.#inDoubt = notice;
-    this.#haltFor(againMs);
+    this.#notices = readNotices(parts.dir).filter(({ recovery }) => recovery > parts.recovery);
+    if (this.#inDoubt !== undefined) this.#haltFor(againMs);
+  }
+
+  get #inDoubt(): RecoveryOrder | undefined {
+    return this.#notices.find(isInDoubt);
+  }
+
+  get latestNotice(): number {
+    return this.#notices.at(0)?.recovery ?? 0;
+  }
+
+  /** For a person; null: it is not halted. */
+  get haltReason(): string | null {
+    if (!this.isHalted) return null;
+    const survivors = this.#inDoubt?.survivors?.join(", ");
+    if (survivors === undefined) return "this node is halted for a recovery of its cluster";
+    return `this node is halted for a recovery of its cluster until all of nodes ${survivors} reach each other. If one is lost for good: rivulet cluster recover --accept-loss`;
   }
 
   get isRecovering(): boolean {
@@ -71,14 +94,39 @@ export class SurvivingNode implements Survivor {
         "policy_violation",
         "Cannot recover: a survivor has gone on meanwhile; run the command again",
       );
-    writeNotice(this.#parts.dir, order);
-    this.#inDoubt = order;
+    if (this.#competes(order))
+      throw new Fault(
+        "policy_violation",
+        "Cannot recover: another recovery is under way. Give the command at one node only, and again in half a minute if the cluster has no leader then",
+      );
+    this.#keep([order, ...this.#notices.filter(isInDoubt)]);
+    this.#orderDueBy = this.#parts.world.monotonic() + haltMs;
+  }
+
+  /** Of two recoveries at once each would be obeyed by some. One that has lost a survivor since may be overtaken. */
+  #competes({ recovery, survivors = [] }: RecoveryOrder): boolean {
+    const other = this.#inDoubt;
+    if (other === undefined) return false;
+    if (recovery <= other.recovery) return true;
+    const isDriven = this.#parts.world.monotonic() < this.#orderDueBy;
+    return isDriven && other.survivors!.every((nodeId) => survivors.includes(nodeId));
   }
 
   hasNotice(recovery: number): boolean {
-    if (this.#inDoubt?.recovery === recovery) return true;
+    if (this.#notices.some((one) => one.recovery === recovery && isInDoubt(one))) return true;
     this.#denied = Math.max(this.#denied, recovery);
     return false;
+  }
+
+  #keep(notices: readonly RecoveryOrder[]): void {
+    writeNotices(this.#parts.dir, notices);
+    this.#notices = notices;
+  }
+
+  /** They are still obeyed if a survivor calls that has obeyed its own. */
+  #callOff(isOff: (notice: RecoveryOrder) => boolean): void {
+    if (!this.#notices.some(isOff)) return;
+    this.#keep(this.#notices.map((one) => (isOff(one) ? { ...one, survivors: undefined } : one)));
   }
 
   #haltFor(ms: number): void {
@@ -89,33 +137,47 @@ export class SurvivingNode implements Survivor {
   async #endHalt(): Promise<void> {
     const [halt, notice] = [this.#halt, this.#inDoubt];
     try {
-      if (notice !== null) {
+      if (notice !== undefined) {
         const outcome = await this.outcomeOf(notice);
         if (this.#closed || this.#halt !== halt) return;
-        if (outcome === "unknown" || this.#inDoubt !== notice) return this.#haltFor(againMs);
+        if (outcome === "unknown" || this.#inDoubt !== notice) return this.#stayHalted();
         if (outcome === "takes place") return this.obey(notice);
-        // Still to be obeyed if a survivor calls that has obeyed its own.
-        writeNotice(this.#parts.dir, { ...notice, survivors: undefined });
+        this.#callOff((one) => one === notice);
+        if (this.#inDoubt !== undefined) return this.#haltFor(againMs);
       }
     } catch {
       // The disk takes no file now.
-      return this.#haltFor(againMs);
+      return this.#stayHalted();
     }
-    this.#inDoubt = null;
+    if (this.#hasWarned) this.#parts.log.write("info", "The recovery is off: this node goes on");
+    this.#hasWarned = false;
     this.#halt = null;
     this.#parts.onResume();
   }
 
-  /** Obeys the notice of that recovery. False: there is none. */
-  follow(recovery: number): boolean {
-    const notice = readNotice(this.#parts.dir);
-    if (notice?.recovery === recovery) this.obey(notice);
-    return notice?.recovery === recovery;
+  #stayHalted(): void {
+    const why = this.haltReason;
+    if (!this.#hasWarned) this.#parts.log.write("warn", "A recovery is not finished", { why });
+    this.#hasWarned = true;
+    this.#haltFor(againMs);
+  }
+
+  /** That node has obeyed that recovery: so does this one, unless a later one is in doubt. False: it has no notice of it. */
+  follow(recovery: number, nodeId: number): boolean {
+    const notice = this.#notices.find((one) => one.recovery === recovery);
+    if (notice === undefined) return false;
+    if (this.#closed) return true;
+    // It would not have obeyed with the notice of a later one.
+    this.#callOff((one) => one.recovery > recovery && one.survivors?.includes(nodeId) === true);
+    this.obey(notice);
+    return true;
   }
 
   /** The answer to who asked for it leaves before the restart. */
   obey(order: RecoveryOrder): void {
     if (this.#closed) return;
+    const isOvertaken = (this.#inDoubt?.recovery ?? 0) > order.recovery;
+    if (isOvertaken && order.othersStay !== true) return;
     writeOrder(this.#parts.dir, order);
     // The order of this start must not be forgotten in the new one's place.
     this.#closed = true;

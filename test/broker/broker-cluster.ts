@@ -82,6 +82,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       keeps: () => false,
       halt: () => undefined,
       expect: () => undefined,
+      latestNotice: 0,
       hasNotice: () => false,
       outcomeOf: () => Promise.resolve("unknown" as const),
       obey: (given: RecoveryOrder) => void (this.order = given),

@@ -59,6 +59,24 @@ function intercept(site: Site, { nodeId }: Machine, verb: string, act: (to: numb
   );
 }
 
+/** Of seven nodes, with a record on 1, 6 and 7: nodes 1 and 2 obey a recovery, 6 and 7 are cut off with their notices. */
+function inDoubt(site: Site) {
+  const cluster = formed(site, 7, [1, 6, 7]);
+  site.await(cluster.write(1));
+  site.run(1_000);
+  cluster.lose([3, 4, 5]);
+  intercept(site, cluster.node(1), "recovery-order", () => {
+    for (const near of [1, 2])
+      for (const far of [6, 7]) {
+        site.network.cut(near, far);
+        site.network.cut(far, near);
+      }
+    return false;
+  });
+  site.await(cluster.recover(1));
+  return cluster;
+}
+
 test("a survivor that dies between its notice and its order keeps its records", () => {
   using site = new Site(1);
   const { node, write, lose, recover, check } = formed(site, 6, [6]);
@@ -122,19 +140,7 @@ test.each(["go on running", "restart"])(
   "survivors that are cut off between notice and order, and %s, acknowledge nothing",
   (then) => {
     using site = new Site(1);
-    const { node, write, lose, recover, check } = formed(site, 7, [1, 6, 7]);
-    site.await(write(1));
-    site.run(1_000);
-    lose([3, 4, 5]);
-    intercept(site, node(1), "recovery-order", () => {
-      for (const near of [1, 2])
-        for (const far of [6, 7]) {
-          site.network.cut(near, far);
-          site.network.cut(far, near);
-        }
-      return false;
-    });
-    site.await(recover(1));
+    const { node, write, check } = inDoubt(site);
     if (then === "restart")
       for (const nodeId of [6, 7]) {
         node(nodeId).kill();
@@ -183,6 +189,50 @@ test.each([
   },
   60_000,
 );
+
+test("a second recovery that breaks off does not end the doubt about the first", () => {
+  using site = new Site(1);
+  const { node, write, recover, check } = inDoubt(site);
+  site.run(6_000);
+  intercept(site, node(6), "recovery-notice", () => true);
+  expect(site.await(recover(6))).toMatchObject({ ok: false });
+  site.run(35_000);
+  expect(site.await(write(6))).toMatchObject({ ok: false });
+  expect(JSON.stringify(node(7).broker!.status())).toContain("until all of nodes 1, 2, 6, 7 reach");
+  check();
+}, 60_000);
+
+test("two recoveries at once leave no survivor behind", () => {
+  using site = new Site(1);
+  const { write, lose, recover, check } = formed(site, 6, [2]);
+  site.await(write(2));
+  lose([3, 4, 5]);
+  void recover(1);
+  site.run(1);
+  void recover(2);
+  site.run(40_000);
+  check();
+}, 60_000);
+
+test("the notice of the release before, which names no survivors, does nothing by itself", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [6]);
+  site.await(write(6));
+  lose([3, 4, 5]);
+  const take = Reflect.get(SurvivingNode.prototype, "expect");
+  const older = spyOn(SurvivingNode.prototype, "expect").mockImplementation(function (
+    this: SurvivingNode,
+    order,
+  ) {
+    take.call(this, { ...order, survivors: undefined });
+  });
+  intercept(site, node(1), "recovery-notice", (to) => to === 6);
+  const outcome = site.await(recover(1));
+  older.mockRestore();
+  expect(outcome).toMatchObject({ ok: false });
+  site.run(35_000);
+  check();
+}, 60_000);
 
 test("survivors do not begin an unused partition beside its chosen copy", () => {
   using site = new Site(1);
