@@ -131,10 +131,22 @@ test("large appends are read back page by page, and one that is too large leaves
   await ask(broker, "PUT big", { body: "a".repeat(3_000_000) });
   await ask(broker, "PUT fork", { ...forkOf("big"), body: "b" });
   expect(await statusOf(broker, "POST fork", { body: "c".repeat(5_000_000) })).toBe(413);
-  const first = await ask(broker, "GET fork");
+  expect((await textOf(broker, "fork")).slice(2_999_999)).toBe("ab");
+  const first = await ask(broker, "GET fork?offset=-1&live=long-poll");
   expect([(await first.text()).length, first.headers.get("stream-up-to-date")]).toEqual([
     3_000_000,
     null,
   ]);
   expect(await textOf(broker, `fork?offset=${first.headers.get("stream-next-offset")}`)).toBe("b");
+});
+
+test("a read that is not live has all messages, since clients do not ask again", async () => {
+  await using broker = await startBroker();
+  const messages = ["a", "b", "c", "d"].map((letter) => letter.repeat(700_000));
+  await ask(broker, "PUT long", { body: [] });
+  for (const message of messages) await ask(broker, "POST long", { body: [message] });
+  const whole = await ask(broker, "GET long");
+  expect(whole.headers.get("stream-up-to-date")).toBe("true");
+  expect(Bun.deepEquals(await whole.json(), messages)).toBe(true);
+  expect(await textOf(broker, `long?offset=${whole.headers.get("stream-next-offset")}`)).toBe("[]");
 });

@@ -41,10 +41,31 @@ export function bodyOf(values: readonly Uint8Array[], contentType: string): stri
   return isJsonType(contentType) ? listOf(values) : joinBytes(values);
 }
 
+/** bodyOf() for the values of many pages, in owned pieces. */
+export async function* piecesOf(
+  pages: AsyncIterable<readonly Uint8Array[]>,
+  contentType: string,
+): AsyncGenerator<Uint8Array, void> {
+  if (!isJsonType(contentType)) {
+    for await (const values of pages) yield joinBytes(values);
+    return;
+  }
+  yield encodeUtf8("[");
+  let separator = "";
+  for await (const values of pages) {
+    if (values.length === 0) continue;
+    yield encodeUtf8(separator + itemsOf(values));
+    separator = ",";
+  }
+  yield encodeUtf8("]");
+}
+
+const listOf = (values: readonly Uint8Array[]): string => `[${itemsOf(values)}]`;
+
 /** What another door wrote that is not JSON becomes a string: one such record must not stop every reader for good. */
-function listOf(values: readonly Uint8Array[]): string {
+function itemsOf(values: readonly Uint8Array[]): string {
   const texts = values.map(decodeUtf8Lenient);
-  return `[${texts.map((text) => (isJson(text) ? text : JSON.stringify(text))).join(",")}]`;
+  return texts.map((text) => (isJson(text) ? text : JSON.stringify(text))).join(",");
 }
 
 /** Server-sent events can carry only text. */

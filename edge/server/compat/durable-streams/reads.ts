@@ -11,7 +11,7 @@ import { LongPoll } from "../../long-poll.ts";
 import { respond } from "../../response-headers.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
-import { bodyOf, eventTexts, needsBase64 } from "./content.ts";
+import { bodyOf, eventTexts, needsBase64, piecesOf } from "./content.ts";
 
 /** The protocol leaves it to the server. Proxies end what is silent for 30 s, and the protocol's suite waits for 20. */
 const longPollMs = 15_000;
@@ -49,7 +49,9 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
     extent = await poll.during(() => durable.streams.grown(before, poll), rightOf(call));
     demand(http, "read", path);
   }
-  const page = await pageOf(read, extent, from);
+  const first = await pageOf(read, extent, from);
+  // The protocol allows less, but its clients with `live: false` take the first answer for the whole stream.
+  const page = live === null ? { ...first, next: extent.tail } : first;
   const { isUpToDate, isEnd } = standing(extent, page);
   setEnd(http, { tail: page.next, isClosed: isEnd });
   if (isUpToDate) http.setHeader("stream-up-to-date", "true");
@@ -59,7 +61,40 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
   if (offset !== "now" && isKnown(read, extent, { page, isLive: live !== null }))
     return bare(http, 304);
   const type = extent.stream.contentType;
-  return respond(http.context, { status: 200, type }, bodyOf(page.values, type));
+  const body =
+    first.next === page.next
+      ? bodyOf(first.values, type)
+      : readableOf(piecesOf(pagesOf(read, extent, first), type));
+  return respond(http.context, { status: 200, type }, body);
+}
+
+/** Up to the extent's tail. What goes wrong on the way breaks the answer off, so that nobody takes it for whole. */
+async function* pagesOf(read: Read, extent: Extent, page: Page) {
+  const { http, path } = read;
+  yield page.values;
+  while (page.next < extent.tail) {
+    await payDebt(http, "consumer_byte_rate");
+    await http.step();
+    page = await pageOf(read, extent, page.next);
+    granted(http.lapsed() ?? {});
+    demand(http, "read", path);
+    yield page.values;
+  }
+}
+
+/** A piece is made when the caller has taken the one before. */
+function readableOf(pieces: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint8Array> {
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const piece = await pieces.next();
+        if (piece.done) controller.close();
+        else controller.enqueue(piece.value);
+      },
+      cancel: async () => void (await pieces.return()),
+    },
+    { highWaterMark: 0 },
+  );
 }
 
 function queryOf(search: string) {
