@@ -1,7 +1,7 @@
 // The one way out: HTTP requests to a place that a user names, made from within the operator's network.
 //
 // Promise: an address that is not public is refused, in whatever form it is written, unless the operator allows it; a name
-// is resolved once and that address is the one connected to; no redirect is followed; time and answer are bounded; no
+// is resolved once and only those addresses are connected to; no redirect is followed; time and answer are bounded; no
 // message holds more of the URL than its host, for the rest may be a secret. Left to others: what a status means.
 
 import { lookup } from "node:dns/promises";
@@ -35,6 +35,8 @@ export interface OutboundRequest {
   readonly body?: string | Uint8Array | undefined;
   /** In place of the usual one. */
   readonly timeoutMs?: number;
+  /** True: an answer with this status counts, with an empty text, though its body is too large, too slow or broken off. */
+  readonly statusSuffices?: (status: number) => boolean;
 }
 
 export interface OutboundAnswer {
@@ -62,6 +64,11 @@ const special = listOf(
   2001::/23 2001:db8::/32 2002::/16 3fff::/20`.split(/\s+/),
 );
 
+/** Of a name, so many are tried. */
+const addressesMax = 4;
+/** No connection came about, so nothing was sent. */
+const notConnected = new Set(["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "EADDRNOTAVAIL"]);
+
 export class Outbound {
   readonly #options: OutboundOptions;
   readonly #mayCall: Guard;
@@ -85,9 +92,14 @@ export class Outbound {
     const ended = Promise.withResolvers<never>();
     const end = () => ended.reject(new Error("it was broken off"));
     signal.addEventListener("abort", end);
+    let head: OutboundAnswer | undefined;
     try {
-      return await Promise.race([this.#exchange(url, asked, signal), ended.promise]);
+      const response = await Promise.race([this.#begin(url, asked, signal), ended.promise]);
+      head = { status: response.statusCode!, headers: response.headers, text: "" };
+      const text = textOf(response, url, this.#options.answerBytesMax);
+      return { ...head, text: await Promise.race([text, ended.promise]) };
     } catch (cause) {
+      if (head !== undefined && asked.statusSuffices?.(head.status)) return head;
       if (cause instanceof OutboundError) throw cause;
       if (late.signal.aborted)
         throw new OutboundError("timeout", `${url.host} did not answer within ${timeoutMs} ms`);
@@ -102,7 +114,7 @@ export class Outbound {
   /** Why send() would refuse the URL now; null: it would not, or the name has no address yet. */
   async forbids({ hostname }: URL): Promise<string | null> {
     const { world, timeoutMs } = this.#options;
-    const checked = this.#addressOf(hostname.replaceAll(/^\[|\]$/g, "")).then(
+    const checked = this.#addressesOf(hostname.replaceAll(/^\[|\]$/g, "")).then(
       () => null,
       (thrown: unknown) => (thrown instanceof OutboundError ? thrown.message : null),
     );
@@ -114,7 +126,8 @@ export class Outbound {
     for (const agent of Object.values(this.#agents)) agent.destroy();
   }
 
-  async #exchange(url: URL, asked: OutboundRequest, signal: AbortSignal): Promise<OutboundAnswer> {
+  /** Until the answer's head. */
+  async #begin(url: URL, asked: OutboundRequest, signal: AbortSignal): Promise<IncomingMessage> {
     const { protocol, hostname } = url;
     if (protocol !== "http:" && protocol !== "https:")
       throw new OutboundError("forbidden", `Cannot call ${protocol} URLs, only http: and https:`);
@@ -122,7 +135,6 @@ export class Outbound {
     const length =
       asked.body === undefined ? {} : { "content-length": Buffer.byteLength(asked.body) };
     const options = {
-      host: await this.#addressOf(name),
       port: url.port || (protocol === "https:" ? 443 : 80),
       path: url.pathname + url.search,
       method: asked.method,
@@ -132,25 +144,30 @@ export class Outbound {
       agent: this.#agents[protocol],
       signal,
     };
-    signal.throwIfAborted();
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      (protocol === "https:" ? tlsRequest : request)(options, resolve)
-        .on("error", reject)
-        .end(asked.body);
-    });
-    return {
-      status: response.statusCode!,
-      headers: response.headers,
-      text: await textOf(response, url, this.#options.answerBytesMax),
-    };
+    let firstFailure: unknown;
+    for (const host of await this.#addressesOf(name)) {
+      signal.throwIfAborted();
+      try {
+        return await new Promise<IncomingMessage>((resolve, reject) => {
+          (protocol === "https:" ? tlsRequest : request)({ ...options, host }, resolve)
+            .on("error", reject)
+            .end(asked.body);
+        });
+      } catch (thrown) {
+        if (!notConnected.has((thrown as { code?: string }).code ?? "")) throw thrown;
+        firstFailure ??= thrown;
+      }
+    }
+    throw firstFailure;
   }
 
-  async #addressOf(name: string): Promise<string> {
+  /** Those that may be called, at least one. */
+  async #addressesOf(name: string): Promise<string[]> {
     const { resolve = addressesOf, allowFlag = "allow-private" } = this.#options;
     const addresses = isIP(name) === 0 ? await resolve(name) : [name];
     const usable = addresses.filter((address) => this.#mayCall({ name, address }));
     // Many machines have an IPv6 address in the DNS and no route to it.
-    if (usable.length > 0) return usable.find((address) => isIP(address) === 4) ?? usable[0];
+    if (usable.length > 0) return usable.sort((a, b) => isIP(a) - isIP(b)).slice(0, addressesMax);
     throw new OutboundError(
       "forbidden",
       `Cannot call ${name}: its address is not public. The nodes' operator allows it by --${allowFlag} ${name}`,

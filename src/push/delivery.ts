@@ -41,6 +41,8 @@ export class Delivery {
   #renewal: Timer | null = null;
   /** A lease is over. The back-off is still waited out, for its records come again at once. */
   #isLost = false;
+  /** Of one request: halved each time that the target finds one too large. */
+  #recordsMax = Infinity;
 
   constructor(parts: DeliveryParts) {
     this.#parts = parts;
@@ -69,13 +71,22 @@ export class Delivery {
     await lanes.take();
     for (let attempt = 1; this.#goesOn; attempt += 1) {
       while (this.#goesOn && this.#parts.quietMs() > 0) await this.#rest(this.#parts.quietMs());
-      const outcome = this.#goesOn ? await this.#parts.send(this.#records, attempt) : null;
+      const sent = this.#records.slice(0, this.#recordsMax);
+      const outcome = this.#goesOn ? await this.#parts.send(sent, attempt) : null;
       if (outcome === null || outcome.attempt.status === 410) break;
       // A node that stops cuts its requests off: that is not the target's failure, and must not be a record's last.
       if (outcome.attempt.status === null && this.#over.signal.aborted) break;
+      if (outcome.attempt.status === 413 && sent.length > 1) {
+        this.#recordsMax = Math.ceil(sent.length / 2);
+        attempt = 0;
+        continue;
+      }
       const works = outcome.attempt.status === 207;
-      await this.#decide(outcome);
-      if (this.#records.length === 0) break;
+      const { again } = await this.#decide(sent, outcome);
+      if (again.length === 0) {
+        attempt = 0;
+        continue;
+      }
       if (works) lanes.give();
       await this.#rest(this.#backOffMs());
       if (works) await lanes.take();
@@ -97,13 +108,10 @@ export class Delivery {
     return this.#records.length > 0 && !this.#isLost && !this.#over.signal.aborted;
   }
 
-  async #decide({ attempt, text }: Outcome): Promise<void> {
-    const verdict = verdictOf(
-      this.#records,
-      { status: attempt.status, text },
-      this.#parts.settings,
-    );
-    this.#records = verdict.again;
+  /** `sent`: the first of its records. */
+  async #decide(sent: readonly Pending[], { attempt, text }: Outcome): Promise<Verdict<Pending>> {
+    const verdict = verdictOf(sent, { status: attempt.status, text }, this.#parts.settings);
+    this.#records = [...verdict.again, ...this.#records.slice(sent.length)];
     this.#parts.decided(verdict);
     await this.#parts.settle([
       ...verdict.acknowledged.map(({ lease }) => ({ lease, type: "ack" }) as const),
@@ -111,6 +119,7 @@ export class Delivery {
         return { lease, type: "reject", reason: reasonOf(attempt, failures) } as const;
       }),
     ]);
+    return verdict;
   }
 
   #backOffMs(): number {

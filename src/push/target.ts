@@ -43,6 +43,7 @@ export interface TargetParts {
 }
 
 const errorCharsMax = 200;
+const statusSuffices = (status: number): boolean => status !== 207;
 
 export class Target {
   readonly #parts: TargetParts;
@@ -101,7 +102,7 @@ export class Target {
     };
     const { timeoutMs } = this.#subscription.settings;
     const answer = await outbound
-      .send(this.#url, { method: "POST", headers, body, timeoutMs })
+      .send(this.#url, { method: "POST", headers, body, timeoutMs, statusSuffices })
       .catch((thrown: unknown) => thrown as OutboundError);
     const made = { ...about, time, tookMs: Math.round(world.monotonic() - began) };
     if (answer instanceof OutboundError)

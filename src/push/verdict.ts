@@ -3,6 +3,7 @@
 //   2xx   all are acknowledged
 //   207   {"ack": [{topic, partition, offset}]}: these are; the others have failed
 //   410   the subscription ends
+//   413   several records are sent again in halves (delivery.ts); a single one has failed
 //   else  all have failed, as when there is no answer
 
 import type { Retry, Settings } from "./subscription.ts";

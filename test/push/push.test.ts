@@ -77,6 +77,27 @@ test("the standardwebhooks library accepts a delivery, and both secrets while on
   expect([one.secret, second, third].map(accepts)).toEqual([false, false, true]);
 });
 
+test("a batch that is too large for the target comes in halves, and only a record that is too large fails", async () => {
+  const values = ["a", "b", "c".repeat(2_000), "d", "e"];
+  const settings = { ordered: "partition", retry: { ...quick, attempts: 1 } };
+  const taken: unknown[] = [];
+  await using one = await subscribe(values, settings, ({ body, records }) => {
+    if (body.length > 1_000) return status(413);
+    taken.push(...records.map(({ value }) => value));
+    return status(204);
+  });
+  await one.done();
+  expect(taken).toEqual(["a", "b", "d", "e"]);
+});
+
+test.each([
+  ["too large", () => "x".repeat(600_000)],
+  ["endless", () => new ReadableStream({ start: (body) => body.enqueue("ok") })],
+])("200 acknowledges, also with a body that is %s", async (_, bodyOf) => {
+  await using one = await subscribe(["a"], { timeoutMs: 500 }, () => new Response(bodyOf()));
+  await one.done();
+});
+
 test("storing a subscription gives up no record, however often it has changed hands", async () => {
   const [group, topics] = ["handed", ["handed"]];
   await broker.createTopic(group);
@@ -238,11 +259,11 @@ test("410 ends it, a pause holds it, and nothing is lost by either", async () =>
   expect(new Set(one.receiver.values().slice(1))).toEqual(new Set(["a", "b"]));
 });
 
-test("a target that hangs, or answers without end, has failed", async () => {
+test("a target that hangs, or whose 207 has no end, has failed", async () => {
   await using one = await subscribe([], { timeoutMs: 100 }, () => new Promise(() => undefined));
   expect((await ask(broker, `POST ${one.path}/test`)).error).toContain("within 100 ms");
   await ask(broker, `PUT ${one.path}`, { ...one.body, timeoutMs: 30_000 });
-  one.receiver.answer = () => new Response("x".repeat(600_000));
+  one.receiver.answer = () => new Response("x".repeat(600_000), { status: 207 });
   expect((await ask(broker, `POST ${one.path}/test`)).error).toContain("more than 524288 bytes");
 });
 

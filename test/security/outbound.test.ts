@@ -103,3 +103,8 @@ test("no redirect is followed, and answer and time are bounded", async () => {
     await get("http://slow.localhost/", { resolve: () => new Promise(() => {}), timeoutMs: 10 }),
   ).toBe("timeout");
 });
+
+test("where a name's first address refuses, the next one is called", async () => {
+  const options = { ...loopback, resolve: async () => ["127.0.0.2", "127.0.0.1"] };
+  expect(await get(`http://hook.localhost:${plain.port}/`, options)).toStartWith("200");
+});
