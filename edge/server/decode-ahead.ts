@@ -14,7 +14,7 @@ import {
   type RecordPart,
   type SchemaId,
 } from "../../src/records/schema-id.ts";
-import type { FoundSchema } from "../../src/registry/lookup.ts";
+import { withDecimalsAsBytes, type FoundSchema } from "../../src/registry/lookup.ts";
 import { subjectOf } from "../../src/registry/topic-schemas.ts";
 import { RecordReader, type DecodedPartition } from "./record-reader.ts";
 import type { Services } from "./services.ts";
@@ -30,6 +30,7 @@ const schemasMax = 32;
 interface Reading {
   readonly services: Services;
   readonly context: Pick<RequestContext, "caller" | "turn">;
+  readonly decimalsAsBytes?: boolean | undefined;
 }
 
 interface Range {
@@ -144,7 +145,7 @@ async function decode(
 
 /** For the first of the records, the schema of each framed part. */
 async function schemasOf(
-  { services: { broker, security }, context: { caller } }: Reading,
+  { services: { broker, security }, context: { caller }, decimalsAsBytes }: Reading,
   wanted: readonly Wanted[],
 ): Promise<(FoundSchema | undefined)[][]> {
   const asked: { topic: string; part: RecordPart; id: SchemaId }[] = [];
@@ -166,9 +167,10 @@ async function schemasOf(
       const shows = (one: string): boolean =>
         isOwnSubject({ topic }, one) || security.allows(caller, "describe", resourceOf(one));
       const lookup = await broker.schemas();
-      return await (typeof id === "number"
+      const schema = await (typeof id === "number"
         ? lookup.byId(id, subject, shows)
         : lookup.byGuid(id, subject, shows));
+      return schema && decimalsAsBytes ? withDecimalsAsBytes(schema) : schema;
     }),
   );
   return places.map((own) => own.map((at) => found[at]));

@@ -36,6 +36,8 @@ export interface GroupPageRequest extends PageRoom {
   readonly minBytes?: number;
   /** Left out: records are shown as this door shows them. */
   readonly textOf?: typeof recordText;
+  /** With `decode`: as in Avro's own JSON. */
+  readonly decimalsAsBytes?: boolean | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -43,7 +45,15 @@ export async function readGroupPage(
   { services, context }: RouteContext,
   request: GroupPageRequest,
 ): Promise<GroupPage | Refusal> {
-  const { maxBytes, minBytes = 1, waitMs, signal, isolation, consistency } = request;
+  const {
+    maxBytes,
+    minBytes = 1,
+    waitMs,
+    signal,
+    isolation,
+    consistency,
+    decimalsAsBytes,
+  } = request;
   const held = rotate(request.held, ({ next }) => next);
   const positions = held.map(({ topic, partition, next }) => {
     return { topic, partition, offset: next, maxBytes };
@@ -57,7 +67,7 @@ export async function readGroupPage(
   if ("ok" in fetched) return fetched;
   try {
     const partitions = request.decode
-      ? await decodeAhead({ services, context }, fetched.partitions, {
+      ? await decodeAhead({ services, context, decimalsAsBytes }, fetched.partitions, {
           ...request,
           ranges: positions,
         })

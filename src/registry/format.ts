@@ -22,6 +22,8 @@ export interface SchemaSource {
   /** Direct and indirect references, each name once, each after those that it needs. */
   readonly references: readonly { readonly name: string; readonly text: string }[];
   readonly metadata?: Metadata;
+  /** For its codec: a decimal of Avro is the string of its bytes, as in Avro's own JSON. Numbers are still taken. */
+  readonly decimalsAsBytes?: boolean;
 }
 
 /** One reason why a reader cannot read a writer's data. */

@@ -28,3 +28,9 @@ export interface SchemaLookup {
 
 /** Loads the registry at the first call. */
 export type Schemas = () => Promise<SchemaLookup>;
+
+/** The schema for those who speak Avro's own JSON. */
+export const withDecimalsAsBytes = (found: FoundSchema): FoundSchema =>
+  found.source.type === "AVRO"
+    ? { ...found, source: { ...found.source, decimalsAsBytes: true } }
+    : found;

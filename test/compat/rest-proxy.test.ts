@@ -57,6 +57,19 @@ test.each([
   30_000,
 );
 
+test("a decimal of Avro is the string of its bytes, also where those look like digits", async () => {
+  const price = { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 };
+  const schema = { type: "record", name: "P", fields: [{ name: "price", type: price }] };
+  const records = ["\u0007[Í\u0016", "1", 0.5].map((one) => ({ value: { price: one } }));
+  const value_schema = JSON.stringify(schema);
+  await ask("POST /topics/prices", { value_schema, records }, typeOf("avro"));
+  expect(await (await reader("prices", { format: "avro" })).values()).toEqual(
+    ["\u0007[Í\u0016", "1", "2"].map((one) => ({ price: one })),
+  );
+  const own = await fetch(`${broker.url}/v1/topics/prices/records?from=earliest&decode=true`);
+  expect(await own.text()).toMatch(/"price":1234567\.90.*"price":0\.49.*"price":0\.50/);
+}, 30_000);
+
 test("an answer has more records than are decoded at a time", async () => {
   const records = Array.from({ length: 700 }, (_, value) => ({ value }));
   await ask("POST /topics/many", { value_schema: '"int"', records }, typeOf("avro"));

@@ -11,8 +11,9 @@ const encoder = new AvroEncoder();
 
 export function avroCodec(source: SchemaSource): Codec {
   const { root } = parseAvro(source);
-  const encode = (json: string): Uint8Array => encoder.encode(root, parseValue(json));
-  if (root.kind !== "bytes") return { encode, decode: (payload) => decodeAvro(root, payload) };
+  const encode = (json: string): Uint8Array => encoder.encode(root, parseValue(json), source);
+  if (root.kind !== "bytes")
+    return { encode, decode: (payload) => decodeAvro(root, payload, source) };
   // Where the whole value is bytes, they write no length.
   return {
     encode(json) {
@@ -21,7 +22,7 @@ export function avroCodec(source: SchemaSource): Codec {
     },
     decode(payload) {
       const length = encoder.encode({ kind: "int", properties: {} }, payload.length);
-      return decodeAvro(root, Buffer.concat([length, payload]));
+      return decodeAvro(root, Buffer.concat([length, payload]), source);
     },
   };
 }

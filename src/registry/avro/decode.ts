@@ -5,6 +5,7 @@ import { fromTwosComplement, withPoint } from "../../bytes/decimal.ts";
 import { unreachable } from "../../assert.ts";
 import { decodeUtf8 } from "../../bytes/unicode.ts";
 import { Mismatch, valueBytesMax, valueDepthMax } from "../codec.ts";
+import type { SchemaSource } from "../format.ts";
 import {
   decimalOf,
   isWrapped,
@@ -17,9 +18,11 @@ import {
 /** Each takes some 50 bytes of memory until the text is whole. */
 const partsMax = 1_000_000;
 
+export type JsonForm = Pick<SchemaSource, "decimalsAsBytes">;
+
 /** Throws Mismatch. */
-export function decodeAvro(type: AvroType, bytes: Uint8Array): string {
-  const decoder = new Decoder(bytes);
+export function decodeAvro(type: AvroType, bytes: Uint8Array, form: JsonForm): string {
+  const decoder = new Decoder(bytes, form);
   const json = decoder.read(type, 0);
   if (decoder.left > 0) throw new Mismatch(`has ${decoder.left} bytes behind its end`);
   return json;
@@ -27,10 +30,12 @@ export function decodeAvro(type: AvroType, bytes: Uint8Array): string {
 
 class Decoder {
   readonly #bytes: Buffer;
+  readonly #form: JsonForm;
   #at = 0;
   #parts = 0;
 
-  constructor({ buffer, byteOffset, length }: Uint8Array) {
+  constructor({ buffer, byteOffset, length }: Uint8Array, form: JsonForm) {
+    this.#form = form;
     this.#bytes = Buffer.from(buffer, byteOffset, length);
   }
 
@@ -57,9 +62,9 @@ class Decoder {
       case "string":
         return this.#string();
       case "bytes":
-        return binaryText(type, this.#take(Number(this.#long())));
+        return binaryText(type, this.#take(Number(this.#long())), this.#form);
       case "fixed":
-        return binaryText(type, this.#take(type.size));
+        return binaryText(type, this.#take(type.size), this.#form);
       case "enum":
         return `"${this.#choose(type.symbols)}"`;
       case "array":
@@ -149,8 +154,8 @@ function append(list: string, item: string): string {
   return list === "" ? item : `${list},${item}`;
 }
 
-function binaryText(type: AvroType, bytes: Buffer): string {
-  const scale = decimalOf(type)?.scale;
+function binaryText(type: AvroType, bytes: Buffer, form: JsonForm): string {
+  const scale = form.decimalsAsBytes ? undefined : decimalOf(type)?.scale;
   if (scale === undefined) return JSON.stringify(bytes.toString("latin1"));
   if (bytes.length > 1_000) throw new Mismatch("has a decimal of more than 1000 bytes");
   return withPoint(fromTwosComplement(bytes), scale);

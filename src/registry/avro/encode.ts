@@ -11,6 +11,7 @@ import { unreachable } from "../../assert.ts";
 import { Mismatch, pointerTo, valueBytesMax, valueDepthMax, within } from "../codec.ts";
 import { digitsOf, isJsonObject, isRawNumber, shown } from "../exact-json.ts";
 import { timeOf, timeUnitOf } from "./dates.ts";
+import type { JsonForm } from "./decode.ts";
 import {
   decimalOf,
   isWrapped,
@@ -28,9 +29,11 @@ export class AvroEncoder {
   #at = 0;
   /** In a default, a decimal is written as its bytes. */
   #inDefault = false;
+  #form: JsonForm = {};
 
   /** `value`: as exact-json.ts parses it. The bytes are borrowed until the next call. Throws Mismatch. */
-  encode(type: AvroType, value: unknown): Uint8Array {
+  encode(type: AvroType, value: unknown, form: JsonForm = {}): Uint8Array {
+    this.#form = form;
     this.#at = 0;
     this.#write(type, value, 0);
     return this.#bytes.subarray(0, this.#at);
@@ -163,7 +166,8 @@ export class AvroEncoder {
   }
 
   #binary(type: AvroType, value: unknown): void {
-    const isDecimal = decimalOf(type) !== null && !(this.#inDefault && typeof value === "string");
+    const isBytes = typeof value === "string" && (this.#inDefault || this.#form.decimalsAsBytes);
+    const isDecimal = decimalOf(type) !== null && !isBytes;
     const bytes = isDecimal ? decimalBytes(type, value) : Buffer.from(value as string, "latin1");
     if (type.kind !== "fixed") this.#int(bytes.length);
     else if (bytes.length !== type.size) throw wrong(type, value);

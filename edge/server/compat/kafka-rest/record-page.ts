@@ -17,6 +17,8 @@ const pageRecordsMax = 2_000;
 export interface RecordForm {
   /** The cursor brings the JSON of what has a schema. */
   readonly decode: boolean;
+  /** As in Avro's own JSON. */
+  readonly decimalsAsBytes?: boolean;
   /** JSON text, or why there is none. */
   textOf(record: RecordView, place: Place): string | { readonly why: string };
 }
@@ -69,6 +71,7 @@ async function readPart(
       ...room,
       as: "auto",
       decode: form.decode,
+      decimalsAsBytes: form.decimalsAsBytes,
       filter: null,
       isolation: undefined,
       consistency: undefined,

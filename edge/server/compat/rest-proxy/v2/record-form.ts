@@ -11,6 +11,7 @@ import type { Format } from "./media-types.ts";
 export function recordForm(format: Format): RecordForm {
   return {
     decode: format !== "binary" && format !== "json",
+    decimalsAsBytes: true,
     textOf(record, { topic, partition }) {
       // Most topics with a schema for their values have plain keys: those come in base64.
       const key = jsonOf(record, "key", format) ?? base64Of(record.key!);
