@@ -66,6 +66,13 @@ const schemes: Readonly<Record<WebhookScheme, Scheme>> = {
 export const claimOf = (scheme: WebhookScheme, headers: HeaderTable): Claim =>
   schemes[scheme].claimOf(headers);
 
+/** Slips that would show only when each delivery is refused; null: none. */
+export function slipIn(scheme: WebhookScheme, secret: string): string | null {
+  if (secret !== secret.trim()) return "begins or ends with a space or a line end";
+  const isApiKey = scheme === "stripe" && /^[prs]k_/.test(secret);
+  return isApiKey ? "is an API key; the endpoint's signing secret begins with whsec_" : null;
+}
+
 /** The key that a secret stands for, as its sender shows it; null: it is none. */
 export function keyOf(scheme: WebhookScheme, secret: string): Uint8Array | null {
   if (scheme !== "standard") return Buffer.from(secret);

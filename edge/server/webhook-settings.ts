@@ -11,7 +11,7 @@ import type { HttpAnswer } from "../http/message.ts";
 import { unknownTopic } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import { clipped } from "./validate.ts";
-import { keyOf } from "./webhook-schemes.ts";
+import { keyOf, slipIn } from "./webhook-schemes.ts";
 
 export type Webhook = Required<WebhookBodies["SetWebhook"]> & { readonly principal: string };
 
@@ -34,6 +34,8 @@ export async function setWebhook(call: RouteContext): Promise<HttpAnswer> {
       "invalid_request",
       "A webhook's name has 1 to 100 of a-z, A-Z, 0-9, _, . and -",
     );
+  for (const slip of asked.secrets.map((secret) => slipIn(scheme, secret)))
+    if (slip !== null) throw new Fault("invalid_request", `A secret ${slip}`);
   // A sealed text would be opened, and another's secret could be put to use so.
   if (asked.secrets.some((secret) => isSealed(secret) || keyOf(scheme, secret) === null))
     throw new Fault("invalid_request", `A secret is not as ${scheme} webhooks have them`);

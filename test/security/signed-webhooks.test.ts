@@ -99,6 +99,11 @@ test("secrets are neither shown nor stored, and the rights are the owner's", asy
   const settings = { topic: "orders", scheme: "slack", secrets: [secret] };
   expect(await node.status(ops, "PUT /v1/webhooks/chat", settings)).toBe(403);
   await node.allow("ops", "write", "topic", "orders");
+  for (const slip of [
+    { secrets: [`${secret}\n`] },
+    { scheme: "stripe", secrets: ["sk_not_this_one"] },
+  ])
+    expect(await node.status(ops, "PUT /v1/webhooks/chat", { ...settings, ...slip })).toBe(400);
   const made = await node.ask(ops, "PUT /v1/webhooks/chat", settings);
   expect(made).toMatchObject({ path: "/v1/webhooks/chat", principal: "User:ops", sealed: true });
   const stored = [...node.security.rows(table("webhooks"))];
