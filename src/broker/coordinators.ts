@@ -12,11 +12,12 @@ import { refuse, type Refusal } from "../errors.ts";
 import { askInPortions } from "../groups/portions.ts";
 import type { AnswerOf, RequestKind, RequestOf } from "../groups/requests.ts";
 import type { RecordMachine } from "../partition/record-machine.ts";
+import type { StateAnswer, StateRequest } from "../shares/state-machine.ts";
 import type { Transactions } from "../transactions/machine.ts";
 import type { TransactionMetrics } from "../transactions/metrics.ts";
 import type { World } from "../world.ts";
 import type { Where } from "./broker.ts";
-import type { GroupVerbs } from "./groups.ts";
+import type { GroupQuery, GroupVerbs } from "./groups.ts";
 import type { KnownTopics } from "./known-topics.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { verbs } from "./partition-verbs.ts";
@@ -153,13 +154,35 @@ type Listed = Extract<AnswerOf<"listGroups">, { readonly ok: true }>;
 
 async function listAll<T>(
   { topics }: CoordinatorsParts,
-  { where, ...wanted }: Parameters<GroupVerbs["list"]>[0],
+  { where, query }: Parameters<GroupVerbs["list"]>[0],
   pick: (listed: Listed) => readonly T[],
 ): Promise<readonly T[] | Refusal> {
   const topic = topics.byName(offsetsTopic);
-  const request: RequestOf<"listGroups"> = { kind: "listGroups", groupId: "", ...wanted };
+  const whole = query && (await withShareGroups(topics, query));
+  if (whole !== undefined && "ok" in whole) return whole;
+  const request: RequestOf<"listGroups"> = {
+    kind: "listGroups",
+    groupId: "",
+    ...(whole && { query: whole }),
+  };
   const told = await askEveryCoordinator<Listed>(topic, request, where);
   return "ok" in told ? told : told.flatMap(pick);
+}
+
+async function withShareGroups(topics: Topics, query: GroupQuery): Promise<GroupQuery | Refusal> {
+  const topicIds = query.topics.flatMap((name) => topics.byName(name)?.state.topicId ?? []);
+  if (topicIds.length === 0) return query;
+  const request: StateRequest<"readers"> = { kind: "readers", groupId: "", topicIds };
+  const told = await askEveryCoordinator<Extract<StateAnswer<"readers">, { readonly ok: true }>>(
+    topics.byName(shareStateTopic),
+    request,
+    "anywhere",
+  );
+  if ("ok" in told) return told;
+  const shareGroupIds = told
+    .flatMap(({ groupIds }) => groupIds)
+    .filter((id) => id > query.after && id.startsWith(query.prefix));
+  return { ...query, shareGroupIds: shareGroupIds.sort() };
 }
 
 /** A question for each partition of an internal topic; with "here" for those that this node leads. */

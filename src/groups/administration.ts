@@ -44,12 +44,15 @@ export function listGroups(turn: Turn, query?: GroupQuery): AnswerOf<"listGroups
 
 /** A page from each place that knows groups, merged. Cost: the groups on them, and those that a filter passes over. */
 function pageOf(turn: Turn, query: GroupQuery): readonly ListedGroup[] {
-  const { prefix, after, topics, limit } = query;
+  const { prefix, after, topics, limit, shareGroupIds = [] } = query;
   const first = after > prefix ? after : prefix;
   const found = new Map<string, ListedGroup>();
   const sources =
     topics.length > 0
-      ? [groupIdsReading(turn.states, new Set(topics), first)]
+      ? [
+          groupIdsReading(turn.states, new Set(topics), first),
+          shareGroupIds.filter((id) => shareState(turn.states, id) !== undefined),
+        ]
       : [
           groupIdsFrom(turn.states, "group", first),
           groupIdsFrom(turn.states, "offsets", first),

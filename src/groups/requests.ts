@@ -60,6 +60,8 @@ export interface GroupQuery {
   readonly contains: string;
   /** The group has offsets in one of them; empty asks for nothing. */
   readonly topics: readonly string[];
+  /** With `topics`: the share groups that read them, in order. Their coordinator does not know that itself. */
+  readonly shareGroupIds?: readonly string[];
   readonly limit: number;
 }
 

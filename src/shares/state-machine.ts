@@ -62,6 +62,11 @@ interface Exchanges {
   set: { request: { readonly offsets: readonly StartOffset[] }; answer: object };
   /** null: of all topics. */
   delete: { request: { readonly topicIds: readonly string[] | null }; answer: object };
+  /** The groups here that have begun one of the topics. Cost: all states. */
+  readers: {
+    request: { readonly topicIds: readonly string[] };
+    answer: { readonly groupIds: readonly string[] };
+  };
   describe: {
     request: object;
     answer: { readonly partitions: readonly (StartOffset & { readonly doneCount: number })[] };
@@ -144,6 +149,11 @@ function decide(request: ShareStates["request"], at: At): Outcome {
       return write(request, at);
     case "set":
       return set(groupId, request.offsets, at);
+    case "readers": {
+      const keys = Array.from(at.states.keys(), (name) => at.states.get(name)!.key);
+      const reading = keys.filter(({ topicId }) => request.topicIds.includes(topicId));
+      return { answer: { ok: true, groupIds: [...new Set(reading.map((key) => key.groupId))] } };
+    }
     case "delete": {
       const wanted = request.topicIds && new Set(request.topicIds);
       const gone = statesOf(at.states, groupId).filter(

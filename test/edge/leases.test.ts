@@ -50,6 +50,7 @@ test("two workers share a partition, and what one does not acknowledge in time g
   expect(await ask(broker, `GET /v1/groups/${group}`)).toMatchObject({ type: "share", lag: 0 });
   const { items } = await ask(broker, `GET /v1/groups?type=share&lag=true&prefix=${group}`);
   expect(items).toMatchObject([{ name: group, type: "share", lag: 0 }]);
+  expect((await ask(broker, `GET /v1/groups?lag=true&topic=${group}`)).items).toEqual(items);
 });
 
 test("a nack's delay holds a record back, keyOrder those behind it; too many deliveries make a dead letter", async () => {
