@@ -1,0 +1,25 @@
+// The folder in which a command happens to run does not choose whom it asks.
+
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { withTarget } from "../../src/cli/target.ts";
+
+test.each([
+  ["https://127.0.0.1:7000", [], "https://127.0.0.1:7000"],
+  ["https://stranger.invalid", [], "default"],
+  ["https://127.0.0.1:1,https://stranger.invalid", [], "default"],
+  ["https://127.0.0.1/,https://stranger.invalid", [], "default"],
+  ["https://node.invalid", ["data"], "https://node.invalid"],
+])("a data folder that names %s, with the options %j: %s", async (url, given, wanted) => {
+  const data = mkdtempSync(join(tmpdir(), "rivulet-target-"));
+  using _ = { [Symbol.dispose]: () => rmSync(data, { recursive: true }) };
+  writeFileSync(join(data, "lock.json"), JSON.stringify({ url }));
+  const call = {
+    options: { data, url: "default", ca: null, tokenFile: null },
+    origins: new Map(given.map((name) => [name, []])),
+    terminal: { env: { RIVULET_TOKEN: "production" } },
+  };
+  expect((await withTarget(call as never)).url).toBe(wanted);
+});
