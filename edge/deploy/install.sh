@@ -25,12 +25,10 @@ platform() {
   esac
 }
 
+# Not by wget, which follows a redirect to plain http.
 download() {
-  if command -v curl >/dev/null; then
-    curl --fail --silent --show-error --location --proto-redir =https --output "$work/$1" "$base/$1"
-  else
-    wget -q -O "$work/$1" "$base/$1"
-  fi || fail "cannot download $base/$1"
+  curl --fail --silent --show-error --location --proto-redir =https --output "$work/$1" "$base/$1" ||
+    fail "cannot download $base/$1"
 }
 
 sha256() {
@@ -45,6 +43,7 @@ main() {
     https://* | file://*) ;;
     *) fail "BASE_URL must begin with https:// or file://, as the sums come from there too; got $base" ;;
   esac
+  command -v curl >/dev/null || fail "it needs curl (on Alpine: apk add curl)"
   name=rivulet-$(platform).gz
   # Beside its place, so that the last step is a rename.
   { mkdir -p "$folder" && work=$(mktemp -d "$folder/.rivulet.XXXXXX"); } ||

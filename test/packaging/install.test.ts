@@ -41,3 +41,11 @@ test.each([
   expect({ exitCode, installed }).toEqual({ exitCode: 1, installed: "older" });
   expect(err).toContain(why);
 });
+
+test("without curl nothing is downloaded: wget would follow a redirect to plain http", () => {
+  const path = mkdtempSync(join(tmpdir(), "rivulet-install-"));
+  using _ = { [Symbol.dispose]: () => rmSync(path, { recursive: true }) };
+  const script = join(packageRoot, "edge/deploy/install.sh");
+  const command = ["/bin/sh", script, "https://127.0.0.1:1", path];
+  expect(String(Bun.spawnSync(command, { env: { PATH: path } }).stderr)).toContain("needs curl");
+});
