@@ -30,6 +30,8 @@ interface S3Request {
 
 /** A page of a thousand keys takes about 400 KB. */
 const xmlBytesMax = 4 * 1024 * 1024;
+/** In a row. */
+const emptyPagesMax = 1_000;
 
 /** The store has answered, with another status than 2xx. */
 export class StoreRefusal extends Error {
@@ -92,13 +94,20 @@ export class S3Store implements CreatingStore {
   async list(prefix: string, cursor: string | null, signal: AbortSignal): Promise<KeyPage> {
     const query = new URLSearchParams({ "list-type": "2", prefix: this.#place.prefix + prefix });
     if (cursor !== null) query.set("start-after", cursor);
-    const xml = textOf(await this.#send(`?${query}`, { method: "GET", signal }));
-    if (!xml.includes("</ListBucketResult>")) throw new Error("the answer is no list of keys");
-    const keys = elementsOf(xml, "Key");
-    return {
-      keys: keys.map((key) => key.slice(this.#place.prefix.length)),
-      cursor: elementsOf(xml, "IsTruncated")[0] === "true" ? (keys.at(-1) ?? null) : null,
-    };
+    for (let pages = 0; pages < emptyPagesMax; pages += 1) {
+      const xml = textOf(await this.#send(`?${query}`, { method: "GET", signal }));
+      if (!xml.includes("</ListBucketResult>")) throw new Error("the answer is no list of keys");
+      const found = elementsOf(xml, "Key");
+      const keys = found.map((key) => key.slice(this.#place.prefix.length));
+      if (elementsOf(xml, "IsTruncated")[0] !== "true") return { keys, cursor: null };
+      const last = found.at(-1);
+      if (last !== undefined && last !== cursor) return { keys, cursor: last };
+      // A bucket with versions counts what was deleted, so a page may have no key.
+      const token = elementsOf(xml, "NextContinuationToken").at(0);
+      if (last !== undefined || token === undefined) break;
+      query.set("continuation-token", token.replaceAll("&amp;", "&"));
+    }
+    throw new Error("the list of keys does not go on");
   }
 
   #pathOf(key: string): string {

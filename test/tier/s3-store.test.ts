@@ -99,3 +99,20 @@ test.each([
   await parseBucket(`s3://b/p${query}`, { ...env, ...more }, "it").delete("k", signal);
   expect(fetched.mock.calls[0][0]).toEqual(new URL(url));
 });
+
+test("a page without keys, as delete markers make it, does not end a listing", async () => {
+  await using s3 = scripted(({ url }) => {
+    const page =
+      new URL(url).searchParams.get("continuation-token") === "a&b="
+        ? "<Key>a/b/x</Key>"
+        : "<IsTruncated>true</IsTruncated><NextContinuationToken>a&amp;b=</NextContinuationToken>";
+    return new Response(`<ListBucketResult>${page}</ListBucketResult>`);
+  });
+  expect(await s3.store.list("", null, signal)).toEqual({ keys: ["x"], cursor: null });
+});
+
+test.each(["<Key>a/b/x</Key>", ""])("a listing that stays at %j is an error", async (keys) => {
+  const xml = `<ListBucketResult><IsTruncated>true</IsTruncated>${keys}</ListBucketResult>`;
+  await using s3 = scripted(() => new Response(xml));
+  expect(await s3.store.list("", "a/b/x", signal).catch(String)).toContain("does not go on");
+});
