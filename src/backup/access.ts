@@ -120,7 +120,8 @@ const credentials = {
   providers(saved): Checked {
     const row = provider(saved.row, "provider");
     const fault = safeUrl(row.issuer) === null ? "an issuer must be an https URL" : null;
-    const words = `OIDC provider ${row.name}: ${row.issuer}, users by ${row.claim}`;
+    const takes = `audience ${row.audience ?? "not named"}, client ${row.clientId ?? "not named"}`;
+    const words = `OIDC provider ${row.name}: ${row.issuer}, users by ${row.claim}, ${takes}`;
     return { key: row.name, row, words, fault };
   },
 } satisfies Partial<Record<TableName, (saved: SavedRow) => Checked>>;

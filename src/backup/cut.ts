@@ -94,7 +94,19 @@ export async function finish(asked: Asked, question: Question<"finish">): Promis
 
 type Selection = Pick<Question<"cut">, "topics" | "storedIn">;
 
-function selected({ broker, security, caller }: Asked, { topics: patterns, storedIn }: Selection) {
+/** A cut holds everybody's commits, and a backup's end silences the cluster's alert: neither is for a key that scrapes metrics,
+ *  or reads one team's topics. */
+function requireWholeCluster({ broker, security, caller }: Asked): void {
+  const readsAll = broker.controller.state.names
+    .filter((name) => !isInternalTopic(name) && name !== schemasTopic)
+    .every((name) => security.allows(caller, "read", { type: "topic", name }));
+  if (readsAll || security.authorize(caller, "cluster_action", theCluster)) return;
+  const detail = `A backup holds the commits of the whole cluster: ${caller.principal} needs read on all topics, or cluster_action on the cluster`;
+  throw new Fault("cluster_authorization_failed", detail);
+}
+
+function selected(asked: Asked, { topics: patterns, storedIn }: Selection) {
+  const { broker, security, caller } = asked;
   const { state } = broker.controller;
   const mayRead = (name: string) => security.allows(caller, "read", { type: "topic", name });
   const wanted = state.names
@@ -106,6 +118,7 @@ function selected({ broker, security, caller }: Asked, { topics: patterns, store
       "topic_authorization_failed",
       `${caller.principal} may not read ${hidden} of the topics. Allow it, or name the others by --topic`,
     );
+  requireWholeCluster(asked);
   const notes: string[] = [];
   if (state.topic(schemasTopic) !== null && !wanted.includes(schemasTopic))
     notes.push(`Schemas are left out: ${caller.principal} may not read ${schemasTopic}`);

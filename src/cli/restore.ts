@@ -54,12 +54,13 @@ function wishOf({ options }: Invocation): RestoreWish {
   };
 }
 
-function planLines({ manifest, topics, groups, added, notes }: Plan): string[] {
+function planLines({ manifest, wish, topics, groups, added, notes }: Plan): string[] {
   const { number, takenAt, clusterId, selection } = manifest;
   const bytes = bytesOf(topics.flatMap(({ saved }) => objectsOf(saved)));
   return [
     `Backup ${number} of ${dateOf(takenAt)}, from cluster ${clusterId}.`,
     ...(selection.length > 0 ? [`It was taken with --topic ${selection.join(", ")}.`] : []),
+    ...(wish.keepsIds ? [`Tokens that are made out to ${manifest.audience} will work here.`] : []),
     `To restore: ${plural(topics.length, "topic")} with ${byteText(bytes)}, ${plural(groups.length, "group")}.`,
     ...notes,
     ...(added.length > 0

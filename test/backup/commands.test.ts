@@ -3,6 +3,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect } from "../../edge/client/client.ts";
+import { reachCluster } from "../../src/backup/cluster-client.ts";
 import { backupSamples } from "../../src/backup/age.ts";
 import { manifestKey } from "../../src/backup/manifest.ts";
 import { granted } from "../../src/errors.ts";
@@ -11,7 +13,7 @@ import { quotaTable } from "../../src/security/quota-table.ts";
 import { startCluster } from "rivulet/test";
 import { systemWorld, withWallClock } from "../../src/world.ts";
 import { runLine } from "../cli/memory-terminal.ts";
-import { newFolder, startSite, type Site } from "./site.ts";
+import { newFolder, patience, startSite, type Site } from "./site.ts";
 
 setDefaultTimeout(60_000);
 
@@ -136,6 +138,7 @@ test("a key that may not read everything gets no backup that looks whole", async
   await a.allow("saver", "describe", "cluster");
   await a.allow("saver", "read", "topic", "open");
   expect(await said()).toContain("may not read 1 of the topics");
+  await a.allow("saver", "cluster_action", "cluster");
   expect(await said(" --topic open")).toContain("may not describe 1 of the groups");
   await a.allow("saver", "describe", "group", "*");
   expect(await said(" --topic open --with-credentials")).toContain("needs alter on the cluster");
@@ -144,6 +147,23 @@ test("a key that may not read everything gets no backup that looks whole", async
   expect((await a.run(`restore ${folder.path} --topic open --as x`, { env })).err).toContain(
     "cluster_authorization_failed",
   );
+});
+
+test("a key for metrics, or for one topic, can neither hold all commits nor silence the alert", async () => {
+  await using a = await startSite();
+  const token = await a.keyOf("team");
+  await a.allow("team", "describe", "cluster");
+  await a.allow("team", "read", "topic", "own");
+  for (const topic of ["own", "other"]) await a.create(topic);
+  const team = await reachCluster(connect(a.url, { token }), patience);
+  const last = { storedIn: null, location: "x", takenAt: 0, everyMs: null };
+  for (const topics of [["none"], ["own"]])
+    for (const verb of ["cut", "finish"] as const)
+      expect(
+        await team.ask(verb, { ...last, topics, withCredentials: false }).catch(String),
+      ).toContain("cluster_action");
+  await a.allow("team", "read", "topic", "*");
+  await team.ask("cut", { topics: ["own"], storedIn: null, withCredentials: false });
 });
 
 test("while auth is off, nobody can plant an ACL or a key, or read verifiers", async () => {
