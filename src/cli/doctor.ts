@@ -17,6 +17,7 @@ import {
   type VisitedCluster,
   type VisitedNode,
 } from "./node-visits.ts";
+import { printable } from "./sql-screen.ts";
 
 /** `node` null: of the cluster as a whole. */
 export type Examined = CheckResult & { readonly node: number | null };
@@ -142,7 +143,7 @@ function forPerson(results: readonly Examined[]): string {
       verdict === "ok" ? "ok" : verdict.toUpperCase(),
       node ? `node ${node}` : "cluster",
       check,
-      found,
+      printable(found),
     ],
     ...(advice === undefined ? [] : [["", "", "", `-> ${advice}`]]),
   ]);

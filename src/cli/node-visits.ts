@@ -3,7 +3,7 @@
 // Promise: a node that does not answer costs seconds, and is told of with the reason.
 
 import { systemWorld } from "../world.ts";
-import { Client, describeProblem, type Target } from "./client.ts";
+import { Client, describeProblem, isObject, parseJson, type Target } from "./client.ts";
 import { isLocalKey } from "./credential.ts";
 import { Failure } from "./failure.ts";
 
@@ -38,7 +38,7 @@ export async function askCluster(target: Target): Promise<VisitedCluster> {
 }
 
 /** The node that was named is asked where it was found: what it advertises may not be reached from here. Its local.key goes to
- *  no other. null: the node advertises no URL. */
+ *  no other, and no key from https to http. null: the node advertises no URL. */
 export function targetOf(
   target: Target,
   cluster: VisitedCluster,
@@ -47,10 +47,14 @@ export function targetOf(
   const isNamed = node.nodeId === cluster.nodeId;
   if (isNamed && (node.http === null || !target.url.includes(","))) return target;
   if (node.http === null) return null;
-  const token = !isNamed && isLocalKey(target.token) ? undefined : target.token;
-  return { ...target, url: node.http, token };
+  const isWeaker = isHttps(target.url) && !node.http.split(",").every(isHttps);
+  const isWithheld = isWeaker || (!isNamed && isLocalKey(target.token));
+  return { ...target, url: node.http, token: isWithheld ? undefined : target.token };
 }
 
+const isHttps = (url: string): boolean => /^https:/i.test(url);
+
+/** What is told is a JSON object, except at /metrics. Never rejects. */
 export async function askAt(target: Target | null, path: string): Promise<Told> {
   if (target === null) return { ok: false, why: "It advertises no URL" };
   const late = new AbortController();
@@ -59,9 +63,10 @@ export async function askAt(target: Target | null, path: string): Promise<Told> 
     const headers = path.startsWith("/v1/cluster") ? local : {};
     const response = await new Client(target).send(path, { headers, signal: late.signal });
     const [{ status }, text] = [response, await response.text()];
-    if (response.ok || (path === "/readyz" && status === 503)) return { ok: true, text };
-    const problem: unknown = text.startsWith("{") ? JSON.parse(text) : null;
-    return { ok: false, why: describeProblem(status, problem, target.url) };
+    const json = parseJson(text);
+    const isAnswer = response.ok || (path === "/readyz" && status === 503);
+    if (isAnswer && (path === "/metrics" || isObject(json))) return { ok: true, text };
+    return { ok: false, why: describeProblem(status, json, target.url) };
   } catch (thrown) {
     return { ok: false, why: (thrown as Error).message };
   } finally {

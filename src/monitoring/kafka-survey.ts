@@ -53,6 +53,11 @@ export interface Subjects {
 
 export type KafkaSurvey = { readonly [Kind in keyof Subjects]: readonly Subjects[Kind][] };
 
+/** Of one series over all groups' partitions: about 30,000 of them, with usual names. */
+const detailCharsMax = 4_000_000;
+/** Of a line, without the names of its group and topic. */
+const lineChars = 100;
+
 export async function surveyForKafka(
   broker: LocalBroker,
   groups: readonly GroupLag[],
@@ -67,20 +72,34 @@ export async function surveyForKafka(
   const isFirst = running[0]?.nodeId === nodeId;
   const offline = topics.reduce((sum, topic) => sum + offlinePartitions(broker, topic), 0);
   const state = { isReady: broker.status().ready, isController: controller.leads };
+  const detailed = groupsInDetail(groups);
   return {
     node: [{ ...state, replicas: held.length, partitions, groups }],
     traffic: topics,
     replica: held,
     partition: partitions,
     group: groups,
-    position: groups.flatMap(({ groupId, partitions: own }) =>
+    position: detailed.flatMap(({ groupId, partitions: own }) =>
       own.map((one) => ({ ...one, groupId })),
     ),
-    groupTopic: groups.flatMap(byTopic),
+    groupTopic: detailed.flatMap(byTopic),
     cluster: isFirst ? [{ nodes: running.length, topics, offline }] : [],
     topic: isFirst ? topics : [],
     member: isFirst ? running : [],
   };
+}
+
+/** The groups that are told by topic and partition too. Clients choose how many lines that takes, and how long they are: the
+ *  largest are left out. */
+export function groupsInDetail(groups: readonly GroupLag[]): readonly GroupLag[] {
+  const charsOf = ({ groupId, partitions }: GroupLag): number =>
+    partitions.reduce((sum, { topic }) => sum + lineChars + groupId.length + topic.length, 0);
+  let left = detailCharsMax;
+  return groups
+    .map((group) => ({ group, chars: charsOf(group) }))
+    .sort((a, b) => a.chars - b.chars)
+    .filter(({ chars }) => (left -= chars) >= 0)
+    .map(({ group }) => group);
 }
 
 async function ownPartitions(

@@ -55,11 +55,15 @@ export function pageOf(
 
 /** What pageOf() has printed. */
 export function readPage(page: string): readonly Sample[] {
-  return [...page.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)].map(([, name, inside = "", value]) => {
-    const pairs = [...inside.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)];
-    const labels = Object.fromEntries(pairs.map(([, label, text]) => [label, unescaped(text)]));
-    return { name, labels, value: Number(value) };
-  });
+  // Not by the flag m: for it \r and U+2028 end a line too, and a group's name may have them.
+  const lines = page.split("\n").map((line) => /^(\w+)(?:\{(.*)\})? (\S+)$/s.exec(line));
+  return lines
+    .filter((line) => line !== null)
+    .map(([, name, inside = "", value]) => {
+      const pairs = [...inside.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)];
+      const labels = Object.fromEntries(pairs.map(([, label, text]) => [label, unescaped(text)]));
+      return { name, labels, value: Number(value) };
+    });
 }
 
 function lineOf({ name, labels, value }: Sample): string {

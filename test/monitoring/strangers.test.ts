@@ -1,0 +1,57 @@
+// What those who choose names, and nodes that answer nonsense, can do to the pages, the doctor and the bundle.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { targetOf } from "../../src/cli/node-visits.ts";
+import { groupsInDetail } from "../../src/monitoring/kafka-survey.ts";
+import { pageOf, readPage } from "../../src/monitoring/samples.ts";
+import { runLine } from "../cli/memory-terminal.ts";
+
+setDefaultTimeout(60_000);
+
+test.each(["\r", "\u2028", "\n"])("a name with %j forges no sample for the doctor", (end) => {
+  const group = `a${end}rivulet_disk_full 1${end}`;
+  const samples = [{ name: "rivulet_group_members", labels: { group }, value: 1 }];
+  expect(readPage(pageOf(samples, {}))).toEqual(samples);
+});
+
+test("groups with long names and many partitions neither blow up Kafka's page nor push others out", () => {
+  const partitions = Array.from({ length: 100 }, () => ({ topic: "t" }));
+  const long = Array.from({ length: 999 }, (_, at) => `${at}`.padEnd(1_000, "a"));
+  const groups = [...long, "shop"].map((groupId) => ({ groupId, partitions }));
+  const told = groupsInDetail(groups as never).map(({ groupId }) => groupId);
+  expect(told).toContain("shop");
+  expect(told.length).toBeLessThan(40);
+});
+
+const node = { nodeId: 2, state: "up", version: "1", http: null, kafka: null, peer: null } as const;
+
+test("a key that was given for https goes to no node in plain text", () => {
+  const tokenFor = (url: string, http: string) =>
+    targetOf({ url, token: "key", fetch }, { nodeId: 1, nodes: [] }, { ...node, http })?.token;
+  expect([
+    tokenFor("https://a", "https://b"),
+    tokenFor("http://a", "http://b"),
+    tokenFor("https://a", "http://b"),
+    tokenFor("https://a", "https://b,c"),
+  ]).toEqual(["key", "key", undefined, undefined]);
+});
+
+test.each([
+  [503, "<html>No backend</html>"],
+  [200, "null"],
+])("a proxy's %d %s stops neither the doctor nor the bundle", async (status, body) => {
+  const nodes = [{ ...node, version: "1\x1b[2J" }];
+  using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ url }) =>
+      url.endsWith("/v1/cluster")
+        ? Response.json({ nodeId: 2, nodes })
+        : new Response(body, { status }),
+  });
+  const doctor = await runLine(`doctor --url ${server.url.origin}`);
+  expect(doctor.out).toMatch(/^FAIL +node 2 +ready .*is a Rivulet node there/m);
+  expect(doctor.out).not.toContain("\x1b");
+  const { out } = await runLine(`bundle --url ${server.url.origin}`);
+  expect(JSON.parse(out).nodes[0].ready.notTold).toContain("is a Rivulet node there");
+});
