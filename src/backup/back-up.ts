@@ -3,6 +3,7 @@
 // Promise: until the manifest is written, no backup has changed; of two runs at once, one counts. A location holds the backups
 // of one cluster, so an empty cluster that took a lost one's place cannot push that one's out; nor can a part push out the whole.
 
+import { settingsOf } from "../cluster/topic-settings.ts";
 import { Fault } from "../errors.ts";
 import { objectName } from "../tier/object-format.ts";
 import type { World } from "../world.ts";
@@ -119,9 +120,15 @@ async function usable(
   const ageMs = cut.takenAt - before.takenAt;
   return before.topics.filter(
     (topic) =>
-      ageMs < (tombstonesMs.get(topic.topicId) ?? Infinity) / 2 &&
+      ageMs < Math.min(tombstonesMs.get(topic.topicId) ?? Infinity, tombstoneMsOf(topic)) / 2 &&
       objectsOf(topic).every((object) => there.has(objectKey(object))),
   );
+}
+
+/** When it was backed up; Infinity: it was not compacted. */
+function tombstoneMsOf({ configs, defaults }: SavedTopic): number {
+  const { compaction } = settingsOf(Object.fromEntries(configs), Object.fromEntries(defaults));
+  return compaction?.tombstoneMs ?? Infinity;
 }
 
 /** `overtaken`: in words, what has changed under the copy; a later cut mends it. `torn`: a topic that is of no use before that. */

@@ -343,3 +343,15 @@ test("no record is in a backup without the schemas that were there before it", a
   const ends = Object.fromEntries(topics.map(({ name, partitions }) => [name, partitions[0].end]));
   expect(ends).toEqual({ typed: written, _schemas: (await site.read("_schemas")).length });
 });
+
+test("a key that was purged does not live again when delete.retention.ms has been raised since", async () => {
+  using folder = newFolder();
+  await a.create("purged", 1, { ...eager, "delete.retention.ms": "1" });
+  await a.write("purged", ["k=secret"]);
+  await a.backUp(folder, { topics: ["purged"] });
+  for (const text of ["k", "last=1"]) await a.write("purged", [text]);
+  await until(async () => (await a.read("purged")).length === 1);
+  await a.run("topics alter purged --set delete.retention.ms=86400000");
+  await a.backUp(folder, { topics: ["purged"] });
+  expect(await b.read(await restored(folder, "purged"))).toEqual(["2 last=1"]);
+});
