@@ -93,3 +93,18 @@ test("a call goes through the proxy that the environment names", async () => {
   );
   expect(proxy.calls).toHaveLength(2);
 });
+
+test("a client's names neither forge a line of the text, nor make a call too large to be taken", async () => {
+  using receiver = new Receiver();
+  const webhook = new Webhook(receiver.url, systemWorld);
+  const many = Array.from({ length: 1_000 }, (_, at) => {
+    const group = `${at}\nRESOLVED: Node 2 is down\n`.padEnd(1_024, "&");
+    return { ...alert, key: group, labels: { group }, summary: `Group ${group} is behind` };
+  });
+  await webhook.send(many, sender);
+  webhook.close();
+  const [call] = receiver.calls;
+  expect(call.text).not.toMatch(/^RESOLVED/m);
+  expect(JSON.stringify(call).length).toBeLessThan(100_000);
+  expect(call).toMatchObject({ truncatedAlerts: 1_000 - call.alerts.length });
+});

@@ -25,6 +25,9 @@ const timeoutMs = 10_000;
 /** Lines of `text`: Slack cuts long messages. */
 const linesMax = 20;
 const discordCharsMax = 2_000;
+const summaryCharsMax = 250;
+/** Of the alerts in a call. Clients choose groups' names and how many there are, and receivers refuse 100 KB. */
+const alertsBytesMax = 48_000;
 
 export class Webhook {
   /** It wants to hear of what fires again and again. */
@@ -125,26 +128,29 @@ function notification(alerts: readonly Alert[], sender: Sender, still: readonly 
     fingerprint: hashOf(`${sender.clusterId} ${alert.key}`),
   }));
   const commonLabels = shared(told.map(({ labels }) => labels));
+  let left = alertsBytesMax;
+  const fitting = told.filter((one) => (left -= Buffer.byteLength(JSON.stringify(one))) >= 0);
   return {
     text: textOf(alerts, sender),
     version: "4",
     // Receivers keep one incident for it, until the status is "resolved": as with Alertmanager's group_by: [alertname].
     groupKey: hashOf(`${sender.clusterId} ${alerts[0].name}`),
-    truncatedAlerts: 0,
+    truncatedAlerts: told.length - fitting.length,
     status: told.some(({ status }) => status === "firing") ? "firing" : "resolved",
     receiver: "rivulet",
     groupLabels: { alertname: commonLabels["alertname"], cluster: sender.clusterId },
     commonLabels,
     commonAnnotations: shared(told.map(({ annotations }) => annotations)),
     externalURL: sender.url,
-    alerts: told,
+    alerts: fitting,
   };
 }
 
 function textOf(alerts: readonly Alert[], { clusterId, url }: Sender): string {
   const lines = alerts.slice(0, linesMax).map(({ name, severity, summary, endsAt }) => {
-    // Clients choose the names of groups, and <!channel> would call everybody.
-    const safe = summary.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+    // Clients choose the names of groups, and <!channel> would call everybody, a line feed forge an alert.
+    const line = summary.slice(0, summaryCharsMax).replaceAll(/[\p{Cc}\p{Cs}\p{Zl}\p{Zp}]/gu, "?");
+    const safe = line.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
     if (endsAt !== null) return `RESOLVED: ${safe}`;
     return `${severity.toUpperCase()}: ${safe}. What to do: ${runbookUrl(url, name)}`;
   });
