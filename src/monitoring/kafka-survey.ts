@@ -89,11 +89,12 @@ export async function surveyForKafka(
   };
 }
 
+const charsOf = ({ groupId, partitions }: GroupLag): number =>
+  partitions.reduce((sum, { topic }) => sum + lineChars + groupId.length + topic.length, 0);
+
 /** The groups that are told by topic and partition too. Clients choose how many lines that takes, and how long they are: the
  *  largest are left out. */
 export function groupsInDetail(groups: readonly GroupLag[]): readonly GroupLag[] {
-  const charsOf = ({ groupId, partitions }: GroupLag): number =>
-    partitions.reduce((sum, { topic }) => sum + lineChars + groupId.length + topic.length, 0);
   let left = detailCharsMax;
   return groups
     .map((group) => ({ group, chars: charsOf(group) }))

@@ -25,9 +25,10 @@ test("groups with long names and many partitions neither blow up Kafka's page no
 
 const node = { nodeId: 2, state: "up", version: "1", http: null, kafka: null, peer: null } as const;
 
+const tokenFor = (url: string, http: string) =>
+  targetOf({ url, token: "key", fetch }, { nodeId: 1, nodes: [] }, { ...node, http })?.token;
+
 test("a key that was given for https goes to no node in plain text", () => {
-  const tokenFor = (url: string, http: string) =>
-    targetOf({ url, token: "key", fetch }, { nodeId: 1, nodes: [] }, { ...node, http })?.token;
   expect([
     tokenFor("https://a", "https://b"),
     tokenFor("http://a", "http://b"),
