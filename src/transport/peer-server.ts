@@ -11,7 +11,11 @@
 // proofs (peer-routes.ts), lanes on which nothing moves.
 
 import { createServer as createHttp1, type IncomingMessage, type ServerResponse } from "node:http";
-import { createServer as createHttp2, type Http2ServerRequest } from "node:http2";
+import {
+  createServer as createHttp2,
+  type Http2ServerRequest,
+  type Http2Session,
+} from "node:http2";
 import { createServer as createTcp, type Server, type Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
 import { limits } from "../limits.ts";
@@ -51,7 +55,6 @@ export interface PeerServerOptions {
 
 const defaultStrangerMsMax = 10_000;
 const sweepMs = 500;
-/** Deno 2.9 resets an HTTP/1.1 connection that it was handed at its second request. */
 const isDeno = "Deno" in globalThis;
 /** A member has a hello and four lanes under way. */
 const streamsMax = 16;
@@ -138,6 +141,7 @@ export class PeerServer {
     const http1 = createHttp1();
     http2.on("session", (session) => {
       session.on("error", () => undefined);
+      if (isDeno) destroyBetweenEvents(session, this.#options.world);
       session.setLocalWindowSize(2 * limits.laneWindowBytesMax);
     });
     for (const server of [http2, http1]) {
@@ -170,6 +174,7 @@ export class PeerServer {
       body: request,
       trust: () => this.#trust(connection, response),
     });
+    // Deno 2.9 resets an HTTP/1.1 connection that it was handed at its second request.
     const isLast = isDeno && request.httpVersionMajor === 1;
     const type = { "content-type": "application/octet-stream" };
     response.writeHead(status, isLast ? { ...type, connection: "close" } : type);
@@ -204,6 +209,13 @@ export class PeerServer {
     response.on("finish", over);
     response.on("close", over);
   }
+}
+
+/** Deno 2.9 destroys a session from within nghttp2's callbacks, which go on with what was freed: a GOAWAY or a wrong frame beside open
+ *  streams, from anybody, ended the process. */
+function destroyBetweenEvents(session: Http2Session, world: World): void {
+  const destroy = session.destroy.bind(session);
+  session.destroy = (...why) => world.defer(() => destroy(...why));
 }
 
 type Incoming = IncomingMessage | Http2ServerRequest;

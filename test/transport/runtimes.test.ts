@@ -1,6 +1,7 @@
 // Bun with Bun, Bun with Deno, Deno with Deno: the same lanes, in processes that can really be killed.
 
 import { afterEach, describe, expect, test } from "bun:test";
+import { connect } from "node:net";
 import { until } from "../world/real-time.ts";
 import { ChildNode, type Runtime } from "./child-node.ts";
 import { tlsOf } from "./certificates.ts";
@@ -80,7 +81,35 @@ describe.each(pairs)("a node on %s beside one on %s", (a, b) => {
   }, 60_000);
 });
 
+/** Of HTTP/2; the payload is hexadecimal. */
+function frameOf({ type = 0, flags = 0, stream = 0 }, payload = ""): Buffer {
+  const head = Buffer.of(0, 0, payload.length / 2, type, flags, 0, 0, 0, stream);
+  return Buffer.concat([head, Buffer.from(payload, "hex")]);
+}
+
 describe.each(["bun", "deno"] as const)("a node on %s", (runtime) => {
+  test("outlives a stranger who breaks the protocol beside open streams", async () => {
+    const node = await new ChildNode(runtime, { nodeId: 1 }).ready();
+    nodes.push(node);
+    const hello = `8386040e${Buffer.from("/peer/v1/hello").toString("hex")}010178`;
+    const frames = [
+      Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
+      frameOf({ type: 4 }),
+      frameOf({ type: 6, flags: 1 }, "00".repeat(8)),
+      ...Array.from({ length: 25 }, (_, at) =>
+        frameOf({ type: 1, flags: 4, stream: 2 * at + 1 }, hello),
+      ),
+      frameOf({ type: 6 }, "00".repeat(8)),
+      frameOf({ type: 7 }, "7fffffff00000000"),
+    ];
+    for (let round = 0; round < 3; round += 1) {
+      const socket = connect(node.peer.port, node.peer.host).on("error", () => undefined);
+      socket.end(Buffer.concat(frames)).resume();
+      await new Promise((resolve) => socket.on("close", resolve));
+    }
+    expect(await node.stats()).toMatchObject({ packets: 0 });
+  }, 60_000);
+
   // On Deno a connection that was destroyed from within its GOAWAY event took the process with it, now and then.
   test("outlives the ends of its peer's processes, one after the other", async () => {
     const node = await new ChildNode(runtime, { nodeId: 1 }).ready();
