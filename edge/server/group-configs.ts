@@ -1,6 +1,7 @@
 // A group's configs under Kafka's names: how long its leases last, how often a record is tried, where dead letters go.
 
-import type { Refusal } from "../../src/errors.ts";
+import { deadLetterConfig, readsOnly } from "../../src/broker/shares.ts";
+import { refuse, type Refusal } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { askGroup } from "./group-requests.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -33,7 +34,9 @@ export const groupConfigRoutes: readonly Route[] = [
     async handle(call) {
       const body = await call.jsonBody("AlterConfigs");
       if (!body.ok) return call.refuse(body);
-      const forbidden = forbiddenDeadLetters(call, body.value["errors.deadletterqueue.topic.name"]);
+      const topic = body.value[deadLetterConfig];
+      const forbidden =
+        forbiddenDeadLetters(call, topic) ?? (topic ? await forbiddenCopies(call) : null);
       if (forbidden !== null) return call.refuse(forbidden);
       const changes = Object.entries(body.value).map(([name, value]) => {
         return { name, value: value === null ? null : String(value) };
@@ -54,6 +57,14 @@ export function forbiddenDeadLetters(
   const resource = { type: "topic", name: String(topic) } as const;
   const isNew = call.services.broker.topics.named(resource.name) === null;
   return call.forbidden("write", resource) ?? (isNew ? call.forbidden("create", resource) : null);
+}
+
+async function forbiddenCopies(call: RouteContext): Promise<Refusal | null> {
+  const mayRead = (name: string): boolean => call.may("read", { type: "topic", name });
+  const mayReadAll = await readsOnly(await call.services.broker.shares(), call.group, mayRead);
+  if (mayReadAll !== false) return mayReadAll === true ? null : mayReadAll;
+  const detail = `Who names a topic for dead letters must be allowed to read all that ${call.group} reads`;
+  return refuse("topic_authorization_failed", detail);
 }
 
 async function listConfigs(call: RouteContext): Promise<HttpAnswer> {

@@ -8,6 +8,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { leasedText } from "./leased-records.ts";
+import { leaseInTurn } from "./lease-turn.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -89,7 +90,7 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     leaseMs: body.value.leaseMs,
     order: body.value.keyOrder ? "key" : "none",
   } as const;
-  const leased = await wait.during(() => shares.lease(request), unreadable);
+  const leased = await wait.during(() => leaseInTurn(call, request), unreadable);
   if (!leased.ok) return call.refuse(leased);
   const lapsed = call.lapsed() ?? unreadable();
   if (lapsed !== null) {

@@ -11,6 +11,7 @@ import {
   type FetchResponse,
   type Isolation,
   type ReadConsistency,
+  type RecordVerbs,
   type TopicView,
 } from "../../src/broker/broker.ts";
 import { utf8Length, type Utf8Text } from "../../src/bytes/unicode.ts";
@@ -219,6 +220,22 @@ export async function fetchInTurn(
   fetched.release();
   // No await: this function would keep `fetched` alive, and what came from the disk is freed by the collector alone.
   return fetchAfterWait(services, context, { fetch, bytes });
+}
+
+/** What `read` makes of fetches that are large only in their turn. Whoever shows it does so at once: the turn is over. */
+export async function readInTurn<T>(
+  { services, context }: { readonly services: Services; readonly context: PageRequest["context"] },
+  read: (records: Pick<RecordVerbs, "fetch">) => Promise<T>,
+): Promise<T> {
+  const fetch: RecordVerbs["fetch"] = (request) =>
+    fetchInTurn(services, context, (again) =>
+      services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
+    );
+  try {
+    return await read({ fetch });
+  } finally {
+    endTurn(context);
+  }
 }
 
 async function fetchAfterWait(

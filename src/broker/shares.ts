@@ -179,3 +179,24 @@ export interface ShareVerbs {
   /** At most seconds old. The group is made when there is none. */
   configs(groupId: string): Promise<ShareConfigs | Refusal>;
 }
+
+/** Of their keys, values and headers. */
+export function bytesOfLeased(records: readonly LeasedRecord[]): number {
+  let bytes = 0;
+  for (const { key, value, headers } of records) {
+    bytes += (key?.length ?? 0) + (value?.length ?? 0);
+    for (const [name, text] of headers) bytes += 2 + name.length + (text?.length ?? 0);
+  }
+  return bytes;
+}
+
+/** Whether each topic that the group has begun passes: dead letters are copies of their records. */
+export async function readsOnly(
+  shares: ShareVerbs,
+  groupId: string,
+  passes: (topic: string) => boolean,
+): Promise<boolean | Refusal> {
+  const progress = await shares.progress(groupId);
+  if (progress.ok) return progress.partitions.every(({ topic }) => passes(topic));
+  return progress.code === "group_id_not_found" || progress;
+}

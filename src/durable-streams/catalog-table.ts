@@ -6,8 +6,8 @@
 //   cursor/ID/TOPIC-ID        the offset up to which the subscription's workers have acknowledged the stream
 //   key                       the seed from which webhooks' signatures and workers' tokens are made
 
-import type { Caller } from "../authorize.ts";
 import type { TextRecord } from "../broker/folded-log.ts";
+import type { Owner } from "../security/owners.ts";
 import { matches } from "./names.ts";
 
 export interface Stream {
@@ -54,7 +54,7 @@ export interface Subscription {
   /** config.streams, and what was added and removed since. */
   readonly named: readonly string[];
   /** With whose rights it looks at streams. */
-  readonly owner: Pick<Caller, "principal" | "narrowed" | "host">;
+  readonly owner: Owner;
   /** Of the root of streams, as the owner reached it. */
   readonly rootUrl: string;
   /** Of the newest wake. */

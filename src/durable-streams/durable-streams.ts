@@ -15,6 +15,7 @@ import { Catalog } from "./catalog.ts";
 import { create, type Wish } from "./creation.ts";
 import type { DurableStreamsParts } from "./lazy-streams.ts";
 import { Lifetimes } from "./lifetimes.ts";
+import { streamLimits } from "./limits.ts";
 import type { StreamLog } from "./stream-log.ts";
 import { Streams, type StreamParts } from "./streams.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -44,7 +45,14 @@ export class DurableStreams {
     this.#parts = { ...parts, catalog, lifetimes };
     const streams = (this.streams = new Streams(this.#parts));
     const subscriptions = (this.subscriptions = new Subscriptions({ ...this.#parts, streams }));
-    const outbound = new Outbound({ world, allowPrivate, signal, timeoutMs: attemptMs });
+    const { answerBytesMax } = streamLimits;
+    const outbound = new Outbound({
+      world,
+      allowPrivate,
+      signal,
+      answerBytesMax,
+      timeoutMs: attemptMs,
+    });
     this.allowPrivate = allowPrivate;
     this.#waker = new Waker({ ...this.#parts, streams, subscriptions, outbound });
     void this.#keepHouse(signal).finally(() => outbound.close());

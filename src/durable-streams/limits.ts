@@ -4,6 +4,9 @@ const MiB = 1024 * 1024;
 
 export const streamLimits = {
   pathCharsMax: 1_000,
+  /** Of a path, and of a pattern: every pattern is tried on every path, at the product of both. */
+  pathSegmentsMax: 32,
+  patternSegmentsMax: 16,
   /** Of a content type, a Stream-Seq, a Producer-Id, a worker's name. */
   textCharsMax: 256,
   /** One append is one batch ... */
@@ -20,4 +23,8 @@ export const streamLimits = {
   subscriptionsMax: 1_000,
   /** That one subscription names; its pattern may find any number. */
   namedStreamsMax: 100,
+  /** Of their paths together: each step of a wake writes them, and one batch holds many steps. */
+  namedCharsMax: 10_000,
+  /** Of a webhook's answer. */
+  answerBytesMax: 64 * 1024,
 } as const;

@@ -6,10 +6,13 @@ import { invalid } from "./rejection.ts";
 
 /** The path, or a Rejection is thrown. Below the root of streams, not percent-encoded. */
 export function checkedPath(path: unknown): string {
-  const { pathCharsMax } = streamLimits;
+  const { pathCharsMax, pathSegmentsMax } = streamLimits;
   if (typeof path !== "string" || !/^\P{C}+$/u.test(path) || path.length > pathCharsMax)
     throw invalid(`A path must have 1 to ${pathCharsMax} characters, none a control character`);
-  if (path.split("/")[0] === "__ds") throw invalid("Paths below __ds are not for streams");
+  const segments = path.split("/");
+  if (segments.length > pathSegmentsMax)
+    throw invalid(`A path may have ${pathSegmentsMax} segments`);
+  if (segments[0] === "__ds") throw invalid("Paths below __ds are not for streams");
   return path;
 }
 
@@ -24,22 +27,26 @@ export function topicOf(path: string): string {
 
 /** `*` stands for one segment, `**` for any number of them. Cost: the product of both counts of segments, at worst. */
 export function matches(pattern: string, path: string): boolean {
-  const segments = path.split("/");
-  // How many segments the pattern so far can have taken, ascending.
-  let taken = [0];
-  for (const part of pattern.split("/")) {
-    const [least] = taken;
-    taken =
-      part === "**"
-        ? Array.from({ length: segments.length - least + 1 }, (_, more) => least + more)
-        : taken
-            .filter(
-              (count) => count < segments.length && (part === "*" || part === segments[count]),
-            )
-            .map((count) => count + 1);
-    if (taken.length === 0) return false;
+  const [parts, segments] = [pattern.split("/"), path.split("/")];
+  // Behind the last `**` that was met, and the segment at which what follows it is being tried.
+  let [again, tried] = [-1, 0];
+  let part = 0;
+  for (let at = 0; at < segments.length;) {
+    if (parts[part] === "**") [again, tried] = [++part, at];
+    else if (parts[part] === "*" || parts[part] === segments[at]) [part, at] = [part + 1, at + 1];
+    else if (again < 0) return false;
+    else [part, at] = [again, ++tried];
   }
-  return taken.includes(segments.length);
+  return parts.slice(part).every((rest) => rest === "**");
+}
+
+/** The paths that a subscription names, or a Rejection is thrown. */
+export function checkedNamed(paths: readonly string[]): readonly string[] {
+  const { namedStreamsMax, namedCharsMax } = streamLimits;
+  if (paths.length <= namedStreamsMax && paths.join("").length <= namedCharsMax) return paths;
+  throw invalid(
+    `A subscription may name ${namedStreamsMax} streams, in ${namedCharsMax} characters together`,
+  );
 }
 
 /** An offset is the count of records before it. Clients take the form of the protocol's own server for granted. */

@@ -4,6 +4,7 @@
 // when two nodes write at once, or this one knows an old head. Appends that come during a write go into the next as one batch.
 // Left to others: forks, expiry and deletion (streams.ts).
 
+import type { RecordVerbs } from "../broker/broker.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { Fault, faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
@@ -15,6 +16,14 @@ import { streamLimits } from "./limits.ts";
 import { sharedRun } from "./shared-run.ts";
 
 export type Outcome = Verdict & { readonly tail: number; readonly isClosed: boolean };
+
+/** Offsets from `from` and before `to`, which is committed. */
+export interface Range {
+  readonly from: number;
+  readonly to: number;
+  /** In place of the broker's. */
+  readonly records?: Pick<RecordVerbs, "fetch"> | undefined;
+}
 
 interface Waiting {
   readonly append: Append;
@@ -53,10 +62,10 @@ export class StreamLog {
     return answer.promise;
   }
 
-  /** About a page of values, owned, from `from` and before `to`, which is committed. `next` is beyond `from`. */
-  async read(from: number, to: number): Promise<{ values: Uint8Array[]; next: number }> {
+  /** About a page of values, owned. `next` is beyond `from`. */
+  async read(range: Range): Promise<{ values: Uint8Array[]; next: number }> {
     const values: Uint8Array[] = [];
-    const next = await this.#scan(from, to, ({ value }) => {
+    const next = await this.#scan(range, ({ value }) => {
       if (value !== null) values.push(new Uint8Array(value));
     });
     return { values, next };
@@ -89,7 +98,7 @@ export class StreamLog {
 
   async #fold(head: Head, end: number): Promise<Head> {
     for (let from = Math.max(head.end, this.startOffset); from < end;) {
-      from = await this.#scan(from, end, (record) => {
+      from = await this.#scan({ from, to: end }, (record) => {
         if (record.headerCount > 0) head.fold(record.offset, record.record());
       });
       if (from < end) await nextTurn(this.#world);
@@ -104,11 +113,12 @@ export class StreamLog {
   }
 
   /** Shows the records of one fetch, borrowed, and returns the offset behind them. */
-  async #scan(from: number, to: number, visit: (record: RecordCursor) => void): Promise<number> {
+  async #scan(range: Range, visit: (record: RecordCursor) => void): Promise<number> {
+    const { from, to } = range;
     const maxBytes = streamLimits.pageBytes;
     const positions = [{ topic: this.topic, partition: 0, offset: from, maxBytes }];
     const wanted = { positions, maxBytes, minBytes: 1, maxWaitMs: 1_000, plain: true };
-    const fetched = granted(await this.#broker.records.fetch(wanted));
+    const fetched = granted(await (range.records ?? this.#broker.records).fetch(wanted));
     try {
       this.#checkTopic();
       let next = from;

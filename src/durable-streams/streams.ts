@@ -16,7 +16,7 @@ import type { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
 import { topicOf } from "./names.ts";
 import { invalid, Rejection } from "./rejection.ts";
-import { appendMs, StreamLog, type Outcome } from "./stream-log.ts";
+import { appendMs, StreamLog, type Outcome, type Range } from "./stream-log.ts";
 
 export interface StreamParts {
   readonly world: World;
@@ -75,13 +75,13 @@ export class Streams {
   }
 
   /** From the offset toward the tail, about streamLimits.pageBytes. */
-  async read({ stream, tail }: Extent, from: number): Promise<Page> {
+  async read({ stream, tail }: Extent, from: number, records?: Range["records"]): Promise<Page> {
     if (from > tail) throw invalid(`The offset lies beyond the end of the stream ${stream.path}`);
     const pages: (readonly Uint8Array[])[] = [];
     let [next, bytes] = [from, 0];
     for (const { part, end } of this.#partsOf(stream, tail)) {
       if (next >= end) continue;
-      const page = await this.#readPart(part, { from: next, end });
+      const page = await this.#readPart(part, { from: next, to: end, records });
       pages.push(page.values);
       next = page.next;
       bytes += page.values.reduce((sum, { length }) => sum + length, 0);
@@ -154,10 +154,14 @@ export class Streams {
     }));
   }
 
-  async #readPart(part: Stream, { from, end }: { from: number; end: number }): Promise<Page> {
+  async #readPart(part: Stream, { from, to, records }: Range): Promise<Page> {
     const base = baseOf(part);
     try {
-      const { values, next } = await this.logOf(part).read(from - base, end - base);
+      const { values, next } = await this.logOf(part).read({
+        from: from - base,
+        to: to - base,
+        records,
+      });
       return { values, next: base + next };
     } catch (fault) {
       const codes = ["offset_out_of_range", "unknown_topic_or_partition"];

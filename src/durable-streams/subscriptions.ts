@@ -4,13 +4,14 @@
 // sees only streams that its owner may read now. Left to others: waking (waker.ts), who may ask (the door).
 
 import { Buffer } from "node:buffer";
-import { anonymous, type Action } from "../authorize.ts";
+import type { Action } from "../authorize.ts";
 import type { TextRecord } from "../broker/folded-log.ts";
 import { Fault } from "../errors.ts";
+import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
 import { finds, rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
 import { streamLimits } from "./limits.ts";
-import { topicOf } from "./names.ts";
+import { checkedNamed, topicOf } from "./names.ts";
 import { invalid, Rejection } from "./rejection.ts";
 import { Signer } from "./signing.ts";
 import type { StreamParts, Streams } from "./streams.ts";
@@ -46,7 +47,8 @@ export class Subscriptions {
     return rowOf(await this.#parts.catalog.table(), id);
   }
 
-  /** Streams that are there are linked at their tails. False: it was there already, with that configuration. */
+  /** Streams that are there are linked at their tails. False: it was there already, with that configuration; it goes on
+   *  with this credential if that is of its owner, or the one before has ended. */
   async create(wish: NewSubscription): Promise<boolean> {
     const { catalog, world } = this.#parts;
     const { id, config } = wish;
@@ -56,10 +58,12 @@ export class Subscriptions {
     const found = [...known.streams.keys()].filter((path) => finds(config, path));
     const paths = known.subscriptions.has(id) ? [] : [...config.streams, ...found];
     const links = await this.withTails(this.#links(subscription, paths));
-    return await catalog.change((table) => {
+    let isNew = false;
+    await catalog.change((table) => {
       const before = table.subscriptions.get(id);
+      isNew = before === undefined;
       if (before !== undefined && JSON.stringify(before.config) === JSON.stringify(config))
-        return [];
+        return this.#handOver(before, wish.owner);
       if (before !== undefined)
         throw new Rejection("SUBSCRIPTION_EXISTS", `${id} exists with another configuration`);
       const { subscriptionsMax } = streamLimits;
@@ -71,6 +75,7 @@ export class Subscriptions {
         ...toTails(table, subscription, links),
       ];
     });
+    return isNew;
   }
 
   async delete(id: string): Promise<void> {
@@ -86,9 +91,7 @@ export class Subscriptions {
     const links = await this.withTails(this.#links(await this.find(id), paths));
     await this.#parts.catalog.change((table) => {
       const before = rowOf(table, id);
-      const named = [...new Set([...before.named, ...paths])];
-      if (named.length > streamLimits.namedStreamsMax)
-        throw invalid(`A subscription may name ${streamLimits.namedStreamsMax} streams`);
+      const named = checkedNamed([...new Set([...before.named, ...paths])]);
       const fresh = links.filter(
         ({ path }) => !before.named.includes(path) && !finds(before.config, path),
       );
@@ -176,7 +179,17 @@ export class Subscriptions {
     const { security } = this.#parts;
     if (security.mode === "off") return true;
     const topic = { type: "topic", name: topicOf(path) } as const;
-    return security.allows({ ...anonymous, ...owner }, action, topic);
+    const caller = callerFor(security, owner);
+    return security.ended(caller) === null && security.allows(caller, action, topic);
+  }
+
+  #handOver(before: Subscription, owner: Subscription["owner"]): TextRecord[] {
+    const { security } = this.#parts;
+    const isFree =
+      owner.principal === before.owner.principal ||
+      security.ended(callerFor(security, before.owner))?.code === "authentication_failed";
+    const isSame = JSON.stringify(owner) === JSON.stringify(before.owner);
+    return isFree && !isSame ? [rows.subscription(before.id, { ...before, owner })] : [];
   }
 
   #links(subscription: Subscription, paths: readonly string[]): Link[] {
@@ -208,12 +221,18 @@ export class Subscriptions {
     }
   }
 
-  #heldBy(table: CatalogTable, id: string, { token, wakeId, generation }: Report): Subscription {
+  /** The subscription, and for which of its wakes the token was made. Throws for any other token. */
+  signedFor(table: CatalogTable, { id, token }: { readonly id: string; readonly token: string }) {
     const subscription = table.subscriptions.get(id);
     const signed = subscription && this.signer()?.generationOf(token, subscription);
     // Who has no token does not hear whether there is such a subscription.
     if (subscription === undefined || typeof signed !== "number")
       throw new Rejection("TOKEN_INVALID", `The token is of no wake of a subscription ${id}`);
+    return { subscription, signed };
+  }
+
+  #heldBy(table: CatalogTable, id: string, { token, wakeId, generation }: Report): Subscription {
+    const { subscription, signed } = this.signedFor(table, { id, token });
     const isCurrent =
       signed === subscription.generation &&
       generation === subscription.generation &&

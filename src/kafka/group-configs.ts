@@ -1,6 +1,6 @@
 // Configs of groups as Kafka's protocol tells and changes them.
 
-import { deadLetterConfig } from "../broker/shares.ts";
+import { deadLetterConfig, readsOnly } from "../broker/shares.ts";
 import type { Call } from "./api.ts";
 import { configSource, configTypes, type DescribedConfig } from "./configs.ts";
 import { errorCodes, groupErrorCode } from "./errors.ts";
@@ -54,15 +54,29 @@ export async function alterGroupConfigs(
   const changes = configs.map(({ name, configOperation, value }) => {
     return { name, value: configOperation === operation.delete ? null : value };
   });
-  // The node writes there in the name of who has named the topic.
   const topic = changes.findLast(({ name }) => name === deadLetterConfig)?.value;
-  if (topic && !call.may("write", { type: "topic", name: topic }))
+  const mayName = topic ? await mayNameDeadLetters(call, { groupId, topic }) : true;
+  if (mayName === false)
     return {
       errorCode: errorCodes.topicAuthorizationFailed,
-      errorMessage: `Cannot write to ${topic}`,
+      errorMessage: `Cannot write to ${topic}, make it, or read all that the group reads`,
     };
+  if (mayName !== true) return { errorCode: groupErrorCode(mayName), errorMessage: mayName.detail };
   const request = { kind: "alterConfigs", groupId, changes, validateOnly } as const;
   const changed = await call.services.broker.groups.ask(request, anywhere);
   if (changed.ok) return { errorCode: 0 };
   return { errorCode: groupErrorCode(changed), errorMessage: changed.detail };
+}
+
+/** The node makes the topic and copies records there, in the name of who has named it. */
+async function mayNameDeadLetters(
+  call: Call,
+  of: { readonly groupId: string; readonly topic: string },
+) {
+  const { broker } = call.services;
+  const topic = { type: "topic", name: of.topic } as const;
+  if (!call.may("write", topic)) return false;
+  if (broker.topics.named(of.topic) === null && !call.may("create", topic)) return false;
+  const mayRead = (name: string): boolean => call.allows("read", { type: "topic", name });
+  return await readsOnly(await broker.shares(), of.groupId, mayRead);
 }

@@ -5,13 +5,21 @@
 
 import type { Caller } from "../authorize.ts";
 import type { Broker } from "../broker/broker.ts";
-import { leaseLimits, type Leased, type LeasedRecord, type Settlement } from "../broker/shares.ts";
+import {
+  bytesOfLeased,
+  leaseLimits,
+  type Leased,
+  type LeasedRecord,
+  type Settlement,
+} from "../broker/shares.ts";
 import { granted } from "../errors.ts";
+import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
 import { nextTurn, pause } from "../world.ts";
 import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
 import type { History } from "./history.ts";
-import { callerFor, rightsFault } from "./owner.ts";
+import { heldCharsMax, type Load } from "./load.ts";
+import { rightsFault } from "./owner.ts";
 import { Slots } from "./slots.ts";
 import type { Form, Subscription } from "./subscription.ts";
 import { Target, type Outcome, type TargetParts } from "./target.ts";
@@ -26,13 +34,13 @@ export interface DriverParts extends TargetParts {
   /** Throws a Fault for a form that is wrong. */
   readonly showOf: (form: Form) => Show;
   /** Of all subscriptions of the node. */
-  readonly load: { readonly requests: Slots; heldChars: number; drivers: number };
+  readonly load: Load;
   /** Its target has answered 410. Never rejects. */
   readonly end: (subscription: Subscription) => Promise<void>;
 }
 
-/** Of the records that a node holds for all deliveries. Beyond it each subscription has one small delivery at a time. */
-const heldCharsMax = 128 * 1_048_576;
+/** Of a lease that waits for its turn, and for room. */
+const largeBytesMin = 65_536;
 const batchBytes = { min: 16_384, max: 1_048_576 } as const;
 /** Of values that are filtered and shown before others have their turn. */
 const turnBytes = 262_144;
@@ -88,7 +96,12 @@ export class Driver {
         await this.#drive();
       } catch (thrown) {
         this.#history.cannotLease((thrown as Error).message, world.now());
-        await pause(world, waitMs.afterFault * (1 + world.random()), this.#stop.signal);
+        do await pause(world, waitMs.afterFault * (1 + world.random()), this.#stop.signal);
+        while (
+          thrown instanceof NoRoom &&
+          !load.hasRoomForLarge(this.subscription) &&
+          !this.#stop.signal.aborted
+        );
       }
     }
     await Promise.all(this.#deliveries.values());
@@ -122,10 +135,10 @@ export class Driver {
   }
 
   async #room(): Promise<void> {
-    const { world, security } = this.#parts;
+    const { world, security, load } = this.#parts;
     const held = this.#deliveries;
     const heldMax = this.subscription.settings.concurrency + restingMax;
-    while (held.size >= (this.#isCrowded ? 1 : heldMax)) await Promise.race(held.values());
+    while (held.size >= (load.isCrowded ? 1 : heldMax)) await Promise.race(held.values());
     await this.#lanes.during(() => undefined);
     const debtMs = security.quotas.charge(this.#owner, "consumer_byte_rate", 0);
     if (debtMs > 0) await pause(world, debtMs, this.#stop.signal);
@@ -133,10 +146,6 @@ export class Driver {
 
   get #leaseMs(): number {
     return leaseMs.min + leaseMs.forEach * this.#parts.load.drivers;
-  }
-
-  get #isCrowded(): boolean {
-    return this.#parts.load.heldChars > heldCharsMax;
   }
 
   /** Waits for a first record, and then lingers for more. */
@@ -170,7 +179,7 @@ export class Driver {
     const fault = rightsFault(security, this.#owner, settings);
     if (fault !== null) throw new Error(fault);
     // One write may wake every subscription that rests.
-    const share = this.#isCrowded ? 0 : this.#isBusy ? Infinity : heldCharsMax / load.drivers;
+    const share = load.isCrowded ? 0 : this.#isBusy ? Infinity : heldCharsMax.ofNode / load.drivers;
     const leased = await (
       await broker.shares()
     ).lease({
@@ -197,6 +206,14 @@ export class Driver {
   }
 
   async #keepWanted(delivery: Delivery, leased: Leased, show: Show) {
+    if (bytesOfLeased(leased.records) >= largeBytesMin) {
+      const { world, load } = this.#parts;
+      await load.turns.during(() => nextTurn(world));
+      if (!load.hasRoomForLarge(this.subscription)) {
+        await this.#settle(leased.records.map(({ lease }) => ({ lease, type: "return" })));
+        throw new NoRoom("The node holds too many records for targets that do not take them");
+      }
+    }
     const wanted: Pending[] = [];
     const passed: Settlement[] = [];
     let bytes = 0;
@@ -222,11 +239,11 @@ export class Driver {
     const overtaken = new Set(places.flatMap((place) => this.#byPlace.get(place) ?? []));
     for (const earlier of overtaken) earlier.stop();
     for (const place of places) this.#byPlace.set(place, delivery);
-    load.heldChars += chars;
+    const letGo = load.hold(this.subscription, chars);
     security.quotas.charge(this.#owner, "consumer_byte_rate", chars);
     if (this.#stop.signal.aborted) delivery.stop();
     const ended = (): void => {
-      load.heldChars -= chars;
+      letGo();
       this.#deliveries.delete(delivery);
       for (const place of places)
         if (this.#byPlace.get(place) === delivery) this.#byPlace.delete(place);
@@ -240,7 +257,9 @@ export class Driver {
     const maySend = (): boolean =>
       !this.#stop.signal.aborted &&
       rightsFault(security, this.#owner, this.subscription.settings) === null;
-    const outcome = await load.requests.during(async () => (maySend() ? await request() : null));
+    const outcome = await load.request(this.subscription, async () =>
+      maySend() ? await request() : null,
+    );
     if (outcome === null) return null;
     this.#history.add(outcome.attempt);
     if (outcome.retryAfterMs > 0)
@@ -262,6 +281,9 @@ export class Driver {
     return settled.ok && settled.outcomes.every((outcome) => outcome === null);
   }
 }
+
+/** One record always comes, however few bytes a lease asks for. */
+class NoRoom extends Error {}
 
 const charsOf = ({ records }: Delivery): number =>
   records.reduce((sum, { text }) => sum + text.length, 0);

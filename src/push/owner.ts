@@ -1,39 +1,8 @@
-// Whose rights a subscription reads with: those of the credential that stored it last, as they are now.
-//
-// Promise: a subscription never outlives a revocation, an ACL, or the token that it was made with.
+// Whose rights a subscription reads with: those of the credential that stored it last (src/security/owners.ts).
 
-import type { Action, Caller, Origin, Resource, Right } from "../authorize.ts";
-import { originOf, revocationCheck } from "../security/origins.ts";
+import type { Action, Caller, Resource } from "../authorize.ts";
 import type { Security } from "../security/security.ts";
 import type { Settings } from "./subscription.ts";
-
-export interface Owner extends Pick<Caller, "principal" | "subject" | "clientId" | "host"> {
-  readonly narrowed: readonly Right[] | null;
-  /** Ms since the Unix epoch; null: never. */
-  readonly expiresAt: number | null;
-  readonly origin: Origin | null;
-}
-
-export function ownerFrom(security: Security, caller: Caller): Owner {
-  const { principal, subject, clientId, host, narrowed } = caller;
-  const origin = originOf(security, caller);
-  // A key tells by itself when it ends. local.key ends with its process, and whoever can read it can read the next one.
-  const isKey = narrowed === null && (origin?.kind === "api_key" || origin?.kind === "local_key");
-  return {
-    principal,
-    subject,
-    clientId,
-    host,
-    narrowed,
-    expiresAt: isKey || caller.expiresAt === Infinity ? null : caller.expiresAt,
-    origin: origin?.kind === "local_key" ? null : origin,
-  };
-}
-
-export function callerFor(security: Security, { origin, expiresAt, ...owner }: Owner): Caller {
-  const isRevoked = origin === null ? () => false : revocationCheck(security, origin);
-  return { ...owner, mechanism: "subscription", expiresAt: expiresAt ?? Infinity, isRevoked };
-}
 
 type Need = readonly [Action, Resource & { readonly name: string }];
 

@@ -10,14 +10,15 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { Fault, granted } from "../errors.ts";
 import { Outbound } from "../outbound.ts";
 import { seal, unseal } from "../sealed-secrets.ts";
+import { callerFor, ownerFrom } from "../security/owners.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
 import { sleep } from "../world.ts";
 import type { DriverParts } from "./driver.ts";
 import { Drivers } from "./drivers.ts";
 import { History, type Report } from "./history.ts";
-import { callerFor, ownerFrom, rightsFault } from "./owner.ts";
+import { Load } from "./load.ts";
+import { rightsFault } from "./owner.ts";
 import { newSecret } from "./signature.ts";
-import { Slots } from "./slots.ts";
 import { SubscriptionLog } from "./subscription-log.ts";
 import type { Settings, Subscription } from "./subscription.ts";
 import { Target, type Attempt } from "./target.ts";
@@ -43,8 +44,6 @@ export interface Wanted {
 /** Throws if the caller may not change this one. */
 export type Guard = (subscription: Subscription) => void;
 
-/** Each has a socket. */
-const requestsMax = 512;
 /** A 207 that names 1,000 records of a topic with a long name. */
 const answerBytesMax = 512 * 1024;
 const keepSecretMs = 24 * 3_600_000;
@@ -63,7 +62,7 @@ export class Push {
     this.#parts = {
       ...parts,
       outbound: new Outbound({ world, signal, timeoutMs: askMs, ...guard }),
-      load: { requests: new Slots(requestsMax), heldChars: 0, drivers: 0 },
+      load: new Load(parts.security),
       end: (subscription) => this.#end(subscription),
     };
     this.#drivers = new Drivers(this.#parts);
@@ -131,7 +130,7 @@ export class Push {
   /** One signed request without records, from this node, whatever the state. */
   async test(subscription: Subscription): Promise<Attempt> {
     const target = unsealing(() => new Target(this.#parts, subscription));
-    return (await this.#parts.load.requests.during(() => target.test())).attempt;
+    return (await this.#parts.load.request(subscription, () => target.test())).attempt;
   }
 
   /** Its origin alone where this node cannot unseal it. */

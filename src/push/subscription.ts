@@ -2,7 +2,7 @@
 
 import type { TextRecord } from "../broker/folded-log.ts";
 import type { LeaseOrder } from "../broker/shares.ts";
-import type { Owner } from "./owner.ts";
+import type { Owner } from "../security/owners.ts";
 
 /** Which records are delivered, and how each is shown: what a read takes in its query. */
 export interface Form {

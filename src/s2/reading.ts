@@ -59,12 +59,13 @@ export class Reading {
   }
 
   /** As much as one batch holds. It is empty only where the read is over, or at the tail after the wait. */
-  async next(wait?: PageRequest["wait"]): Promise<ReadBatch> {
+  async next({ wait, records }: Pick<PageRequest, "wait" | "records">): Promise<ReadBatch> {
     const batch = { records: [] as SequencedRecord[], bytes: 0, isFull: false };
     while (!this.isOver && !batch.isFull) {
       const offset = this.#offset;
-      const { next, end } = await this.#log.page({ offset, maxBytes: pageBytes, wait }, (cursor) =>
-        this.#take(sequencedOf(cursor), batch),
+      const { next, end } = await this.#log.page(
+        { offset, maxBytes: pageBytes, wait, records },
+        (cursor) => this.#take(sequencedOf(cursor), batch),
       );
       this.#offset = next;
       wait = undefined;

@@ -2,7 +2,7 @@
 //
 // Promise: nothing of another topic with the same name is read. Methods reject with a Fault or an S2Error.
 
-import type { Broker } from "../broker/broker.ts";
+import type { Broker, RecordVerbs } from "../broker/broker.ts";
 import { faultOf, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
@@ -19,6 +19,8 @@ export interface PageRequest {
   readonly maxBytes: number;
   /** For the first record. */
   readonly wait?: { readonly ms: number; readonly signal: AbortSignal } | undefined;
+  /** In place of the broker's. */
+  readonly records?: Pick<RecordVerbs, "fetch"> | undefined;
 }
 
 export class StreamLog {
@@ -70,9 +72,9 @@ export class StreamLog {
     request: PageRequest,
     take: (cursor: RecordCursor) => boolean,
   ): Promise<{ readonly next: number; readonly end: number }> {
-    const { offset, maxBytes, wait } = request;
+    const { offset, maxBytes, wait, records = this.#broker.records } = request;
     const fetched = granted(
-      await this.#broker.records.fetch({
+      await records.fetch({
         positions: [{ topic: this.topic, partition: 0, offset, maxBytes }],
         maxBytes,
         minBytes: 1,
@@ -87,7 +89,7 @@ export class StreamLog {
       if (part.ok) return { next: walk(part.batches, offset, take), end: part.lastStableOffset };
       const start = Number(part.members?.["logStartOffset"]);
       if (part.code !== "offset_out_of_range" || !(start > offset)) throw faultOf(part);
-      return await this.page({ offset: start, maxBytes }, take);
+      return await this.page({ offset: start, maxBytes, records }, take);
     } finally {
       fetched.release();
     }

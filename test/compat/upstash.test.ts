@@ -1,5 +1,6 @@
 import { Kafka } from "@upstash/kafka";
 import { afterAll, expect, test } from "bun:test";
+import { RawJson } from "../../edge/server/compat/kafka-rest/json-body.ts";
 import { startBroker } from "../../src/testing/index.ts";
 
 const broker = await startBroker();
@@ -84,3 +85,10 @@ test("without auto commit, what was not committed goes to the next instance", as
   await kafka.admin().removeConsumerInstance("m", "one");
   expect(await read("two")).toEqual(["2"]);
 }, 30_000);
+
+test("JSON loses its spaces and nothing else, however many escapes it has", () => {
+  for (const value of [{ 'a "': ["\\", " é\n", 1] }, { text: '" '.repeat(2_000_000), more: [] }])
+    expect(new RawJson(JSON.stringify(value, null, 1)).compact === JSON.stringify(value)).toBe(
+      true,
+    );
+});

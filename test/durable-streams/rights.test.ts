@@ -2,7 +2,9 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { operations } from "../../edge/server/compat/durable-streams/api.ts";
+import { granted } from "../../src/errors.ts";
 import { removeAcls } from "../../src/security/acls.ts";
+import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
 import { aclOf, startSecureNode } from "../security/secure-node.ts";
 import { ask, forkOf, statusOf } from "./requests.ts";
@@ -18,7 +20,7 @@ test("every operation refuses a stranger and a user without its right, and lets 
     if (right === "public" || right === "token") continue;
     const asked = line.replace("{id}", "work").replace("{path}", "shop/orders");
     if (line.includes("{id}")) await node.allow(`u${at}`, right, "group", "work");
-    else await node.allow(`u${at}`, right, "topic", "shop.*");
+    if (line.includes("{path}")) await node.allow(`u${at}`, right, "topic", "shop.*");
     const callers = [{}, as(nobody), as(await node.keyOf(`u${at}`))];
     const [stranger, without, within] = await Promise.all(
       callers.map((one) => statusOf(node, asked, one)),
@@ -55,6 +57,48 @@ test("neither a fork nor a subscription shows what its maker may not read; a wak
   expect(streams).toMatchObject([{ path: "eve/notes" }]);
   expect(await statusOf(node, `POST ${path}/release`, { ...admin, body: wake })).toBe(401);
   expect(await statusOf(node, `POST ${path}/release`, { ...as(token), body: wake })).toBe(204);
+});
+
+test("a subscription ends with its key, and is worked only by who may read its streams", async () => {
+  await using node = await startSecureNode();
+  const admin = as(node.admin);
+  await node.allow("eve", "all", "topic", "eve.*");
+  for (const user of ["eve", "bob"]) await node.allow(user, "read", "group", "eve");
+  await node.allow("carl", "describe", "group", "eve");
+  const key = granted(await addApiKey(node.security, theNode, { principal: "User:eve" }));
+  const path = "__ds/subscriptions/eve";
+  const body = { type: "pull-wake", wake_stream: "eve/wakes", pattern: "eve/*" };
+  const claim = (who: object) =>
+    statusOf(node, `POST ${path}/claim`, { ...who, body: { worker: "w" } });
+  await ask(node, `PUT ${path}`, { ...as(key.key), body });
+  await ask(node, "PUT eve/notes", { ...admin, body: "work" });
+  const bob = as(await node.keyOf("bob"));
+  expect(await claim(bob)).toBe(403);
+  expect(await statusOf(node, `DELETE ${path}/streams/eve/notes`, bob)).toBe(403);
+
+  await revokeApiKey(node.security, theNode, key.id);
+  expect(await (await ask(node, `GET ${path}`, admin)).json()).toMatchObject({ streams: [] });
+  expect(await statusOf(node, `PUT ${path}`, { ...as(await node.keyOf("eve")), body })).toBe(200);
+  expect(await claim(admin)).toBe(200);
+
+  await ask(node, `DELETE ${path}`, admin);
+  const hook = { type: "webhook", pattern: "none", webhook: { url: "https://hooks.test/secret" } };
+  await ask(node, `PUT ${path}`, { ...admin, body: hook });
+  const shown = await ask(node, `GET ${path}`, as(await node.keyOf("carl")));
+  expect(await shown.json()).toMatchObject({ webhook: { url: "https://hooks.test" } });
+});
+
+test("a stranger's body is not read, and nobody makes a subscription that holds up the others", async () => {
+  await using node = await startSecureNode();
+  const admin = as(node.admin);
+  const path = "__ds/subscriptions/heavy";
+  expect(await statusOf(node, `POST ${path}/ack`, { body: "no JSON" })).toBe(401);
+  const streams = Array.from({ length: 100 }, (_, at) => String(at).padEnd(1_000, "\u4e00"));
+  for (const more of [{ streams }, { pattern: "**/".repeat(80) }]) {
+    const body = { type: "pull-wake", wake_stream: "wakes", ...more };
+    expect(await statusOf(node, `PUT ${path}`, { ...admin, body })).toBe(400);
+  }
+  expect(await statusOf(node, `PUT ${"a/".repeat(400)}a`, admin)).toBe(400);
 });
 
 test("live reads end when their right does", async () => {

@@ -2,6 +2,8 @@ import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Load } from "../../src/push/load.ts";
+import type { Subscription } from "../../src/push/subscription.ts";
 import { addAcls } from "../../src/security/acls.ts";
 import { addApiKey, revokeApiKey } from "../../src/security/api-keys.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -88,4 +90,28 @@ test("the log holds neither secret nor path, and nobody writes to it", async () 
   expect(stored).toContain("${sealed:");
   for (const secret of [one.secret.slice(6), "/hook"]) expect(stored).not.toContain(secret);
   expect((await write("__subscriptions", "{}")).http).toBe(400);
+});
+
+test("dead letters show nobody the records of a topic that they may not read", async () => {
+  await using _one = await subscriber("payroll");
+  await node.allow("eve", "alter_configs", "group", "payroll");
+  await node.allow("eve", "all", "topic", "eve.*");
+  const eve = { url: node.url, key: await node.keyOf("eve") };
+  const configs = { "errors.deadletterqueue.topic.name": "eve.loot" };
+  expect((await ask(eve, "PATCH /v1/groups/payroll/configs", configs)).http).toBe(403);
+  await node.allow("eve", "read", "topic", "payroll");
+  expect((await ask(eve, "PATCH /v1/groups/payroll/configs", configs)).http).toBe(200);
+});
+
+test("targets that never answer take neither all requests nor all room from other principals", async () => {
+  const load = new Load(node.security);
+  const [hog, other] = ["hog", "other"].map(
+    (principal) => ({ owner: { principal } }) as Subscription,
+  );
+  for (let at = 0; at < 600; at += 1) void load.request(hog, () => new Promise(() => undefined));
+  expect(await load.request(other, () => Promise.resolve("sent"))).toBe("sent");
+  const letGo = load.hold(hog, 200_000_000);
+  expect([hog, other].map((one) => load.hasRoomForLarge(one))).toEqual([false, true]);
+  letGo();
+  expect(load.hasRoomForLarge(hog)).toBe(true);
 });

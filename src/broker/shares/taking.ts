@@ -15,7 +15,7 @@ import { plainBatch } from "../../records/plain-batch.ts";
 import { openRecords, type RecordCursor } from "../../records/record-iterator.ts";
 import { Acquisition } from "../../shares/acquisition.ts";
 import type { SharePartition } from "../../shares/share-partition.ts";
-import type { World } from "../../world.ts";
+import { nextTurn, type World } from "../../world.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import type { Demand, Taken } from "./share-calls.ts";
 
@@ -23,6 +23,10 @@ import type { Demand, Taken } from "./share-calls.ts";
 const readsMax = 16;
 /** What is read at once: a guess at what the records weigh, within these bounds. */
 const readBytes = { min: 32 * 1024, perRecord: 1024, max: 1024 * 1024 };
+
+/** More is copied only in a turn of the event loop of its own: one write may wake every group. */
+const turnBytesMin = 256 * 1024;
+const lastTurns = new WeakMap<World, Promise<void>>();
 
 export interface TakingParts {
   readonly world: World;
@@ -87,6 +91,8 @@ export class Taking {
     const fetched = granted(read);
     const { batches, aborted } = fetched;
     try {
+      if (batches.reduce((sum, { length }) => sum + length, 0) > turnBytesMin)
+        await ownTurn(this.#parts.world);
       await this.#offerAll(batches, new AbortedTransactions(aborted), offset);
     } finally {
       fetched.release();
@@ -139,6 +145,12 @@ export class Taking {
     const of = { lastOffsetDelta, recordCount: leased.length };
     if (leased.length > 0) this.#batches.push(plainBatch(batch, joinBytes(leased), of));
   }
+}
+
+function ownTurn(world: World): Promise<void> {
+  const turn = (lastTurns.get(world) ?? Promise.resolve()).then(() => nextTurn(world));
+  lastTurns.set(world, turn);
+  return turn;
 }
 
 /** Throws for a batch that is damaged. */

@@ -8,6 +8,7 @@ import { granted } from "../../../../src/errors.ts";
 import type { World } from "../../../../src/world.ts";
 import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
 import { LongPoll } from "../../long-poll.ts";
+import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
@@ -110,7 +111,7 @@ function queryOf(search: string) {
 }
 
 async function pageOf({ http, durable }: Call, extent: Extent, from: number): Promise<Page> {
-  const page = await durable.streams.read(extent, from);
+  const page = await readInTurn(http, (records) => durable.streams.read(extent, from, records));
   http.charge(
     "consumer_byte_rate",
     page.values.reduce((sum, { length }) => sum + length, 0),

@@ -6,13 +6,19 @@ import type {
   SubscriptionConfig,
 } from "../../../../src/durable-streams/catalog-table.ts";
 import { streamLimits } from "../../../../src/durable-streams/limits.ts";
-import { checkedPath, parseOffset, topicOf } from "../../../../src/durable-streams/names.ts";
+import {
+  checkedNamed,
+  checkedPath,
+  parseOffset,
+  topicOf,
+} from "../../../../src/durable-streams/names.ts";
 import { invalid, Rejection } from "../../../../src/durable-streams/rejection.ts";
 import type { Report } from "../../../../src/durable-streams/subscriptions.ts";
 import { linkJson, wakeJson, type Link } from "../../../../src/durable-streams/wakes.ts";
-import { granted } from "../../../../src/errors.ts";
+import { Fault, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { guardOf, urlFault } from "../../../../src/outbound.ts";
+import { ownerFrom } from "../../../../src/security/owners.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
 import { respond } from "../../response-headers.ts";
 import { parseJsonBody, type RouteContext } from "../../route-context.ts";
@@ -40,8 +46,8 @@ export async function create(call: Call): Promise<HttpAnswer> {
   const config = configOf(await membersOf(http), durable.allowPrivate);
   for (const path of config.streams) demand(http, "read", path);
   if (config.delivery.type === "pull-wake") demand(http, "write", config.delivery.stream);
-  const { principal, narrowed, host } = http.caller;
-  const wish = { id, config, owner: { principal, narrowed, host }, rootUrl: rootUrlOf(http) };
+  const owner = ownerFrom(http.services.security, http.caller);
+  const wish = { id, config, owner, rootUrl: rootUrlOf(http) };
   const isNew = await durable.subscriptions.create(wish);
   return http.json(isNew ? 201 : 200, shown(call, await durable.subscriptions.find(id)));
 }
@@ -64,6 +70,7 @@ export async function addStreams({ http, durable, id }: Call): Promise<HttpAnswe
 }
 
 export async function removeStream({ http, durable, id, path }: Call): Promise<HttpAnswer> {
+  demand(http, "read", path);
   await durable.subscriptions.removeStream(id, path);
   return bare(http, 204);
 }
@@ -71,6 +78,13 @@ export async function removeStream({ http, durable, id, path }: Call): Promise<H
 export async function claim({ http, durable, id }: Call): Promise<HttpAnswer> {
   const worker = textOf(await membersOf(http), "worker");
   if (!worker) throw invalid("worker must name who claims");
+  // The token moves the cursors of all of them.
+  const linked = durable.subscriptions.linksOf(await durable.subscriptions.find(id));
+  if (!linked.every(({ path }) => http.may("read", { type: "topic", name: topicOf(path) })))
+    throw new Fault(
+      "topic_authorization_failed",
+      `Who claims ${id} must be allowed to read its streams`,
+    );
   const { subscription, links } = await durable.subscriptions.claim(id, worker);
   return http.json(200, {
     ...wakeJson(subscription, visible(http, links)),
@@ -79,19 +93,22 @@ export async function claim({ http, durable, id }: Call): Promise<HttpAnswer> {
   });
 }
 
-export async function acknowledge({ http, durable, id }: Call): Promise<HttpAnswer> {
+export async function acknowledge(call: Call): Promise<HttpAnswer> {
+  const { http, durable, id } = call;
+  const token = await tokenOf(call);
   const members = await membersOf(http);
   const { acks = [], done } = members;
   if (!Array.isArray(acks)) throw invalid("acks must be a list");
   const offsets = acks.map(
     (ack: Members | null) => [checkedPath(ack?.["stream"]), parseOffset(ack?.["offset"])] as const,
   );
-  const report = { ...wakeOf(http, members), acks: new Map(offsets), isDone: done === true };
+  const report = { token, ...wakeOf(members), acks: new Map(offsets), isDone: done === true };
   return http.json(200, { ok: true, next_wake: await durable.subscriptions.report(id, report) });
 }
 
-export async function release({ http, durable, id }: Call): Promise<HttpAnswer> {
-  const wake = wakeOf(http, await membersOf(http));
+export async function release(call: Call): Promise<HttpAnswer> {
+  const { http, durable, id } = call;
+  const wake = { token: await tokenOf(call), ...wakeOf(await membersOf(http)) };
   await durable.subscriptions.report(id, { ...wake, acks: new Map(), isDone: true });
   return bare(http, 204);
 }
@@ -99,6 +116,9 @@ export async function release({ http, durable, id }: Call): Promise<HttpAnswer> 
 function shown({ http, durable }: Call, subscription: Subscription) {
   const { id, config, wake, createdAt } = subscription;
   const { delivery } = config;
+  // The rest of a URL may be a secret.
+  const urlShown = (url: string): string =>
+    http.may("read", { type: "group", name: id }) ? url : new URL(url).origin;
   const signing = {
     alg: "ed25519",
     kid: durable.subscriptions.signer()?.jwk.kid,
@@ -110,7 +130,7 @@ function shown({ http, durable }: Call, subscription: Subscription) {
     type: delivery.type,
     pattern: config.pattern,
     streams: visible(http, durable.subscriptions.linksOf(subscription)).map(linkJson),
-    webhook: delivery.type === "webhook" ? { url: delivery.url, signing } : null,
+    webhook: delivery.type === "webhook" ? { url: urlShown(delivery.url), signing } : null,
     wake_stream: delivery.type === "pull-wake" ? delivery.stream : null,
     lease_ttl_ms: config.leaseMs,
     created_at: new Date(createdAt).toISOString(),
@@ -135,6 +155,8 @@ async function membersOf(http: RouteContext): Promise<Members> {
 
 function configOf(members: Members, allowPrivate: readonly string[]): SubscriptionConfig {
   const pattern = textOf(members, "pattern") || null;
+  if (pattern !== null && pattern.split("/").length > streamLimits.patternSegmentsMax)
+    throw invalid(`pattern may have ${streamLimits.patternSegmentsMax} segments`);
   const streams = pathsOf(members["streams"] ?? []);
   if (pattern === null && streams.length === 0) throw invalid("pattern or streams must be given");
   const lease = members["lease_ttl_ms"] ?? leaseMs.usual;
@@ -189,19 +211,24 @@ function checkNoLoop(delivery: SubscriptionConfig["delivery"], paths: readonly s
     throw invalid("A subscription cannot follow its own wake_stream");
 }
 
-function wakeOf({ context }: RouteContext, members: Members): Omit<Report, "acks" | "isDone"> {
+/** Before the body: nothing is read or unpacked for a stranger. */
+async function tokenOf({ http: { context }, durable, id }: Call): Promise<string> {
   const token = /^bearer +(.+)$/i.exec(context.request.headers["authorization"] ?? "")?.[1] ?? "";
+  durable.subscriptions.signedFor(await durable.catalog.table(), { id, token });
+  return token;
+}
+
+function wakeOf(members: Members): Pick<Report, "wakeId" | "generation"> {
   const { wake_id: wakeId, generation } = members;
-  if (typeof wakeId === "string" && typeof generation === "number")
-    return { token, wakeId, generation };
+  if (typeof wakeId === "string" && typeof generation === "number") return { wakeId, generation };
   throw invalid("wake_id and generation must be those of the wake");
 }
 
-function pathsOf(list: unknown): string[] {
+function pathsOf(list: unknown): readonly string[] {
   const { namedStreamsMax } = streamLimits;
   if (!Array.isArray(list) || list.length > namedStreamsMax)
     throw invalid(`streams must be a list of at most ${namedStreamsMax} paths`);
-  return [...new Set(list.map(checkedPath))].sort();
+  return checkedNamed([...new Set(list.map(checkedPath))].sort());
 }
 
 function textOf(members: Members, name: string): string | null {

@@ -1,7 +1,7 @@
 // Bodies of JSON in which records' data stays text, so that no number loses a digit; and readers for their members, beside
 // those of the registry (json-fields.ts), which are as lenient as the servers that these APIs come from.
 
-import { decodeUtf8 } from "../../../../src/bytes/unicode.ts";
+import { decodeUtf8, encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { int32, listOf, members, text, type Reader } from "../../../../src/registry/json-fields.ts";
@@ -30,9 +30,25 @@ export class RawJson {
 
   /** Without spaces: a key must find its partition however it was laid out. */
   get compact(): string {
-    if (!/^[[{]/.test(this.text)) return this.text;
-    return this.text.replaceAll(/("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g, "$1");
+    return /^[[{]/.test(this.text) ? withoutSpaces(this.text) : this.text;
   }
+}
+
+const [quote, backslash, space] = Array.from('"\\ ', (char) => char.charCodeAt(0));
+
+/** Of well-formed JSON. No regular expression: a string with a million escapes took it seconds, and then it gave up. */
+function withoutSpaces(json: string): string {
+  const bytes = encodeUtf8(json);
+  let length = 0;
+  let isText = false;
+  for (let at = 0; at < bytes.length; at += 1) {
+    const byte = bytes[at];
+    if (!isText && byte <= space) continue;
+    bytes[length++] = byte;
+    if (byte === backslash) bytes[length++] = bytes[++at];
+    else if (byte === quote) isText = !isText;
+  }
+  return length === bytes.length ? json : decodeUtf8(bytes.subarray(0, length))!;
 }
 
 /** A body with records; members with one of the names come as RawJson. undefined: there is none. */

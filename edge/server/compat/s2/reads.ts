@@ -7,6 +7,7 @@ import { batchLimits } from "../../../../src/s2/records.ts";
 import { tailOf } from "../../../../src/s2/stream-log.ts";
 import { mediaTypes } from "../../../contract/names.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
+import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
 import { payDebt } from "../../throttling.ts";
 import { numberOf, type Call } from "./call.ts";
@@ -123,7 +124,10 @@ async function* batchesOf({
   while (!reading.isOver) {
     const bytesBefore = reading.bytes;
     const ms = Math.ceil(Math.min(heartbeatMs, (until ?? 0) - world.monotonic()));
-    const batch = await lingering.during(() => reading.next(ms > 0 ? { ms, signal } : undefined));
+    const wait = ms > 0 ? { ms, signal } : undefined;
+    const batch = await lingering.during(() =>
+      readInTurn(http, (records) => reading.next({ wait, records })),
+    );
     const { records, tail } = batch;
     metrics.recordsRead += records.length;
     http.charge("consumer_byte_rate", reading.bytes - bytesBefore);

@@ -1,0 +1,42 @@
+// Large leases take turns, as large pages do (page.ts): their text takes up to six times their size.
+//
+// Promise: where too much waits, the records are handed back uncounted, and leased anew when it is the request's turn.
+
+import { bytesOfLeased, type Leased, type LeaseRequest } from "../../src/broker/shares.ts";
+import type { Refusal } from "../../src/errors.ts";
+import type { RouteContext } from "./route-context.ts";
+import { stepBytesMin } from "./steps.ts";
+
+/** What the broker leases, once it may be shown. The request keeps its turn until it is answered. */
+export async function leaseInTurn(
+  call: RouteContext,
+  request: LeaseRequest,
+): Promise<Leased | Refusal> {
+  const { services, context } = call;
+  const shares = await services.broker.shares();
+  const leased = await shares.lease(request);
+  const bytes = leased.ok ? bytesOfLeased(leased.records) : 0;
+  if (!leased.ok || bytes <= stepBytesMin) return leased;
+  context.turn = await services.turns.take(context.request.address, { bytes });
+  if (context.turn !== null) return await call.step().then(() => leased);
+  const settlements = leased.records.map(({ lease }) => ({ lease, type: "return" }) as const);
+  // No await: this function would keep the records alive.
+  return leaseAfterWait(call, request, {
+    bytes,
+    handedBack: shares.settle({ groupId: request.groupId, settlements }),
+  });
+}
+
+async function leaseAfterWait(
+  call: RouteContext,
+  request: LeaseRequest,
+  { bytes, handedBack }: { readonly bytes: number; readonly handedBack: Promise<unknown> },
+): Promise<Leased | Refusal> {
+  const { services, context } = call;
+  const { address, signal } = context.request;
+  await handedBack;
+  context.turn = await services.turns.take(address, { bytes, heldBytes: 0 }, signal);
+  const leased = await (await services.broker.shares()).lease({ ...request, waitMs: 0 });
+  await call.step();
+  return leased;
+}
