@@ -96,16 +96,19 @@ export class Driver {
         await this.#drive();
       } catch (thrown) {
         this.#history.cannotLease((thrown as Error).message, world.now());
-        do await pause(world, waitMs.afterFault * (1 + world.random()), this.#stop.signal);
-        while (
-          thrown instanceof NoRoom &&
-          !load.hasRoomForLarge(this.subscription) &&
-          !this.#stop.signal.aborted
-        );
+        await this.#waitAfter(thrown);
       }
     }
     await Promise.all(this.#deliveries.values());
     load.drivers -= 1;
+  }
+
+  async #waitAfter(thrown: unknown): Promise<void> {
+    const { world, load } = this.#parts;
+    const { signal } = this.#stop;
+    const mustWait = () => thrown instanceof NoRoom && !load.hasRoomForLarge(this.subscription);
+    do await pause(world, waitMs.afterFault * (1 + world.random()), signal);
+    while (mustWait() && !signal.aborted);
   }
 
   /** Until it is stopped, or something is in the way. */
