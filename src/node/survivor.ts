@@ -39,8 +39,6 @@ export class SurvivingNode implements Survivor {
   #halt: Timer | null = null;
   /** As on the disk, the latest first. */
   #notices: readonly RecoveryOrder[];
-  /** Until then the latest notice may be followed by its order, monotonic ms. */
-  #orderDueBy = -Infinity;
   #hasWarned = false;
   /** The latest recovery of which this node has said that it has no notice. */
   #denied = 0;
@@ -94,22 +92,9 @@ export class SurvivingNode implements Survivor {
         "policy_violation",
         "Cannot recover: a survivor has gone on meanwhile; run the command again",
       );
-    if (this.#competes(order))
-      throw new Fault(
-        "policy_violation",
-        "Cannot recover: another recovery is under way. Give the command at one node only, and again in half a minute if the cluster has no leader then",
-      );
+    if (order.recovery <= (this.#inDoubt?.recovery ?? 0))
+      throw new Fault("policy_violation", "Cannot recover: another recovery is under way");
     this.#keep([order, ...this.#notices.filter(isInDoubt)]);
-    this.#orderDueBy = this.#parts.world.monotonic() + haltMs;
-  }
-
-  /** Of two recoveries at once each would be obeyed by some. One that has lost a survivor since may be overtaken. */
-  #competes({ recovery, survivors = [] }: RecoveryOrder): boolean {
-    const other = this.#inDoubt;
-    if (other === undefined) return false;
-    if (recovery <= other.recovery) return true;
-    const isDriven = this.#parts.world.monotonic() < this.#orderDueBy;
-    return isDriven && other.survivors!.every((nodeId) => survivors.includes(nodeId));
   }
 
   hasNotice(recovery: number): boolean {
@@ -176,6 +161,7 @@ export class SurvivingNode implements Survivor {
   /** The answer to who asked for it leaves before the restart. */
   obey(order: RecoveryOrder): void {
     if (this.#closed) return;
+    // Of two recoveries at once each would be obeyed by some.
     const isOvertaken = (this.#inDoubt?.recovery ?? 0) > order.recovery;
     if (isOvertaken && order.othersStay !== true) return;
     writeOrder(this.#parts.dir, order);

@@ -128,8 +128,8 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "two recoveries run at once",
     file: "src/node/survivor.ts",
-    find: "if (this.#competes(order))",
-    replace: "if (false)",
+    find: "isOvertaken && ",
+    replace: "false && ",
     test: recovery,
   },
   {
