@@ -1,5 +1,6 @@
 // /v1/backups: what `rivulet backup` and `rivulet restore` ask of a node (src/backup/protocol.ts).
 
+import { theCluster } from "../../src/authorize.ts";
 import type { RouteName } from "../../src/backup/protocol.ts";
 import { refuse } from "../../src/errors.ts";
 import type { HttpAnswer } from "../http/message.ts";
@@ -44,6 +45,10 @@ export const backupRoutes: readonly Route[] = [
 
 async function answer(call: RouteContext, name: RouteName): Promise<HttpAnswer> {
   const { caller, context, services } = call;
+  const { security } = services;
+  // A backup holds commits and silences an alert. The rights to read, which vouch for that, are not enforced yet.
+  if (security.mode === "observe" && !security.authorize(caller, "alter", theCluster))
+    return call.refuse(call.denial("alter", theCluster));
   const { backups } = services.options;
   if (backups === undefined)
     return call.refuse(refuse("not_found", "A door without a node has no backups"));
