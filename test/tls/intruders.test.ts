@@ -6,6 +6,7 @@ import { createServer } from "node:tls";
 import { parseAddress } from "../../src/address.ts";
 import { refusalOf } from "../../src/errors.ts";
 import { lockFolder } from "../../src/journal/folder-lock.ts";
+import { thisProgram } from "../../src/levels.ts";
 import { newNodeKey } from "../../src/node-key.ts";
 import { parseInvitation } from "../../src/tls/invitation.ts";
 import { newKeyPair } from "../../src/tls/x509.ts";
@@ -31,7 +32,8 @@ test("a refused key opens nothing, and a join cannot carry another command", asy
     return ((await asked.catch(refusalOf)) as { code?: string }).code;
   };
 
-  const row = { clusterId, version: "1", key: key.publicKey, peer: { host: "h", port: 0 } };
+  const { levels } = thisProgram;
+  const row = { clusterId, version: "1", levels, key: key.publicKey, peer: { host: "h", port: 0 } };
   const moved = { ...row, nodeId: 2 };
   await until("the refusal", async () => (await codeFor({ moved })) === "invalid_request", 60_000);
   const certify = { publicKey: newKeyPair().publicKey, names: ["localhost"] };
