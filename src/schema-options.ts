@@ -76,7 +76,7 @@ export const schemaOptions = {
     unit: "FILE",
     why: "Register this schema for the topic's values, and encode each line's JSON by it",
   },
-  decode: { ...flag, flag: "decode", why: "Print Avro, Protobuf and JSON Schema records as JSON" },
+  decode: { ...flag, flag: "decode", why: "Give Avro, Protobuf and JSON Schema records as JSON" },
   properties: {
     ...list,
     flag: "property",

@@ -10,12 +10,13 @@
 
 import { fromBase64 } from "./base64.ts";
 import { verifiesHmac, wallClock } from "./environment.ts";
+import { withJsonAsText } from "./json-as-text.ts";
 import { GroupRecord, type GroupRecordJson } from "./group-record.ts";
 
 export type { GroupRecord };
 
-/** "whsec_...", or several while one takes the place of another. */
-export type Secrets = string | readonly string[];
+/** "whsec_...", or several while one takes the place of another. undefined, as a variable that is not set gives, is a TypeError. */
+export type Secrets = string | undefined | readonly (string | undefined)[];
 
 export interface HandlerOptions {
   /** How far a delivery's time may be from the clock, ms; default 300,000. */
@@ -26,12 +27,12 @@ export interface HandlerOptions {
 
 interface Delivery {
   readonly ordered: string;
-  readonly records: readonly (GroupRecordJson & { readonly valueJson?: unknown })[];
+  readonly records: readonly GroupRecordJson[];
 }
 
 /** Calls `handle` with one record after the other, and with what the platform passes beside the request (a Worker's `env` and
- *  `ctx`). Answers 204; 207 with the records that are done, when `handle` has thrown; 401 for a wrong signature. Rejects with
- *  TypeError when a secret is none. */
+ *  `ctx`; in TypeScript `handler<[Env, ExecutionContext]>`). Answers 204; 207 with the records that are done, when `handle` has
+ *  thrown; 401 for a wrong signature. Rejects with TypeError when a secret is none. */
 export function handler<Context extends unknown[]>(
   secrets: Secrets | ((...context: Context) => Secrets),
   handle: (record: GroupRecord, ...context: Context) => unknown,
@@ -43,15 +44,16 @@ export function handler<Context extends unknown[]>(
     const keys = [typeof secrets === "function" ? secrets(...context) : secrets].flat().map(keyOf);
     const body = await verified(request, keys, toleranceMs);
     if (typeof body === "string") return Response.json({ error: body }, { status: 401 });
-    const { ordered, records } = JSON.parse(new TextDecoder().decode(body)) as Delivery;
+    const { ordered, records } = JSON.parse(
+      withJsonAsText(new TextDecoder().decode(body)),
+    ) as Delivery;
     const ack = [];
     const stopped = new Set<string>();
     let error: string | undefined;
     for (const json of records) {
       const { topic, partition, offset } = json;
       if (stopped.has(`${topic}/${partition}`)) continue;
-      const value = "valueJson" in json && { value: JSON.stringify(json.valueJson) };
-      const record = new GroupRecord({ ...json, ...value });
+      const record = new GroupRecord(json);
       try {
         await handle(record, ...context);
         ack.push({ topic, partition, offset });

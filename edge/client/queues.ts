@@ -9,6 +9,7 @@ import type { Client } from "./client.ts";
 import { defaultEnvironment as environment, pause } from "./environment.ts";
 import type { RivuletError } from "./errors.ts";
 import { HeldLeases, LeasedRecord, type LeasedRecordJson } from "./held-leases.ts";
+import { decoding } from "./reading.ts";
 
 export type { LeasedRecord };
 
@@ -26,8 +27,10 @@ export interface LeaseOptions {
   readonly workMsMax?: number;
   /** No record is handled while an earlier one of its key is not done. */
   readonly keyOrder?: boolean;
-  /** Where a new group begins; default "earliest". */
+  /** Where a new group begins; default: its `share.auto.offset.reset` if that is set, else "earliest". */
   readonly from?: "earliest" | "latest";
+  /** Records of Avro, Protobuf or JSON Schema come as JSON. */
+  readonly schema?: boolean;
   /** Only these members of JSON values. */
   readonly fields?: readonly string[];
   /** When a record comes again whose handler has thrown, ms. Default: after a second, doubled each time, up to a minute. */
@@ -47,18 +50,25 @@ export interface Worked {
   readonly lost: number;
 }
 
+/** Of one request. */
+const recordsMax = 2_000;
 const pollMs = 20_000;
 /** While a handler works, however short `idleMs` is. */
 const busyPollMs = 250;
 
 /** Works until `signal` aborts, or until nothing has come for `idleMs`. It outlasts nodes that are away and waits for topics
- *  that are not there yet; it rejects with the RivuletError of any other refusal. */
+ *  that are not there yet, of which `onError` hears once; it rejects with the RivuletError of any other refusal. */
 export async function lease(
   client: Client,
   options: LeaseOptions & { readonly idleMs?: number },
   handler: LeaseHandler,
 ): Promise<Worked> {
-  const { concurrency = 1, maxRecords = concurrency, idleMs = Infinity, signal } = options;
+  const {
+    concurrency = 1,
+    maxRecords = Math.min(concurrency, recordsMax),
+    idleMs = Infinity,
+    signal,
+  } = options;
   const worker = new Worker(client, options, handler);
   let activeAt = environment.monotonic();
   const idleIn = (): number => activeAt + idleMs - environment.monotonic();
@@ -87,7 +97,11 @@ export async function leaseOnce(
   options: LeaseOptions & { readonly waitMs?: number },
   handler: LeaseHandler,
 ): Promise<Worked> {
-  const { concurrency = 1, maxRecords = Math.max(10, concurrency), waitMs = 0 } = options;
+  const {
+    concurrency = 1,
+    maxRecords = Math.min(Math.max(10, concurrency), recordsMax),
+    waitMs = 0,
+  } = options;
   const worker = new Worker(client, options, handler);
   await worker.lease(maxRecords, waitMs);
   await worker.finish();
@@ -100,10 +114,15 @@ class Worker {
   readonly #held: HeldLeases;
   readonly #waiting: LeasedRecord[] = [];
   #running = 0;
+  #hasMissedTopic = false;
   #wake = (): void => undefined;
 
   constructor(client: Client, options: LeaseOptions, handler: LeaseHandler) {
     const { concurrency = 1, group, workMsMax = 300_000 } = options;
+    if (typeof group !== "string") throw new TypeError(`group must be a name, got ${typeof group}`);
+    // Every record would fail, and be given up in the end.
+    if (typeof handler !== "function")
+      throw new TypeError(`The handler must be a function, got ${typeof handler}`);
     if (!Number.isInteger(concurrency) || concurrency < 1)
       throw new TypeError(`concurrency must be a whole number from 1, got ${concurrency}`);
     this.#options = options;
@@ -127,9 +146,16 @@ class Worker {
 
   /** How many have come. */
   async lease(maxRecords: number, waitMs: number): Promise<number> {
-    const { topics, leaseMs, keyOrder, from, fields, signal } = this.#options;
-    const shown = fields && { fields: fields.join(), as: "auto" };
-    const body = { topics, maxRecords, waitMs, leaseMs, keyOrder, from, ...shown };
+    const { topics, leaseMs, keyOrder, from, signal } = this.#options;
+    const body = {
+      topics,
+      maxRecords,
+      waitMs,
+      leaseMs,
+      keyOrder,
+      from,
+      ...decoding(this.#options),
+    };
     try {
       const answer = await this.#held.ask<{ records: LeasedRecordJson[]; leaseMs: number }>(
         "lease",
@@ -150,7 +176,9 @@ class Worker {
   async outlast(thrown: unknown): Promise<0> {
     const { retryable, code } = thrown as Partial<RivuletError>;
     if (retryable !== true && code !== "unknown_topic_or_partition") throw thrown;
-    if (retryable === true) this.#tell(thrown, null);
+    // Once, for it may be a typing error.
+    if (retryable === true || !this.#hasMissedTopic) this.#tell(thrown, null);
+    this.#hasMissedTopic ||= retryable !== true;
     await pause(environment, 1_000, this.#options.signal).catch(() => undefined);
     return 0;
   }

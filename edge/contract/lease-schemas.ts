@@ -1,7 +1,7 @@
 // JSON shapes of leases and of groups' configs: rows of components/schemas (schemas.ts), and what bodies are once checked.
 
 import { limits } from "../../src/limits.ts";
-import { fieldsSchema } from "./basic-schemas.ts";
+import { decodeSchema, fieldsSchema } from "./basic-schemas.ts";
 import { answer, listOf, ref, request, type Schema } from "./json-schema.ts";
 
 const text: Schema = { type: "string" };
@@ -13,10 +13,11 @@ export const leasingFields = {
   from: {
     type: "string",
     enum: ["earliest", "latest"],
-    default: "earliest",
-    description: "Where the group begins in a partition that it has never read",
+    description:
+      "Where the group begins in a partition that it has never read. Left out: its share.auto.offset.reset if that is set, else earliest",
   },
   as: { type: "string", enum: ["auto", "base64", "json"], default: "auto" },
+  decode: decodeSchema,
   fields: fieldsSchema,
 } as const satisfies Readonly<Record<string, Schema>>;
 
@@ -130,6 +131,7 @@ export interface Leasing {
   readonly topics: readonly string[];
   readonly from?: "earliest" | "latest";
   readonly as?: "auto" | "base64" | "json";
+  readonly decode?: boolean;
   readonly fields?: string;
 }
 

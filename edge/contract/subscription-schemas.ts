@@ -110,7 +110,7 @@ export const subscriptionShapes = {
         lastAttempt: { ...attempt, type: ["object", "null"] },
       }),
     },
-    ["filter", "as", "fields", "secret", "status"],
+    ["filter", "as", "decode", "fields", "secret", "status"],
   ),
   SubscriptionList: answer({ items: listOf(ref("Subscription")), next: textOrNull }),
   RotateSecret: request({

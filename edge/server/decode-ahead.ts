@@ -6,7 +6,7 @@
 
 import type { FetchResponse } from "../../src/broker/broker.ts";
 import { Fault, refusalOf, type Refusal } from "../../src/errors.ts";
-import type { DecodedParts, RecordCursor } from "../../src/records/record-iterator.ts";
+import type { DecodedParts, RecordView } from "../../src/records/record-iterator.ts";
 import {
   recordParts,
   unframe,
@@ -27,10 +27,14 @@ const decodedRecordsMax = 500;
 /** Each may cost a question to the registry's leader, and a copy of its text. */
 const schemasMax = 32;
 
-interface Reading {
-  readonly services: Services;
-  readonly context: Pick<RequestContext, "caller" | "turn">;
+export interface Decoding {
+  readonly services: Pick<Services, "broker" | "security" | "codecs">;
+  readonly context: Pick<RequestContext, "caller">;
   readonly decimalsAsBytes?: boolean | undefined;
+}
+
+interface Reading extends Decoding {
+  readonly context: Pick<RequestContext, "caller" | "turn">;
 }
 
 interface Range {
@@ -40,10 +44,13 @@ interface Range {
   readonly end?: number;
 }
 
-interface Wanted {
+export interface Undecoded {
   readonly topic: string;
-  readonly offset: number;
   readonly framed: readonly (Framed & { readonly part: RecordPart })[];
+}
+
+interface Wanted extends Undecoded {
+  readonly offset: number;
   /** Its partition's. */
   readonly decoded: Map<number, DecodedParts>;
 }
@@ -66,11 +73,9 @@ export async function decodeAhead(
     return storedBytes({ partitions });
   };
   try {
-    await decode(
-      reading,
-      parts.flatMap((part, i) => (part.ok ? wantedIn(part, ranges[i], share) : [])),
-      stepAside,
-    );
+    const wanted = parts.flatMap((part, i) => (part.ok ? wantedIn(part, ranges[i], share) : []));
+    for (const [i, decoded] of (await decodeFirst(reading, wanted, stepAside)).entries())
+      wanted[i].decoded.set(wanted[i].offset, decoded);
     return parts;
   } catch (thrown) {
     if (!(thrown instanceof Fault)) throw thrown;
@@ -85,7 +90,7 @@ function namesSchema(fetched: DecodedPartition, { offset, end = Infinity }: Rang
   return false;
 }
 
-function framedIn(record: RecordCursor): Wanted["framed"] {
+export function framedIn(record: RecordView): Undecoded["framed"] {
   const headers = record.headerCount === 0 ? [] : record.headers();
   const framed = [];
   for (const part of recordParts) {
@@ -110,12 +115,12 @@ function wantedIn(
   return end === undefined ? wanted : wanted.slice(-count).toReversed();
 }
 
-/** Fills `decoded` for the first of the records. */
-async function decode(
-  reading: Reading,
-  wanted: readonly Wanted[],
+/** For the first of the records, at least one. Throws a Fault. */
+export async function decodeFirst(
+  reading: Decoding,
+  wanted: readonly Undecoded[],
   stepAside: () => number,
-): Promise<void> {
+): Promise<DecodedParts[]> {
   const { codecs } = reading.services;
   const schemas = await schemasOf(reading, wanted);
   const data = schemas.flatMap((own, i) =>
@@ -125,28 +130,29 @@ async function decode(
   const texts = data.length === 0 ? [] : await codecs.decode(asker, data);
   // The slice may have ended between the first record's key and its value.
   if (texts.length === 1 && data.length > 1) texts.push(...(await codecs.decode(asker, [data[1]])));
+  const decoded: DecodedParts[] = [];
   let next = 0;
   for (const [i, own] of schemas.entries()) {
-    const { offset, framed, decoded } = wanted[i];
     const parts: DecodedParts = {};
-    for (const [at, { part, id }] of framed.entries()) {
+    for (const [at, { part, id }] of wanted[i].framed.entries()) {
       const text = own[at]
         ? texts.at(next++)
         : { message: `names schema ${id}, which the registry does not have or does not show you` };
-      if (text === undefined) return;
+      if (text === undefined) return decoded;
       parts[part] =
         typeof text === "string"
           ? { json: text, schemaId: own[at]!.id }
           : { error: `The ${part} ${text.message}` };
     }
-    decoded.set(offset, parts);
+    decoded.push(parts);
   }
+  return decoded;
 }
 
 /** For the first of the records, the schema of each framed part. */
 async function schemasOf(
-  { services: { broker, security }, context: { caller }, decimalsAsBytes }: Reading,
-  wanted: readonly Wanted[],
+  { services: { broker, security }, context: { caller }, decimalsAsBytes }: Decoding,
+  wanted: readonly Undecoded[],
 ): Promise<(FoundSchema | undefined)[][]> {
   const asked: { topic: string; part: RecordPart; id: SchemaId }[] = [];
   const places: number[][] = [];

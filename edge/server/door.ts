@@ -98,6 +98,8 @@ export interface Door {
   close(): void;
   /** The routing table. */
   readonly routes: readonly Route[];
+  /** Its Workers, which push shares. */
+  readonly codecs: RecordCodecs;
 }
 
 const defaults: DoorOptions = {
@@ -176,6 +178,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
   const answer = (request: HttpRequest): Answering => enter(services, routeOf, request);
   return {
     routes,
+    codecs: services.codecs,
     answer,
     fetch(request) {
       const asked = requestOf(request);

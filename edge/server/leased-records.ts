@@ -1,15 +1,56 @@
-// Leased records, which come one by one and not in their batches, filtered and shown as reads do it.
+// Leased records, which come one by one and not in their batches, decoded, filtered and shown as reads do it.
 
-import type { LeasedRecord } from "../../src/broker/shares.ts";
+import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
 import { granted } from "../../src/errors.ts";
-import type { Show } from "../../src/push/driver.ts";
+import type { DecodedRecord, Show } from "../../src/push/driver.ts";
 import type { Form } from "../../src/push/subscription.ts";
 import type { RecordView } from "../../src/records/record-iterator.ts";
+import type { World } from "../../src/world.ts";
+import { decodeFirst, framedIn, type Decoding } from "./decode-ahead.ts";
 import { filterOf } from "./record-filter.ts";
 import { recordText, shownAs, type ShownAs } from "./record-text.ts";
 
+/** Of one lease: its time runs meanwhile, and a schema may make much JSON of few bytes. */
+const decodingMax = { ms: 1_000, chars: 4 * 1_048_576 } as const;
+
+/** The first of the records, at least one; the others are handed back. Throws a Fault, and then hands back all. */
+export async function decodeLeased(
+  decoding: Decoding & { readonly services: { readonly world: World } },
+  groupId: string,
+  records: readonly LeasedRecord[],
+): Promise<readonly DecodedRecord[]> {
+  const { world, broker } = decoding.services;
+  const wanted = records.map((one) => ({ topic: one.topic, framed: framedIn(viewOf(one)) }));
+  const bytes = records.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  const until = world.monotonic() + decodingMax.ms;
+  const done: DecodedRecord[] = [];
+  let chars = 0;
+  try {
+    while (done.length < records.length && chars < decodingMax.chars && world.monotonic() < until)
+      for (const decoded of await decodeFirst(decoding, wanted.slice(done.length), () => bytes)) {
+        chars += (decoded.key?.json?.length ?? 0) + (decoded.value?.json?.length ?? 0);
+        done.push({ ...records[done.length], decoded });
+      }
+  } catch (thrown) {
+    await handBack(broker, groupId, records);
+    throw thrown;
+  }
+  await handBack(broker, groupId, records.slice(done.length));
+  return done;
+}
+
+/** They come again at once, and this was no delivery. */
+export async function handBack(
+  broker: Decoding["services"]["broker"],
+  groupId: string,
+  records: readonly LeasedRecord[],
+): Promise<void> {
+  const settlements = records.map(({ lease }): Settlement => ({ lease, type: "return" }));
+  if (settlements.length > 0) await (await broker.shares()).settle({ groupId, settlements });
+}
+
 /** With its topic, lease and deliveryCount. */
-export function leasedText(record: LeasedRecord, as: ShownAs): string {
+export function leasedText(record: DecodedRecord, as: ShownAs): string {
   const text = recordText(viewOf(record), record, as);
   return `${text.slice(0, -1)},"lease":"${record.lease}","deliveryCount":${record.deliveryCount}}`;
 }
@@ -26,7 +67,7 @@ export function showOf({ filter: wanted = {}, ...form }: Form): Show {
   };
 }
 
-function viewOf({ offset, timestamp, key, value, headers }: LeasedRecord): RecordView {
+function viewOf({ offset, timestamp, key, value, headers, decoded }: DecodedRecord): RecordView {
   return {
     offset,
     timestamp,
@@ -36,6 +77,6 @@ function viewOf({ offset, timestamp, key, value, headers }: LeasedRecord): Recor
     valueLength: value?.length ?? -1,
     headerCount: headers.length,
     headers: () => [...headers],
-    decoded: undefined,
+    decoded,
   };
 }

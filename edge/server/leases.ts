@@ -7,8 +7,8 @@ import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
-import { leasedText } from "./leased-records.ts";
 import { leaseInTurn } from "./lease-turn.ts";
+import { decodeLeased, handBack, leasedText } from "./leased-records.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
 import type { RouteContext } from "./route-context.ts";
@@ -70,7 +70,7 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     maxRecords = 10,
     maxBytes = 1_048_576,
     waitMs = 0,
-    from = "earliest",
+    from = "earliestUnlessSet",
   } = body.value;
   const shown = shownAs(body.value);
   if (!shown.ok) return call.refuse(shown);
@@ -92,13 +92,15 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   } as const;
   const leased = await wait.during(() => leaseInTurn(call, request), unreadable);
   if (!leased.ok) return call.refuse(leased);
+  const taken = body.value.decode
+    ? await decodeLeased(call, call.group, leased.records)
+    : leased.records;
   const lapsed = call.lapsed() ?? unreadable();
   if (lapsed !== null) {
-    const settlements = leased.records.map(({ lease }): Settlement => ({ lease, type: "return" }));
-    if (settlements.length > 0) await shares.settle({ groupId: call.group, settlements });
+    await handBack(call.services.broker, call.group, taken);
     return call.refuse(lapsed);
   }
-  const records = await textOf(call, leased.records, shown.as);
+  const records = await textOf(call, taken, shown.as);
   call.charge("consumer_byte_rate", records.length);
   const rest = JSON.stringify({ leaseMs: leased.leaseMs, failed });
   return call.text(200, `{"records":[${records}],${rest.slice(1)}\n`);

@@ -294,6 +294,16 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     const errors = faults.map((detail) => ({ code: "invalid_request", detail }));
     return refuse("invalid_request", faults[0], { members: { errors } });
   }
+
+  /** No body is an empty object. */
+  async optionalJsonBody<S extends "EnsureTopic" | "RotateSecret">(
+    shape: S,
+  ): Promise<{ readonly ok: true; readonly value: BodyTypes[S] } | Refusal> {
+    const { headers } = this.context;
+    const bare = this.mediaType === "" && Number(headers["content-length"] ?? "0") === 0;
+    if (bare && headers["transfer-encoding"] === undefined) return { ok: true, value: {} };
+    return await this.jsonBody(shape);
+  }
 }
 
 /** The call of a route, or the refusal of what was asked. */

@@ -123,10 +123,11 @@ export const subscriptionRoutes: readonly Route[] = [
     method: "POST",
     path: `${path}/rotate`,
     summary: "Sign with a new secret, and for a while with both",
+    optionalBody: true,
     bodies: { "application/json": "RotateSecret" },
     answers: { 200: { description: "The new secret", shape: "SubscriptionSecret" } },
     async handle(call) {
-      const body = await call.jsonBody("RotateSecret");
+      const body = await call.optionalJsonBody("RotateSecret");
       if (!body.ok) return call.refuse(body);
       const secret = await (await pushOf(call)).rotate(call.name, body.value, guardOf(call));
       audit(call, "rotate");
@@ -168,7 +169,7 @@ async function listSubscriptions(call: RouteContext<typeof listFields>): Promise
 async function putSubscription(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("NewSubscription");
   if (!body.ok) return call.refuse(body);
-  const { url, secret: given, from = "earliest", ...asked } = body.value;
+  const { url, secret: given, from, ...asked } = body.value;
   const settings = settingsOf(asked);
   const { group, topics, deadLetterTopic } = settings;
   const { urlFault } = await import("../../src/outbound.ts");

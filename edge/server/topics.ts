@@ -278,7 +278,7 @@ function created(call: RouteContext, topic: TopicDescription): HttpAnswer {
 }
 
 async function ensureTopic(call: RouteContext): Promise<HttpAnswer> {
-  const body = await wantedTopic(call);
+  const body = await call.optionalJsonBody("EnsureTopic");
   if (!body.ok) return call.refuse(body);
   return await ensure(call, newTopic(call.topic, body.value));
 }
@@ -304,15 +304,6 @@ async function ensure(call: RouteContext, wanted: NewTopic): Promise<HttpAnswer>
 }
 
 /** PUT without a body wants the defaults. */
-async function wantedTopic(
-  call: RouteContext,
-): Promise<{ readonly ok: true; readonly value: BodyTypes["EnsureTopic"] } | Refusal> {
-  const { headers } = call.context;
-  const bare = call.mediaType === "" && Number(headers["content-length"] ?? "0") === 0;
-  if (bare && headers["transfer-encoding"] === undefined) return { ok: true, value: {} };
-  return call.jsonBody("EnsureTopic");
-}
-
 function differencesOf(wanted: NewTopic, found: TopicDescription): readonly string[] {
   const differences: string[] = [];
   type Compared = string | number | undefined;

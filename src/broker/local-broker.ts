@@ -134,6 +134,11 @@ export class LocalBroker implements Broker {
     return this.#parts;
   }
 
+  /** From now on a group is deleted only when `checkUnused` does not reject with a Fault. */
+  guardGroups(checkUnused: LazyShares["checkUnused"]): void {
+    this.#shares.checkUnused = checkUnused;
+  }
+
   /** What jobs need beside the verbs. */
   get forJobs(): Pick<BrokerParts, "topics" | "admin" | "slabs" | "calls" | "nodeId"> {
     return this.#parts;

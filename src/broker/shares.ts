@@ -60,8 +60,8 @@ export interface LeaseRequest extends GivingUp {
   readonly leaseMs?: number | undefined;
   /** "none" when left out. */
   readonly order?: LeaseOrder | undefined;
-  /** Where the group begins in a partition that it has never read; left out: `share.auto.offset.reset`. */
-  readonly from?: "earliest" | "latest" | undefined;
+  /** Where the group begins in a partition that it has never read; left out: `share.auto.offset.reset`, whose default is "latest". */
+  readonly from?: "earliest" | "latest" | "earliestUnlessSet" | undefined;
   /** The node itself waits, and bounds how often: it does not count among the long polls. */
   readonly internal?: true;
   /** Ends the wait at once; what was leased meanwhile is handed back and counts as no delivery. */

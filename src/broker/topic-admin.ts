@@ -306,7 +306,9 @@ export class TopicAdmin {
     });
     if (!applied.ok) return applied;
     const created = topics.byId(topicId);
-    if (created !== null) await this.#untilWritable(created, 0);
+    const elections = created && this.#untilWritable(created, 0);
+    // Who asks for a coordinator needs one partition of fifty, and waits for that one's leader by itself.
+    if (topic.partitions === 1 || !isInternalTopic(name)) await elections;
     // It may have been deleted again while this call slept.
     return topics.byId(topicId) ?? unknownTopic(name);
   }

@@ -26,10 +26,10 @@ export const queueCommands: readonly Command[] = [
   },
   {
     name: "queue lease",
-    positionals: ["GROUP", "TOPIC"],
+    positionals: ["GROUP", "TOPICS"],
     summary: "Take records of a work queue for a while",
     about:
-      "Prints each as a line of JSON with its lease. What is not acknowledged in time comes again, to anybody in the group.",
+      "Prints each as a line of JSON with its lease. What is not acknowledged in time comes again, to anybody in the group.\nTOPICS are parted by commas. Prints nothing when no record is available.",
     options: [
       "url",
       "configFile",
@@ -38,6 +38,7 @@ export const queueCommands: readonly Command[] = [
       "leaseWait",
       "keyOrder",
       "leaseFrom",
+      "decode",
     ],
     examples: [
       ["rivulet queue lease mailer mails --max 1 --for 5m", "one record, for five minutes"],
@@ -89,6 +90,7 @@ export const queueCommands: readonly Command[] = [
       "pushAttempts",
       "deadLetterTopic",
       "where",
+      "decode",
       "pushFields",
     ],
     examples: [
@@ -110,7 +112,11 @@ export const queueCommands: readonly Command[] = [
   },
   ...(
     [
-      ["describe", "Show how a subscription is doing", "Exits with 1 if it has a problem."],
+      [
+        "describe",
+        "Show how a subscription is doing",
+        "Exits with 1 if it cannot read, its last attempt has failed, or its target has ended it.",
+      ],
       [
         "attempts",
         "Show a subscription's last requests",

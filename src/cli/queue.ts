@@ -1,6 +1,7 @@
 // rivulet queue: lease, ack, nack, extend; and rivulet groups configs.
 
 import { Buffer } from "node:buffer";
+import { decoding } from "../../edge/client/reading.ts";
 import { Client, segment } from "./client.ts";
 import type { Invocation, Run } from "./commands.ts";
 import { Failure } from "./failure.ts";
@@ -17,12 +18,13 @@ const leasesMax = 2_000;
 export const lease: Run = async (call) => {
   const { options, positionals, terminal } = call;
   const { records } = await post<{ records: readonly object[] }>(call, "lease", {
-    topics: [positionals[1]],
+    topics: positionals[1].split(","),
     maxRecords: options.leaseRecords ?? undefined,
     leaseMs: options.leaseFor ?? undefined,
     waitMs: options.leaseWait ?? undefined,
     from: options.leaseFrom ?? undefined,
     keyOrder: options.keyOrder,
+    ...decoding({ schema: options.decode }),
   });
   for (const record of records) await terminal.out(`${JSON.stringify(record)}\n`);
   if (records.length === 0) terminal.say("No record is available");

@@ -41,6 +41,7 @@ export const put: Run = async (call) => {
     retry: { attempts: options.pushAttempts },
     deadLetterTopic: options.deadLetterTopic,
     filter: options.where === null ? null : { where: options.where },
+    decode: options.decode || null,
     fields: options.pushFields,
   };
   const body = JSON.stringify(settings, (_, value: unknown) => value ?? undefined);
@@ -76,8 +77,9 @@ export const byVerb = {
   async describe(call) {
     const one = await ask<Subscription>(call, "");
     const { node, problem, lag, lastAttempt } = one.status;
+    const isFailing = one.state === "active" && typeof lastAttempt?.error === "string";
     const rows = [
-      ["  state", `${one.state}, at node ${node}`],
+      ["  state", `${one.state}${isFailing ? " and failing" : ""}, at node ${node}`],
       ["  pushes", `${one.topics.join(", ")} to ${one.url}`],
       ["  reads as", `${one.owner}, in the group ${one.group}`],
       ["  lag", lag === null ? "not known" : plural(lag, "record")],
@@ -85,7 +87,7 @@ export const byVerb = {
       ...(problem === null ? [] : [["  problem", problem]]),
     ];
     await print(call, one, [one.name, ...tableLines(rows)]);
-    return problem === null ? 0 : 1;
+    return problem === null && !isFailing && one.state !== "ended" ? 0 : 1;
   },
   async attempts(call) {
     const answer = await ask<{ readonly items: readonly Attempt[] }>(call, "/attempts");

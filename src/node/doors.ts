@@ -60,7 +60,7 @@ async function openDoor(
     import("../../edge/serve.ts"),
   ]);
   const { options, slabs, world, log, security } = parts;
-  const [views, push] = [lazyViews(parts, broker), lazyPush(parts, broker)];
+  const [views, push] = [lazyViews(parts, broker), lazyPush(parts, broker, () => door.codecs)];
   const { http, tls, proxies, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
   const advertised = options.peer?.advertiseHttp ?? null;
   const peer = options.peer?.advertisePeer ?? options.peer?.listen;
@@ -72,7 +72,7 @@ async function openDoor(
   const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
   const monitoring = new NodeMonitoring(parts, broker, { tls: told, push, security });
   const s2 = lazyS2(world, broker);
-  const door = createDoor({
+  const door: Door = createDoor({
     broker,
     slabs,
     world,

@@ -49,7 +49,11 @@ export interface PartitionReport {
 
 /** Empty where the replica does not lead. */
 export function membersOf(replica: Replica, lagMsMax: number): readonly ReplicaMember[] {
-  return replica.progress().map((member) => ({
+  const progress = replica.progress();
+  // A sole voter leads before it has campaigned, which it does when it is first written to.
+  if (progress.length === 0 && replica.role.leaderId === replica.identity.nodeId)
+    return [{ ...replica.identity, voter: true, inSync: true, lagEntries: 0, lagMs: 0 }];
+  return progress.map((member) => ({
     ...member.identity,
     voter: member.voter,
     inSync: isInSync(member, lagMsMax),

@@ -14,6 +14,7 @@ import {
 } from "../broker/shares.ts";
 import { granted } from "../errors.ts";
 import { callerFor } from "../security/owners.ts";
+import type { DecodedParts } from "../records/record-iterator.ts";
 import type { Security } from "../security/security.ts";
 import { nextTurn, pause } from "../world.ts";
 import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
@@ -25,14 +26,22 @@ import type { Form, Subscription } from "./subscription.ts";
 import { Target, type Outcome, type TargetParts } from "./target.ts";
 import { placeKey } from "./verdict.ts";
 
+export type DecodedRecord = LeasedRecord & { readonly decoded?: DecodedParts };
+
 /** A record as JSON; null: the filter does not want it. */
-export type Show = (record: LeasedRecord) => string | null;
+export type Show = (record: DecodedRecord) => string | null;
 
 export interface DriverParts extends TargetParts {
   readonly broker: Broker;
   readonly security: Security;
   /** Throws a Fault for a form that is wrong. */
   readonly showOf: (form: Form) => Show;
+  /** The first of the records; it hands back the others. Throws a Fault. */
+  readonly decode: (
+    owner: Caller,
+    group: string,
+    records: readonly LeasedRecord[],
+  ) => Promise<readonly DecodedRecord[]>;
   /** Of all subscriptions of the node. */
   readonly load: Load;
   /** Its target has answered 410. Never rejects. */
@@ -205,7 +214,14 @@ export class Driver {
     const taken = granted(leased);
     this.#history.leased();
     this.#isBusy = taken.records.length > 0;
-    return taken;
+    return settings.decode ? await this.#decoded(taken) : taken;
+  }
+
+  async #decoded(leased: Leased): Promise<Leased> {
+    const { world, decode } = this.#parts;
+    const endsAt = world.monotonic() + leased.leaseMs;
+    const records = await decode(this.#owner, this.subscription.settings.group, leased.records);
+    return { ok: true, records, leaseMs: Math.max(0, endsAt - world.monotonic()) };
   }
 
   async #keepWanted(delivery: Delivery, leased: Leased, show: Show) {

@@ -24,7 +24,10 @@ import type { Settings, Subscription } from "./subscription.ts";
 import { Target, type Attempt } from "./target.ts";
 import { pushVerb } from "./verb.ts";
 
-export interface PushParts extends Pick<DriverParts, "world" | "security" | "secrets" | "showOf"> {
+export interface PushParts extends Pick<
+  DriverParts,
+  "world" | "security" | "secrets" | "showOf" | "decode"
+> {
   readonly broker: LocalBroker;
   /** --push-allow */
   readonly allow: readonly string[];
@@ -34,8 +37,8 @@ export interface Wanted {
   readonly name: string;
   readonly url: string;
   readonly settings: Settings;
-  /** Where a group begins that has never read the topics. */
-  readonly from: "earliest" | "latest";
+  /** Where a group begins that has never read the topics. Left out: as its configs say, else "earliest". */
+  readonly from: "earliest" | "latest" | undefined;
   /** Left out: the one that it has, or a new one. */
   readonly secret: string | undefined;
   readonly caller: Caller;
@@ -88,10 +91,13 @@ export class Push {
     const url = new URL(wanted.url);
     const forbidden = await outbound.forbids(url);
     if (forbidden !== null) throw new Fault("invalid_request", forbidden);
-    const existing = (await this.#log.current()).get(name);
+    const all = await this.#log.current();
+    const existing = all.get(name);
     if (existing !== undefined) guard(existing);
+    checkNoRival(wanted, all.values());
     const { group: groupId, topics } = settings;
-    granted(await (await broker.shares()).begin({ groupId, topics, from: wanted.from }));
+    const from = wanted.from ?? "earliestUnlessSet";
+    granted(await (await broker.shares()).begin({ groupId, topics, from }));
     const id = Buffer.from(world.randomBytes(12)).toString("base64url");
     const secret = wanted.secret ?? newSecret(world);
     const owner = ownerFrom(security, caller);
@@ -105,6 +111,16 @@ export class Push {
       return { ...kept, ...own, state: before.state === "paused" ? "paused" : "active" };
     });
     return { subscription, secret: subscription.id === id ? secret : null };
+  }
+
+  /** Throws non_empty_group if a subscription has its progress there: without it, it would deliver everything again. */
+  async checkUnused(group: string): Promise<void> {
+    for (const { name, settings } of (await this.#log.current()).values())
+      if (settings.group === group)
+        throw new Fault(
+          "non_empty_group",
+          `Group ${group} holds the progress of the subscription ${name}: delete that first`,
+        );
   }
 
   /** Its group stays. */
@@ -227,5 +243,16 @@ function unsealing<T>(open: () => T): T {
     return open();
   } catch (cause) {
     throw new Fault("invalid_config", `Cannot read the subscription: ${(cause as Error).message}`);
+  }
+}
+
+/** Each would get a part of the records, and one's filter would pass over the other's. */
+function checkNoRival({ name, settings }: Wanted, all: Iterable<Subscription>): void {
+  for (const other of all) {
+    if (other.settings.group !== settings.group || other.name === name) continue;
+    const topic = other.settings.topics.find((one) => settings.topics.includes(one));
+    if (topic === undefined) continue;
+    const detail = `The subscription ${other.name} reads ${topic} in the group ${settings.group}, and a record goes to one of a group only: give ${name} its own`;
+    throw new Fault("duplicate_resource", detail);
   }
 }

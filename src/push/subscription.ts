@@ -13,6 +13,7 @@ export interface Form {
     readonly where?: string;
   };
   readonly as?: "auto" | "base64" | "json";
+  readonly decode?: boolean;
   readonly fields?: string;
 }
 

@@ -157,3 +157,37 @@ test("the commands settle what they have leased", async () => {
   const configs = await run(`groups configs ${group} --set share.delivery.count.limit=3`);
   expect(configs.out).toMatch(/share.delivery.count.limit +3 +group/);
 });
+
+test("a group's share.auto.offset.reset counts where the request does not say", async () => {
+  const { take, group } = await queueOf("old");
+  await ask(broker, `PATCH /v1/groups/${group}/configs`, { "share.auto.offset.reset": "latest" });
+  expect(await take()).toEqual([]);
+  await broker.send(group, { value: "new" });
+  expect(await take({ waitMs: 20_000 })).toMatchObject([{ value: "new" }]);
+});
+
+test("a dead letter that is given up again is not written once more", async () => {
+  const { post, take, keepDead, group } = await queueOf("a");
+  await keepDead();
+  const dead = `${group}.dead`;
+  await broker.createTopic(dead);
+  for (const topic of [group, dead]) {
+    const leases = leasesOf(await take({ topics: [topic], waitMs: 20_000 }));
+    expect(await post("nack", { leases, reject: true })).toMatchObject({ settled: 1 });
+  }
+  expect(await take({ topics: [dead], waitMs: 200 })).toEqual([]);
+});
+
+test("leaseOnce() takes no record without a group or a handler, and lease() tells of a topic that is missing", async () => {
+  const { group, topics, take } = await queueOf("a");
+  const refused = (work: Promise<unknown>) => work.catch((thrown: unknown) => thrown);
+  expect(await refused(leaseOnce(client, { topics } as never, () => 0))).toBeInstanceOf(TypeError);
+  expect(await refused(leaseOnce(client, { group, topics }, null as never))).toBeInstanceOf(
+    TypeError,
+  );
+  expect(await take()).toMatchObject([{ deliveryCount: 1 }]);
+  const stop = new AbortController();
+  const waiting = { group, topics: ["mistyped"], signal: stop.signal, idleMs: 5_000 };
+  await lease(client, { ...waiting, onError: (error) => stop.abort(error) }, () => 0);
+  expect(stop.signal.reason).toMatchObject({ code: "unknown_topic_or_partition" });
+});

@@ -17,8 +17,11 @@ const dir = mkdtempSync(join(tmpdir(), "rivulet-handler-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 /** As the standardwebhooks library signs it. */
-function signed(delivery: object, { by = secret, at = new Date(), tail = "" } = {}): Request {
-  const body = JSON.stringify(delivery);
+function signed(
+  delivery: object | string,
+  { by = secret, at = new Date(), tail = "" } = {},
+): Request {
+  const body = typeof delivery === "string" ? delivery : JSON.stringify(delivery);
   const headers = {
     "webhook-id": "msg_1",
     "webhook-timestamp": String(Math.floor(at.getTime() / 1_000)),
@@ -56,6 +59,19 @@ test.each([
   );
   const answer = await receive(signed({ ordered, records }));
   expect([answer.status, await answer.json()]).toEqual([207, { error: "Error: bad", ack }]);
+});
+
+test.each([
+  '{"id":9007199254740993, "valueJson":[{"keyJson":"}\\\\"},1.0]}',
+  '"a,\\"valueJson\\":"',
+  "null",
+  "1e400",
+])("handler() gives the JSON %s as it was written", async (json) => {
+  const seen: unknown[] = [];
+  const record = `{"topic":"valueJson","keyJson":${json},"valueJson":${json},"headers":[["keyJson",""]]}`;
+  const receive = handler(secret, (one) => seen.push(one.key, one.text()));
+  await receive(signed(`{"ordered":"none","records":[${record},${record}]}`));
+  expect(seen).toEqual([json, json, json, json]);
 });
 
 const billing = `import { handler } from "./push.js";

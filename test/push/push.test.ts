@@ -4,6 +4,8 @@ import { Delivery } from "../../src/push/delivery.ts";
 import { Slots } from "../../src/push/slots.ts";
 import type { Settings } from "../../src/push/subscription.ts";
 import type { Outcome } from "../../src/push/target.ts";
+import { connect } from "../../edge/client/client.ts";
+import { leaseOnce } from "../../edge/client/queues.ts";
 import { startBroker, startCluster } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { until } from "../world/real-time.ts";
@@ -304,6 +306,9 @@ test("the commands make, show and delete one", async () => {
 test("when the node that drives it is killed another goes on, in order, with the same message", async () => {
   await using cluster = await startCluster({ nodes: 3, ...allowLoopback });
   await cluster.createTopic("t");
+  await ask(cluster, "PUT /v1/topics/unused", { replicationFactor: 1 });
+  const [unused] = (await ask(cluster, "GET /v1/topics/unused/partitions")).items;
+  expect(unused["inSyncReplicas"]).toEqual(unused["replicas"]);
   await cluster.send(
     "t",
     ["a", "b", "c"].map((value) => ({ value })),
@@ -330,4 +335,43 @@ test("when the node that drives it is killed another goes on, in order, with the
   const again = receiver.received.filter(({ records }) => records[0].value === "b");
   expect(again.length).toBeGreaterThan(1);
   expect(new Set(again.map(({ headers }) => headers["webhook-id"])).size).toBe(1);
+});
+
+test("a subscription's group is neither shared with another nor deleted under it", async () => {
+  await using one = await subscribe([]);
+  const rival = await ask(broker, "PUT /v1/subscriptions/rival", one.body);
+  expect(rival).toMatchObject({ http: 409, detail: expect.stringContaining(one.name) });
+  expect((await ask(broker, `DELETE /v1/groups/${one.name}`)).code).toBe("non_empty_group");
+  await ask(broker, `DELETE ${one.path}`);
+  expect((await ask(broker, `DELETE /v1/groups/${one.name}`)).http).toBe(200);
+});
+
+test("describe tells of a target that fails, and rotate needs no body", async () => {
+  await using one = await subscribe(["a"], { retry: { minMs: 60_000 } }, () => status(500));
+  const describe = () => runLine(`subscriptions describe ${one.name} --url ${broker.url}`);
+  await until(async () => (await describe()).out.includes("#1"), "an attempt");
+  expect(await describe()).toMatchObject({ code: 1, out: expect.stringContaining("failing") });
+  expect((await fetch(`${broker.url}${one.path}/rotate`, { method: "POST" })).status).toBe(200);
+});
+
+test("leases and deliveries decode by schemas, and filters see what was decoded", async () => {
+  const fields = [
+    { name: "id", type: "long" },
+    { name: "note", type: "string" },
+  ];
+  const schema = JSON.stringify({ type: "record", name: "Order", fields });
+  await ask(broker, "POST /compat/registry/subjects/order/versions", { schema });
+  const shown = { decode: true, fields: "id" };
+  await using one = await subscribe([], { ...shown, filter: { where: "id>1" } });
+  await ask(broker, `PATCH /v1/topics/${one.name}/configs`, { "value.schema.subject": "order" });
+  const records = Array.from({ length: 3 }, (_, id) => ({ valueJson: { id, note: "n" } }));
+  expect((await ask(broker, `POST /v1/topics/${one.name}/records`, { records })).http).toBe(200);
+  await one.done();
+  const pushed = one.receiver.received.flatMap((delivery) => delivery.records);
+  expect(pushed.map(({ valueJson }) => valueJson)).toEqual([{ id: 2 }]);
+  const seen: unknown[] = [];
+  const queue = { group: "decoding", topics: [one.name], schema: true };
+  while (seen.length < 3)
+    await leaseOnce(connect(broker.url), queue, (record) => seen.push(record.json()));
+  expect(seen).toEqual(records.map(({ valueJson }) => valueJson));
 });

@@ -179,7 +179,12 @@ const partitionColumns = (group: Group): readonly Column<Progress>[] => [
   {
     title: "Read by",
     class: "wide",
-    cell: ({ memberId }) => (memberId === null ? <i>nobody</i> : memberName(group, memberId)),
+    cell: ({ memberId }) =>
+      memberId === null ? (
+        <i>{group.type === "share" ? "any worker" : "nobody"}</i>
+      ) : (
+        memberName(group, memberId)
+      ),
   },
   {
     title: "Behind",

@@ -100,7 +100,9 @@ const columns: readonly Column<GroupRow>[] = [
     title: "Members",
     class: "number",
     rank: ({ members = 0 }) => members,
-    cell: ({ members }) => (members === 0 ? <span class="warn">none</span> : members),
+    // A work queue's workers need be no members.
+    cell: ({ members, type }) =>
+      members !== 0 ? members : type === "share" ? <i>queue</i> : <span class="warn">none</span>,
   },
   { title: "State", class: "wide", cell: ({ state }) => <i>{state}</i> },
   {

@@ -19,6 +19,7 @@ import type { Topic, Topics } from "../topics.ts";
 import { unknownPartition } from "../unknown-names.ts";
 import type { Waiter } from "../wait-room.ts";
 import type { KnownGroups } from "./known-groups.ts";
+import type { LeaseRequest } from "../shares.ts";
 import { bytesOf, countOf } from "./led-shares.ts";
 import { keyOf, type Answer, type Ask, type Demand, type Taken } from "./share-calls.ts";
 import { acknowledge } from "./settling.ts";
@@ -49,7 +50,7 @@ export interface Wanted {
   readonly groupId: string;
   readonly where: Where;
   readonly places: readonly Place[];
-  readonly from?: ShareConfigs["from"] | undefined;
+  readonly from?: LeaseRequest["from"];
   /** What is asked for, by the group's configs as they are. */
   readonly demand: (configs: ShareConfigs) => Demand;
 }

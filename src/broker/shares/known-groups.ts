@@ -11,6 +11,7 @@ import type { CoordinatorsParts } from "../coordinators.ts";
 import type { GroupVerbs } from "../groups.ts";
 import type { Offsets } from "../offsets.ts";
 import type { Topic } from "../topics.ts";
+import type { LeaseRequest } from "../shares.ts";
 import { askState } from "./saved-state.ts";
 
 /** Configs are asked for again when they are so old, ms. */
@@ -23,6 +24,8 @@ export interface KnownParts extends CoordinatorsParts {
   readonly groups: GroupVerbs;
   readonly offsets: Offsets;
 }
+
+type Start = NonNullable<ShareConfigs["from"]>;
 
 interface Known {
   configs: Promise<ShareConfigs | Refusal>;
@@ -44,7 +47,7 @@ export class KnownGroups {
   async use(
     groupId: string,
     topics: Iterable<Topic>,
-    from?: ShareConfigs["from"],
+    from?: LeaseRequest["from"],
   ): Promise<ShareConfigs | Refusal> {
     const known = this.#known(groupId);
     const configs = await known.configs;
@@ -54,7 +57,7 @@ export class KnownGroups {
     }
     const beginning = Array.from(topics, async (topic) => {
       const { topicId } = topic.state;
-      const begun = known.begun.get(topicId) ?? this.#begin(groupId, topic, from ?? configs.from);
+      const begun = known.begun.get(topicId) ?? this.#begin(groupId, topic, startOf(from, configs));
       known.begun.set(topicId, begun);
       const refusal = await begun;
       if (refusal !== null) known.begun.delete(topicId);
@@ -95,7 +98,7 @@ export class KnownGroups {
   }
 
   /** In all partitions at once: with "latest", what is written behind the first lease is not missed in any of them. */
-  async #begin(groupId: string, topic: Topic, from: ShareConfigs["from"]) {
+  async #begin(groupId: string, topic: Topic, from: Start) {
     const { topicId } = topic.state;
     try {
       const saved = granted(await askState(this.#parts, { kind: "describe", groupId }));
@@ -109,7 +112,7 @@ export class KnownGroups {
   }
 
   /** Throws where a partition's leader does not tell. */
-  async #startOffsets({ name, partitions: length }: Topic, from: ShareConfigs["from"]) {
+  async #startOffsets({ name, partitions: length }: Topic, from: Start) {
     const { offsets, world } = this.#parts;
     const at = async (spec: "latest" | { readonly timestamp: number }) => {
       const wanted = Array.from({ length }, (_, partition) => ({
@@ -126,4 +129,8 @@ export class KnownGroups {
     const firsts = await at({ timestamp: Math.max(0, world.now() - from) });
     return firsts.map((offset, partition) => (offset < 0 ? ends[partition] : offset));
   }
+}
+
+function startOf(asked: LeaseRequest["from"], { from }: ShareConfigs): Start {
+  return asked === "earliestUnlessSet" ? (from ?? "earliest") : (asked ?? from ?? "latest");
 }

@@ -1,6 +1,6 @@
 // Share groups, loaded at their first use here or by another node: a node without any does not pay for them.
 
-import type { Refusal } from "../../errors.ts";
+import { refusalOf, type Refusal } from "../../errors.ts";
 import { groupVerbs, shareStateTopic } from "../coordinators.ts";
 import type { AnswerOf, GroupVerbs, RequestKind, RequestOf } from "../groups.ts";
 import type { BrokerParts } from "../local-broker.ts";
@@ -17,6 +17,8 @@ export class LazyShares {
     share_dead_letters_total: 0,
     share_dead_letter_failures_total: 0,
   };
+  /** Rejects with a Fault for a group that is in use though it has no members. */
+  checkUnused: (groupId: string) => Promise<void> = () => Promise.resolve();
   readonly #parts: BrokerParts;
   readonly #plain: GroupVerbs;
   #service: Promise<ShareService> | null = null;
@@ -26,7 +28,11 @@ export class LazyShares {
     this.#parts = parts;
     this.#plain = groupVerbs(parts);
     const ask: GroupVerbs["ask"] = (request, how) => {
-      const asked = this.#plain.ask(request, how);
+      const plain = () => this.#plain.ask(request, how);
+      const asked =
+        request.kind === "deleteGroup"
+          ? this.checkUnused(request.groupId).then(plain, refusalOf)
+          : plain();
       const mayMatter = request.kind === "deleteGroup" || request.kind === "alterConfigs";
       return mayMatter ? asked.then((answer) => this.#follow(request, answer)) : asked;
     };

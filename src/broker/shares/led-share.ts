@@ -163,8 +163,11 @@ export class LedShare {
     return !this.#isOver;
   }
 
-  async #acquire(demand: Demand, waiter: number | null): Promise<Taken | Refusal> {
+  async #acquire(asked: Demand, waiter: number | null): Promise<Taken | Refusal> {
     if (!this.#isInUse()) return notLed;
+    // A dead letter that is given up again is there already. Written anew it would be leased anew, for ever.
+    const demand =
+      asked.deadLetterTopic === this.#whose.topic ? { ...asked, deadLetterTopic: "" } : asked;
     this.#demand = demand;
     // Before the first look: what comes while the log is read must not be missed.
     if (waiter !== null) this.#interested.add(waiter);

@@ -11,8 +11,8 @@ export interface ShareConfigs {
   readonly deliveryLimit: number;
   /** Records of one partition that may be begun and not done. */
   readonly slotsMax: number;
-  /** Where the group begins a topic: at an end of it, or so many ms ago. */
-  readonly from: "earliest" | "latest" | number;
+  /** Where the group begins a topic: at an end of it, or so many ms ago. Left out: it was not set. */
+  readonly from?: "earliest" | "latest" | number;
   readonly isolation: "committed" | "uncommitted";
   readonly mayRenew: boolean;
   /** Empty: none. */
@@ -51,7 +51,7 @@ function choice<const T>(name: string, values: Readonly<Record<string, T>>): Row
 
 export const deadLetterConfig = "errors.deadletterqueue.topic.name";
 
-const rows: { readonly [K in keyof ShareConfigs]: Row<ShareConfigs[K]> } = {
+const rows: { readonly [K in keyof ShareConfigs]-?: Row<ShareConfigs[K]> } = {
   sessionTimeoutMs: integer("share.session.timeout.ms", 45_000, [6_000, 1_800_000]),
   heartbeatIntervalMs: integer("share.heartbeat.interval.ms", 5_000, [500, 60_000]),
   leaseMs: integer("share.record.lock.duration.ms", 30_000, [100, 12 * 3_600_000]),
@@ -85,9 +85,11 @@ export const shareConfigRows: readonly Row<unknown>[] = Object.values(rows);
 export function shareConfigsOf(
   own: readonly { readonly name: string; readonly value: string }[] = [],
 ): ShareConfigs {
-  const read = Object.entries(rows).map(([field, row]) => {
-    const value = own.find(({ name }) => name === row.name)?.value ?? row.default;
-    return [field, row.read(value) ?? row.read(row.default)];
+  const read = Object.entries(rows).flatMap(([field, row]) => {
+    const value = own.find(({ name }) => name === row.name)?.value;
+    // Its default is Kafka's consumers' alone.
+    if (value === undefined && field === "from") return [];
+    return [[field, row.read(value ?? row.default) ?? row.read(row.default)]];
   });
   return Object.fromEntries(read) as ShareConfigs;
 }
