@@ -60,7 +60,8 @@ export interface Group extends GroupView {
 export type GroupPartition = Group["partitions"][number];
 
 /** What is optional is missing while the group's coordinator is away. */
-export type GroupRow = Pick<GroupLag, "name" | "state"> & Partial<GroupLag>;
+export type GroupRow = Pick<GroupLag, "name" | "state"> &
+  Partial<GroupLag> & { readonly type?: string };
 
 export interface ReplicatedLog {
   readonly leader: number | null;
