@@ -2,13 +2,15 @@
 
 import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
 import { granted } from "../../src/errors.ts";
-import type { DecodedRecord, Show } from "../../src/push/driver.ts";
+import type { Show } from "../../src/push/driver.ts";
 import type { Form } from "../../src/push/subscription.ts";
-import type { RecordView } from "../../src/records/record-iterator.ts";
+import type { DecodedParts, RecordView } from "../../src/records/record-iterator.ts";
 import type { World } from "../../src/world.ts";
 import { decodeFirst, framedIn, type Decoding } from "./decode-ahead.ts";
 import { filterOf } from "./record-filter.ts";
 import { recordText, shownAs, type ShownAs } from "./record-text.ts";
+
+type DecodedRecord = LeasedRecord & { readonly decoded?: DecodedParts };
 
 /** Of one lease: its time runs meanwhile, and a schema may make much JSON of few bytes. */
 const decodingMax = { ms: 1_000, chars: 4 * 1_048_576 } as const;

@@ -14,7 +14,6 @@ import {
 } from "../broker/shares.ts";
 import { granted } from "../errors.ts";
 import { callerFor } from "../security/owners.ts";
-import type { DecodedParts } from "../records/record-iterator.ts";
 import type { Security } from "../security/security.ts";
 import { nextTurn, pause } from "../world.ts";
 import { Delivery, type DeliveryParts, type Pending } from "./delivery.ts";
@@ -26,22 +25,20 @@ import type { Form, Subscription } from "./subscription.ts";
 import { Target, type Outcome, type TargetParts } from "./target.ts";
 import { placeKey } from "./verdict.ts";
 
-export type DecodedRecord = LeasedRecord & { readonly decoded?: DecodedParts };
-
 /** A record as JSON; null: the filter does not want it. */
-export type Show = (record: DecodedRecord) => string | null;
+export type Show = (record: LeasedRecord) => string | null;
 
 export interface DriverParts extends TargetParts {
   readonly broker: Broker;
   readonly security: Security;
   /** Throws a Fault for a form that is wrong. */
   readonly showOf: (form: Form) => Show;
-  /** The first of the records; it hands back the others. Throws a Fault. */
+  /** The first of the records, which a Show then shows as JSON; it hands back the others. Throws a Fault. */
   readonly decode: (
     owner: Caller,
     group: string,
     records: readonly LeasedRecord[],
-  ) => Promise<readonly DecodedRecord[]>;
+  ) => Promise<readonly LeasedRecord[]>;
   /** Of all subscriptions of the node. */
   readonly load: Load;
   /** Its target has answered 410. Never rejects. */

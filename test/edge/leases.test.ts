@@ -178,9 +178,10 @@ test("a dead letter that is given up again is not written once more", async () =
   expect(await take({ topics: [dead], waitMs: 200 })).toEqual([]);
 });
 
+const refused = (work: Promise<unknown>) => work.catch((thrown: unknown) => thrown);
+
 test("leaseOnce() takes no record without a group or a handler, and lease() tells of a topic that is missing", async () => {
   const { group, topics, take } = await queueOf("a");
-  const refused = (work: Promise<unknown>) => work.catch((thrown: unknown) => thrown);
   expect(await refused(leaseOnce(client, { topics } as never, () => 0))).toBeInstanceOf(TypeError);
   expect(await refused(leaseOnce(client, { group, topics }, null as never))).toBeInstanceOf(
     TypeError,
