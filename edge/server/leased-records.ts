@@ -1,6 +1,6 @@
 // Leased records, which come one by one and not in their batches, decoded, filtered and shown as reads do it.
 
-import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
+import { bytesOfLeased, type LeasedRecord, type Settlement } from "../../src/broker/shares.ts";
 import { granted } from "../../src/errors.ts";
 import type { Show } from "../../src/push/driver.ts";
 import type { Form } from "../../src/push/subscription.ts";
@@ -12,24 +12,33 @@ import { recordText, shownAs, type ShownAs } from "./record-text.ts";
 
 type DecodedRecord = LeasedRecord & { readonly decoded?: DecodedParts };
 
+type LeaseDecoding = Decoding & {
+  readonly services: { readonly world: World };
+  /** Before a long wait for a slow schema: gives up what other requests wait for. */
+  readonly stepAside?: () => void;
+};
+
 /** Of one lease: its time runs meanwhile, and a schema may make much JSON of few bytes. */
-const decodingMax = { ms: 1_000, chars: 4 * 1_048_576 } as const;
+const decodingMax = { ms: 1_000, chars: 1_048_576 } as const;
 
 /** The first of the records, at least one; the others are handed back. Throws a Fault, and then hands back all. */
 export async function decodeLeased(
-  decoding: Decoding & { readonly services: { readonly world: World } },
+  decoding: LeaseDecoding,
   groupId: string,
   records: readonly LeasedRecord[],
 ): Promise<readonly DecodedRecord[]> {
   const { world, broker } = decoding.services;
   const wanted = records.map((one) => ({ topic: one.topic, framed: framedIn(viewOf(one)) }));
-  const bytes = records.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  const stepAside = (): number => {
+    decoding.stepAside?.();
+    return bytesOfLeased(records);
+  };
   const until = world.monotonic() + decodingMax.ms;
   const done: DecodedRecord[] = [];
   let chars = 0;
   try {
     while (done.length < records.length && chars < decodingMax.chars && world.monotonic() < until)
-      for (const decoded of await decodeFirst(decoding, wanted.slice(done.length), () => bytes)) {
+      for (const decoded of await decodeFirst(decoding, wanted.slice(done.length), stepAside)) {
         chars += (decoded.key?.json?.length ?? 0) + (decoded.value?.json?.length ?? 0);
         done.push({ ...records[done.length], decoded });
       }

@@ -11,6 +11,7 @@ import { leaseInTurn } from "./lease-turn.ts";
 import { decodeLeased, handBack, leasedText } from "./leased-records.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
+import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
@@ -77,7 +78,6 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   const unreadable = () => call.forbiddenTopics("read", topics);
   const failed = unreadable() ?? (await settle(call, body.value));
   if ("ok" in failed) return call.refuse(failed);
-  const shares = await call.services.broker.shares();
   const wait = new LongPoll(call, waitMs);
   const request = {
     groupId: call.group,
@@ -92,12 +92,14 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   } as const;
   const leased = await wait.during(() => leaseInTurn(call, request), unreadable);
   if (!leased.ok) return call.refuse(leased);
+  const { services, context } = call;
+  const decoding = { services, context, stepAside: () => endTurn(context) };
   const taken = body.value.decode
-    ? await decodeLeased(call, call.group, leased.records)
+    ? await decodeLeased(decoding, call.group, leased.records)
     : leased.records;
   const lapsed = call.lapsed() ?? unreadable();
   if (lapsed !== null) {
-    await handBack(call.services.broker, call.group, taken);
+    await handBack(services.broker, call.group, taken);
     return call.refuse(lapsed);
   }
   const records = await textOf(call, taken, shown.as);
