@@ -5,7 +5,13 @@
 // message holds more of the URL than its host, for the rest may be a secret. Left to others: what a status means.
 
 import { lookup } from "node:dns/promises";
-import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import {
+  Agent,
+  request,
+  type ClientRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+} from "node:http";
 import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import { Buffer } from "node:buffer";
 import { BlockList, isIP } from "node:net";
@@ -149,9 +155,11 @@ export class Outbound {
       signal.throwIfAborted();
       try {
         return await new Promise<IncomingMessage>((resolve, reject) => {
-          (protocol === "https:" ? tlsRequest : request)({ ...options, host }, resolve)
-            .on("error", reject)
-            .end(asked.body);
+          const sent = (protocol === "https:" ? tlsRequest : request)(
+            { ...options, host },
+            resolve,
+          );
+          boundInterim(sent).on("error", reject).end(asked.body);
         });
       } catch (thrown) {
         if (!notConnected.has((thrown as { code?: string }).code ?? "")) throw thrown;
@@ -194,6 +202,14 @@ export function urlFault(text: string): string | null {
   if (url === null || !/^https?:$/.test(url.protocol))
     return "must be a URL that begins with http:// or https://";
   return url.username + url.password === "" ? null : "must not hold a user or a password";
+}
+
+/** No other bound counts answers 1xx. */
+function boundInterim(sent: ClientRequest): ClientRequest {
+  let left = 16;
+  return sent.on("information", () => {
+    if (--left === 0) sent.destroy(new Error("it sends only interim answers"));
+  });
 }
 
 async function addressesOf(name: string): Promise<string[]> {

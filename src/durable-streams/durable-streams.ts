@@ -16,7 +16,6 @@ import { create, type Wish } from "./creation.ts";
 import type { DurableStreamsParts } from "./lazy-streams.ts";
 import { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
-import type { StreamLog } from "./stream-log.ts";
 import { Streams, type StreamParts } from "./streams.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { Waker } from "./waker.ts";
@@ -85,9 +84,10 @@ export class DurableStreams {
     const { world, broker } = this.#parts;
     const { state: table, offset } = await this.catalog.current();
     // Taken before the step, so that what comes during it ends the wait.
-    const watched = this.#watched(table).map((log) => ({ log, offset: log.known.end }));
+    const survey = await this.#waker.survey(table);
+    const watched = Array.from(survey.watched, ([log, end]) => ({ log, offset: end }));
     const dueAt = nextDeadline(table);
-    await Promise.all([this.lifetimes.sweep(table), this.#waker.step()]);
+    await Promise.all([this.lifetimes.sweep(table), this.#waker.step(survey)]);
     const positions = [
       { topic: durableStreamsTopic, offset },
       ...watched.map((one) => ({ topic: one.log.topic, offset: one.offset })),
@@ -106,14 +106,6 @@ export class DurableStreams {
       heads.some(({ status }) => status === "fulfilled");
     // What is overdue or cannot be read must not keep a core busy.
     return hasMoved || (maxWaitMs > 0 && grown.length === 0) ? roundMsMin : retryMs;
-  }
-
-  #watched({ subscriptions }: CatalogTable): StreamLog[] {
-    const idle = [...subscriptions.values()].filter(({ wake }) => wake === null);
-    const links = idle.flatMap((subscription) => this.subscriptions.linksOf(subscription));
-    return [
-      ...new Set(links.flatMap(({ stream }) => (stream ? [this.streams.logOf(stream)] : []))),
-    ];
   }
 }
 

@@ -5,12 +5,14 @@
 
 import { encodeUtf8 } from "../bytes/unicode.ts";
 import type { Outbound } from "../outbound.ts";
+import { nextTurn } from "../world.ts";
 import { rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
 import { isJsonType } from "./names.ts";
+import type { StreamLog } from "./stream-log.ts";
 import { baseOf, type StreamParts, type Streams } from "./streams.ts";
 import { toTails, type Subscriptions } from "./subscriptions.ts";
 import { beingTold, idle, isPending, notTold, told, wakeAt, wakeJson, woken } from "./wakes.ts";
-import type { TailedLink } from "./wakes.ts";
+import type { Link, TailedLink } from "./wakes.ts";
 
 export interface WakerParts extends StreamParts {
   readonly streams: Streams;
@@ -24,6 +26,13 @@ type Attempt = "failed" | "told" | readonly TailedLink[];
 
 /** So that one batch holds their rows. */
 const stepsAtOnceMax = 32;
+const linksPerTurn = 500;
+
+interface Survey {
+  /** Ids. */
+  readonly withWork: ReadonlySet<string>;
+  readonly watched: ReadonlyMap<StreamLog, number>;
+}
 
 export class Waker {
   readonly #parts: WakerParts;
@@ -32,12 +41,36 @@ export class Waker {
     this.#parts = parts;
   }
 
+  /** Of the subscriptions that no worker has: which have work, and how far each of their streams is known. In steps: a thousand
+   *  patterns may each find all streams. */
+  async survey({ subscriptions: all }: CatalogTable): Promise<Survey> {
+    const { subscriptions, streams, world } = this.#parts;
+    const survey = { withWork: new Set<string>(), watched: new Map<StreamLog, number>() };
+    let looked = 0;
+    for (const subscription of Array.from(all.values())) {
+      if (wakeAt(subscription, world.now()) !== null) continue;
+      const links = subscriptions.linksOf(subscription);
+      if (this.#hasWork(links)) survey.withWork.add(subscription.id);
+      for (const log of links.flatMap(({ stream }) => (stream ? [streams.logOf(stream)] : [])))
+        if (!survey.watched.has(log)) survey.watched.set(log, log.known.end);
+      looked += links.length;
+      if (looked < linksPerTurn) continue;
+      looked = 0;
+      await nextTurn(world);
+    }
+    return survey;
+  }
+
   /** Takes the steps that are due, by the tails that this node knows. Deliveries go on behind it. */
-  async step(): Promise<void> {
+  async step(survey: Survey): Promise<void> {
     let changed: Subscription[] = [];
     await this.#parts.catalog.change((table) => {
-      const due = [...table.subscriptions.values()].flatMap((one) => this.#next(one) ?? []);
-      changed = due.slice(0, stepsAtOnceMax);
+      changed = table.subscriptions
+        .values()
+        .map((one) => this.#next(one, survey))
+        .filter((one) => one !== null)
+        .take(stepsAtOnceMax)
+        .toArray();
       return changed.map((one) => rows.subscription(one.id, one));
     });
     for (const subscription of changed)
@@ -45,21 +78,24 @@ export class Waker {
   }
 
   /** null: it stays as it is. */
-  #next(subscription: Subscription): Subscription | null {
+  #next(subscription: Subscription, { withWork }: Survey): Subscription | null {
     const now = this.#parts.world.now();
     const wake = wakeAt(subscription, now);
     if (wake !== null) return (wake.dueAt ?? Infinity) <= now ? beingTold(subscription, now) : null;
-    if (this.#hasWork(subscription)) return beingTold(woken(subscription, now), now);
+    // A worker may have done it since.
+    if (
+      withWork.has(subscription.id) &&
+      this.#hasWork(this.#parts.subscriptions.linksOf(subscription))
+    )
+      return beingTold(woken(subscription, now), now);
     return subscription.wake === null ? null : idle(subscription);
   }
 
-  #hasWork(subscription: Subscription): boolean {
-    const { subscriptions, streams } = this.#parts;
-    return subscriptions
-      .linksOf(subscription)
-      .some(
-        ({ stream, acked }) => stream && baseOf(stream) + streams.logOf(stream).known.tail > acked,
-      );
+  #hasWork(links: readonly Link[]): boolean {
+    const { streams } = this.#parts;
+    return links.some(
+      ({ stream, acked }) => stream && baseOf(stream) + streams.logOf(stream).known.tail > acked,
+    );
   }
 
   /** Where it rejects, the catalog cannot be written, and the wake falls due again by itself. */

@@ -108,3 +108,10 @@ test("where a name's first address refuses, the next one is called", async () =>
   const options = { ...loopback, resolve: async () => ["127.0.0.2", "127.0.0.1"] };
   expect(await get(`http://hook.localhost:${plain.port}/`, options)).toStartWith("200");
 });
+
+test("a server that sends only interim answers is hung up on", async () => {
+  const hints = "HTTP/1.1 103 Early Hints\r\n\r\n".repeat(100);
+  const socket = { data: (to: Bun.Socket) => void to.write(hints) };
+  using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket });
+  expect(await get(`http://127.0.0.1:${server.port}/`, loopback)).toBe("unreachable");
+});
