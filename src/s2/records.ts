@@ -24,6 +24,8 @@ export const ownHeaders = {
 /** Of one append, and of one answer to a read; bytes as metered. */
 export const batchLimits = { recordsMax: 1_000, bytesMax: 1_048_576 } as const;
 export const headersMax = limits.headersPerRecordMax - Object.keys(ownHeaders).length;
+/** S2 has no such bound. A megabyte of empty headers takes a second, and 200 MB. */
+const batchHeadersMax = 20_000;
 const tokenBytesMax = 36;
 
 export type Header = readonly [name: string, value: Uint8Array];
@@ -78,6 +80,15 @@ export function commandOf({ headers, body }: Content): Command | null {
   throw s2Error("invalid", `A header without a name makes a command, and stands alone: ${wanted}`);
 }
 
+/** Throws `invalid` for more than a batch may have. */
+export function checkHeaderCount(count: number): void {
+  if (count > batchHeadersMax)
+    throw s2Error("invalid", `A batch has ${batchHeadersMax} headers at most`);
+}
+
+export const headerCountOf = ({ records }: AppendInput): number =>
+  records.reduce((sum, { headers }) => sum + headers.length, 0);
+
 /** The input, if it is within S2's limits. Throws `invalid`. */
 export function checked(input: AppendInput): AppendInput {
   const { records, fencingToken = "" } = input;
@@ -87,6 +98,7 @@ export function checked(input: AppendInput): AppendInput {
     const wanted = `1 to ${recordsMax} records of ${bytesMax} metered bytes at most`;
     throw s2Error("invalid", `A batch has ${wanted}, got ${records.length} of ${bytes}`);
   }
+  checkHeaderCount(headerCountOf(input));
   if (Buffer.byteLength(fencingToken) > tokenBytesMax)
     throw s2Error("invalid", `A fencing token has ${tokenBytesMax} bytes at most`);
   for (const record of records) {

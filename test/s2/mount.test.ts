@@ -3,7 +3,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { operations } from "../../edge/server/compat/s2/api.ts";
-import { frameOf } from "../../edge/server/compat/s2/wire.ts";
+import { frameOf, inputOfProto } from "../../edge/server/compat/s2/wire.ts";
 import { S2 } from "../../src/s2/s2.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { systemWorld, withWallClock } from "../../src/world.ts";
@@ -251,4 +251,11 @@ test("a writer may not trim nor make streams, and a session ends with its right"
   const acls = [{ ...deny, principal: "User:writer", host: "*", permission: "deny" }];
   expect((await node.send(node.admin, "POST /v1/acls", { acls })).ok).toBe(true);
   expect(await events.text()).toContain('event: error\ndata: {"code":"permission_denied"');
+});
+
+test("a batch of nothing but headers is refused before all of it is read", () => {
+  const record = Buffer.from(`0a9003${"12020a00".repeat(100)}`, "hex");
+  const broken = Buffer.of(10, 1, 0xff);
+  const batch = Buffer.concat([...Array.from({ length: 201 }, () => record), broken]);
+  expect(() => inputOfProto(batch)).toThrow("20000 headers at most");
 });

@@ -3,12 +3,14 @@
 import { Buffer } from "node:buffer";
 import type { Stream } from "../../../../src/s2/catalog.ts";
 import { s2Error } from "../../../../src/s2/errors.ts";
-import { batchLimits, checked, commandOf } from "../../../../src/s2/records.ts";
+import { batchLimits, checked, commandOf, headerCountOf } from "../../../../src/s2/records.ts";
 import type { AppendAck, AppendInput } from "../../../../src/s2/records.ts";
 import type { Append } from "../../../../src/s2/sequencing.ts";
 import { rowOf } from "../../../../src/s2/streams.ts";
 import type { HttpAnswer } from "../../../http/message.ts";
+import { endTurn } from "../../request-context.ts";
 import { respond } from "../../response-headers.ts";
+import { stepBytesMin } from "../../steps.ts";
 import { payDebt } from "../../throttling.ts";
 import { bodyOf, jsonOf, streamFor, type Call } from "./call.ts";
 import { appendShape, type AppendJson } from "./shapes.ts";
@@ -71,7 +73,10 @@ async function* appendSession(call: Call, stream: Stream): AsyncGenerator<Uint8A
         const message = await messageOf(frame);
         bytes += message.length;
         http.charge("producer_byte_rate", message.length);
-        acks.push(submit(call, stream, { input: checked(inputOfProto(message)), session }));
+        if (bytes > stepBytesMin) await takeTurn(call, message.length);
+        const input = checked(inputOfProto(message));
+        bytes += headerCountOf(input) * pieceCostBytes;
+        acks.push(submit(call, stream, { input, session }));
         acks.at(-1)!.catch(() => undefined);
       }
     } catch (thrown) {
@@ -79,9 +84,20 @@ async function* appendSession(call: Call, stream: Stream): AsyncGenerator<Uint8A
       acks.push(Promise.reject(thrown));
     }
     await Promise.allSettled(acks);
+    endTurn(http.context);
     for (const ack of acks) yield frameOf(ackAsProto(await ack));
     await payDebt(http, "producer_byte_rate");
   }
+}
+
+/** As a large body does. The turn is for all frames that are appended together. */
+async function takeTurn({ http }: Call, heldBytes: number): Promise<void> {
+  const { services, context } = http;
+  if (context.turn !== null && heldBytes <= stepBytesMin) return;
+  const size = { bytes: batchLimits.bytesMax, heldBytes };
+  context.turn ??= await services.turns.take(context.request.address, size);
+  if (context.turn === null) throw s2Error("unavailable", "Too many large appends wait");
+  await http.step();
 }
 
 /** The frames of a request's body. */
@@ -136,5 +152,5 @@ class Frames {
   }
 }
 
-/** What a piece takes beside its bytes: a caller may send them one by one. */
+/** What a piece or a header takes beside its bytes: a caller may send them one by one. */
 const pieceCostBytes = 100;

@@ -10,7 +10,7 @@ import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { decodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { s2Error, S2Error } from "../../../../src/s2/errors.ts";
 import type { ReadBatch } from "../../../../src/s2/reading.ts";
-import { batchLimits, headersMax } from "../../../../src/s2/records.ts";
+import { batchLimits, checkHeaderCount, headersMax } from "../../../../src/s2/records.ts";
 import type { AppendAck, AppendInput, Header, Position } from "../../../../src/s2/records.ts";
 import { decode } from "../../content-encoding.ts";
 import type { AppendJson } from "./shapes.ts";
@@ -54,8 +54,13 @@ export function batchAsJson({ records, tail }: ReadBatch, format: Format): strin
 export function inputOfProto(bytes: Uint8Array): AppendInput {
   try {
     const { 1: records = [], 2: match, 3: token } = fieldsOf(bytes, batchLimits.recordsMax);
+    let headerCount = 0;
     return {
-      records: records.map((record) => recordOfProto(bytesIn([record]))),
+      records: records.map((field) => {
+        const record = recordOfProto(bytesIn([field]));
+        checkHeaderCount((headerCount += record.headers.length));
+        return record;
+      }),
       matchSeqNum: numberIn(match),
       fencingToken: token && nameOf(bytesIn(token)),
     };
