@@ -205,7 +205,11 @@ export class PartitionLogs {
   }
 
   /** Waits until each partition can be written, or the time is over. Never rejects. */
-  async untilLed(logIds: readonly string[], timeoutMs: number): Promise<void> {
+  async untilLed(
+    logIds: readonly string[],
+    timeoutMs: number,
+    { atOnce = electionsAtOnce } = {},
+  ): Promise<void> {
     // Alone, each leads as soon as it is used.
     if (this.#parts.assignments.isAlone) return;
     const { world } = this.#parts;
@@ -218,7 +222,7 @@ export class PartitionLogs {
         await this.log(next).finder.find(ms);
       }
     };
-    await Promise.all(Array.from({ length: electionsAtOnce }, wait));
+    await Promise.all(Array.from({ length: atOnce }, wait));
     // Who was elected a moment ago is not ready yet: asked what it leads, it answers when it is.
     await this.reports(logIds);
   }

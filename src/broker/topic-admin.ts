@@ -306,22 +306,27 @@ export class TopicAdmin {
     });
     if (!applied.ok) return applied;
     const created = topics.byId(topicId);
-    const elections = created && this.#untilWritable(created, 0);
-    // Who asks for a coordinator needs one partition of fifty, and waits for that one's leader by itself.
-    if (topic.partitions === 1 || !isInternalTopic(name)) await elections;
+    // Who asks for a coordinator needs one partition of fifty, and has that one elected by itself. The others follow one by one.
+    if (created !== null && topic.partitions > 1 && isInternalTopic(name))
+      void this.#untilWritable(created, 0, { atOnce: 1 });
+    else if (created !== null) await this.#untilWritable(created, 0);
     // It may have been deleted again while this call slept.
     return topics.byId(topicId) ?? unknownTopic(name);
   }
 
   /** A partition of one replica leads itself when it is first used; the others hold their elections now. */
-  async #untilWritable(topic: Topic, first: number): Promise<void> {
+  async #untilWritable(
+    topic: Topic,
+    first: number,
+    how?: { readonly atOnce: number },
+  ): Promise<void> {
     const { logs } = this.#parts;
     const logIds = topic.state.assignments
       .map((replicas, partition) => ({ replicas, logId: topic.logId(partition) }))
       .slice(first)
       .filter(({ replicas }) => replicas.length > 1)
       .map(({ logId }) => logId);
-    await logs.untilLed(logIds, electionsMs);
+    await logs.untilLed(logIds, electionsMs, how);
   }
 
   async #change(

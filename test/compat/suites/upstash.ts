@@ -11,6 +11,8 @@ export const suite: Suite = {
     const source = checkOut(folder, "upstash/upstash-kafka", commit);
     for (const topic of ["green", "blue", "red"])
       await fetch(`${url}/v1/topics/${topic}`, { method: "PUT" });
+    // A cluster's first consumer waits while two internal topics are made. On a crowded machine that is more than a test's 5 s.
+    await fetch(`${url}/compat/upstash/consume/first/first/green?timeout=0`);
     const report = join(folder, `report-${process.pid}.xml`);
     const reported = ["--reporter=junit", `--reporter-outfile=${report}`];
     const chosen = only === undefined ? [] : ["-t", only];
