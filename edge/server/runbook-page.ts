@@ -17,7 +17,7 @@ section{border-top:1px solid #8884;padding:.2rem .8rem;margin:0 -.8rem}
 section:target{background:light-dark(#dff0f3,#10323a)}
 h2{font-size:1.15rem}
 li{margin:.4rem 0}
-code{font-size:.9em;background:#8882;padding:.1em .3em;border-radius:4px;overflow-wrap:anywhere}
+code{display:inline-block;font-size:.9em;background:#8882;padding:.1em .3em;border-radius:4px;overflow-wrap:anywhere}
 `;
 
 const withCode = (text: string): string => escape(text).replaceAll(/`(.+?)`/g, "<code>$1</code>");

@@ -9,7 +9,7 @@
 import { theCluster } from "../authorize.ts";
 import { askEveryCoordinator, transactionsTopic } from "../broker/coordinators.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
-import { isInternalTopic, jobsTopic, subscriptionsTopic } from "../cluster/topic-names.ts";
+import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isBeingRestored } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
@@ -22,18 +22,13 @@ import type { AnswerOf } from "../transactions/requests.ts";
 import { sleep } from "../world.ts";
 import { requireAuth, savedAccess } from "./access.ts";
 import { lastBackupChange, takesOver } from "./age.ts";
+import { savedDefinitions } from "./definitions.ts";
 import { savedGroups, withConfigs } from "./groups.ts";
 import { isSelected, type Answer, type CutTopic, type Question } from "./protocol.ts";
 import { savedStreams } from "./durable-streams.ts";
 import { savedS2Streams } from "./s2-streams.ts";
 
 const markers = { looksMax: 200, lookMs: 5 } as const;
-
-/** Internal topics whose content a person must put back, with the words for it. */
-const notSaved = [
-  [jobsTopic, "Connectors, SQL queries and deployed apps"],
-  [subscriptionsTopic, "Subscriptions"],
-] as const;
 
 export async function takeCut(asked: Asked, question: Question<"cut">): Promise<Answer<"cut">> {
   const { broker, security, caller, world } = asked;
@@ -60,11 +55,6 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
   await look();
   const { notes, ...cut } = await whileNothingCommits(asked, look);
   const topicIds = new Set(cut.topics.map(({ topicId }) => topicId));
-  const missing = notSaved
-    .filter(([topic]) => broker.topics.named(topic) !== null)
-    .map(
-      ([, what]) => `${what} are not in a backup: keep their definitions, and create them again`,
-    );
   return {
     ...cut,
     groups: await withConfigs(asked, cut.groups),
@@ -74,7 +64,8 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
     streams: await savedStreams(asked, topicIds),
     s2Streams: await savedS2Streams(asked, topicIds),
     access: savedAccess(security, question),
-    notes: [...notes, ...missing],
+    definitions: question.topics.length === 0 ? await savedDefinitions(asked) : [],
+    notes,
   };
 }
 

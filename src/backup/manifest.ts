@@ -124,6 +124,21 @@ export const savedS2Stream = shape({
 /** A row of a security table (access.ts). */
 export const savedRow = shape({ table: text, key: text, row: (value: unknown) => value });
 
+/** What ran in the cluster, and is not restored but can be made again (definitions.ts). */
+const savedDefinition = shape({
+  kind: oneOf("connector", "sql", "app", "subscription", "webhook"),
+  name: text,
+  /** The principal whose rights it had. */
+  owner: text,
+  state: oneOf("running", "paused", "stopped", "ended"),
+  /** Without the secrets; of SQL, `{sql}`. null: the backup's key may not read them. */
+  settings: nullable(fieldsOf),
+  /** Names of the settings that a person must give. */
+  secrets: list(text),
+  /** For who makes it again. */
+  remark: nullable(text),
+});
+
 export const clusterFields = {
   clusterId: uuid,
   /** The `aud` of its tokens: its id, unless it had taken another's place itself. */
@@ -135,6 +150,8 @@ export const clusterFields = {
   streams: list(savedStream),
   s2Streams: list(savedS2Stream),
   access: list(savedRow),
+  /** None where --topic was given. */
+  definitions: list(savedDefinition),
   /** For a person: what the cluster had, and the backup lacks. */
   notes: list(text),
 };
@@ -167,6 +184,7 @@ export type SavedGroup = ReturnType<typeof savedGroup>;
 export type SavedStream = ReturnType<typeof savedStream>;
 export type SavedS2Stream = ReturnType<typeof savedS2Stream>;
 export type SavedRow = ReturnType<typeof savedRow>;
+export type SavedDefinition = ReturnType<typeof savedDefinition>;
 export type Manifest = ReturnType<typeof manifest>;
 export type Summary = ReturnType<typeof summary>;
 

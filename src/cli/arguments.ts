@@ -73,7 +73,11 @@ function unknownCommand(name: string, family: string | null): Parsed {
   const nearest = nearestName(name, words);
   const hint =
     nearest === null ? `. There are: ${names.join(", ")}` : `. Did you mean "${nearest}"?`;
-  return wrong(`There is no command "${name}"${hint}`, family);
+  const folder =
+    family === "backup"
+      ? `\nA folder needs a slash: rivulet backup ./${name.slice(prefix.length)}`
+      : "";
+  return wrong(`There is no command "${name}"${hint}${folder}`, family);
 }
 
 function parseRest(

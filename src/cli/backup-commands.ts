@@ -12,7 +12,7 @@ export const backupCommands: readonly Command[] = [
     summary: "Back a running cluster up, to a bucket or a folder",
     about:
       "Copies records with their offsets, configs, groups, schemas, ACLs and quotas; after the first time, only what is new.\n" +
-      `A run that is killed harms nothing. See also: rivulet backup list, verify, prune, and rivulet restore.\n${location}`,
+      `A run that is killed harms nothing. See also: rivulet backup list, verify, definitions, prune, and rivulet restore.\n${location}`,
     options: [
       "url",
       "configFile",
@@ -55,6 +55,17 @@ export const backupCommands: readonly Command[] = [
       ["rivulet backup verify s3://backups/shop --until 0s", "only the newest"],
     ],
     load: async () => (await import("./backup.ts")).verifyBackups,
+  },
+  {
+    name: "backup definitions",
+    positionals: ["LOCATION"],
+    summary: "Print a script that makes connectors, SQL and the like again",
+    about:
+      "A restore starts no connector, SQL, app, subscription or webhook. This prints the commands that make them, for sh.\n" +
+      `Secrets and the files of apps are not in a backup: the script takes them from variables. Needs no cluster.\n${location}`,
+    options: ["backupUntil", "json"],
+    examples: [["rivulet backup definitions s3://backups/shop", "read it, then run it"]],
+    load: async () => (await import("./backup-definitions.ts")).printDefinitions,
   },
   {
     name: "backup prune",

@@ -4,7 +4,7 @@ import { connect, RivuletError } from "../../edge/client/client.ts";
 import { Archive, damageOf, storeAt } from "../backup/archive.ts";
 import { backUp } from "../backup/back-up.ts";
 import { reachCluster, type Cluster } from "../backup/cluster-client.ts";
-import { summaryOf } from "../backup/manifest.ts";
+import { summaryOf, type SavedDefinition } from "../backup/manifest.ts";
 import { inLanes } from "../backup/tries.ts";
 import { findBackup, numbersIn, prune, verify } from "../backup/upkeep.ts";
 import { Fault } from "../errors.ts";
@@ -60,7 +60,9 @@ async function takeBackup(
       `${damageOf(thrown).message}. If that is in the backup, --full does without it`,
     );
   });
-  const [summary, { notes }] = [summaryOf(manifest), manifest];
+  const summary = summaryOf(manifest);
+  const lead = "A restore will not start these, but can tell how to make them again:";
+  const notes = [...manifest.notes, ...definitionLines(lead, manifest.definitions)];
   const { words, ...added } = meter.end();
   for (const note of notes) say(call, note);
   await tell(
@@ -68,6 +70,30 @@ async function takeBackup(
     { ...summary, addedBytes: added.bytes, ms: added.ms, notes },
     `Backup ${summary.number} of ${dateOf(summary.takenAt)}: ${plural(summary.topics, "topic")}, ${plural(summary.groups, "group")}, ${byteText(summary.bytes)}. ${words}`,
   );
+}
+
+const titles = {
+  connector: "Connectors",
+  sql: "SQL",
+  app: "Apps, without their code",
+  subscription: "Subscriptions",
+  webhook: "Webhooks",
+} as const;
+
+/** `lead`, and a line for each kind that names all of it; nothing for none. */
+export function definitionLines(lead: string, definitions: readonly SavedDefinition[]): string[] {
+  const lines = Object.entries(titles).flatMap(([kind, title]) => {
+    const names = definitions
+      .filter((one) => one.kind === kind)
+      .map(({ name, settings }) => (settings === null ? `${name} (only its name)` : name));
+    return names.length === 0 ? [] : `  ${title}: ${names.join(", ")}`;
+  });
+  const lacking = definitions.some(({ settings }) => settings === null)
+    ? [
+        "  For more than a name, the backup's key needs describe_configs on the cluster, and describe on groups and sql.*",
+      ]
+    : [];
+  return lines.length === 0 ? [] : [lead, ...lines, ...lacking];
 }
 
 export async function listBackups(call: Invocation): Promise<number> {
@@ -182,7 +208,7 @@ export const say = ({ terminal }: Invocation, words: string): void =>
   terminal.say(printable(words));
 
 /** Words from a bucket must not move the cursor, and so hide an ACL. */
-const printable = (words: string): string =>
+export const printable = (words: string): string =>
   words.replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) => `\\u{${char.codePointAt(0)!.toString(16)}}`);
 
 export const dateOf = (ms: number): string => new Date(ms).toISOString();

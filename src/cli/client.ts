@@ -4,6 +4,7 @@
 // checked only as far as the commands use it.
 
 import { connect, RivuletError, type Client as Nodes } from "../../edge/client/client.ts";
+import { Fault } from "../errors.ts";
 import type { Options } from "../options.ts";
 import { Failure } from "./failure.ts";
 
@@ -112,17 +113,30 @@ export function parseJson(text: string): unknown {
   }
 }
 
-const httpsHint =
-  "Is it running, and is its certificate trusted? Name its authority by --ca or RIVULET_CA: a file, or the fingerprint that it printed.\n" +
-  "--url must have a name that is in its certificate (rivulet start --host NAME)";
+const hints = {
+  noNode:
+    "Is it running? Start one with: rivulet start. Another node: --url URL or RIVULET_URL (https://... with --secure), or --data and its folder",
+  noTls: "If the node runs with --secure, its URL begins with https://",
+  noTrust:
+    "Is it running, and is its certificate trusted? Name its authority by --ca or RIVULET_CA: a file, or the fingerprint that it printed.\n" +
+    "--url must have a name that is in its certificate (rivulet start --host NAME)",
+  isDown: "Is it running? In a cluster any other node answers too: --url URL or RIVULET_URL",
+} as const;
+
+function hintFor(base: string, cause: unknown): string {
+  const { code } = Object(cause) as { readonly code?: unknown };
+  const isRefused = code === "ECONNREFUSED" || code === "ConnectionRefused";
+  if (base.startsWith("https:")) return isRefused ? hints.isDown : hints.noTrust;
+  return code === "ECONNRESET" ? `${hints.noTls}. ${hints.isDown}` : hints.noNode;
+}
 
 export function unreachable(base: string, fault: unknown): Unreachable {
-  const cause = fault instanceof RivuletError ? (fault.cause ?? fault) : fault;
+  let cause = fault instanceof RivuletError ? (fault.cause ?? fault) : fault;
+  // The authority of a fingerprint is asked for first, and that has said "No answer" already.
+  if (cause instanceof Fault && cause.code === "node_unreachable") cause = cause.cause ?? cause;
   const message = cause instanceof Error ? cause.message : String(cause);
   // Bun adds advice for whoever wrote the fetch() call.
   const [why] = message.split(". For more information");
-  const hint = base.startsWith("https:")
-    ? httpsHint
-    : "Is it running? Start one with: rivulet start. Another place: --url URL or RIVULET_URL (https://... with --secure)";
+  const hint = hintFor(base, cause);
   return new Unreachable(`No answer from ${base} (${why}).\n${hint}`, { cause: fault });
 }

@@ -39,7 +39,12 @@ export async function examine(
       checkNode(targetOf(target, cluster, node)),
       checkPorts(node),
     ]);
-    return results.flat().map((result) => ({ node: node.nodeId, ...result }));
+    // Of a node that does not run, closed ports say nothing about a firewall.
+    const isGone = node.state === "down" && results.flat().every(({ verdict }) => verdict !== "ok");
+    return (isGone ? results[0] : results.flat()).map((result) => ({
+      node: node.nodeId,
+      ...result,
+    }));
   });
   const ofCluster = [...checkMembers(cluster.nodes), ...(await checkAlerts(target))];
   const all = (await Promise.all(ofNodes)).flat();
@@ -76,11 +81,15 @@ async function checkAlerts(target: Target): Promise<readonly CheckResult[]> {
   const told = await askAt(target, "/v1/alerts");
   if (!told.ok) return [];
   const { items, webhook } = JSON.parse(told.text) as AlertsAnswer;
-  const names = [...new Set(items.map(({ name }) => name))];
+  const names = [
+    ...new Set(items.map(({ name, state }) => (state === "firing" ? name : `${name} (pending)`))),
+  ];
   const pages = items.some(({ severity, state }) => severity === "page" && state === "firing");
   const found = names.join(", ") || (webhook ? "none" : "none; this node has no --alert-webhook");
   const advice = "rivulet alerts says what to do";
-  const trouble = items.length === 0 ? null : ([pages ? "fail" : "warn", advice] as const);
+  // A node that has just joined is pending for a moment, and so is a disk after any large write.
+  const fires = items.some(({ state }) => state === "firing");
+  const trouble = fires ? ([pages ? "fail" : "warn", advice] as const) : null;
   return [resultOf({ check: "alerts", found }, trouble)];
 }
 

@@ -3,7 +3,17 @@
 import { bytesOf, objectsOf } from "../backup/manifest.ts";
 import { planRestore, restore, type Plan, type RestoreWish } from "../backup/restore.ts";
 import { findBackup } from "../backup/upkeep.ts";
-import { archiveOf, dateOf, meterOf, say, tell, untilOf, withCluster } from "./backup.ts";
+import { word } from "./backup-definitions.ts";
+import {
+  archiveOf,
+  dateOf,
+  definitionLines,
+  meterOf,
+  say,
+  tell,
+  untilOf,
+  withCluster,
+} from "./backup.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { byteText, plural } from "./format.ts";
@@ -14,15 +24,17 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   await withCluster(call, async (cluster) => {
     const plan = await planRestore(cluster, await findBackup(archive, until), wish);
     const { manifest, added } = plan;
+    const toMake = toMakeLines(call, plan);
     const told = {
       backup: manifest.number,
       takenAt: manifest.takenAt,
       topics: plan.topics.map(({ topic }) => topic.name),
       groups: plan.groups.map(({ groupId }) => groupId),
       access: added,
-      notes: plan.notes,
+      notes: [...plan.notes, ...toMake],
     };
     for (const line of planLines(plan)) say(call, line);
+    if (call.options.dryRun) for (const line of toMake) say(call, line);
     if (call.options.dryRun) return await tell(call, told, "Nothing was changed.");
     if (added.length > 0 && !call.options.takesAccess) await confirm(call);
     const meter = meterOf(call, "Restored and compared");
@@ -31,6 +43,8 @@ export async function restoreBackup(call: Invocation): Promise<number> {
     for (const note of notes) say(call, note);
     const done = plan.topics.length > 0 ? words : "Every topic was restored before.";
     await tell(call, { ...told, notes: [...told.notes, ...notes], bytes, ms }, done);
+    // Last, where a tired person looks.
+    for (const line of toMake) say(call, line);
   });
   return 0;
 }
@@ -68,6 +82,15 @@ function planLines({ manifest, wish, topics, groups, added, notes }: Plan): stri
       : []),
     ...added.map((words) => `  ${words}`),
   ];
+}
+
+function toMakeLines({ positionals: [location] }: Invocation, { manifest, wish }: Plan): string[] {
+  const lines = definitionLines(
+    "Not restored:",
+    wish.topics.length > 0 ? [] : manifest.definitions,
+  );
+  const command = `rivulet backup definitions ${word(location)} --until ${dateOf(manifest.takenAt)}`;
+  return lines.length === 0 ? [] : [...lines, `A script that makes them again: ${command}`];
 }
 
 async function confirm({ terminal }: Invocation): Promise<void> {

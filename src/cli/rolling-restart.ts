@@ -49,17 +49,24 @@ export class RollingRestart {
       );
     await this.#until("The cluster is not whole, and no node was restarted", () => this.#trouble());
     for (const { nodeId } of nodes) await this.#refuseNeeded(nodeId);
+    const unchanged: NodeRow[] = [];
     for (const [at, node] of nodes.entries()) {
       try {
-        await this.#restart(node, commands[at]);
+        const now = await this.#restart(node, commands[at]);
+        if (programOf(now) === programOf(node)) unchanged.push(node);
       } catch (cause) {
         if (!(cause instanceof Failure)) throw cause;
         throw new Failure(`${cause.message}\n${howFar(nodes, at)}`, { cause });
       }
     }
+    if (unchanged.length > 0)
+      this.#call.terminal.say(
+        `Nodes with the same version as before: ${named(unchanged)}. If you wanted another version there, your command did not install it, or did not restart the node`,
+      );
   }
 
-  async #restart(before: NodeRow, command: string): Promise<void> {
+  /** Resolves to the node as it is afterwards. */
+  async #restart(before: NodeRow, command: string): Promise<NodeRow> {
     const { nodeId, maintenance } = before;
     const { terminal, options } = this.#call;
     // One that a person has drained stays so.
@@ -85,6 +92,7 @@ export class RollingRestart {
     const now = nodes.find((node) => node.nodeId === nodeId) ?? before;
     const change = programOf(now) === programOf(before) ? ", as before" : "";
     terminal.say(`Node ${nodeId}: runs ${programOf(now)}${change}; nobody is behind`);
+    return now;
   }
 
   async #refuseNeeded(nodeId: number): Promise<void> {

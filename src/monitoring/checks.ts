@@ -50,7 +50,7 @@ const checks: readonly Check[] = [
         ? null
         : told(
             free(m),
-            `${(free(m) / gib).toFixed(1)} GiB free, ${(used(m) / gib).toFixed(1)} used`,
+            `${(free(m) / gib).toFixed(1)} GiB free, ${(used(m) / gib).toFixed(1)} GiB used`,
           ),
     fails: ({ of }) => of("rivulet_disk_full") > 0,
     warns: (m) => free(m) < Math.max(gib, 0.15 * used(m)),

@@ -24,7 +24,7 @@ export type CatalogueChange =
 export interface Source {
   readonly name: string;
   readonly kind: SourceKind | "view";
-  /** The statement that made it. */
+  /** The statement that made it, and those that altered it. */
   readonly text: string;
   readonly keys: readonly Column[];
   readonly values: readonly Column[];

@@ -140,8 +140,11 @@ export async function planStatement(written: PlannedStatement, given: PlanContex
     environment = {},
     text = printStatement(written),
   } = given;
-  const context: Planning = { ...given, settings, parameters, environment, text };
-  const statement = bind(written, { parameters, types: context.catalogue.types });
+  const statement = bind(written, { parameters, types: given.catalogue.types });
+  // The catalogue keeps the text, which must make the same again when variables and parameters are gone.
+  const whole =
+    Object.keys(parameters).length > 0 || text.includes("${") ? printStatement(statement) : text;
+  const context: Planning = { ...given, settings, parameters, environment, text: whole };
   switch (statement.kind) {
     case "select":
       return planSelect(statement.query, context);

@@ -143,6 +143,11 @@ test("a client without a node says what to do", async () => {
   expect(code).toBe(1);
 });
 
+test("a secure node that is down is not taken for a matter of trust", async () => {
+  const { err } = await runLine(`alerts --url https://127.0.0.1:1 --ca sha256:${"0".repeat(64)}`);
+  expect(err).toMatch(/^rivulet: No answer from \S+ \([^(]*\)\.\n.*any other node/);
+});
+
 /** The options that a line gives; the line must be right. */
 function options(line: string, env: Readonly<Record<string, string>> = {}) {
   const parsed = parseCommandLine(line.split(" "), env);

@@ -110,6 +110,13 @@ test.concurrent("it does not begin while a node is down, unless that is left out
   );
 });
 
+test("it ends with the nodes that run the same version as before", async () => {
+  const { err } = await upgrade({
+    nodes: (story: string) => [node(1), node(2, { version: story.includes("ran") ? "2" : "1" })],
+  });
+  expect(err).toContain("Nodes with the same version as before: 1. ");
+});
+
 test("it stops at a command that fails", async () => {
   const { code, err, story } = await upgrade({ command: "test {node} = 2" });
   expect({ code, story }).toEqual({ code: 1, story: "restart 2, none 2, restart 3" });

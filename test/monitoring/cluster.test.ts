@@ -113,6 +113,8 @@ test(
     await expectSums("/metrics", {}, { rivulet_peer_down: 2, rivulet_partitions_offline: 0 });
     const { code, out } = await runLine(`doctor --url ${cluster.url}`);
     expect(out).toMatch(/^FAIL +node 1 +ready +No answer/m);
+    expect(out).not.toMatch(/node 1 +Kafka port/);
+    expect(out).toMatch(/^ok +cluster +alerts +.*NodeDown \(pending\)/m);
     expect(code).toBe(1);
     expect((await runLine(`alerts --url ${cluster.url}`)).out).toContain("Node 1 is down.");
   },

@@ -79,6 +79,10 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/push": ["src/broker", "src/security", "src/cluster", "src/transport", "src/bytes", "."],
   "src/backup": [
+    "src/sql",
+    "src/connect",
+    "src/jobs",
+    "src/push",
     "src/s2",
     "src/durable-streams",
     "src/mirror",

@@ -67,7 +67,7 @@ export const rules: readonly Rule[] = [
       "`rivulet cluster status` shows its address. Read the end of its log there (`journalctl -u rivulet`, `docker logs`).",
       "Start it with its usual command. It catches up by itself.",
       "If it runs, the others cannot reach its peer port: `rivulet doctor` tries every port.",
-      "If its disk is gone, start a new one with `--replace` and its id, and `--join` and the URL of another node.",
+      "If its disk is gone, start a new one with `--replace` and its id, and `--join` and the URL of another node. With `--secure`, it needs `--invite-file` in place of `--join`: save what `rivulet cluster invite` prints.",
     ],
   },
   {

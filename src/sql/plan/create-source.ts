@@ -251,6 +251,7 @@ export function alterSource(
   const { schema: _outgrown, ...valueFormat } = old.topic.valueFormat;
   const source: Stored = {
     ...old,
+    text: `${old.text.replace(/;?$/, ";")}\n${context.text}`,
     topic: { ...old.topic, valueFormat },
     values: [...old.values, ...add.map(columnOf)],
   };

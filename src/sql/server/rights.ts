@@ -22,12 +22,14 @@ export interface Rights {
 
 const topicOf = ({ name, topic }: Source): string => topic?.name ?? topicOfView(name);
 
-export const showsSource = (rights: Rights, source: Source): boolean =>
+export const showsSource = (rights: Pick<Rights, "may">, source: Source): boolean =>
   rights.may("describe", topicOf(source));
 
 /** Its text names what it reads. */
-export const showsQuery = (rights: Rights, { sink, reads }: PersistentQuery): boolean =>
-  [sink, ...reads].every((source) => showsSource(rights, source));
+export const showsQuery = (
+  rights: Pick<Rights, "may">,
+  { sink, reads }: PersistentQuery,
+): boolean => [sink, ...reads].every((source) => showsSource(rights, source));
 
 /** Before it is planned: a refusal of the planner may tell a source's columns. */
 export function demandToName(
