@@ -36,7 +36,7 @@ import {
   type TopicState,
 } from "./topic-state.ts";
 
-/** Logs that are changed at once by this node. */
+/** Logs that are changed at once by this node; the controller's may be one more. */
 const slotsMax = 8;
 const tickMs = { moving: 1_000, atRest: 5_000 } as const;
 /** How often a learner is looked at while it catches up ... */
@@ -219,16 +219,23 @@ export class Reconciler {
   }
 
   #fillSlots(): void {
+    if (this.#closed) return;
+    // It waits for no slot: a new node takes no partition before it has the metadata, and gives up after a minute.
+    if (this.#waiting.has(controllerLogId)) this.#begin(controllerLogId);
     for (const logId of this.#waiting) {
       if (this.#busy.size >= slotsMax || this.#closed) return;
-      if (this.#busy.has(logId)) continue;
-      this.#waiting.delete(logId);
-      this.#busy.add(logId);
-      void this.#work(logId).finally(() => {
-        this.#busy.delete(logId);
-        this.#pump();
-      });
+      this.#begin(logId);
     }
+  }
+
+  #begin(logId: string): void {
+    if (this.#busy.has(logId)) return;
+    this.#waiting.delete(logId);
+    this.#busy.add(logId);
+    void this.#work(logId).finally(() => {
+      this.#busy.delete(logId);
+      this.#pump();
+    });
   }
 
   /** Never rejects: what failed is tried again by the tick. */

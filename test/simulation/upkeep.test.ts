@@ -255,6 +255,23 @@ test("a new disk at a member's address must be in that member's region", () => {
   expect(lost.nodeId).toBe(3);
 }, 60_000);
 
+test("a node joins while as many partitions move as the controller's leader takes at once", () => {
+  using site = new Site(1);
+  const replicas = Array.from({ length: 8 }, () => [1]);
+  const { cluster } = formed(site, 2, replicas);
+  const changeMembers = Reflect.get(HostedReplica.prototype, "changeMembers");
+  const slow = spyOn(HostedReplica.prototype, "changeMembers");
+  using _ = { [Symbol.dispose]: () => slow.mockRestore() };
+  slow.mockImplementation(function (this: HostedReplica, target) {
+    return this.logId === "controller" ? changeMembers.call(this, target) : new Promise(() => {});
+  });
+  const moves = replicas.map((_nodes, partition) => ({ topic: "t", partition, nodes: [1, 2] }));
+  granted(site.await(cluster.reassign(moves))!);
+  site.run(500);
+  const machine = site.add();
+  expect(site.waitFor(() => machine.broker !== null, 5_000)).toBe(true);
+}, 60_000);
+
 test("a stuck move holds the balance for five minutes, and then only its own nodes", () => {
   using site = new Site(1);
   const { cluster, controller, write, voters } = formed(site, 4, [[1], [1], [3]]);
