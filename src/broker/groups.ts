@@ -11,6 +11,7 @@ import type {
 import type { Where } from "./broker.ts";
 
 export type {
+  DescribedGroup,
   AnswerOf,
   FetchedOffset,
   GroupQuery,

@@ -1,11 +1,8 @@
 // Consumer groups, who is in them, what each has and shall have.
 
 import type { OfTopic } from "../../broker/groups.ts";
-import { codes } from "../../errors.ts";
 import { api, type Call } from "../api.ts";
-import { distinct } from "../request-lists.ts";
-import { authorizedOperations } from "../authorized-operations.ts";
-import { errorCodes, groupErrorCode } from "../errors.ts";
+import { describedGroups, type GroupOfType } from "../described-groups.ts";
 import { array, bool, int16, int32, int8, list, string, struct, uuid } from "../../schema/field.ts";
 
 const assignment = {
@@ -45,34 +42,17 @@ export const consumerGroupDescribe = api({
       authorizedOperations: int32({ default: -2147483648 }),
     }),
   },
-  handle: async ({ groupIds, includeAuthorizedOperations }, call) => ({
-    groups: await call.budget.each(await distinct(groupIds, String, call.budget), async (name) => ({
-      ...(await described(name, call)),
-      ...(includeAuthorizedOperations && {
-        authorizedOperations: authorizedOperations({ type: "group", name }, call),
-      }),
-    })),
+  handle: async (request, call) => ({
+    groups: await describedGroups(request, call, {
+      type: "consumer",
+      tell: (group) => toldGroup(group, call),
+    }),
   }),
 });
 
-async function described(groupId: string, call: Call) {
-  const none = { groupId, members: [] };
-  if (!call.may("describe", { type: "group", name: groupId }))
-    return { ...none, errorCode: errorCodes.groupAuthorizationFailed };
-  const group = await call.services.groups.ask({ kind: "describeGroup", groupId });
-  if (!group.ok) return { ...none, errorCode: groupErrorCode(group), errorMessage: group.detail };
-  if (group.type !== "consumer") {
-    const errorMessage = `Group ${groupId} is not a consumer group.`;
-    return { ...none, errorCode: codes.group_id_not_found.kafka, errorMessage };
-  }
+function toldGroup(group: GroupOfType<"consumer">, call: Call) {
   const isVisible = (name: string): boolean => call.allows("describe", { type: "topic", name });
-  if (!group.members.every(({ topics }) => topics.every(isVisible))) {
-    const errorMessage = "The group reads topics that the client may not describe";
-    return { ...none, errorCode: errorCodes.topicAuthorizationFailed, errorMessage };
-  }
   return {
-    errorCode: 0,
-    groupId,
     groupState: group.state,
     groupEpoch: group.epoch,
     assignmentEpoch: group.assignmentEpoch,
