@@ -39,7 +39,8 @@ export type LeaseOrder = "none" | "key" | "partition";
 
 /** What becomes of the records of one request, in place of the group's configs. */
 export interface GivingUp {
-  /** A record is given up when so many deliveries have failed; left out: `share.delivery.count.limit`. */
+  /** A record is given up when so many deliveries have failed; left out: `share.delivery.count.limit`. Infinity,
+   *  for never, only in an `internal` request. */
   readonly deliveryLimit?: number | undefined;
   /** Where it goes then; left out: `errors.deadletterqueue.topic.name`, and without that it is dropped. The topic is made
    *  as for any write; while it cannot be written the record waits. The door has checked the right to write there. */

@@ -203,7 +203,7 @@ export class Driver {
       // Of partitions that are added later. Where the others begin was fixed when it was stored.
       from: "earliest",
       // Attempts are counted here; there, only how often a record changed hands.
-      deliveryLimit: leaseLimits.deliveryLimitMax,
+      deliveryLimit: settings.retry.attempts === null ? Infinity : leaseLimits.deliveryLimitMax,
       deadLetterTopic: settings.deadLetterTopic ?? undefined,
       internal: true,
       signal,

@@ -21,6 +21,7 @@ import {
 export interface Terms {
   readonly holder: string;
   readonly leaseMs: number;
+  /** Infinity: none. */
   readonly deliveryLimit: number;
   /** Empty: what is given up is dropped. */
   readonly deadLetterTopic: string;
@@ -66,6 +67,8 @@ const reasons = {
 };
 /** What a successor learns of a reason: a coordinator keeps it in memory. */
 const savedReasonLengthMax = 100;
+/** It is saved in 16 bits. */
+const countMax = 32_767;
 
 export class SharePartition {
   /** By offset, in order. */
@@ -143,7 +146,7 @@ export class SharePartition {
       this.#giveUp(offset, slot, reasons.exceeded);
       return false;
     }
-    slot.count += 1;
+    slot.count = Math.min(slot.count + 1, countMax);
     this.#become(slot, "acquired");
     this.#setDue(slot, now + terms.leaseMs);
     return true;

@@ -83,6 +83,7 @@ interface Details {
 export function refuseLease(request: LeaseRequest): Refusal | null {
   const { topicsMax, recordsMax, leaseMsMin, leaseMsMax, deliveryLimitMax } = leaseLimits;
   const { deadLetterTopic = "" } = request;
+  const isEndless = request.internal && request.deliveryLimit === Infinity;
   if (deadLetterTopic.startsWith("__") || !/^[\w.-]{0,249}$/.test(deadLetterTopic))
     return refuse("invalid_request", `Dead letters cannot go to a topic ${deadLetterTopic}`);
   return (
@@ -91,7 +92,7 @@ export function refuseLease(request: LeaseRequest): Refusal | null {
     outside("maxBytes", request.maxBytes, [1, Number.MAX_SAFE_INTEGER]) ??
     outside("waitMs", request.waitMs, [0, dayMs]) ??
     outside("leaseMs", request.leaseMs, [leaseMsMin, leaseMsMax]) ??
-    outside("deliveryLimit", request.deliveryLimit, [1, deliveryLimitMax])
+    outside("deliveryLimit", isEndless ? undefined : request.deliveryLimit, [1, deliveryLimitMax])
   );
 }
 
