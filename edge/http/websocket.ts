@@ -1,4 +1,4 @@
-// The server's side of a WebSocket (RFC 6455), for text messages, without extensions.
+// The server's side of a WebSocket (RFC 6455), for text messages, without extensions and subprotocols.
 //
 //   | FIN, opcode 1 | mask bit, length 1 | longer length 0, 2 or 8 | mask 4, from clients | payload |
 //
@@ -38,6 +38,8 @@ export function acceptWebSocket({ method, headers, body }: HttpRequest): HeaderT
     return "A WebSocket begins with a GET that has Connection: Upgrade and no body";
   if (headers["sec-websocket-version"] !== "13") return "Sec-WebSocket-Version must be 13";
   if (!/^[A-Za-z0-9+/]{22}==$/.test(key)) return "Sec-WebSocket-Key must be 16 bytes in base64";
+  if (headers["sec-websocket-protocol"] !== undefined)
+    return "There is no subprotocol: leave out Sec-WebSocket-Protocol, the second argument of new WebSocket()";
   return {
     upgrade: "websocket",
     "sec-websocket-accept": hash("sha1", key + acceptSuffix, "base64"),

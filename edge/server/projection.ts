@@ -33,6 +33,8 @@ export function parseProjection(text: string): Projection | Refusal {
   for (const path of paths) {
     const names = split(path.trim(), ".")!;
     if (names.includes("")) return wrong(`must be like id,address.city, got "${text}"`);
+    if (names[0] === "$" || names.some((name) => /^[^"]*\[.*\]$/.test(name)))
+      return wrong(`is no JSONPath: write id,items.sku, without $ and [], got "${text}"`);
     add(wanted, names.map(plain));
   }
   return { text, apply: (json) => project(json, wanted) };

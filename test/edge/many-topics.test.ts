@@ -62,6 +62,30 @@ test("each credit brings one message, and topics that are behind take turns", as
   expect(await tail.closed).toBe(1008);
 });
 
+test("a client's own heartbeat is answered by a checkpoint, and the tail goes on", async () => {
+  await write("a", "old");
+  const tail = await openTail(served.url, "topic=a");
+  for (const beat of ["ping", "PING", '"ping"', '{"type": "ping"}', "heartbeat", ""])
+    tail.socket.send(beat);
+  expect(await tail.next()).toEqual({ type: "checkpoint", cursor: tail.first.cursor });
+  await write("a", "new");
+  expect((await tail.take(1)).values).toEqual(["a:new"]);
+});
+
+test("a client that asks for a subprotocol is told that there is none", async () => {
+  await write("a", "old");
+  const headers = {
+    connection: "Upgrade",
+    upgrade: "websocket",
+    "sec-websocket-version": "13",
+    "sec-websocket-key": `${"A".repeat(22)}==`,
+    "sec-websocket-protocol": "json",
+  };
+  const answer = await fetch(`${served.url}/v1/tail?topic=a`, { headers });
+  expect(answer.status).toBe(400);
+  expect(await answer.text()).toContain("no subprotocol");
+});
+
 test("readers that break off anywhere get every record of 20 busy topics once, in order", async () => {
   const topics = Array.from({ length: 20 }, (_, i) => `t${i}`);
   const writing = Promise.all(

@@ -21,6 +21,15 @@ test.each([
   ["a", "12", null],
   ["a", "[".repeat(100_000), null],
   ["a,,b", "{}", 'fields must be like id,address.city, got "a,,b"'],
+  ...["$.id", "$", "$['id']", "a,items[*].sku", "items[0]"].map(
+    (path) =>
+      [
+        path,
+        "{}",
+        `fields is no JSONPath: write id,items.sku, without $ and [], got "${path}"`,
+      ] satisfies [string, string, string],
+  ),
+  ['$id,"$".a,"b[0]"', '{"$id":1,"$":{"a":2},"b[0]":3}', '{"$id":1,"$":{"a":2},"b[0]":3}'],
   ['"a', "{}", "fields has a quote that is not closed"],
 ])("fields=%s", (fields, json, wanted) => expect(projected(fields, json)).toBe(wanted));
 

@@ -20,6 +20,10 @@ import { Tails, type Beginning, type Channel, type Message } from "./tails.ts";
 /** Pings in a row that may go unanswered. */
 const unansweredMax = 2;
 const creditMessage = /^\s*\{\s*"credit"\s*:\s*(\d{1,7})\s*\}\s*$/;
+/** What client libraries send to see whether the line lives, as a browser has no ping frames. */
+const heartbeatMessage = /^(|"?(ping|heartbeat)"?|\{\s*"\w+"\s*:\s*"(ping|heartbeat)".*\})$/is;
+/** Between answers to heartbeats, at least: a cursor may be a thousand times as long as they are. */
+const heartbeatGapMs = 250;
 
 /** Throws a Fault for what cannot be followed. */
 export async function answerManyTopics(call: ManyTopicsCall): Promise<HttpAnswer> {
@@ -71,6 +75,9 @@ class SocketChannel implements Channel {
   /** Messages of records that may still be sent. */
   #credit: number;
   #unanswered = 0;
+  /** Of the last message. */
+  #cursor: string | null = null;
+  #heartbeatAnsweredAt = -Infinity;
 
   constructor(call: ManyTopicsCall, line: LiveLine, choice: TopicChoice) {
     this.#call = call;
@@ -98,6 +105,7 @@ class SocketChannel implements Channel {
 
   send({ members, records, cursor }: Message): void {
     if (records !== undefined) this.#credit -= 1;
+    this.#cursor = cursor;
     this.#socket.send(jsonOf({ ...members, cursor }, records));
   }
 
@@ -110,14 +118,23 @@ class SocketChannel implements Channel {
   }
 
   #heed(text: string): void {
+    if (heartbeatMessage.test(text.trim())) return this.#answerHeartbeat();
     const more = Number(creditMessage.exec(text)?.[1]);
     if (!(more <= creditMax) || this.#credit === Infinity) {
-      const reason = `The only message is {"credit": 0 to ${creditMax}}, where the URL has credit=`;
+      const reason = `The only messages are ping, and {"credit": 0 to ${creditMax}}, where the URL has credit=`;
       return this.#socket.close(closeCodes.policyViolation, reason);
     }
     const wasSpent = this.#credit === 0;
     this.#credit += more;
     if (wasSpent) this.#tails.resume();
+  }
+
+  #answerHeartbeat(): void {
+    const [now, cursor] = [this.#call.services.world.monotonic(), this.#cursor];
+    if (cursor === null || !this.#socket.hasRoom) return;
+    if (now - this.#heartbeatAnsweredAt < heartbeatGapMs) return;
+    this.#heartbeatAnsweredAt = now;
+    this.#socket.send(jsonOf({ type: "checkpoint", cursor }, undefined));
   }
 
   #ping(): void {
