@@ -22,7 +22,7 @@ import type { AnswerOf } from "../transactions/requests.ts";
 import { sleep } from "../world.ts";
 import { requireAuth, savedAccess } from "./access.ts";
 import { lastBackupChange, takesOver } from "./age.ts";
-import { savedDefinitions } from "./definitions.ts";
+import { notesOnLeftOut, savedDefinitions } from "./definitions.ts";
 import { savedGroups, withConfigs } from "./groups.ts";
 import { isSelected, type Answer, type CutTopic, type Question } from "./protocol.ts";
 import { savedStreams } from "./durable-streams.ts";
@@ -65,7 +65,7 @@ export async function takeCut(asked: Asked, question: Question<"cut">): Promise<
     s2Streams: await savedS2Streams(asked, topicIds),
     access: savedAccess(security, question),
     definitions: question.topics.length === 0 ? await savedDefinitions(asked) : [],
-    notes,
+    notes: question.topics.length === 0 ? [...notes, ...(await notesOnLeftOut(asked))] : notes,
   };
 }
 

@@ -7,11 +7,13 @@
 import { theCluster, type Action } from "../authorize.ts";
 import { FoldedLog } from "../broker/folded-log.ts";
 import { table } from "../cluster/security-state.ts";
-import { jobsTopic, subscriptionsTopic } from "../cluster/topic-names.ts";
+import { durableStreamsTopic, jobsTopic, subscriptionsTopic } from "../cluster/topic-names.ts";
 import type { ConnectorSpec } from "../connect/connector-spec.ts";
+import { Catalog } from "../durable-streams/catalog.ts";
 import { JobTable } from "../jobs/job-table.ts";
 import type { JobSpec } from "../jobs/job.ts";
 import type { Asked } from "../mirror/source.ts";
+import { mirrorTable } from "../mirror/tables.ts";
 import { SubscriptionTable, type Subscription } from "../push/subscription.ts";
 import type { PersistentQuery, Source } from "../sql/catalogue.ts";
 import { printName } from "../sql/printer.ts";
@@ -41,6 +43,22 @@ export async function savedDefinitions(asked: Asked): Promise<SavedDefinition[]>
     ...subscriptions.map((subscription) => ofSubscription(asked, subscription)),
   ];
 }
+
+/** For a person: what ran as well, and of which a backup keeps only the names. Cost: the log of Durable Streams is read. */
+export async function notesOnLeftOut({ world, broker, security, caller }: Asked) {
+  const hasStreams = broker.topics.named(durableStreamsTopic) !== null;
+  const catalog = hasStreams ? await new Catalog(world, broker).table() : null;
+  const subscriptions = Array.from(catalog?.subscriptions.keys() ?? [], (name) =>
+    security.allows(caller, "describe", { type: "group", name }) ? name : "(a hidden one)",
+  );
+  return [
+    ...note("Mirrors", [...security.rows(mirrorTable).keys()].sort()),
+    ...note("Subscriptions of Durable Streams", subscriptions.sort()),
+  ];
+}
+
+const note = (what: string, names: readonly string[]) =>
+  names.length === 0 ? [] : [`${what} are left out, and must be made again: ${names.join(", ")}`];
 
 function ofJob({ kind, name, principal, target }: JobSpec) {
   return { kind, name, owner: principal, state: target, remark: null, secrets: [] };

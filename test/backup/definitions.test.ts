@@ -85,6 +85,25 @@ test("what a restore does not start is named, and its script makes the same agai
   expect(again.definitions).toEqual(before.definitions.filter(({ name }) => name !== "resting"));
 });
 
+test("mirrors and the subscriptions of Durable Streams are named as left out", async () => {
+  using folder = newFolder();
+  await using a = await startSite();
+  await using b = await startSite();
+  const streams = "/compat/durable-streams/v1/stream";
+  await a.send(a.admin, `PUT ${streams}/wakes`, []);
+  const config = { type: "pull-wake", pattern: "jobs/*", wake_stream: "wakes" };
+  await a.send(a.admin, `PUT ${streams}/__ds/subscriptions/work`, config);
+  const from = { urls: [b.url], token: b.admin };
+  await a.send(a.admin, "POST /v1/mirrors", { name: "east", from, pattern: "none" });
+  for (const told of [
+    await ran(a, ["backup", folder.path]),
+    await ran(b, ["restore", folder.path, "--yes"]),
+  ]) {
+    expect(told).toContain("Mirrors are left out, and must be made again: east");
+    expect(told).toContain("Durable Streams are left out, and must be made again: work");
+  }
+});
+
 test("no word of a forged definition is read by the shell, or reaches a terminal raw", async () => {
   using folder = newFolder();
   await using site = await startSite();
