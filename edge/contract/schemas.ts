@@ -265,6 +265,10 @@ const clusterNode = answer({
   registeredAt: timestampSchema,
   replicas: { ...count, description: "Partitions of which it is to have a replica" },
   leads: { ...count, description: "Partitions that it leads, as far as is known" },
+  bootId: {
+    type: ["integer", "null"],
+    description: "Another number after each of its starts; null: not known",
+  },
   tripMs: { type: ["number", "null"], description: "Round trip from the node that was asked" },
   ...maintenanceFields,
   clockAheadMs: {

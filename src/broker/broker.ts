@@ -305,6 +305,8 @@ export interface ClusterNode extends Pick<NodeState, "maintenance" | "absent"> {
   /** How far its clock is ahead of the nodes' median, ms; null: the answering node has not heard. Beyond a minute
    *  either way nothing expires by it. */
   readonly clockAheadMs: number | null;
+  /** Another number after each of its starts; null: the answering node does not hear it, or has no peer port. */
+  readonly bootId: number | null;
   /** Round trip from the answering node, ms; null: not measured yet. */
   readonly tripMs: number | null;
 }

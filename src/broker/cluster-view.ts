@@ -52,6 +52,7 @@ export interface ClusterViewParts {
   readonly reachable: (nodeId: number) => boolean;
   readonly clock: ReplicaHost["clock"];
   readonly trips: TripTimes;
+  readonly boots: Pick<ReplicaHost, "bootIdOf">;
 }
 
 interface Place {
@@ -185,7 +186,7 @@ export class ClusterView {
   }
 
   nodes(): readonly Omit<ClusterNode, "leads">[] {
-    const { controller, reachable, clock, trips, nodeId: own } = this.#parts;
+    const { controller, reachable, clock, trips, boots, nodeId: own } = this.#parts;
     const { state } = controller;
     return [...state.nodes.values()]
       .sort((a, b) => a.nodeId - b.nodeId)
@@ -193,6 +194,7 @@ export class ClusterView {
         ...shownOf(node),
         state: reachable(node.nodeId) ? ("up" as const) : ("down" as const),
         replicas: state.load(node.nodeId).replicas,
+        bootId: boots.bootIdOf(node.nodeId),
         tripMs: trips.tripMs(node.nodeId),
         clockAheadMs: node.nodeId === own ? clock.aheadMs : clock.peerAheadMs(node.nodeId),
       }));
@@ -232,7 +234,7 @@ export class ClusterView {
 
 function shownOf(
   node: NodeState,
-): Omit<ClusterNode, "state" | "replicas" | "leads" | "tripMs" | "clockAheadMs"> {
+): Omit<ClusterNode, "state" | "replicas" | "leads" | "bootId" | "tripMs" | "clockAheadMs"> {
   const { nodeId, version, levels, http, peer, region, kafka, registeredAt, maintenance, absent } =
     node;
   const address = peer === null ? null : addressText(peer);

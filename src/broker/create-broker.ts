@@ -279,7 +279,7 @@ async function build(needs: BuildNeeds): Promise<{
   const lagMsMax = settings.replicaLagMsMax;
   const { clock } = needs.host;
   const seen = { controller, topics, logs, nodeId, lagMsMax, reachable, clock };
-  const cluster = new ClusterView({ ...seen, trips: needs.host });
+  const cluster = new ClusterView({ ...seen, trips: needs.host, boots: needs.host });
   const { calls } = access ?? { calls: alone };
   const stats = new Stats({ ...seen, world, calls, partitions: needs.partitions });
   const shutdown = new Shutdown();

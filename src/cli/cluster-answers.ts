@@ -18,6 +18,8 @@ export interface NodeRow {
   readonly leads: number;
   readonly maintenance?: string;
   readonly absent?: boolean;
+  /** Older nodes do not tell it, not of others either. */
+  readonly bootId?: number | null;
   readonly tripMs?: number | null;
   readonly clockAheadMs?: number | null;
 }

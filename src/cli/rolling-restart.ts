@@ -80,10 +80,15 @@ export class RollingRestart {
     // In an idle cluster, the change of mode is the first entry that a node with a failed disk lacks.
     await this.#until(notReady, () => this.#trouble(), steadyLooks);
     await this.#refuseNeeded(nodeId);
+    const bootId = await this.#bootIdOf(nodeId);
     terminal.say(`Node ${nodeId}: ${command}`);
     const failed = await runInShell(command, options.waitSeconds * 1_000);
     if (failed !== null) throw new Failure(`The command for node ${nodeId} ${failed}`);
     await this.#until(`Node ${nodeId} did not come back`, () => this.#trouble(), steadyLooks);
+    if (bootId !== null && bootId === (await this.#bootIdOf(nodeId)))
+      throw new Failure(
+        `The command for node ${nodeId} ended well, but did not restart it: the same process still runs`,
+      );
     await this.#until(`Node ${nodeId} is not in service again`, async () => {
       await this.#client.maintenance(nodeId, after);
       return null;
@@ -93,6 +98,12 @@ export class RollingRestart {
     const change = programOf(now) === programOf(before) ? ", as before" : "";
     terminal.say(`Node ${nodeId}: runs ${programOf(now)}${change}; nobody is behind`);
     return now;
+  }
+
+  /** null: the node at --url cannot tell. */
+  async #bootIdOf(nodeId: number): Promise<number | null> {
+    const { nodes } = await this.#client.cluster("local");
+    return nodes.find((node) => node.nodeId === nodeId)?.bootId ?? null;
   }
 
   async #refuseNeeded(nodeId: number): Promise<void> {

@@ -221,6 +221,8 @@ export class Host implements ReplicaHost {
     return this.#context.liveness?.peers() ?? [];
   }
 
+  readonly bootIdOf = (nodeId: number) => this.#context.liveness?.bootIdOf(nodeId) ?? null;
+
   tripMs(nodeId: number): number | null {
     return this.tripBetween(this.#context.nodeId, nodeId);
   }

@@ -198,6 +198,8 @@ export interface Replica {
 
 /** Creates, recovers and ends replicas on this node. */
 export interface ReplicaHost extends TripTimes {
+  /** Of this node or a peer: another number after each of its starts. null: it was not heard lately, or there are no peers. */
+  bootIdOf(nodeId: number): number | null;
   /** In which formats this node writes: for all who write into its replicas' logs, or to other nodes. */
   readonly levels: Levels;
   /** A new replica. Without `initialMembers`: of a log whose only voter is this node, in its first incarnation. */

@@ -129,6 +129,7 @@ export class ScriptedHost implements ReplicaHost {
   refusal: Refusal | null = null;
   now = (): number => 1_000;
   unfit: string | null = null;
+  readonly bootIdOf = () => null;
   readonly tripMs = () => null;
   readonly tripBetween = () => null;
   readonly clock = { now: () => this.now(), fault: null, aheadMs: 0, peerAheadMs: () => null };

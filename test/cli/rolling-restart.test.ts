@@ -117,6 +117,18 @@ test("it ends with the nodes that run the same version as before", async () => {
   expect(err).toContain("Nodes with the same version as before: 1. ");
 });
 
+test("it stops at a command that has restarted nothing", async () => {
+  const { code, err, story } = await upgrade({
+    nodes: (told) => [
+      node(1, { bootId: 1 }),
+      node(2, { bootId: told.includes("ran") ? 22 : 2 }),
+      node(3, { bootId: 3 }),
+    ],
+  });
+  expect({ code, story }).toEqual({ code: 1, story: `${turnOf(2)}, restart 3, ran host-3` });
+  expect(err).toContain("The command for node 3 ended well, but did not restart it");
+});
+
 test("it stops at a command that fails", async () => {
   const { code, err, story } = await upgrade({ command: "test {node} = 2" });
   expect({ code, story }).toEqual({ code: 1, story: "restart 2, none 2, restart 3" });

@@ -104,6 +104,16 @@ export class FailureDetector {
     this.#countedAt = nowMs;
   }
 
+  get bootId(): number {
+    return this.#bootId;
+  }
+
+  /** null: the peer was not heard lately. */
+  bootIdOf(node: number): number | null {
+    const peer = this.#peers.get(node);
+    return peer?.live ? peer.heartbeat!.bootId : null;
+  }
+
   /** The other nodes of the cluster. One that is left out is forgotten; it counts as silent if it lived. */
   setPeers(nodeIds: readonly number[]): DetectorActions {
     const silent: number[] = [];

@@ -93,6 +93,10 @@ export class NodeHeartbeats {
     return this.#health.reason;
   }
 
+  get boots(): Pick<FailureDetector, "bootId" | "bootIdOf"> {
+    return this.#detector;
+  }
+
   get trips(): RoundTrips {
     return this.#detector.trips;
   }

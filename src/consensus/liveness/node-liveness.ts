@@ -170,6 +170,11 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     this.#offers?.cancel();
   }
 
+  bootIdOf(nodeId: number): number | null {
+    const { boots } = this.#watch;
+    return nodeId === this.#options.nodeId ? boots.bootId : boots.bootIdOf(nodeId);
+  }
+
   metrics(): Readonly<Record<string, number>> {
     return { ...this.#watch.metrics(), consensus_campaigns_waiting: this.#pace.size };
   }
