@@ -40,7 +40,8 @@ function inTurn(
   return takeTurn(services, context, { bytes: bytes.length }).then((refused) => refused ?? bytes);
 }
 
-async function takeTurn(
+/** For a request that has none. null: it has its turn, and a step. */
+export async function takeTurn(
   services: Services,
   context: RequestContext,
   size: { readonly bytes: number; readonly heldBytes?: number },

@@ -21,7 +21,7 @@ export interface Wish extends Pick<Stream, "path" | "ttlSeconds" | "expiresAt"> 
   readonly closes: boolean;
   readonly fork: (Pick<Fork, "source" | "subOffset"> & { readonly offset: number | null }) | null;
   /** The first content, which depends on the type. */
-  readonly valuesFor: (contentType: string) => readonly Uint8Array[];
+  readonly valuesFor: (contentType: string) => Promise<readonly Uint8Array[]>;
 }
 
 type Parts = StreamParts & { readonly streams: Streams };
@@ -71,7 +71,7 @@ async function make(parts: Parts, wish: Wish): Promise<Stream | null> {
     inherited = [],
   } = wish.fork === null ? {} : await branch(parts, wish);
   const settings = settingsOf(wish, source);
-  const values = [...inherited, ...wish.valuesFor(settings.contentType)];
+  const values = [...inherited, ...(await wish.valuesFor(settings.contentType))];
   const topicId = await emptyTopic(parts, path);
   if (topicId === null) return null;
   const row = { path, topicId, ...settings, fork };

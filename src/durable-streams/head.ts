@@ -41,6 +41,7 @@ export interface StreamRecord {
   readonly headers: readonly RecordHeader[];
 }
 
+const none: readonly RecordHeader[] = [];
 const stateEvery = 256;
 
 /** From here to `end` lies a record with the whole state, unless other doors wrote there. */
@@ -102,7 +103,7 @@ export class Head {
     if (producer !== null) mark("stream-producer", JSON.stringify(rowOf(producer)));
     if (seq !== null) mark("stream-seq", seq);
     if (closes) mark("stream-closed", "true");
-    const records: StreamRecord[] = values.slice(0, -1).map((value) => ({ value, headers: [] }));
+    const records: StreamRecord[] = values.slice(0, -1).map((value) => ({ value, headers: none }));
     const last = { value: values.at(-1) ?? null, headers };
     this.fold(first + records.length, last);
     if (newestStateFrom(this.end) >= Math.max(first, 1))
@@ -110,7 +111,8 @@ export class Head {
         "stream-writers",
         JSON.stringify([this.#seq, ...[...this.#producers.values()].map(rowOf)]),
       );
-    return [...records, last];
+    records.push(last);
+    return records;
   }
 
   /** Any door may have written the record: a header that makes no sense is passed over. */

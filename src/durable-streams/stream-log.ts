@@ -201,7 +201,9 @@ function plan(before: Head, appends: readonly Append[], timestamp: number) {
     if (bytes >= limits.entryBytesMax) break;
     const verdict = head.judge(append);
     if (verdict.kind === "written") {
-      written.push(head.write(append).map((record) => ({ ...record, key: null, timestamp })));
+      written.push(
+        head.write(append).map(({ value, headers }) => ({ key: null, value, headers, timestamp })),
+      );
       bytes += batchBytes(written.at(-1)!);
     }
     outcomes.push({ ...verdict, tail: head.tail, isClosed: head.isClosed });

@@ -42,7 +42,11 @@ export async function createStream({ http, durable, path }: Call): Promise<HttpA
   if (body.length > 0) demand(http, "write", path);
   if (fork !== null) demand(http, "read", fork.source);
   http.charge("producer_byte_rate", body.length);
-  const made = await durable.create({ ...asked, fork, valuesFor: (type) => valuesOf(body, type) });
+  const made = await durable.create({
+    ...asked,
+    fork,
+    valuesFor: (type) => valuesOf(http, body, type),
+  });
   setEnd(http, made);
   http.setHeader("rivulet-topic", topicOf(path));
   if (!made.isNew) return bare(http, 200, made.stream.contentType);
@@ -73,7 +77,8 @@ export async function appendToStream({ http, durable, path }: Call): Promise<Htt
       `${path} has ${stream.contentType}, got ${contentType}`,
     );
   }
-  const values = valuesOf(body, contentType);
+  const values = await valuesOf(http, body, contentType);
+  demand(http, "write", path);
   if (body.length > 0 && values.length === 0) throw invalid("An empty list appends nothing");
   return answer(
     http,

@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { valuesOf } from "../../edge/server/compat/durable-streams/content.ts";
+import type { RouteContext } from "../../edge/server/route-context.ts";
+import { Turns } from "../../edge/server/turns.ts";
+import { decodeUtf8Lenient, encodeUtf8 } from "../../src/bytes/unicode.ts";
+
+test.each([
+  { count: 100, isLong: false },
+  { count: 30_000, isLong: true },
+])(
+  "many messages are read in steps and with a turn, few without: %o",
+  async ({ count, isLong }) => {
+    let steps = 0;
+    const step = async () => void (steps += 1);
+    const context = { turn: null, request: { address: "a" } };
+    const http = { context, step, services: { turns: new Turns(1_000), steps: { next: step } } };
+    const texts = Array.from({ length: count }, (_, at) => (at % 2 === 0 ? `${at}` : `"é😀${at}"`));
+    const body = encodeUtf8(`[ ${texts.join(" , ")} ]`);
+    const values = await valuesOf(http as unknown as RouteContext, body, "application/json");
+    expect(values.map(decodeUtf8Lenient)).toEqual(texts);
+    expect([steps > count / 10_000, context.turn !== null]).toEqual([isLong, isLong]);
+  },
+);
