@@ -106,17 +106,20 @@ export function answerEncoding(header: string | undefined): Encoding | null {
 }
 
 /** A text that is worth encoding for this caller, or null. */
-export function encodingOf(body: string, acceptEncoding: string | undefined): Encoding | null {
+export function encodingOf(
+  body: string | Uint8Array,
+  acceptEncoding: string | undefined,
+): Encoding | null {
   return body.length < encodedBytesMin ? null : answerEncoding(acceptEncoding);
 }
 
 /** The encoded text as a body: small ones at once, large ones off this thread. */
 export function encodeText(
-  text: string,
+  text: string | Uint8Array,
   encoding: Encoding,
 ): Uint8Array | ReadableStream<Uint8Array> {
   const { gzip, gzipSync, zstdCompress, zstdCompressSync } = zlib();
-  const bytes = Buffer.from(text, "utf8");
+  const bytes = typeof text === "string" ? Buffer.from(text, "utf8") : text;
   if (bytes.length <= inPlaceBytesMax)
     return encoding === "gzip"
       ? gzipSync(bytes, gzipOptions)

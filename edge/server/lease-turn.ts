@@ -17,7 +17,7 @@ export async function leaseInTurn(
   const leased = await shares.lease(request);
   const bytes = leased.ok ? bytesOfLeased(leased.records) : 0;
   if (!leased.ok || bytes <= stepBytesMin) return leased;
-  context.turn = await services.turns.take(context.request.address, { bytes });
+  context.turn = await services.pageTurns.take(context.request.address, { bytes });
   if (context.turn !== null) return await call.step().then(() => leased);
   const settlements = leased.records.map(({ lease }) => ({ lease, type: "return" }) as const);
   // No await: this function would keep the records alive.
@@ -35,7 +35,7 @@ async function leaseAfterWait(
   const { services, context } = call;
   const { address, signal } = context.request;
   await handedBack;
-  context.turn = await services.turns.take(address, { bytes, heldBytes: 0 }, signal);
+  context.turn = await services.pageTurns.take(address, { bytes, heldBytes: 0 }, signal);
   const leased = await (await services.broker.shares()).lease({ ...request, waitMs: 0 });
   await call.step();
   return leased;

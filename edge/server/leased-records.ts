@@ -1,6 +1,7 @@
 // Leased records, which come one by one and not in their batches, decoded, filtered and shown as reads do it.
 
 import { bytesOfLeased, type LeasedRecord, type Settlement } from "../../src/broker/shares.ts";
+import type { Utf8Text } from "../../src/bytes/unicode.ts";
 import { granted } from "../../src/errors.ts";
 import type { Show } from "../../src/push/driver.ts";
 import type { Form } from "../../src/push/subscription.ts";
@@ -8,7 +9,7 @@ import type { DecodedParts, RecordView } from "../../src/records/record-iterator
 import type { World } from "../../src/world.ts";
 import { decodeFirst, framedIn, type Decoding } from "./decode-ahead.ts";
 import { filterOf } from "./record-filter.ts";
-import { recordText, shownAs, type ShownAs } from "./record-text.ts";
+import { recordText, recordTextOrBytes, shownAs, type ShownAs } from "./record-text.ts";
 
 type DecodedRecord = LeasedRecord & { readonly decoded?: DecodedParts };
 
@@ -60,10 +61,12 @@ export async function handBack(
   if (settlements.length > 0) await (await broker.shares()).settle({ groupId, settlements });
 }
 
-/** With its topic, lease and deliveryCount. */
-export function leasedText(record: DecodedRecord, as: ShownAs): string {
-  const text = recordText(viewOf(record), record, as);
-  return `${text.slice(0, -1)},"lease":"${record.lease}","deliveryCount":${record.deliveryCount}}`;
+/** With its topic, lease and deliveryCount, in pieces for encodeUtf8All(): a large value never becomes a string. */
+export function leasedTexts(record: DecodedRecord, as: ShownAs): Utf8Text[] {
+  const text = recordTextOrBytes(viewOf(record), record, as);
+  const open = typeof text === "string" ? text.slice(0, -1) : text.fill(0x2c, -1);
+  const comma = typeof text === "string" ? "," : "";
+  return [open, `${comma}"lease":"${record.lease}","deliveryCount":${record.deliveryCount}}`];
 }
 
 /** For a subscription. Throws the Fault invalid_request. */

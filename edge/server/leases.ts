@@ -4,14 +4,17 @@
 // until when (src/broker/shares.ts).
 
 import type { LeasedRecord, Settlement } from "../../src/broker/shares.ts";
+import { encodeUtf8All, type Utf8Text } from "../../src/bytes/unicode.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
+import { mediaTypes } from "../contract/names.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import { leaseInTurn } from "./lease-turn.ts";
-import { decodeLeased, handBack, leasedText } from "./leased-records.ts";
+import { decodeLeased, handBack, leasedTexts } from "./leased-records.ts";
 import { LongPoll } from "./long-poll.ts";
 import { projectedBytesMax, shownAs, type ShownAs } from "./record-text.ts";
 import { endTurn } from "./request-context.ts";
+import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 import { route, type Route } from "./route.ts";
 
@@ -103,14 +106,19 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     return call.refuse(lapsed);
   }
   const records = await textOf(call, taken, shown.as);
-  call.charge("consumer_byte_rate", records.length);
   const rest = JSON.stringify({ leaseMs: leased.leaseMs, failed });
-  return call.text(200, `{"records":[${records}],${rest.slice(1)}\n`);
+  const texts = ['{"records":[', ...records, `],${rest.slice(1)}\n`];
+  const answer =
+    context.turn === null && texts.every((text) => typeof text === "string")
+      ? texts.join("")
+      : encodeUtf8All(texts);
+  call.charge("consumer_byte_rate", answer.length);
+  return respond(context, { status: 200, type: mediaTypes.json, isText: true }, answer);
 }
 
 /** Parted by commas. */
 async function textOf(call: RouteContext, records: readonly LeasedRecord[], as: ShownAs) {
-  const texts = [];
+  const texts: Utf8Text[] = [];
   let bytes = 0;
   for (const record of records) {
     if (bytes > projectedBytesMax) {
@@ -118,9 +126,10 @@ async function textOf(call: RouteContext, records: readonly LeasedRecord[], as: 
       bytes = 0;
     }
     bytes += record.value?.length ?? 0;
-    texts.push(leasedText(record, as));
+    if (texts.length > 0) texts.push(",");
+    texts.push(...leasedTexts(record, as));
   }
-  return texts.join(",");
+  return texts;
 }
 
 /** The leases that were refused, each with why. */

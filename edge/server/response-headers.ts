@@ -60,11 +60,16 @@ export class ResponseHeaders {
  *  caller likes. */
 export function respond(
   context: RequestContext,
-  { status, type }: { readonly status: number; readonly type: string | null },
+  {
+    status,
+    type,
+    isText = false,
+  }: { readonly status: number; readonly type: string | null; readonly isText?: boolean },
   body: HttpAnswer["body"],
 ): HttpAnswer {
+  const isEncodable = typeof body === "string" || (isText && body instanceof Uint8Array);
   // What answers HEAD is never read.
-  if (typeof body === "string" && context.request.method !== "HEAD") {
+  if (isEncodable && context.request.method !== "HEAD") {
     const encoding = encodingOf(body, context.headers["accept-encoding"]);
     if (encoding !== null) {
       context.ownHeaders["content-encoding"] = encoding;

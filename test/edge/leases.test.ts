@@ -192,3 +192,21 @@ test("leaseOnce() takes no record without a group or a handler, and lease() tell
   await lease(client, { ...waiting, onError: (error) => stop.abort(error) }, () => 0);
   expect(stop.signal.reason).toMatchObject({ code: "unknown_topic_or_partition" });
 });
+
+test("large records come whole to many groups at once, and compressed where that is asked for", async () => {
+  const values = ["a", "b", "c"].map((letter) => `${letter}"é\n`.repeat(100_000));
+  const { topics } = await queueOf();
+  for (const value of values) await broker.send(topics[0], [{ value }]);
+  const leaseFor = async (_: unknown, group: number) => {
+    const response = await fetch(`${broker.url}/v1/groups/large${group}/lease`, {
+      method: "POST",
+      headers: { "content-type": "application/json", "accept-encoding": "gzip" },
+      body: JSON.stringify({ topics, maxBytes: 4_194_304, waitMs: 20_000 }),
+    });
+    expect(response.headers.get("content-encoding")).toBe("gzip");
+    expect(await response.json()).toMatchObject({
+      records: values.map((value) => ({ value, deliveryCount: 1 })),
+    });
+  };
+  await Promise.all(Array.from({ length: 8 }, leaseFor));
+});

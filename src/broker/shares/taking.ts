@@ -3,6 +3,7 @@
 // Promise: markers, aborted records and what the log has no more are passed over, never leased; a call does a bounded amount
 // of reading; what was leased before a read failed is handed out. Left to others: which records (src/shares/acquisition.ts).
 
+import { freeBytes } from "../../bytes/free.ts";
 import { joinBytes } from "../../bytes/join.ts";
 import { murmur2 } from "../../bytes/murmur2.ts";
 import { granted, refusalOf, type Refusal } from "../../errors.ts";
@@ -24,8 +25,11 @@ const readsMax = 16;
 /** What is read at once: a guess at what the records weigh, within these bounds. */
 const readBytes = { min: 32 * 1024, perRecord: 1024, max: 1024 * 1024 };
 
-/** More is copied only in a turn of the event loop of its own: one write may wake every group. */
+/** More is copied by one call at a time, each in a turn of the event loop of its own: one write may wake every group, and
+ *  side by side they would all have their megabytes at once. */
 const turnBytesMin = 256 * 1024;
+/** A call that waits for a slow disk or for cold storage holds up the next one so long at most, ms. */
+const turnMsMax = 100;
 const lastTurns = new WeakMap<World, Promise<void>>();
 
 export interface TakingParts {
@@ -43,6 +47,8 @@ export class Taking {
   readonly #batches: Uint8Array[] = [];
   #walk: Acquisition;
   #bytes = 0;
+  /** null: it has no turn. */
+  #endTurn: (() => void) | null = null;
 
   constructor(parts: TakingParts, partition: SharePartition, demand: Demand) {
     this.#parts = parts;
@@ -60,6 +66,8 @@ export class Taking {
       this.isCutShort = reads === readsMax;
     } catch (thrown) {
       if (this.#walk.count === 0) return refusalOf(thrown);
+    } finally {
+      this.#endTurn?.();
     }
     return { ok: true, batches: this.#batches, acquired: this.#walk.acquired };
   }
@@ -90,9 +98,11 @@ export class Taking {
     }
     const fetched = granted(read);
     const { batches, aborted } = fetched;
+    const bytes = batches.reduce((sum, { length }) => sum + length, 0);
     try {
-      if (batches.reduce((sum, { length }) => sum + length, 0) > turnBytesMin)
-        await ownTurn(this.#parts.world);
+      if (this.#endTurn === null && this.#bytes + bytes > turnBytesMin)
+        this.#endTurn = await ownTurn(this.#parts.world);
+      else if (bytes > turnBytesMin) await nextTurn(this.#parts.world);
       await this.#offerAll(batches, new AbortedTransactions(aborted), offset);
     } finally {
       fetched.release();
@@ -143,14 +153,25 @@ export class Taking {
     }
     if (!this.#isFull) this.#walk.pass(nextOffsetAt(batch, 0));
     const of = { lastOffsetDelta, recordCount: leased.length };
-    if (leased.length > 0) this.#batches.push(plainBatch(batch, joinBytes(leased), of));
+    if (leased.length === 0) return;
+    const joined = joinBytes(leased);
+    this.#batches.push(plainBatch(batch, joined, of));
+    freeBytes(joined);
   }
 }
 
-function ownTurn(world: World): Promise<void> {
-  const turn = (lastTurns.get(world) ?? Promise.resolve()).then(() => nextTurn(world));
-  lastTurns.set(world, turn);
-  return turn;
+/** Resolves with what ends the turn. */
+async function ownTurn(world: World): Promise<() => void> {
+  const before = lastTurns.get(world);
+  const over = Promise.withResolvers<void>();
+  lastTurns.set(world, over.promise);
+  await before;
+  await nextTurn(world);
+  const timer = world.setTimer(turnMsMax, over.resolve);
+  return () => {
+    timer.cancel();
+    over.resolve();
+  };
 }
 
 /** Throws for a batch that is damaged. */
