@@ -157,7 +157,7 @@ function useChoices(text: string): { choices: readonly Choice[]; isComplete: boo
     choices: all
       .filter((one) => place(one) >= 0)
       .sort((a, b) => place(a) - place(b))
-      .slice(0, 12),
+      .slice(0, text === "" ? all.length : 12),
     isComplete: asked === text && topics.isAnswered && groups.isAnswered,
   };
 }
