@@ -108,6 +108,21 @@ const table: readonly [string, Parameters<typeof viewOf>[0], object][] = [
     { voters: "1 2 3", target: "1 2 3'" },
     change("1 2"),
   ],
+  [
+    "it stays while the leader alone would have a committed record",
+    { voters: "1 2 3", target: "1 2 3'", empty: "2" },
+    { kind: "wait", behind: all("2"), active: true },
+  ],
+  [
+    "so does one that nobody replaces",
+    { voters: "1 2 3", target: "1 2", empty: "2", silent: "2" },
+    { kind: "wait", behind: all("2"), active: false },
+  ],
+  [
+    "a minority that is behind keeps nobody",
+    { voters: "1 2 3 4", target: "1 2 3", empty: "2" },
+    change("1 2 3"),
+  ],
   ["then its successor learns", { voters: "1 2", target: "1 2 3'" }, change("1 2", "3'")],
   [
     "with a voter that is lost, so that the rest has a majority",

@@ -276,6 +276,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/consensus/damage.test.ts",
   },
   {
+    id: "a voter leaves while those that stay are behind",
+    file: "src/cluster/reconfiguration-step.ts",
+    find: "  if (behind.length * 2 < voters.length) return null;",
+    replace: "  if (behind.length < voters.length) return null;",
+    test: "test/cluster/reconfiguration-step.test.ts",
+  },
+  {
     id: "two replicas of three are replaced at once",
     file: "src/cluster/reconfiguration-step.ts",
     find: "  const staying = othersLeave ? following : following.slice(1);",

@@ -31,4 +31,7 @@ export const knownSeeds: readonly number[] = [
   7263,
   // Under durability "os" the file that a full disk had ended was not synced before the next one began.
   364,
+  // A damaged voter was removed while the third was behind; then the leader found its own damage, and no copy was left.
+  8300093,
+  8300732,
 ];
