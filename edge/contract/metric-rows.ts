@@ -165,6 +165,8 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_consensus_received_bytes: gauge("Bytes of leaders' batches that are being written"),
   rivulet_consensus_catch_up_reads: gauge("Reads under way for followers that are behind"),
   rivulet_consensus_catch_up_waiting: gauge("Followers that wait for such a read"),
+  rivulet_consensus_relayed_bytes_total: counter("History sent to new replicas for a far leader"),
+  rivulet_consensus_relays_declined_total: counter("Pages of such history left to the leader"),
   rivulet_consensus_state_sent_total: counter("Snapshots sent to followers whose entries are gone"),
   rivulet_consensus_state_installed_total: counter("States taken over from leaders"),
   rivulet_consensus_heartbeats_sent_total: counter("Heartbeats sent to other nodes"),

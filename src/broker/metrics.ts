@@ -56,6 +56,8 @@ export const hostMetricNames = {
   consensus_received_bytes: "consensus_received_bytes",
   consensus_catch_up_reads: "consensus_catch_up_reads",
   consensus_catch_up_waiting: "consensus_catch_up_waiting",
+  consensus_relayed_bytes_total: "consensus_relayed_bytes_total",
+  consensus_relays_declined_total: "consensus_relays_declined_total",
   consensus_state_sent_total: "consensus_state_sent_total",
   consensus_state_installed_total: "consensus_state_installed_total",
   consensus_snapshots_saved_total: "consensus_snapshots_saved_total",

@@ -14,7 +14,7 @@ export interface HostCounters {
 }
 
 export function hostMetrics(
-  { counters, sender, catchUp, received, quota }: ReplicaContext,
+  { counters, sender, catchUp, relays, received, quota }: ReplicaContext,
   { turns, snapshotsSaved, snapshotsFailed, packetsRefused, unknownReplicas }: HostCounters,
   replicas: Iterable<HostedReplica>,
 ): Readonly<Record<string, number>> {
@@ -35,6 +35,8 @@ export function hostMetrics(
     consensus_received_bytes: received.bytes,
     consensus_catch_up_reads: catchUp.reading,
     consensus_catch_up_waiting: catchUp.waiting,
+    consensus_relayed_bytes_total: relays.counters.bytes,
+    consensus_relays_declined_total: relays.counters.declined,
     consensus_state_sent_total: counters.snapshotsSent,
     consensus_state_installed_total: counters.snapshotsInstalled,
     consensus_snapshots_saved_total: snapshotsSaved,

@@ -33,20 +33,15 @@ import { releaseBatches, type Payload } from "./payload.ts";
 import { AgreedClock } from "./liveness/agreed-clock.ts";
 import { unfitWords } from "./liveness/node-health.ts";
 import { MessageSender } from "./wire/message-sender.ts";
-import { inLevel, type PacketWay } from "./wire/packet-kinds.ts";
+import { inLevel, packetKinds, type PacketWay } from "./wire/packet-kinds.ts";
 import { decodeStatePacket, isStatePacket, partIn } from "./wire/state-packets.ts";
 import { committedIn } from "./committed-index.ts";
 import { damageOf, lostTail } from "./replica-faults.ts";
 import { Recollection } from "./recollection.ts";
-import type { ReplicaContext, ReplicaCounters, Scheduled } from "./replica-context.ts";
+import { nothingCounted, type ReplicaContext, type Scheduled } from "./replica-context.ts";
 import type { InPacket, Lane } from "../transport/transport.ts";
-import type {
-  InitialMembers,
-  DamagedReplica,
-  Replica,
-  ReplicaHost,
-  StateMachine,
-} from "./replica.ts";
+import type { InitialMembers, DamagedReplica, Replica } from "./replica.ts";
+import type { ReplicaHost, StateMachine } from "./replica.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { NodeLiveness } from "./liveness/node-liveness.ts";
 import {
@@ -54,6 +49,8 @@ import {
   isInitialConfiguration,
 } from "./wire/initial-configuration.ts";
 import { Mending } from "./mending.ts";
+import { Relays } from "./relays.ts";
+import { decodeOrder, decodeRelayed } from "./wire/relay-packets.ts";
 
 /** A stop does not wait longer for writes: a disk that is full may take them much later, or never. */
 const closeMsMax = 5_000;
@@ -64,14 +61,6 @@ const damageMs = 500;
 /** The owner hears of a log that is wanted here at most so often, and of so many at a time. */
 const wantedPauseMs = 1_000;
 const wantedMax = 10_000;
-const nothingCounted: ReplicaCounters = {
-  elections: 0,
-  leadershipsLost: 0,
-  messagesIgnored: 0,
-  snapshotsSent: 0,
-  snapshotsUnderWay: 0,
-  snapshotsInstalled: 0,
-};
 
 export interface HostOptions extends CopyRate {
   readonly world: World;
@@ -164,6 +153,7 @@ export class Host implements ReplicaHost {
       schedule: new SnapshotSchedule(),
       sender,
       mending: new Mending({ world, journal, sender, nodeId, onEnd }),
+      relays: new Relays({ journal, sender, catchUp, numberOf: (id) => this.#numbers.get(id) }),
       catchUp,
       nodeId,
       liveness: transport === undefined ? null : this.#watchNodes({ ...options, transport, clock }),
@@ -274,11 +264,9 @@ export class Host implements ReplicaHost {
       this.#onStatePacket(packet);
       return;
     }
-    const decoded = decodeMessage(packet, { nodeId, slabs: this.#slabs });
-    if (!decoded.ok) {
-      this.#counters.packetsRefused += 1;
-      return;
-    }
+    const decoded = decoderOf(packet)(packet, { nodeId, slabs: this.#slabs });
+    if (!decoded.ok) return void (this.#counters.packetsRefused += 1);
+    if ("source" in decoded) return this.#context.relays.take(decoded);
     const { logId, message } = decoded;
     const replica = this.#addressee(logId, message.to);
     const early = replica === null || (asksForVote(message) && this.#waits(replica));
@@ -597,4 +585,9 @@ export class Host implements ReplicaHost {
   #assertOpen(): void {
     assert(this.#closing === null, "The host is closed");
   }
+}
+
+function decoderOf({ head }: InPacket) {
+  if (head[0] === packetKinds.relayOrder) return decodeOrder;
+  return head[0] === packetKinds.relayed ? decodeRelayed : decodeMessage;
 }

@@ -28,6 +28,7 @@ import type { DurableLog } from "./durable-log.ts";
 import { controllerLogId, replicaOf } from "./identity.ts";
 import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
+import { RelayRoutes } from "./relay-routes.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaStorage } from "./replica-storage.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
@@ -69,6 +70,7 @@ export class RaftDriver {
   readonly #parts: DriverParts;
   #acks: Acknowledgements | null = null;
   #snapshots: SnapshotSource | null = null;
+  #routes: RelayRoutes | null = null;
   #run: { readonly node: RawNode<Payload>; readonly storage: ReplicaStorage } | null = null;
   /** Changes of configuration are being read before the core can start. */
   #starting = false;
@@ -360,8 +362,18 @@ export class RaftDriver {
     if (type === "MsgSnap") return this.#sendState(message);
     const behind = type === "MsgApp" && this.#run?.storage.isBehind(to, this.#run.node) === true;
     if (type === "MsgApp" && message.index === 0) this.#sendInitialConfiguration(to, behind);
+    if (type === "MsgApp" && this.#relay(message)) return;
     const sent = context.sender.send(logId, message, behind);
     if (!sent && type === "MsgApp") this.reportUnreachable(to);
+  }
+
+  /** True: a replica nearer to the learner sends it. */
+  #relay(append: Message<Payload>): boolean {
+    const { context, logId } = this.#parts;
+    const core = this.node?.core;
+    if (core?.role !== "leader" || core.tracker.progress(append.to)?.isLearner !== true)
+      return false;
+    return (this.#routes ??= new RelayRoutes(context, logId)).send(core, append);
   }
 
   /** A voter that is behind may be needed for the next commit; a new node does nothing until it has the metadata. */

@@ -13,6 +13,7 @@ import type { SnapshotSchedule } from "./snapshot-schedule.ts";
 import type { AgreedClock } from "./liveness/agreed-clock.ts";
 import type { LivenessListener, NodeLiveness } from "./liveness/node-liveness.ts";
 import type { Mending } from "./mending.ts";
+import type { Relays } from "./relays.ts";
 
 /** What the host calls of a replica that has told it so. */
 export interface Scheduled {
@@ -32,6 +33,7 @@ export interface ReplicaContext {
   readonly sender: MessageSender;
   readonly catchUp: CatchUp;
   readonly mending: Mending;
+  readonly relays: Relays;
   readonly nodeId: number;
   /** What is known of the other nodes; null: this node is alone. */
   readonly liveness: NodeLiveness<LivenessListener> | null;
@@ -56,3 +58,12 @@ export interface ReplicaCounters {
   snapshotsUnderWay: number;
   snapshotsInstalled: number;
 }
+
+export const nothingCounted: ReplicaCounters = {
+  elections: 0,
+  leadershipsLost: 0,
+  messagesIgnored: 0,
+  snapshotsSent: 0,
+  snapshotsUnderWay: 0,
+  snapshotsInstalled: 0,
+};

@@ -152,7 +152,7 @@ export class ReplicaStorage implements Storage<Payload> {
 
 const nothingHeld: readonly Held[] = [];
 
-function entryOf(entry: LogEntry): Entry<Payload> {
+export function entryOf(entry: LogEntry): Entry<Payload> {
   const { index, term, kind, meta } = entry;
   const change = kind === entryKinds.config ? decodeChange(meta) : null;
   const type = change === null ? "normal" : "confChange";

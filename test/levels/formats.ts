@@ -18,7 +18,8 @@ import { encodeSnapshotData } from "../../src/consensus/partition-snapshot.ts";
 import { noopPayload, type Payload } from "../../src/consensus/payload.ts";
 import { partsToStore } from "../../src/consensus/state-parts.ts";
 import { encodeMessage } from "../../src/consensus/wire/message-codec.ts";
-import type { packetKinds } from "../../src/consensus/wire/packet-kinds.ts";
+import { packetRows } from "../../src/consensus/wire/packet-kinds.ts";
+import { encodeOrder, encodeRelayed } from "../../src/consensus/wire/relay-packets.ts";
 import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { encodeInitialConfiguration } from "../../src/consensus/wire/initial-configuration.ts";
 import { entryKinds } from "../../src/journal/journal.ts";
@@ -158,7 +159,7 @@ const copyPage = encodeBlocks("g", [
   cleanedBlock({ ...cleanedRun, term: term(1), time: 9 }, [Uint8Array.of(1, 2, 3)]),
 ]);
 
-const packets: Readonly<Record<keyof typeof packetKinds, () => readonly Uint8Array[]>> = {
+const packets: Readonly<Record<keyof typeof packetRows, () => readonly Uint8Array[]>> = {
   message: () =>
     (["MsgApp", "MsgAppResp", "MsgSnap"] as const).map((type) =>
       bytesOf(encodeMessage("g", wholeMessage(type))),
@@ -183,6 +184,8 @@ const packets: Readonly<Record<keyof typeof packetKinds, () => readonly Uint8Arr
   copyWanted: () => [bytesOf(encodeStatePacket(copyPart, null))],
   rangePart: () => [bytesOf(encodeStatePacket({ ...statePart, of: "range" }, copyPage))],
   rangeWanted: () => [bytesOf(encodeStatePacket({ ...statePart, of: "range" }, null))],
+  relayOrder: () => [bytesOf(encodeOrder("g", 3, wholeMessage("MsgApp")))],
+  relayed: () => [bytesOf(encodeRelayed(from, encodeMessage("g", wholeMessage("MsgApp"))))],
   stateWanted: () => [bytesOf(encodeStatePacket(statePart, null))],
   reach: () => {
     const told = { bootId: 1, durable: 2, recalledBootId: 3, recalled: 4 };
@@ -282,9 +285,9 @@ export function formatsOf(at: number): Readonly<Record<string, string>> {
     .map(([kind, fields]) => ({ kind, ...fields }) as unknown as Command)
     .filter(({ kind }) => levels.writes(kind, commandRows[kind].since))
     .map((command) => [`command ${command.kind}`, hex(encodeCommand(command, levels))] as const);
-  const sent = Object.entries(packets).map(
-    ([name, sample]) => [`packet ${name}`, sample().map(hex).join(" ")] as const,
-  );
+  const sent = Object.entries(packets)
+    .filter(([name]) => packetRows[name as keyof typeof packetRows].since <= at)
+    .map(([name, sample]) => [`packet ${name}`, sample().map(hex).join(" ")] as const);
   const kept = Object.entries({ "snapshot of the controller": snapshot(at), ...records() }).map(
     ([name, bytes]) => [name, hex(bytes)] as const,
   );

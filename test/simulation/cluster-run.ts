@@ -38,6 +38,7 @@ const sums = {
   crashes: 0,
   copies: 0,
   mended: 0,
+  relayed: 0,
 };
 const faultSums = new Map<FaultKind, number>();
 const healed: number[] = [];
@@ -113,7 +114,7 @@ healed.sort((a, b) => a - b);
 console.log(
   `${count} seeds from ${first}: ${failed} failed; ${(hours * 60).toFixed(1)} virtual minutes in ${(minutes * 60).toFixed(0)} s, ` +
     `${(hours / minutes).toFixed(2)} simulated hours a minute; ${sums.acknowledged} records acknowledged, ${sums.reads} reads, ` +
-    `${sums.elections} elections, ${sums.changes} changes of configuration, ${sums.crashes} crashes, ${sums.copies} copies of compacted logs, ${sums.mended} ranges mended`,
+    `${sums.elections} elections, ${sums.changes} changes of configuration, ${sums.crashes} crashes, ${sums.copies} copies of compacted logs, ${sums.mended} ranges mended, ${sums.relayed} appends relayed`,
 );
 console.log(
   `healed in ${((healed[healed.length >> 1] ?? 0) / 1000).toFixed(1)} s (median), ${((healed.at(-1) ?? 0) / 1000).toFixed(1)} s (longest); faults: ${byKind.join(", ") || "none"}`,

@@ -37,6 +37,17 @@ describe("a simulated cluster", () => {
   );
 
   test(
+    "keeps it among regions, where new replicas are copied from near ones",
+    () => {
+      const faults = ["membership", "cut"] as const;
+      const life = { regions: true, loadMs: 4_000, restMsMax: 150, faults };
+      const results = [21, 26, 38].map((seed) => simulateCluster({ seed, ...life }));
+      expect(results.some(({ relayed }) => relayed > 0)).toBe(true);
+    },
+    patienceMs,
+  );
+
+  test(
     "the same seed gives the same trace",
     () => {
       const faults = ["crash", "split", "disk-full", "membership", "pause"] as const;

@@ -58,7 +58,12 @@ export class MessageSender {
     return this.#send(nodeOf(to), "bulk", packet);
   }
 
-  /** The word for the next part. */
+  /** A far leader's append (relays.ts). */
+  sendRelayed(to: number, packet: OutPacket): boolean {
+    return this.#send(nodeOf(to), "bulk", this.#counted(nodeOf(to), packet));
+  }
+
+  /** The word for the next part, or an order to relay. */
   sendAnswer(to: number, packet: OutPacket): boolean {
     return this.#send(nodeOf(to), "append", packet);
   }

@@ -7,7 +7,7 @@ import { assert } from "../../assert.ts";
 import type { Levels } from "../../levels.ts";
 import type { Transport } from "../../transport/transport.ts";
 
-const rows = {
+export const packetRows = {
   /** message-codec.ts: a Raft message of one log. */
   message: { byte: 1, since: 2 },
   /** heartbeat.ts: the node lives, and what it leads, in a few bytes. */
@@ -30,17 +30,20 @@ const rows = {
   /** state-packets.ts: blocks in place of damaged ones, and the question for them. */
   rangePart: { byte: 11, since: 2 },
   rangeWanted: { byte: 12, since: 2 },
+  /** relay-packets.ts: a leader's order to send an append in its stead, and that append. */
+  relayOrder: { byte: 13, since: 3 },
+  relayed: { byte: 14, since: 3 },
 } as const;
 
-type Rows = typeof rows;
+type Rows = typeof packetRows;
 
 export const packetKinds = Object.fromEntries(
-  Object.entries(rows).map(([name, { byte }]) => [name, byte]),
+  Object.entries(packetRows).map(([name, { byte }]) => [name, byte]),
 ) as { readonly [Name in keyof Rows]: Rows[Name]["byte"] };
 
 /** [name, first level] by byte. */
 const kinds = new Map<number, readonly [string, number]>(
-  Object.entries(rows).map(([name, { byte, since }]) => [byte, [`packet.${name}`, since]]),
+  Object.entries(packetRows).map(([name, { byte, since }]) => [byte, [`packet.${name}`, since]]),
 );
 
 /** What the host needs of a transport. */

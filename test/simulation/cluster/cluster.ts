@@ -50,6 +50,7 @@ export interface ClusterResult {
   /** Of compacted logs. */
   readonly copies: number;
   readonly mended: number;
+  readonly relayed: number;
   readonly faults: ReadonlyMap<FaultKind, number>;
   /** From the end of the faults until everybody agreed, virtual ms. */
   readonly healedMs: number;
@@ -580,6 +581,7 @@ export class Cluster {
       crashes: this.#crashes,
       copies: sum([...this.nodes.values()].map((node) => node.copies)),
       mended: sum([...this.nodes.values()].map((node) => node.disk.mended)),
+      relayed: sum([...this.nodes.values()].map((node) => node.relayed)),
       faults: this.#nemesis.counts,
       healedMs,
       hash: this.#hash.toString(16),

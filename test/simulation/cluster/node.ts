@@ -9,6 +9,7 @@
 
 import { keepOf } from "../../../src/broker/retention.ts";
 import { createReplicaHost, type Host } from "../../../src/consensus/host.ts";
+import { packetKinds } from "../../../src/consensus/wire/packet-kinds.ts";
 import type {
   InitialMembers,
   MembersTarget,
@@ -100,6 +101,8 @@ export class SimulatedNode {
   starts = 0;
   /** Copies of compacted logs that its journal was asked to install. */
   copies = 0;
+  /** Appends that came through another replica than their leader. */
+  relayed = 0;
 
   constructor(id: number, parts: NodeParts) {
     this.id = id;
@@ -314,6 +317,7 @@ export class SimulatedNode {
     return {
       onPacket: (packet: InPacket) => {
         this.#parts.upgrade.check(this.id, packet);
+        if (packet.head[0] === packetKinds.relayed) this.relayed += 1;
         if (!world.paused) return host.onPacket(packet);
         const copy = { ...packet, head: packet.head.slice(), body: packet.body.slice() };
         world.act(() => host.onPacket(copy));

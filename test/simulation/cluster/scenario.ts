@@ -77,6 +77,7 @@ const optionalPackets: readonly PacketName[] = [
   "statePart",
   "copyPart",
   "rangeWanted",
+  "relayOrder",
 ];
 
 /** Permanent losses need a majority of others, and so does a wrong clock; a group of one or two has none. */
