@@ -79,9 +79,10 @@ export class Configurations {
       this.#become({ ...this.#known, changes: this.changes.filter((at) => at > index) });
   }
 
-  /** The leader told the outcome of every change up to `index`. */
+  /** The leader told the outcome of every change up to `index`, to a log that is empty or begins anew. The changes of the
+   *  former log go with it: a start could not read them. */
   told(index: number, state: ConfState): void {
-    this.applied(index, state);
+    this.#become({ state, index, changes: [] });
   }
 
   /** Entries entered the log; what stood at and above the first of them is gone. Cost without changes: O(entries). */
@@ -104,11 +105,16 @@ export class Configurations {
     this.#dirty = known === null || !equal(known, this.#known);
   }
 
+  /** As the journal keeps it. */
+  encoded(): Uint8Array {
+    return encodeConfiguration(this.#known);
+  }
+
   /** To go into the next write, null when the journal has been told. */
   toWrite(): Uint8Array | null {
     if (!this.#dirty) return null;
     this.#dirty = false;
-    return encodeConfiguration(this.#known);
+    return this.encoded();
   }
 
   /** The write failed. */

@@ -75,6 +75,8 @@ export class DurableLog {
   #settled: (() => void)[] = [];
   /** A core is gone whose last writes may still succeed, and with them what it believed. */
   #stale = false;
+  /** The commit index of the newest write that has not failed. It runs ahead of commitIndex while entries are written. */
+  #queuedCommit = 0;
 
   constructor(parts: DurableLogParts) {
     this.#parts = parts;
@@ -85,14 +87,16 @@ export class DurableLog {
     const committedAt = committedIn(this.#stored);
     this.#commitTo(committedAt, journal.term(replica, committedAt) ?? 0);
     this.configurations = new Configurations(this.#stored.configuration, initial);
-    const committed = () => this.commitIndex;
-    this.starts = new LogStarts(journal, replica, { save: () => this.states.save(), committed });
+    this.starts = new LogStarts(journal, replica, {
+      save: () => this.states.save(),
+      committed: () => this.#lastToCut(),
+    });
     this.feed = new Applier({
       world,
       journal,
       replica,
       machine,
-      committed,
+      committed: () => this.commitIndex,
       onLogStart: (start, index) => this.starts.applied(start, index),
       alone: () => this.isSoleVoter,
     });
@@ -147,9 +151,13 @@ export class DurableLog {
 
   /** Settles with the write. One that the journal refuses at once fails like one that failed later. */
   async write(write: ReplicaWrite): Promise<void> {
+    // A start takes a replica that has rows and no configuration for a sole voter.
+    const isFirst = this.#stored.configuration === null;
     this.#writes += 1;
     try {
-      await this.#parts.context.journal.enqueue(write);
+      await this.#enqueue(
+        isFirst ? { configuration: this.configurations.encoded(), ...write } : write,
+      );
     } finally {
       void write.copy?.close();
       this.#writes -= 1;
@@ -175,7 +183,7 @@ export class DurableLog {
     const hardState = hardStateIn(message);
     if (hardState === null) return;
     try {
-      await this.#parts.context.journal.enqueue({ replica: this.#parts.number, hardState });
+      await this.#enqueue({ replica: this.#parts.number, hardState });
     } catch {
       // A disk that fails is noticed by the next entries.
     }
@@ -214,6 +222,22 @@ export class DurableLog {
   /** The newest entry that is not known to be durable. */
   get #newest(): Payload | null {
     return this.#parts.node()?.core.log.unstable.entries.at(-1)?.data ?? null;
+  }
+
+  async #enqueue(write: ReplicaWrite): Promise<void> {
+    this.#queuedCommit = write.hardState?.commit ?? this.#queuedCommit;
+    try {
+      await this.#parts.context.journal.enqueue(write);
+    } catch (error) {
+      this.#queuedCommit = 0;
+      throw error;
+    }
+  }
+
+  /** A replay without a core applies no change of members: the core reads those from the log when it starts. */
+  #lastToCut(): LogIndex {
+    const [change = Infinity] = this.configurations.changes;
+    return logIndex(Math.min(this.commitIndex, change - 1));
   }
 
   /** Everything up to this entry is committed, and durable here. */
@@ -256,15 +280,17 @@ export class DurableLog {
     });
   }
 
-  /** The commit index and the configuration, with the last part of the machine's state. */
+  /** The commit index and the configuration, with the last part of the machine's state. The commit index that came with
+   *  entries must stay: it tells a start that the change of members before them is committed. */
   async #finishState(state: StatePart | null): Promise<void> {
     const { number: replica, node } = this.#parts;
     const { term: at, vote } = node()?.core ?? this.#stored.hardState;
-    const hardState = { term: term(at), vote, commit: this.commitIndex };
-    if (state === null) return await this.write({ replica, hardState });
+    const commit = Math.max(this.commitIndex, this.#queuedCommit, this.#stored.hardState.commit);
+    const hardState = { term: term(at), vote, commit: logIndex(commit) };
     const configuration = this.configurations.toWrite();
+    const parts = { ...(state && { state }), ...(configuration && { configuration }) };
     try {
-      await this.write({ replica, hardState, state, ...(configuration && { configuration }) });
+      await this.write({ replica, hardState, ...parts });
     } catch (error) {
       if (configuration !== null) this.configurations.unwritten();
       throw error;

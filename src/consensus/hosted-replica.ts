@@ -296,7 +296,7 @@ export class HostedReplica implements Replica, LivenessListener {
     const { liveness } = this.#context;
     if (node === null || this.#alone || liveness === null) return false;
     if (this.#standsIn && !this.#elections.standIn.gives(node)) {
-      this.#lose(this.#undecided(), this.#damage!.fault);
+      this.#lose(this.#damage!.fault);
       return false;
     }
     const rests = !this.#standsIn && !needsTicks(node, liveness);
@@ -381,7 +381,7 @@ export class HostedReplica implements Replica, LivenessListener {
     if (this.#ended !== null) return;
     this.#ended = fault;
     this.#log.feed.stop(fault);
-    this.#lose(this.#undecided(), fault);
+    this.#lose(fault);
     this.#waiters.failed(fault);
     this.#barriers?.failed(refusalOf(fault));
   }
@@ -422,8 +422,8 @@ export class HostedReplica implements Replica, LivenessListener {
       },
       onApplied: () => this.#onApplied(),
       onFlushed: (index, at) => this.#machine.onFlushed(index, at),
-      onFailed: (first, fault) => {
-        this.#lose(this.#alone ? first : this.#undecided(), fault);
+      onFailed: (fault) => {
+        this.#lose(fault);
         this.#waiters.failed(fault);
       },
       onMayStart: () => this.#restartIfWanted(),
@@ -557,8 +557,8 @@ export class HostedReplica implements Replica, LivenessListener {
     return null;
   }
 
-  /** Steps down, and tells that the entries from `index` on may or may not come to be. */
-  #lose(index: LogIndex, fault: Fault): void {
+  /** Steps down; what is not committed may or may not come to be, also at a sole voter: its write may be under way. */
+  #lose(fault: Fault): void {
     const ran = this.#driver.node !== null;
     this.#ready = false;
     this.#driver.end();
@@ -569,7 +569,7 @@ export class HostedReplica implements Replica, LivenessListener {
     this.#log.starts.lost(refusal);
     this.#membership.lost(refusal);
     if (ran) this.#machine.onRole(this.#role);
-    this.#machine.onLost(index, refusal);
+    this.#machine.onLost(this.#undecided(), refusal);
   }
 
   /** The core's start was put off until the writes of the former one settled. */
@@ -592,7 +592,7 @@ export class HostedReplica implements Replica, LivenessListener {
   #stepAside(damage: FoundDamage): void {
     if (!this.#takesPart || (this.#damage !== null && damage.votes)) return;
     const { fault } = (this.#damage = damage);
-    this.#lose(this.#undecided(), fault);
+    this.#lose(fault);
     this.#waiters.failed(fault);
     this.#barriers?.failed(refusalOf(fault));
     this.#context.damaged({ logId: this.logId, identity: this.identity, fault });

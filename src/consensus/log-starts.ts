@@ -2,8 +2,8 @@
 //
 //   log-start entry committed --> machine's state durable at or beyond it --> journal.trim() --> durable --> told
 //
-// Promise: the log is cut only below a durable snapshot of the state; who asked hears of it when a restart cannot bring
-// the records back. Left to others: where it should start (partition), which files that frees (journal).
+// Promise: the log is cut only below a durable snapshot of the state, and never past a change of members that a core has yet
+// to apply; who asked hears of it when a restart cannot bring the records back. Left to others: where it should start (partition), which files that frees (journal).
 
 import { assert } from "../assert.ts";
 import { refusalOf, type Refusal } from "../errors.ts";
@@ -24,6 +24,7 @@ export class LogStarts {
   readonly #replica: LocalReplicaId;
   /** Makes the machine's state and the commit index durable, at its applied index. */
   readonly #save: () => Promise<void>;
+  /** Everything up to here is committed, and no change of members in it waits for a core. */
   readonly #committed: () => LogIndex;
   #current: LogStart;
   /** Index of the newest log-start entry that was applied. */
@@ -89,7 +90,8 @@ export class LogStarts {
       return told;
     }
     try {
-      await this.#journal.trim(this.#replica, this.#current);
+      // It moves nothing: the journal's own start may not be durable yet.
+      await this.#journal.trim(this.#replica, this.#journal.state(this.#replica).logStart);
       return { ok: true };
     } catch (thrown) {
       return refusalOf(thrown);

@@ -58,8 +58,8 @@ export interface DriverParts {
   /** Committed entries, or a leader's snapshot, are in the log and in the state, if that follows. */
   readonly onApplied: () => void;
   readonly onFlushed: (index: LogIndex, term: Term) => void;
-  /** Entries from `first` on are lost, or may be. */
-  readonly onFailed: (first: LogIndex, fault: Fault) => void;
+  /** A write failed: what is not committed is lost, or may be. */
+  readonly onFailed: (fault: Fault) => void;
   /** Nothing is in the way of a start that was put off. */
   readonly onMayStart: () => void;
   /** The replica cannot go on. */
@@ -223,7 +223,7 @@ export class RaftDriver {
     const { journal, world } = context;
     const { commitIndex, configurations } = log;
     const unapplied = configurations.changes.find((index) => index <= commitIndex);
-    const storage = new ReplicaStorage({
+    const storage: ReplicaStorage = new ReplicaStorage({
       journal,
       replica: number,
       changes,
@@ -231,7 +231,7 @@ export class RaftDriver {
       confState: configurations.state,
       reads: new CatchUpReads(
         { ...context, isThrottled: (to) => this.#isThrottled(to) },
-        (to) => this.inTurn((node) => node.entriesFetched(to)),
+        (to) => this.inTurn((node) => storage.fetched(to, node)),
         () => log.isSoleVoter,
       ),
       snapshot: () => this.#takeSnapshot(),
@@ -309,7 +309,7 @@ export class RaftDriver {
     if (this.#resting === responses) this.#resting = null;
     if (this.node !== node) return;
     if (fault === null) this.#written(node, underWay);
-    else this.#failed(node, write, fault);
+    else this.#failed(node, fault);
   }
 
   #written(node: RawNode<Payload>, { write, responses, snapshot }: WriteUnderWay): void {
@@ -330,14 +330,13 @@ export class RaftDriver {
 
   /** The core believes in entries that are not on the disk. What became durable before is applied, the rest is lost;
    *  the next core begins from the journal's state. */
-  #failed(node: RawNode<Payload>, { entries }: ReplicaWrite, fault: Fault): void {
-    const { log, onFailed } = this.#parts;
+  #failed(node: RawNode<Payload>, fault: Fault): void {
     this.guarded(() => {
       while (this.node === node && node.hasReady())
         for (const message of node.ready().messages)
           if (message.type === "MsgStorageApply") this.#apply(node, message);
     });
-    if (this.node === node) onFailed(entries?.[0].index ?? logIndex(log.commitIndex + 1), fault);
+    if (this.node === node) this.#parts.onFailed(fault);
   }
 
   #apply(node: RawNode<Payload>, { entries, responses }: Message<Payload>): void {

@@ -83,6 +83,12 @@ export class ReplicaStorage implements Storage<Payload> {
     return this.#parts.snapshot();
   }
 
+  /** A read for the follower is over. A core that leads no longer, or has given the follower up, never asks for the page. */
+  fetched(to: NodeId, node: RawNode<Payload>): void {
+    node.entriesFetched(to);
+    this.#parts.reads.forget(to);
+  }
+
   /** Until the next Ready is done. */
   hold(one: Held): void {
     this.#held.push(one);

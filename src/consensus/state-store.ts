@@ -151,7 +151,7 @@ export class StateStore {
     let bytes = 0;
     for (const part of parts) {
       if (part.last) await this.#settled();
-      if (begun !== this.#begun) break;
+      if (begun !== this.#begun) throw overtaken();
       bytes += part.bytes.length;
       await this.#write({ ...part, index });
     }
@@ -178,8 +178,7 @@ export class StateStore {
   }
 
   #begin(): void {
-    if (this.#parts.installs())
-      throw new Fault("overloaded", "Cannot save a state: a leader's is about to take its place");
+    if (this.#parts.installs()) throw overtaken();
     // One whose first part still waits its turn begins anew behind this one.
     if ((this.#arriving?.durable ?? 0) > 0) this.#arriving = null;
     this.#begun += 1;
@@ -191,3 +190,6 @@ export class StateStore {
     this.#parts.context.sender.sendAnswer(from, answer);
   }
 }
+
+const overtaken = (): Fault =>
+  new Fault("overloaded", "Cannot save a state: a leader's is about to take its place");

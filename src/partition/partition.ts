@@ -271,9 +271,8 @@ export class Partition {
     if (hasEnded(this.#machine.state.producers.get(producerId), serial)) return { ok: true };
     const refusal = refuseMarker(this.#appender.producer(producerId), marker);
     if (refusal !== null) return refusal;
-    // It would take an offset that belongs to the next owner.
     if (this.#appender.seal.sealed && !hasOpen(this.#appender.producer(producerId)))
-      return { ok: true };
+      return await this.#endWithoutMarker(producerId);
     const batch = this.#slabs.allocate(controlBatchBytes);
     buildControlBatch(batch.bytes, { ...marker, timestamp: Math.floor(this.replica.clock()) });
     const request = { batch, acks: "all", isOwn: true, marker } as const;
@@ -307,7 +306,9 @@ export class Partition {
 
   /** null: there is none. */
   async findRecord(sought: SoughtRecord): Promise<FoundRecord | null | Refusal> {
-    if ("offset" in sought && !isLoaded(this.replica)) await this.replica.load();
+    // The state knows what was aborted, and what lies in the tier.
+    const needsState = "offset" in sought || this.replica.logStart.offset > 0;
+    if (needsState && !isLoaded(this.replica)) await this.replica.load();
     return await this.#reader.find(sought);
   }
 
@@ -315,9 +316,11 @@ export class Partition {
   async deleteRecords(
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal> {
-    // A second voter may have acknowledged records that are not committed here yet.
+    // Only the state knows what lies in the tier.
+    if (!isLoaded(this.replica)) await this.replica.load();
+    // A second voter, or a later leader, may have acknowledged records that are not committed here.
     const mayBeBehind = before === -1 || before > this.replica.highWatermark;
-    if (mayBeBehind && !isAlone(this.replica) && this.replica.highWatermark < this.#logEnd()) {
+    if (mayBeBehind && !isAlone(this.replica)) {
       const barrier = await this.replica.readBarrier(barrierMs);
       if (!barrier.ok) return barrier;
     }
@@ -428,6 +431,17 @@ export class Partition {
     return barrier.ok ? await read() : barrier;
   }
 
+  /** In a sealed log it would take an offset that belongs to the next owner. But a seal that is lost with its leader, or that a
+   *  later one has lifted, lets a delayed batch open a transaction that nobody ends. */
+  #endWithoutMarker(producerId: number): Promise<Done> {
+    return this.#behindBarrier((): Done => {
+      const { seal, producers } = this.#machine.state;
+      if (seal.sealed && !hasOpen(producers.get(producerId))) return { ok: true };
+      const detail = `Cannot end the transaction of producer ${producerId}: the partition is changing its owner`;
+      return refuse("concurrent_transactions", detail);
+    });
+  }
+
   async #startAt(before: number): Promise<Done> {
     try {
       await this.replica.lead();
@@ -460,8 +474,10 @@ export class Partition {
     request.batch.release();
   }
 
+  /** A leader's snapshot may put the log start, and so the high watermark, beyond the entries that have come so far. */
   #logEnd(): number {
-    return this.replica.ready ? this.#appender.logEnd : this.replica.nextOffset;
+    const { ready, nextOffset, highWatermark } = this.replica;
+    return ready ? this.#appender.logEnd : Math.max(nextOffset, highWatermark);
   }
 }
 

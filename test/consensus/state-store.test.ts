@@ -116,12 +116,13 @@ beforeEach(() => {
 });
 
 test("an own state ends where a leader's takes its place", async () => {
-  const saved = store.save();
+  const saved = store.save().catch((fault: Fault) => fault.code);
   await flushed();
   await flushed();
   store.installing();
   await flushed();
-  await saved;
+  // Whoever waits for it would cut the log.
+  expect(await saved).toBe("overloaded");
   expect(written).toEqual(["40/0", "40/1", "40/2"]);
 });
 

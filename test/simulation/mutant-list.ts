@@ -367,8 +367,8 @@ export const hostMutants: readonly Mutant[] = [
   {
     id: "only what failed is told as lost",
     file: "src/consensus/hosted-replica.ts",
-    find: "this.#lose(this.#alone ? first : this.#undecided(), fault);",
-    replace: "this.#lose(first, fault);",
+    find: "(this.#role);\n    this.#machine.onLost(this.#undecided(), refusal);",
+    replace: "(this.#role);\n    this.#machine.onLost(this.lastIndex, refusal);",
     test: "test/consensus/reads-and-votes.test.ts",
   },
   {

@@ -150,4 +150,11 @@ export const transactionMutants: readonly Mutant[] = [
     replace: 'call.may("read"',
     test: "test/transactions/rights.test.ts",
   },
+  {
+    id: "a marker is left out for a seal that is not committed",
+    file: "src/partition/partition.ts",
+    find: "return await this.#endWithoutMarker(producerId);",
+    replace: "return { ok: true };",
+    test: "test/partition/stale-answers.test.ts",
+  },
 ];

@@ -1,0 +1,85 @@
+// No answer comes from a state that is stale, not committed, or not loaded.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+
+import { createPartition, type Partition } from "../../src/partition/partition.ts";
+import { TestCluster, type TestNode } from "../consensus/cluster.ts";
+import { batchOf } from "./batches.ts";
+import { Bench, logId } from "./bench.ts";
+
+setDefaultTimeout(60_000);
+
+/** Node 1 has led. It is cut off, and does not know it yet. */
+async function cutOff() {
+  const cluster = await TestCluster.of(3);
+  const voters = cluster.nodes.map(({ id }) => id);
+  const [old, ...others] = cluster.nodes.map(({ host, journal, slabs }) =>
+    createPartition({ host, journal, slabs, logId }, { incarnation: 1, voters }),
+  );
+  await cluster.until(old.warm());
+  cluster.network.isolate(1);
+  const successor = (): Promise<Partition> =>
+    cluster.eventually("a successor", () => others.find(({ replica }) => replica.ready));
+  return { cluster, old, successor };
+}
+
+test("a deposed leader does not say that all records are deleted", async () => {
+  const { cluster, old, successor } = await cutOff();
+  const leader = await successor();
+  const appended = leader.append({ batch: batchOf({ values: ["a"] }), acks: "all" });
+  expect(await cluster.until(appended)).toMatchObject({ ok: true });
+  expect(old.replica.ready).toBe(true);
+  expect(await cluster.until(old.deleteRecords(-1))).toMatchObject({ ok: false });
+});
+
+test("a marker is not left out for a seal that may never commit", async () => {
+  const { cluster, old } = await cutOff();
+  void old.setSeal({ epoch: 0, sealed: true });
+  const producer = { producerId: 7, producerEpoch: 0, coordinatorEpoch: 0, serial: 1 };
+  const ended = old.endTransaction({ ...producer, type: "abort" });
+  expect(await cluster.until(ended)).toMatchObject({ ok: false });
+});
+
+test("a follower between a snapshot and its first entry does not call the log start out of range", async () => {
+  const cluster = await TestCluster.of(3);
+  const voters = cluster.nodes.map(({ id }) => id);
+  const open = ({ host, journal, slabs }: TestNode) =>
+    createPartition({ host, journal, slabs, logId }, { incarnation: 1, voters });
+  const [leader] = cluster.nodes.slice(0, 2).map(open);
+  await cluster.until(leader.append({ batch: batchOf({ values: ["a", "b"] }), acks: "all" }));
+  await cluster.until(leader.deleteRecords(1));
+  const { journal } = cluster.node(1);
+  const read = journal.read.bind(journal);
+  journal.inMemory = () => undefined;
+  journal.read = (wanted) => (wanted.maxBytes > 1 ? new Promise(() => undefined) : read(wanted));
+  const follower = open(cluster.node(3));
+  await cluster.eventually("the snapshot", () => follower.replica.logStart.offset === 1);
+  const found = follower.fetch({ offset: 1, maxBytes: 1, consistency: "local" });
+  expect(await cluster.until(found)).toMatchObject({ ok: true, batches: [] });
+});
+
+/** Offsets 0 and 1 lie in the tier alone, and the state that says so is not loaded. */
+async function tieredAndCold(): Promise<Bench> {
+  const bench = new Bench();
+  const { world, partition } = bench;
+  for (const value of ["a", "b", "c"]) await bench.append({ values: [value] });
+  const place = { name: "a", region: "", firstOffset: 0, nextOffset: 2, maxTimestamp: 1_000 };
+  const object = { ...place, bytes: 1, indexBytes: 1, indexSum: 1 };
+  const upload = { writer: "w", serial: 1 };
+  await world.until(partition.changeManifest({ kind: "open", offset: 0, upload }));
+  await world.until(partition.changeManifest({ kind: "add", object }));
+  await world.until(partition.replica.advanceLogStart(await partition.localStartAt(2)));
+  await bench.restart();
+  return bench;
+}
+
+test("records in the tier are deleted though nobody has loaded the state yet", async () => {
+  const { world, partition } = await tieredAndCold();
+  expect(await world.until(partition.deleteRecords(1))).toEqual({ ok: true, logStartOffset: 1 });
+});
+
+test("a search by time does not pass over the tier though nobody has loaded the state yet", async () => {
+  const { world, partition } = await tieredAndCold();
+  const found = await world.until(partition.findRecord({ timestamp: 0 }));
+  expect(found).toMatchObject({ code: "tier_unavailable" });
+});
