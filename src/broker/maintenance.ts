@@ -55,7 +55,8 @@ async function statusOf(
   const mode = state.nodes.get(nodeId)?.maintenance;
   if (mode === undefined) return unknownNode(nodeId, "describe");
   const silent = new Set([...state.nodes.keys()].filter((id) => !cluster.reaches(id)));
-  const without = new Set([...silent, ...state.removedNodes.keys(), nodeId]);
+  const quarantined = idsOf([...state.nodes.values()].filter((node) => node.quarantined));
+  const without = new Set([...silent, ...quarantined, ...state.removedNodes.keys(), nodeId]);
   const held = [...holdingsOf(state, nodeId, silent)];
   const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
   const groups = [
@@ -82,7 +83,7 @@ async function statusOf(
   };
 }
 
-/** The node's replicas. quorums: the wanted voters, and those with the ones that may vote still. */
+/** The node's replicas. quorums: the wanted voters, and those that may be the voters now. */
 function* holdingsOf(state: ClusterState, nodeId: number, silent: ReadonlySet<number>) {
   const planned = new Set(
     reassignments(state, Infinity, { silent }).flatMap(({ topicId, changes }) =>
@@ -95,9 +96,12 @@ function* holdingsOf(state: ClusterState, nodeId: number, silent: ReadonlySet<nu
       const { settled = true, removing = [] } = topic.moves.get(partition) ?? {};
       const voting = idsOf([...assignment, ...removing]);
       if (![...voting, ...idsOf(readersOf(topic, partition))].includes(nodeId)) continue;
+      // Until the move has ended the newest replica may be a learner, and a former one on its node lost.
+      const newest = assignment.reduce((a, b) => (b.incarnation > a.incarnation ? b : a));
+      const learner = settled || newest.incarnation === 1 ? null : newest.nodeId;
       yield {
         name,
-        quorums: [idsOf(assignment), voting],
+        quorums: [idsOf(assignment), voting.filter((id) => id !== learner)],
         isMoving: !settled || planned.has(`${topic.topicId}/${partition}`),
       };
     }

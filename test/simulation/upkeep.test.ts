@@ -417,3 +417,15 @@ test("a node that is drained for a restart gives no leadership to a replica that
   site.await(cluster.setMaintenance(2, "restart"));
   expect(site.waitFor(() => cluster.leaderIdOf("t", 0) === 1, 7_000)).toBe(false);
 }, 60_000);
+
+test("a node is needed while another one is refilled", () => {
+  using site = new Site(1);
+  const { cluster, controller, write } = formed(site, 3, [[1, 2, 3]]);
+  for (let n = 0; n < 6; n += 1) write(0, 500_000);
+  const { topicId, assignments } = controller.state.topic("t")!;
+  const [place, replica] = [{ topicId, partition: 0 }, assignments[0][2]];
+  site.await(controller.submit({ kind: "replaceReplica", ...place, replica }));
+  expect(site.await(cluster.maintenance(2))).toMatchObject({ neededBy: 1 });
+  demand(site, "it is refilled", () => controller.state.unsettled === 0);
+  expect(site.await(cluster.maintenance(2))).toMatchObject({ neededBy: 0 });
+}, 60_000);
