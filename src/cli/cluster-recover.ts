@@ -48,6 +48,9 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
   const confirmed = clusterId ?? (await typedId(terminal, plan));
   if (confirmed !== plan.clusterId)
     throw new Failure(`Nothing was changed: the cluster is ${plan.clusterId}, got "${confirmed}"`);
+  // A node that has stopped while the person typed would count as lost.
+  if (clusterId === null && scopeOf(plan) !== scopeOf((await client.ask(path)).json as Plan))
+    throw new Failure("Nothing was changed: what is left is not what was shown. Run it again");
   await client.ask(path, { method: "POST", body: { clusterId: confirmed } });
   // Without the credential: local.key is another after the restart.
   await untilRecovered(new Client({ ...options, token: undefined }), terminal);
@@ -63,6 +66,12 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
       "With --secure, check that a node that is left has tls/ca.key. Without it none can join or renew its certificate: docs/tls.md",
     );
   return 0;
+}
+
+/** Who takes part and what is recovered, as text to compare. */
+function scopeOf({ nodes, controller, partitions }: Plan): string {
+  const names = partitions.map(({ topic, partition }) => `${topic}-${partition}`);
+  return JSON.stringify([nodes, controller === null, names]);
 }
 
 function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly string[] {

@@ -12,6 +12,8 @@ export interface Ran {
 
 export interface RunOptions {
   readonly input?: string | Uint8Array | AsyncIterable<Uint8Array>;
+  /** A person types the input. */
+  readonly typed?: boolean;
   readonly env?: Readonly<Record<string, string>>;
   /** The reader of standard output leaves after this many writes. */
   readonly writesMax?: number;
@@ -50,7 +52,7 @@ export async function runArgs(args: readonly string[], options: RunOptions = {})
     pause: () => options.onPause?.() ?? Promise.resolve(),
     screen: () => options.screen ?? null,
     env: options.env ?? {},
-    typed: false,
+    typed: options.typed === true,
     watched: false,
   };
   const code = await runCli(args, terminal);

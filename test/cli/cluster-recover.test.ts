@@ -1,0 +1,25 @@
+// `cluster recover` against a scripted door.
+
+import { expect, test } from "bun:test";
+import { runLine } from "./memory-terminal.ts";
+
+test.each([
+  ["the same nodes are left", [1, 2], 1],
+  ["a survivor has stopped meanwhile", [1], 0],
+])("after the id was typed, and %s", async (_, later, recoveries) => {
+  const plans = [[1, 2], later];
+  let posts = 0;
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ method, url }) {
+      if (url.endsWith("/readyz")) return Response.json({ ready: true });
+      if (method === "POST") posts += 1;
+      const controller = { node: 1, nextOffset: 0, lastTimestamp: null };
+      return Response.json({ clusterId: "c", nodes: plans.shift(), controller, partitions: [] });
+    },
+  });
+  const line = `cluster recover --accept-loss --url ${door.url.origin}`;
+  const { code } = await runLine(line, { typed: true, input: "c\n" });
+  expect({ posts, code }).toEqual({ posts: recoveries, code: 1 - recoveries });
+});
