@@ -340,8 +340,8 @@ function membersOf(
   const known = { controller, journal, nodeId, reachable, recovery: access?.recovery ?? 0 };
   const members = new MemberService({ ...known, world });
   if (!access?.survivor) return { members, recovery: null };
-  const { calls, survivor } = access;
-  return { members, recovery: new Recovery({ ...known, world, calls, survivor }) };
+  const { calls, survivor, peerIds } = access;
+  return { members, recovery: new Recovery({ ...known, world, calls, survivor, peerIds }) };
 }
 
 /** What takes requests about records. */

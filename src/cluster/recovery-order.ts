@@ -29,7 +29,7 @@ export interface RecoveryOrder {
   readonly stay: Readonly<Record<string, ReplicaIdentity>> | null;
   /** Of the others: the incarnation of the metadata's replica here, which stands aside. */
   readonly aside?: number;
-  /** Of a notice: the recovery takes place once all these nodes have theirs. Left out when it is known not to. */
+  /** Of a notice: the nodes that take part. Left out once it is called off. */
   readonly survivors?: readonly number[] | undefined;
   /** Single partitions are recovered: the other replicas here go on as they are. */
   readonly othersStay?: true;

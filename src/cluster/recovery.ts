@@ -1,9 +1,9 @@
 // Going on without a majority that is lost for good: which copies are the best left, and what each survivor has to do.
 //
 //   every survivor halts its replicas and tells its copies --> the best of each log --> orders: "you are its only voter"
-//       --> each survivor writes down a notice of its order: from then on the recovery needs nobody to drive it
-//       --> each starts anew by its order (node/recovering.ts): when told to, when another one that has done so calls, or
-//           when it has asked all others and each has its notice
+//       --> each survivor writes down a notice of its order, and stays halted until it knows the outcome
+//       --> each starts anew by its order (node/recovering.ts): when the command tells it to, or when another one that has
+//           done so calls. The first that does decides it; without one, the survivors call it off
 //       --> the one with the controller replaces all other replicas: they begin with nothing, as learners
 //
 // A person asks for it, with the cluster's id: what was answered and lies on lost nodes alone is gone. The cluster goes
@@ -26,13 +26,14 @@ import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { hasLostVote } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
+import { refreshMetadata } from "./refresh-metadata.ts";
 
 const askMs = 5_000;
 const verbs = {
   copies: "recovery-copies",
   halt: "recovery-halt",
   notice: "recovery-notice",
-  hasNotice: "recovery-has-notice",
+  withdraw: "recovery-withdraw",
   order: "recovery-order",
 } as const;
 
@@ -71,9 +72,6 @@ interface Copies {
 /** By node id. */
 type Told = ReadonlyMap<number, Copies>;
 
-/** Of a recovery whose order does not come. */
-export type Outcome = "takes place" | "called off" | "unknown";
-
 /** What a recovery asks of the node as a whole. */
 export interface Survivor {
   /** It has started by an order, whose second half is not done yet. */
@@ -87,11 +85,12 @@ export interface Survivor {
   expect(order: RecoveryOrder): void;
   /** Number of the latest recovery of which it has a notice; 0: of none. */
   readonly latestNotice: number;
-  /** After a no it never takes that notice. */
-  hasNotice(recovery: number): boolean;
-  /** Set by who can ask the other survivors. */
-  outcomeOf: (notice: RecoveryOrder) => Promise<Outcome>;
-  /** Writes the order down and starts the node anew. */
+  /** It takes neither notice nor order of that recovery any more. Returns whether it is in doubt about it. Throws Fault where
+   *  it has obeyed, or stops. */
+  withdraw(recovery: number): boolean;
+  /** Whether it is safe to go on as before. Set by who can ask the other survivors. */
+  isCalledOff: (notice: RecoveryOrder) => Promise<boolean>;
+  /** Writes the order down and starts the node anew. Throws Fault where it has withdrawn, or stops. */
   obey(order: RecoveryOrder): void;
 }
 
@@ -101,6 +100,8 @@ export interface RecoveryParts {
   readonly journal: Journal;
   readonly nodeId: number;
   readonly reachable: (nodeId: number) => boolean;
+  /** The nodes that this one connects with; its metadata may not name them yet. */
+  readonly peerIds?: (() => readonly number[]) | undefined;
   readonly calls: Calls;
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
@@ -126,10 +127,10 @@ export class Recovery {
       survivor.expect(head as RecoveryOrder);
       return Promise.resolve({ head: null });
     });
-    calls.serve(verbs.hasNotice, ({ head }) =>
-      Promise.resolve({ head: survivor.hasNotice(head as number) }),
+    calls.serve(verbs.withdraw, ({ head }) =>
+      Promise.resolve({ head: survivor.withdraw(head as number) }),
     );
-    survivor.outcomeOf = (notice) => this.#outcomeOf(notice);
+    survivor.isCalledOff = (notice) => this.#isCalledOff(notice);
     calls.serve(verbs.order, ({ head }) => {
       const order = head as RecoveryOrder;
       if (order.othersStay !== true && parts.controller.reachesLeader) throw stillLed;
@@ -148,7 +149,7 @@ export class Recovery {
     return "ok" in found ? found : found.plan;
   }
 
-  /** Resolves when every survivor has its order, or a notice of it; this node ends and starts anew behind it. Never rejects. */
+  /** Succeeds when this node has its order, and every other survivor at least a notice; this node then starts anew. Never rejects. */
   async recover(clusterId: string): Promise<RecoveryPlan | Refusal> {
     const found = await this.#survey();
     if ("ok" in found) return found;
@@ -196,18 +197,17 @@ export class Recovery {
     return plan;
   }
 
-  /** Nobody obeys before all have their notice, so one no calls it off. So does a controller with a leader: halted nodes elect
-   *  none, so those that counted as lost are back and have gone on. */
-  async #outcomeOf({ recovery, survivors = [] }: RecoveryOrder): Promise<Outcome> {
+  /** Nobody has obeyed or will if all withdraw, or if one has no notice. A controller with a leader ends the doubt too: halted
+   *  nodes elect none, so those that counted as lost are back and have gone on. */
+  async #isCalledOff({ recovery, survivors = [] }: RecoveryOrder): Promise<boolean> {
     const { calls, controller, nodeId } = this.#parts;
     const ask = (to: number) =>
-      calls.call({ to, verb: verbs.hasNotice, head: recovery, timeoutMs: askMs }).then(
+      calls.call({ to, verb: verbs.withdraw, head: recovery, timeoutMs: askMs }).then(
         ({ head }) => head === true,
         () => null,
       );
     const answers = await Promise.all(survivors.filter((to) => to !== nodeId).map(ask));
-    if (answers.includes(false) || controller.reachesLeader) return "called off";
-    return answers.includes(null) ? "unknown" : "takes place";
+    return answers.includes(false) || !answers.includes(null) || controller.reachesLeader;
   }
 
   async #tell(to: number, verb: string, head: unknown): Promise<void> {
@@ -225,6 +225,7 @@ export class Recovery {
 
   /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once. */
   async #isStillLost({ partitions }: RecoveryPlan): Promise<boolean> {
+    if (!(await refreshMetadata(this.#parts.controller))) return false;
     const again = await this.plan();
     if (!again.ok || again.controller !== null) return false;
     const lost = new Set(again.partitions.map(({ logId }) => logId));
@@ -240,15 +241,18 @@ export class Recovery {
   }
 
   async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly told: Told } | Refusal> {
-    const { controller, nodeId, reachable } = this.#parts;
+    const { controller, nodeId, reachable, peerIds } = this.#parts;
     const recovery = this.#latest;
     const { state, reachesLeader: isLed } = controller;
     const told = new Map<number, Copies>([[nodeId, { recovery, copies: this.#copiesHere() }]]);
-    for (const other of state.nodes.keys()) {
+    // Without a leader the metadata here may be older than a survivor.
+    const peers = (peerIds?.() ?? []).filter((peer) => !state.removedNodes.has(peer));
+    const members = [...new Set([...state.nodes.keys(), ...peers])];
+    for (const other of members) {
       const copies = other !== nodeId && reachable(other) ? await this.#ask(other) : null;
       if (copies !== null) told.set(other, copies);
     }
-    const silent = new Set([...state.nodes.keys()].filter((member) => !told.has(member)));
+    const silent = new Set(members.filter((member) => !told.has(member)));
     const partitions: RecoveryRow[] = [];
     for (const name of state.names) {
       const { topicId, assignments } = state.topic(name)!;

@@ -271,7 +271,7 @@ export class PeerSide {
     if (!this.#senders.has(from) && this.#isUnknown(from))
       this.#host?.recollection?.onUnknown(from);
     this.#senders.add(from);
-    if (!this.#knowsNobody && !this.#hasForgotten(from)) return;
+    if (!this.#hasForgotten(from)) return;
     const knows = this.#knowsNobody ? "knows of no other node" : "does not know it";
     const detail =
       `Node ${from} is a member of this cluster, and this folder ${knows}. Did it come back from an older copy? ` +
@@ -292,18 +292,16 @@ export class PeerSide {
   }
 
   #hasForgotten(nodeId: number): boolean {
-    if (this.#owner === null || (this.#identity.recovery ?? 0) > 0) return false;
+    if (this.#owner === null) return false;
     const { nodes, removedNodes } = this.#owner.state();
     return !nodes.has(nodeId) && !removedNodes.has(nodeId) && this.#owner.decidesAlone();
   }
 
   get #knowsNobody(): boolean {
-    if (this.#first.length > 0 || this.#nodeId !== 1 || this.#owner === null) return false;
-    const { nodes, removedNodes } = this.#owner.state();
-    return nodes.size === 1 && removedNodes.size === 0 && (this.#identity.recovery ?? 0) === 0;
+    return this.#owner?.state().nodes.size === 1 && this.#owner.decidesAlone();
   }
 
-  /** Before clients are served. A first node that starts again and knows no other has nobody to ask whether its folder is
+  /** Before clients are served. A node that starts again and knows no other has nobody to ask whether its folder is
    *  current, so it gives members the time to call. Rejects with Fault policy_violation when one does. */
   async listenForMembers(): Promise<void> {
     if (this.leftBehind !== null) throw this.leftBehind;

@@ -60,8 +60,10 @@ export function orderObeyed(dir: string, order: RecoveryOrder): void {
   writeOrder(dir, { ...order, obeyed: true });
 }
 
-export function forgetOrder(dir: string): void {
-  for (const file of [noticeFile(dir), orderFile(dir)]) rmSync(file, { force: true });
+/** `later`: notices of later recoveries, which have taken the file over, and stay. */
+export function forgetOrder(dir: string, later: readonly RecoveryOrder[] = []): void {
+  if (later.length === 0) rmSync(noticeFile(dir), { force: true });
+  rmSync(orderFile(dir), { force: true });
   // An order that came back after a power cut would be carried out again.
   syncFolder(dir);
 }

@@ -2,14 +2,15 @@
 //
 //   halt --> expect: the notice is on the disk --> obey: the order is on the disk --> restart --> end: the order is forgotten
 //
-// Promise: a node that has a notice obeys it whenever another survivor calls, however long it was down or cut off. Until it
+// Promise: a node obeys when the running command tells it to, or when a survivor calls that has obeyed, however long it was down
+// or cut off. It never decides so by itself: the nodes that counted as lost may be back by then, and have taken writes. Until it
 // knows whether the recovery takes place it stays halted, over restarts too, and says so. A later notice is settled first,
 // and takes no earlier one away: its recovery may break off. One that breaks off before its notices costs haltMs.
 // Left to others: the files (recovering.ts), what an order does.
 
 import type { Controller } from "../cluster/controller.ts";
 import { endOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
-import type { Outcome, Survivor } from "../cluster/recovery.ts";
+import type { Survivor } from "../cluster/recovery.ts";
 import { Fault } from "../errors.ts";
 import { sleep, type Timer, type World } from "../world.ts";
 import type { Log } from "./logs.ts";
@@ -18,6 +19,12 @@ import { forgetOrder, readNotices, readOrder, writeNotices, writeOrder } from ".
 /** Outlasts the calls of a recovery, of which each may take five seconds. */
 const haltMs = 30_000;
 const againMs = 1_000;
+
+const stopping = new Fault("shutting_down", "Cannot recover: a survivor is stopping");
+const brokenOff = new Fault(
+  "policy_violation",
+  "Cannot recover: a survivor has gone on meanwhile, or another recovery is under way. If the cluster gets no leader, run the command again",
+);
 
 /** Its recovery may or may not take place. The release before names no survivors: its notice waits for a call. */
 const isInDoubt = ({ survivors }: RecoveryOrder): boolean => survivors !== undefined;
@@ -40,9 +47,12 @@ export class SurvivingNode implements Survivor {
   /** As on the disk, the latest first. */
   #notices: readonly RecoveryOrder[];
   #hasWarned = false;
-  /** The latest recovery of which this node has said that it has no notice. */
-  #denied = 0;
-  outcomeOf = (_notice: RecoveryOrder): Promise<Outcome> => Promise.resolve("unknown");
+  /** The latest recovery that it has heard of: it takes notices of later ones only. */
+  #latest: number;
+  /** The recovery whose order it would take. Not on the disk, so a restart withdraws too. */
+  #expected: number | null = null;
+  #obeyed: RecoveryOrder | null = null;
+  isCalledOff = (_notice: RecoveryOrder): Promise<boolean> => Promise.resolve(false);
   /** The folder may belong to the next start by now. */
   #closed = false;
 
@@ -50,6 +60,7 @@ export class SurvivingNode implements Survivor {
     this.#parts = parts;
     this.#order = readOrder(parts.dir);
     this.#notices = readNotices(parts.dir).filter(({ recovery }) => recovery > parts.recovery);
+    this.#latest = this.latestNotice;
     if (this.#inDoubt !== undefined) this.#haltFor(againMs);
   }
 
@@ -86,21 +97,18 @@ export class SurvivingNode implements Survivor {
   }
 
   expect(order: RecoveryOrder): void {
-    if (this.#closed) throw new Fault("shutting_down", "Cannot recover: a survivor is stopping");
-    if (!this.isHalted || order.recovery <= this.#denied)
-      throw new Fault(
-        "policy_violation",
-        "Cannot recover: a survivor has gone on meanwhile; run the command again",
-      );
-    if (order.recovery <= (this.#inDoubt?.recovery ?? 0))
-      throw new Fault("policy_violation", "Cannot recover: another recovery is under way");
+    if (this.#closed) throw stopping;
+    if (!this.isHalted || order.recovery <= this.#latest) throw brokenOff;
     this.#keep([order, ...this.#notices.filter(isInDoubt)]);
+    this.#latest = order.recovery;
+    this.#expected = order.recovery;
   }
 
-  hasNotice(recovery: number): boolean {
-    if (this.#notices.some((one) => one.recovery === recovery && isInDoubt(one))) return true;
-    this.#denied = Math.max(this.#denied, recovery);
-    return false;
+  withdraw(recovery: number): boolean {
+    if (this.#closed) throw stopping;
+    this.#latest = Math.max(this.#latest, recovery);
+    if (this.#expected === recovery) this.#expected = null;
+    return this.#notices.some((one) => one.recovery === recovery && isInDoubt(one));
   }
 
   #keep(notices: readonly RecoveryOrder[]): void {
@@ -120,13 +128,14 @@ export class SurvivingNode implements Survivor {
   }
 
   async #endHalt(): Promise<void> {
+    if (this.#closed) return;
     const [halt, notice] = [this.#halt, this.#inDoubt];
     try {
       if (notice !== undefined) {
-        const outcome = await this.outcomeOf(notice);
+        this.withdraw(notice.recovery);
+        const isOff = await this.isCalledOff(notice);
         if (this.#closed || this.#halt !== halt) return;
-        if (outcome === "unknown" || this.#inDoubt !== notice) return this.#stayHalted();
-        if (outcome === "takes place") return this.obey(notice);
+        if (!isOff || this.#inDoubt !== notice) return this.#stayHalted();
         this.#callOff((one) => one === notice);
         if (this.#inDoubt !== undefined) return this.#haltFor(againMs);
       }
@@ -154,17 +163,24 @@ export class SurvivingNode implements Survivor {
     if (this.#closed) return true;
     // It would not have obeyed with the notice of a later one.
     this.#callOff((one) => one.recovery > recovery && one.survivors?.includes(nodeId) === true);
-    this.obey(notice);
+    // Of two recoveries at once each would be obeyed by some.
+    const isOvertaken = (this.#inDoubt?.recovery ?? 0) > recovery;
+    if (!isOvertaken) this.#restartBy(notice);
     return true;
   }
 
-  /** The answer to who asked for it leaves before the restart. */
   obey(order: RecoveryOrder): void {
-    if (this.#closed) return;
-    // Of two recoveries at once each would be obeyed by some.
-    const isOvertaken = (this.#inDoubt?.recovery ?? 0) > order.recovery;
-    if (isOvertaken && order.othersStay !== true) return;
+    const isWhole = order.othersStay !== true;
+    if (isWhole && this.#obeyed?.recovery === order.recovery) return;
+    if (this.#closed) throw stopping;
+    if (isWhole && order.recovery !== this.#expected) throw brokenOff;
+    this.#restartBy(order);
+  }
+
+  /** The answer to who asked for it leaves before the restart. */
+  #restartBy(order: RecoveryOrder): void {
     writeOrder(this.#parts.dir, order);
+    this.#obeyed = order;
     // The order of this start must not be forgotten in the new one's place.
     this.#closed = true;
     this.#parts.restart(
@@ -177,7 +193,7 @@ export class SurvivingNode implements Survivor {
     while (this.#order !== null && !this.#closed)
       try {
         await endOrder(this.#order, controller);
-        if (!this.#closed) forgetOrder(this.#parts.dir);
+        if (!this.#closed) forgetOrder(this.#parts.dir, this.#notices);
         this.#order = null;
       } catch {
         await sleep(this.#parts.world, againMs);

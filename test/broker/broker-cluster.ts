@@ -83,8 +83,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       halt: () => undefined,
       expect: () => undefined,
       latestNotice: 0,
-      hasNotice: () => false,
-      outcomeOf: () => Promise.resolve("unknown" as const),
+      withdraw: () => false,
+      isCalledOff: () => Promise.resolve(false),
       obey: (given: RecoveryOrder) => void (this.order = given),
     };
     const broker = await createBroker({

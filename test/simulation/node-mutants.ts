@@ -128,8 +128,43 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "two recoveries run at once",
     file: "src/node/survivor.ts",
-    find: "isOvertaken && ",
-    replace: "false && ",
+    find: "isWhole && order.recovery !== this.#expected",
+    replace: "false",
+    test: recovery,
+  },
+  {
+    id: "a survivor takes an order from which it has withdrawn",
+    file: "src/node/survivor.ts",
+    find: "if (this.#expected === recovery) this.#expected = null;",
+    replace: "",
+    test: recovery,
+  },
+  {
+    id: "survivors finish a recovery whose command broke off",
+    file: "src/node/survivor.ts",
+    find: "this.#callOff((one) => one === notice);",
+    replace: "return this.#restartBy(notice);",
+    test: recovery,
+  },
+  {
+    id: "the end of a recovery deletes a later notice",
+    file: "src/node/recovering.ts",
+    find: "if (later.length === 0) ",
+    replace: "",
+    test: recovery,
+  },
+  {
+    id: "a recovery asks only the nodes of old metadata",
+    file: "src/cluster/recovery.ts",
+    find: ", ...peers])",
+    replace: "])",
+    test: recovery,
+  },
+  {
+    id: "a restored survivor leads beside members that joined later",
+    file: "src/node/peer-side.ts",
+    find: "if (this.#owner === null) return false;",
+    replace: "if (this.#owner === null || (this.#identity.recovery ?? 0) > 0) return false;",
     test: recovery,
   },
   {
@@ -147,7 +182,7 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
-    id: "a recovery takes place without all notices",
+    id: "survivors wait for a recovery of which one has no notice",
     file: "src/cluster/recovery.ts",
     find: "answers.includes(false) || ",
     replace: "",
@@ -156,8 +191,8 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "survivors stay halted beside a cluster that works",
     file: "src/cluster/recovery.ts",
-    find: " || controller.reachesLeader) return",
-    replace: ") return",
+    find: "(null) || controller.reachesLeader;",
+    replace: "(null);",
     test: recovery,
   },
   {

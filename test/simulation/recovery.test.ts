@@ -2,7 +2,11 @@
 
 import { expect, spyOn, test } from "bun:test";
 
+import { silentLog } from "../../src/node/logs.ts";
+import { writeOrder } from "../../src/node/recovering.ts";
 import { SurvivingNode } from "../../src/node/survivor.ts";
+import { Stream } from "../world/random.ts";
+import { ProcessWorld } from "../world/virtual-time.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger } from "./controller/ledger.ts";
 import type { Machine } from "./controller/machine.ts";
@@ -153,7 +157,7 @@ test.each(["go on running", "restart"])(
   60_000,
 );
 
-test("survivors that all have their notice finish a recovery whose orders never came", () => {
+test("survivors that all have their notice call off a recovery whose orders never came", () => {
   using site = new Site(1);
   const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
   site.await(write(2));
@@ -162,6 +166,9 @@ test("survivors that all have their notice finish a recovery whose orders never 
   void recover(1);
   site.run(2_000);
   node(1).start();
+  site.run(40_000);
+  expect(site.await(write(2))).toMatchObject({ offset: 1 });
+  expect(site.await(recover(1))).toMatchObject({ ok: true });
   site.run(15_000);
   expect(node(2).broker!.controller.reachesLeader).toBe(true);
   check();
@@ -356,4 +363,96 @@ test("a partition that is moved away from a first voter and back before its firs
   site.await(Promise.all([assign([3, 2], [1, 2]), assign([1, 2], [3, 1, 2])]));
   check();
   expect(site.await(write(1))).toHaveProperty("offset");
+}, 60_000);
+
+test("a command that broke off does not give up what the lost nodes acknowledge after their return", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 5, [3, 4, 5]);
+  lose([3, 4, 5]);
+  intercept(site, node(1), "recovery-order", () => (node(1).kill(), node(2).kill(), true));
+  void recover(1);
+  site.run(2_000);
+  for (const nodeId of [3, 4, 5]) node(nodeId).start();
+  site.run(8_000);
+  expect(site.await(write(3))).toHaveProperty("offset");
+  // The survivors meet each other first.
+  for (const nodeId of [3, 4, 5]) site.network.isolate(nodeId, [1, 2]);
+  for (const nodeId of [1, 2]) node(nodeId).start();
+  site.run(10_000);
+  check();
+}, 60_000);
+
+test("a recovery takes in a survivor that joined while the asked node was down", () => {
+  using site = new Site(1);
+  const { node, write, move, lose, recover, check } = formed(site, 4, [1]);
+  site.await(write(1));
+  lose([4]);
+  site.add();
+  site.run(4_000);
+  move([5]);
+  demand(site, "it has moved", () => node(1).broker!.controller.state.unsettled === 0);
+  lose([1, 2]);
+  node(4).start();
+  site.run(8_000);
+  expect(site.await(recover(4))).toMatchObject({ ok: true });
+  site.run(5_000);
+  check();
+}, 60_000);
+
+test.each(["removal", "a recovery"])(
+  "a node that was left alone by %s serves nobody from that folder once others have joined",
+  (cause) => {
+    using site = new Site(1);
+    const { node, lose, recover } = formed(site, 2, [2]);
+    const [first, second] = [node(1), node(2)];
+    if (cause === "a recovery") {
+      lose([1]);
+      site.await(recover(2));
+      site.run(8_000);
+    }
+    site.await(second.broker!.cluster.removeNode(1));
+    demand(site, "it is removed", () => second.broker!.controller.state.nodes.size === 1);
+    site.run(6_000);
+    first.kill();
+    site.machines = [second];
+    second.backUp();
+    const copy = second.copies.at(-1)!;
+    const later = [site.add(), site.add()];
+    site.run(5_000);
+    second.replaceFolder(copy);
+    // They call within the time that a node listens for them.
+    for (const { nodeId } of later) site.network.isolate(nodeId, [2]);
+    site.time.after(400, () => site.network.heal());
+    second.start();
+    expect(site.waitFor(() => second.broker !== null, 5_000)).toBe(false);
+    expect(second.failure?.message).toContain("older copy");
+  },
+  60_000,
+);
+
+test("the end of a recovery leaves the notice of a later one", () => {
+  using site = new Site(1);
+  const world = new ProcessWorld(site.time, new Stream(1, "survivor"));
+  const parts = { world, log: silentLog, dir: site.dir, recovery: 1, onResume() {}, restart() {} };
+  writeOrder(site.dir, { recovery: 1, alone: [], stay: null, othersStay: true });
+  const survivor = new SurvivingNode(parts);
+  survivor.halt();
+  survivor.expect({ recovery: 2, alone: [], stay: null, survivors: [1, 2] });
+  site.await(survivor.end(null as never).then(() => true));
+  const { isRecovering, isHalted } = new SurvivingNode(parts);
+  expect({ isRecovering, isHalted }).toEqual({ isRecovering: false, isHalted: true });
+});
+
+test("an order that comes after the survivors have called it off is not obeyed", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [2, 6]);
+  site.await(write(2));
+  lose([3, 4, 5]);
+  // The command waits five seconds for orders that never arrive, while node 2 restarts and asks.
+  intercept(site, node(1), "recovery-order", () => true);
+  site.time.after(200, () => (node(2).kill(), node(2).start()));
+  expect(site.await(recover(1))).toMatchObject({ ok: false });
+  site.run(35_000);
+  expect(site.await(write(2))).toMatchObject({ offset: 1 });
+  check();
 }, 60_000);

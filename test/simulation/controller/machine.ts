@@ -15,6 +15,7 @@ import { journalFolder, readIdentity } from "../../../src/node/data-folder.ts";
 import { writePeers } from "../../../src/node/known-peers.ts";
 import { MemoryMeeting } from "../../../src/node/memory-peers.ts";
 import { startNode, type NodeOptions, type RunningNode } from "../../../src/node/node.ts";
+import { readNotices, readOrder } from "../../../src/node/recovering.ts";
 import { SimulatedStore } from "../../journal/simulated-store.ts";
 import { Stream } from "../../world/random.ts";
 import { ProcessWorld } from "../../world/virtual-time.ts";
@@ -69,6 +70,17 @@ export class Machine {
   /** Recoveries of the cluster that its folder knows of. */
   get recovery(): number {
     return readIdentity(this.#dir)?.recovery ?? 0;
+  }
+
+  /** Of a recovery that is still to come. */
+  get hasNotice(): boolean {
+    return readNotices(this.#dir).some(
+      ({ recovery, survivors }) => recovery > this.recovery && survivors !== undefined,
+    );
+  }
+
+  get hasOrder(): boolean {
+    return readOrder(this.#dir) !== null;
   }
 
   start(lost: Fault | null = null): void {

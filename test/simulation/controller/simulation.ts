@@ -8,6 +8,7 @@
 import { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
 import { roundTripsOf } from "../distances.ts";
+import { breakRecovery } from "./broken-recovery.ts";
 import { Clients } from "./clients.ts";
 import { Ledger } from "./ledger.ts";
 import { impatience, upkeep } from "./upkeep.ts";
@@ -24,6 +25,7 @@ const episodes = { ...anywhere, cutRegion, burnRegion };
 /** Drawn only by name. */
 const named = {
   ...upkeep,
+  breakRecovery,
   changeRules: (scene: Scene, random: Stream) =>
     changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
 };
@@ -76,7 +78,7 @@ export function simulateController(options: ControllerOptions) {
       site.trace(`EPISODE ${name}`);
       scene.clients.pauseMs = 200;
       all[name](scene, random);
-      heal(scene, { mayRecover: destructive.includes(name) || name === "burnRegion" });
+      heal(scene, { mayRecover: [...destructive, "burnRegion", "breakRecovery"].includes(name) });
     }
   } finally {
     describe(site);
