@@ -6,7 +6,8 @@
 //
 // Promise: an append is sent again only when nothing can have come of its last try, or when the leader would notice (an
 // idempotency key, a producer's sequence); else its caller hears that its fate is unknown. A batch is held until its
-// answer. Appends of one partition are sent in the order of submit(); after a refusal they go again in that order.
+// answer. Appends of one partition are sent in the order of submit(); after a refusal they go again in that order, and
+// none goes to the next leader while the former one may still send earlier ones back (for drainMs at most).
 // Left to others: who leads (leader-finder.ts), what is decided there (partition).
 
 import { refuse, type Refusal } from "../errors.ts";
@@ -27,6 +28,8 @@ import type { SecondVoter } from "./second-voter.ts";
 const answerMs = 100;
 /** One that only this node may take waits so long for an election, ms. */
 const hereMs = 1_000;
+/** How long the line waits for the answers of a former leader, ms: more than any round trip, for one may never come. */
+const drainMs = 500;
 
 /** Bytes of all partitions' appends that wait here or are under way to other nodes. */
 export interface ForwardBudget {
@@ -65,10 +68,18 @@ interface Waiting {
   isCounted: boolean;
 }
 
+/** Appends that were sent to one node and have no answer yet. */
+interface Flight {
+  to: number;
+  count: number;
+  onEmpty: (() => void) | null;
+}
+
 export class OrderedAppends {
   readonly #parts: LineParts;
   /** By place. */
   #line: Waiting[] = [];
+  #flight: Flight = { to: 0, count: 0, onEmpty: null };
   #places = 0;
   #isPumping = false;
 
@@ -89,7 +100,8 @@ export class OrderedAppends {
       isCounted: false,
     };
     const leader = this.#line.length === 0 ? finder.now() : null;
-    if (leader !== null) this.#send(waiting, leader);
+    const { to, count } = this.#flight;
+    if (leader !== null && (leader === to || count === 0)) this.#send(waiting, leader);
     else this.#enqueue(waiting);
   }
 
@@ -97,10 +109,10 @@ export class OrderedAppends {
     const { nodeId, finder, world } = this.#parts;
     const { append } = waiting;
     const { here } = finder;
-    const settle = (outcome: AppendOutcome): void => this.#settled(waiting, to, outcome);
     if (to === nodeId) {
       // The replica here was dropped meanwhile.
       if (here === null) return this.#enqueue(waiting);
+      const settle = this.#depart(waiting, to);
       if (append.acks !== "all-regions") return here.submit(append, settle);
       return void appendInAllRegions(this.#parts, here, append).then(settle);
     }
@@ -108,7 +120,18 @@ export class OrderedAppends {
     if (!this.#count(waiting)) return this.#end(waiting, tooMuch());
     const left = waiting.giveUpAt + answerMs - world.monotonic();
     const asked = { to, logId: finder.logId, timeoutMs: Math.max(left, 1) };
-    void ask(this.#parts, asked, append).then(settle);
+    void ask(this.#parts, asked, append).then(this.#depart(waiting, to));
+  }
+
+  /** Counts the append as under way, until what it returns is called with the answer. */
+  #depart(waiting: Waiting, to: number): (outcome: AppendOutcome) => void {
+    const flight = this.#flight;
+    flight.to = to;
+    flight.count += 1;
+    return (outcome) => {
+      if (--flight.count === 0) flight.onEmpty?.();
+      this.#settled(waiting, to, outcome);
+    };
   }
 
   #settled(waiting: Waiting, from: number, outcome: AppendOutcome): void {
@@ -143,6 +166,7 @@ export class OrderedAppends {
     // A replica that refuses may be in the midst of its turn.
     await Promise.resolve();
     while (this.#line.length > 0) {
+      if (this.#flight.count > 0) await this.#drain();
       const giveUpAt = this.#line.reduce((first, one) => Math.min(first, one.giveUpAt), Infinity);
       const found = await finder.find(Math.max(0, giveUpAt - world.monotonic()));
       const line = this.#line;
@@ -151,6 +175,15 @@ export class OrderedAppends {
       else this.#sortOut(line, found);
     }
     this.#isPumping = false;
+  }
+
+  async #drain(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#parts.world.setTimer(drainMs, resolve);
+    this.#flight.onEmpty = resolve;
+    this.#flight = { to: 0, count: 0, onEmpty: null };
+    await promise;
+    timer.cancel();
   }
 
   /** There is no leader: who has waited long enough hears so. */

@@ -134,6 +134,20 @@ describe("appends to a leader elsewhere", () => {
     expect(bench.budget.bytes).toBe(0);
   });
 
+  test("do not pass one whose refusal is still on its way, nor wait long for it", async () => {
+    const bench = new Bench();
+    for (const value of ["<a>", "<b>", "<c>"]) void bench.append(value);
+    await bench.waiting();
+    bench.leader = 3;
+    bench.asked[0].answer(moved(3));
+    await bench.waiting(50);
+    void bench.append("<d>");
+    await bench.waiting(50);
+    bench.asked[0].answer(moved(3));
+    // The former leader never answers c.
+    expect(await bench.waiting()).toEqual(["2:c", "3:a", "3:b", "3:d"]);
+  });
+
   test("are not sent again when nobody knows what became of them", async () => {
     for (const code of ["node_unreachable", "not_leader_or_follower"] as const) {
       const bench = new Bench();
