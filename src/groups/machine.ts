@@ -11,6 +11,7 @@ import { ClassicGroup } from "./classic/classic-group.ts";
 import { joinClassicGroup, notMember } from "./classic/join-group.ts";
 import {
   awaitHeartbeat,
+  forgetIfEmpty,
   joinTimeIsUp,
   prepareRebalance,
   sessionIsOver,
@@ -199,7 +200,7 @@ function joinGroup(turn: Turn, request: RequestOf<"joinGroup">, ticket: Ticket):
   }
   turn.memory.classic.set(groupId, group);
   joinClassicGroup(turn, group, request, ticket);
-  if (group.members.size === 0 && group.expected.size === 0) turn.memory.classic.delete(groupId);
+  forgetIfEmpty(turn, group);
 }
 
 function syncGroup(turn: Turn, request: RequestOf<"syncGroup">, ticket: Ticket): void {

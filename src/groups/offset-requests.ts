@@ -33,8 +33,10 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
     const { topic, partitions } = ofTopic;
     const known = turn.topics.named(topic);
     const topicId = ofTopic.topicId === noUuid ? (known?.topicId ?? noUuid) : ofTopic.topicId;
+    // An offset of a former topic of that name would take the place of all that this one has.
+    const count = known?.topicId === topicId ? known.partitions : 0;
     const outcomes = partitions.map((committed) => {
-      const code = faultOf(turn, known?.partitions ?? 0, committed);
+      const code = faultOf(turn, count, committed);
       const one = { topic, topicId, committed };
       // Where a transaction has a say, the order of records decides.
       const mustWrite = transaction !== undefined || isPending(topic, committed.partition);

@@ -89,6 +89,7 @@ function isTransactional(record: GroupRecord): record is OffsetRecord {
   return record.type === "offsetCommit" && record.value !== null && record.value.producerId >= 0;
 }
 
+/** Also without those of a topic that was made anew since: their commit would take the new one's offsets away. */
 function without(
   pending: readonly OffsetRecord[],
   later: readonly OffsetRecord[],
@@ -96,7 +97,12 @@ function without(
 ): readonly OffsetRecord[] {
   const groups = new Set(later.map(({ key }) => key.group));
   const names = new Set(later.map(nameOf));
-  return pending.filter((record) => !groups.has(record.key.group) || !names.has(nameOf(record)));
+  const topicIds = new Map(later.map(({ key, value }) => [key.topic, value?.topicId]));
+  const isReplaced = (record: OffsetRecord): boolean => {
+    const { topicId } = record.value!;
+    return names.has(nameOf(record)) || (topicIds.get(record.key.topic) ?? topicId) !== topicId;
+  };
+  return pending.filter((record) => !groups.has(record.key.group) || !isReplaced(record));
 }
 
 function setPending(states: States<GroupState>, records: readonly OffsetRecord[]): void {

@@ -30,9 +30,11 @@ export async function askInPortions<K extends RequestKind>(
   const topics = wanted.map(({ topic, topicId }) => {
     return { topic, topicId, partitions: [] as unknown[] };
   });
+  let hasChanged = false;
   for (const { first, portion } of portionsOf(wanted)) {
     const answer = await ask({ ...request, topics: portion });
-    if (!answer.ok) return answer;
+    if (!answer.ok) return hasChanged ? { ...answer, sideEffects: "unknown" } : answer;
+    hasChanged = request.kind !== "fetchOffsets";
     const told = answer as unknown as { readonly topics: readonly OfTopic<unknown>[] };
     for (const [i, { partitions }] of told.topics.entries())
       for (const one of partitions) topics[first + i].partitions.push(one);

@@ -255,3 +255,10 @@ test("a group whose last member leaves is empty, and goes on counting", () => {
   expect(codeOf(club.commit({ 0: 1 }))).toBe("ok");
   expect(stable(club, "ben")["ben"].generation).toBe(3);
 });
+
+test("a group is gone when its only member leaves before it has joined with its id", () => {
+  const club = new Club();
+  expect(club.refused("joinGroup", { mustKnowId: true })).toBe("member_id_required");
+  club.now("leaveGroup", { members: [{ memberId: "new", instanceId: null, reason: null }] });
+  expect(club.now("listGroups").groups).toEqual([]);
+});

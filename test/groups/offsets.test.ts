@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 
 import { changedOffsets, offsetsOf, type OffsetChange } from "../../src/groups/group-offsets.ts";
+import { applyMarker } from "../../src/groups/pending-offsets.ts";
 import { noUuid } from "../../src/schema/field.ts";
 import { Club, idOf } from "./club.ts";
 
@@ -39,6 +40,20 @@ describe("committed offsets", () => {
     club.topics.set("orders", 4, idOf("orders again"));
     expect(club.offsets()).toEqual({});
     club.commit({ 1: 2 });
+    expect(club.offsets()).toEqual({ 1: 2 });
+  });
+
+  test("of a former topic do not take the new one's away, sent late or in a transaction", () => {
+    const club = new Club();
+    const producerId = 7;
+    club.commit({ 0: 7 }, { transaction: { producerId, producerEpoch: 0, version: 2, serial: 1 } });
+    club.topics.set("orders", 4, idOf("orders again"));
+    club.commit({ 1: 2 });
+    const partitions = [{ partition: 0, offset: 8, leaderEpoch: -1, metadata: "" }];
+    const topics = [{ topic: "orders", topicId: idOf("orders"), partitions }];
+    const [late] = club.now("commitOffsets", { topics }).topics[0].partitions;
+    expect(late.code).toBe("unknown_topic_or_partition");
+    applyMarker(club.trial.states, { producerId, type: "commit" });
     expect(club.offsets()).toEqual({ 1: 2 });
   });
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 
+import { refuse } from "../../src/errors.ts";
 import { offsetsState } from "../../src/groups/group-state.ts";
 import { groupMachine } from "../../src/groups/machine.ts";
 import { askInPortions } from "../../src/groups/portions.ts";
@@ -89,4 +90,15 @@ test("what one decision writes goes in batches that fit into an entry, and a res
   // Compared as a whole: a difference would print megabytes.
   expect(Bun.deepEquals(after, before)).toBe(true);
   expect(after?.topics.get("orders")?.metadata?.length).toBe(9_000);
+});
+
+test("a commit that is refused behind its first step does not say that nothing was written", async () => {
+  const answers = [
+    { ok: true, topics: [] },
+    refuse("not_leader_or_follower", "elsewhere"),
+  ] as const;
+  let step = 0;
+  const whole = commit("large", [offsetsOf("orders", 1_001, "")]);
+  const answer = await askInPortions(whole, () => Promise.resolve(answers[step++]));
+  expect(answer).toMatchObject({ code: "not_leader_or_follower", sideEffects: "unknown" });
 });

@@ -95,6 +95,13 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/broker.test.ts",
   },
   {
+    id: "transactions: offsets of a former topic take the new one's away",
+    file: "src/groups/pending-offsets.ts",
+    find: " || (topicIds.get(record.key.topic) ?? topicId) !== topicId",
+    replace: "",
+    test: "test/groups/offsets.test.ts",
+  },
+  {
     id: "transactions: coordinators sleep after a restart",
     file: "src/broker/transaction-markers.ts",
     find: "      this.#wakeAll();\n",

@@ -88,7 +88,15 @@ function becomeEmpty(turn: Turn, group: ClassicGroup): void {
   group.phase = "Empty";
   group.protocol = null;
   turn.write([group.record(turn.time)]);
-  if (group.expected.size === 0) turn.memory.classic.delete(group.groupId);
+  forgetIfEmpty(turn, group);
+}
+
+/** A group that stayed in memory without anybody would neither expire nor be deleted. */
+export function forgetIfEmpty(
+  turn: Turn,
+  { groupId, members, expected, phase }: ClassicGroup,
+): void {
+  if (phase === "Empty" && members.size + expected.size === 0) turn.memory.classic.delete(groupId);
 }
 
 /** The leader is one who has joined; false: nobody has, for static members may stay away. */
@@ -139,8 +147,7 @@ export function sessionIsOver(turn: Turn, group: ClassicGroup, memberId: string)
   const member = group.members.get(memberId);
   if (member === undefined) {
     if (group.expected.delete(memberId)) completeIfAllJoined(turn, group);
-    if (group.members.size === 0 && group.expected.size === 0 && group.phase === "Empty")
-      turn.memory.classic.delete(group.groupId);
+    forgetIfEmpty(turn, group);
     return;
   }
   // Its request is here: it lives. Its heartbeats begin when it is answered.

@@ -7,7 +7,7 @@ import type { RequestOf } from "../requests.ts";
 import type { Turn } from "../turn.ts";
 import { nothing, type ClassicGroup, type ClassicMember } from "./classic-group.ts";
 import { memberOf, notMember } from "./join-group.ts";
-import { awaitHeartbeat, completeIfAllJoined, drop, named, rebalance } from "./rebalance.ts";
+import { awaitHeartbeat, forgetIfEmpty, drop, named, rebalance } from "./rebalance.ts";
 
 /** The member in its generation, or why not. */
 export function classicSpeaker(
@@ -116,8 +116,8 @@ export function leaveClassicGroup(
   });
   turn.answer(ticket, { ok: true, members: outcomes });
   if (gone.length === 0) return;
-  if (group.phase === "PreparingRebalance") completeIfAllJoined(turn, group);
-  else if (group.phase !== "Empty") rebalance(turn, group, `${named(gone)} left`);
+  if (group.phase === "Empty") forgetIfEmpty(turn, group);
+  else rebalance(turn, group, `${named(gone)} left`);
 }
 
 /** An administrator names a static member by its instance alone. */

@@ -25,6 +25,7 @@ import {
 import type { GroupRecord } from "../record-types.ts";
 import { SharedMap } from "../shared-map.ts";
 import type { Turn } from "../turn.ts";
+import { tombstonesOf } from "./consumer-heartbeat.ts";
 import { joined } from "./reconciliation.ts";
 
 export const consumerProtocolType = "consumer";
@@ -170,13 +171,7 @@ export function removal(
 ): readonly GroupRecord[] {
   const key = { groupId };
   return [
-    ...Array.from(members.keys(), (memberId) => ({ groupId, memberId })).flatMap(
-      (ofMember): readonly GroupRecord[] => [
-        { type: "memberAssignment", key: ofMember, value: null },
-        { type: "memberTarget", key: ofMember, value: null },
-        { type: "consumerMember", key: ofMember, value: null },
-      ],
-    ),
+    ...[...members.keys()].flatMap((memberId) => tombstonesOf(groupId, memberId)),
     ...Array.from(patterns.keys(), (regularExpression): GroupRecord => {
       return { type: "resolvedPattern", key: { groupId, regularExpression }, value: null };
     }),

@@ -83,7 +83,7 @@ export function search(turn: Turn, groupId: string): void {
   if (under.isStale) searchSoon(turn, groupId);
 }
 
-export function patternsOf({ members }: ConsumerState): ReadonlySet<string> {
+function patternsOf({ members }: ConsumerState): ReadonlySet<string> {
   const patterns = new Set<string>();
   for (const { metadata } of members.values())
     if (metadata.subscribedTopicRegex) patterns.add(metadata.subscribedTopicRegex);
