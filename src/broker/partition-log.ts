@@ -310,18 +310,24 @@ export class PartitionLog {
     const { world } = this.#parts;
     const { finder } = this;
     const until = world.monotonic() + timeoutMs;
+    /** A try may have had its effect, whatever the later ones hear. */
+    let isInDoubt = false;
+    const refused = (refusal: Refusal): Refusal =>
+      isInDoubt ? { ...refusal, sideEffects: "unknown" } : refusal;
     for (;;) {
       const left = Math.max(1, until - world.monotonic());
       const leader = finder.now() ?? (await finder.find(left));
-      if (typeof leader !== "number") return leader;
+      if (typeof leader !== "number") return refused(leader);
       const answerMs = left + (verb.answerMs?.(question) ?? 0);
       const outcome = await this.#askAt(leader, verb, question, answerMs);
       // The replica here was dropped meanwhile.
       if (outcome === null) continue;
-      if (outcome.ok || !finder.hasMoved(leader, outcome)) return outcome;
+      if (outcome.ok) return outcome;
+      if (!finder.hasMoved(leader, outcome)) return refused(outcome);
       finder.moved(leader, leaderIn(outcome));
       if (outcome.sideEffects === "unknown" && !verb.repeatable(question)) return outcome;
-      if (world.monotonic() >= until) return outcome;
+      if (world.monotonic() >= until) return refused(outcome);
+      isInDoubt ||= outcome.sideEffects === "unknown" && !reads.has(verb);
     }
   }
 

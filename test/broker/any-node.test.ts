@@ -368,3 +368,17 @@ test("a controller that was just elected does not call itself; unexpected errors
   refusalOf("a bug");
   expect(reported).toEqual(["a bug"]);
 });
+
+test("a change whose answer was lost with its leader is not refused as if nothing had happened", async () => {
+  const cluster = await BrokerCluster.of(3);
+  await cluster.until(cluster.broker(2).topics.create({ name: "t", replicas: [[1]] }));
+  await cluster.until(cluster.append(2, "t", ["a"]));
+  cluster.network.clog(1, 2);
+  const setting = cluster.broker(2).records.setFence("t", 0, { token: "mine" });
+  await cluster.world.run(100);
+  expect(await cluster.until(cluster.broker(1).records.fence("t", 0))).toMatchObject({
+    token: "mine",
+  });
+  cluster.node(1).crash();
+  expect(await cluster.until(setting)).toMatchObject({ ok: false, sideEffects: "unknown" });
+}, 30_000);
