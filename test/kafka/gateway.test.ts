@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { startNode } from "../../src/node/node.ts";
+import { batchOf } from "../broker/batches.ts";
 import { WireClient } from "./wire-client.ts";
 
 const local = { host: "127.0.0.1", port: 0 };
@@ -32,6 +33,18 @@ test("a gateway shows one node, number 0 at the address in front, that leads eve
     const topics = [{ topic: "orders", partitions: [{ partition: 0, leaderEpoch: 1 }] }];
     const ends = await client.ask({ name: "OffsetForLeaderEpoch", version: 3, body: { topics } });
     expect(ends).toMatchObject({ topics: [{ partitions: [{ errorCode: 0, endOffset: 0 }] }] });
+    // librdkafka fetches in epoch 0 where it was told none.
+    const appends = [{ topic: "orders", partition: 0, batch: batchOf("elects it") }];
+    await node.broker.records.produce({ acks: "all", timeoutMs: 10_000, appends, trusted: false });
+    const wanted = { partition: 0, currentLeaderEpoch: 0, fetchOffset: 0, partitionMaxBytes: 99 };
+    const fetch = {
+      maxWaitMs: 0,
+      minBytes: 1,
+      topics: [{ topic: "orders", partitions: [wanted] }],
+    };
+    expect(await client.ask({ name: "Fetch", version: 11, body: fetch })).toMatchObject({
+      responses: [{ partitions: [{ errorCode: 0 }] }],
+    });
   } finally {
     await node.stop({ graceMs: 0 });
   }

@@ -233,7 +233,8 @@ async function read(
         partition: one.partition,
         offset: one.fetchOffset,
         maxBytes: one.partitionMaxBytes,
-        leaderEpoch: one.currentLeaderEpoch,
+        // Epochs begin at 1. librdkafka says 0 where it was told none, as at a gateway: fenced, it would ask for ever.
+        leaderEpoch: one.currentLeaderEpoch === 0 ? -1 : one.currentLeaderEpoch,
       };
     },
   );
