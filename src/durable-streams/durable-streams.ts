@@ -6,14 +6,15 @@
 //
 // Source: the Durable Streams Protocol (durable-streams/durable-streams on GitHub), as of June 2026.
 
+import type { LocalBroker } from "../broker/local-broker.ts";
 import { durableStreamsTopic } from "../cluster/topic-names.ts";
 import { Fault, granted } from "../errors.ts";
 import { Outbound } from "../outbound.ts";
-import { pause } from "../world.ts";
+import type { Security } from "../security/security.ts";
+import { pause, type World } from "../world.ts";
 import type { CatalogTable } from "./catalog-table.ts";
 import { Catalog } from "./catalog.ts";
 import { create, type Wish } from "./creation.ts";
-import type { DurableStreamsParts } from "./lazy-streams.ts";
 import { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
 import { Streams, type StreamParts } from "./streams.ts";
@@ -26,6 +27,15 @@ const roundMsMin = 20;
 /** No change of the catalog tells of a right that was given, or of a topic that another door deleted. */
 const roundMsMax = 10_000;
 const retryMs = 1_000;
+
+interface DurableStreamsParts {
+  readonly world: World;
+  readonly broker: LocalBroker;
+  readonly security: Security;
+  /** Hosts that webhooks may go to though they are not public. */
+  readonly allowPrivate: readonly string[];
+  readonly warn: (message: string, more: Record<string, unknown>) => void;
+}
 
 export class DurableStreams {
   readonly streams: Streams;

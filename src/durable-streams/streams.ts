@@ -11,7 +11,7 @@ import type { World } from "../world.ts";
 import type { Stream } from "./catalog-table.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Append } from "./head.ts";
-import { appendVerb } from "./lazy-streams.ts";
+import { appendVerb } from "./verb.ts";
 import type { Lifetimes } from "./lifetimes.ts";
 import { streamLimits } from "./limits.ts";
 import { topicOf } from "./names.ts";

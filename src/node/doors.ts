@@ -1,28 +1,23 @@
 // The last step of a start: the HTTP door and the Kafka door, each on its port.
 
 import type { Served } from "../../edge/serve.ts";
-import type { Instances } from "../../edge/server/compat/kafka-rest/instances.ts";
 import type { Door } from "../../edge/server/door.ts";
 import type { DoorTls } from "../../edge/server/joining.ts";
 import { registryPath } from "../../edge/server/registry/path.ts";
 import type { DoorLogLine } from "../../edge/server/services.ts";
 import { addressText } from "../address.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
-import { lazyDurableStreams } from "../durable-streams/lazy-streams.ts";
 import type { Jobs } from "../jobs/job.ts";
 import { schemasTopic } from "../registry/topic.ts";
-import { lazyS2 } from "../s2/lazy-s2.ts";
 import type { Security } from "../security/security.ts";
 import { doorConnectionsMax } from "../sockets/connections-max.ts";
 import { NodeJobs } from "./jobs.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { rememberPort } from "./known-kafka-port.ts";
+import { lazyParts } from "./lazy-parts.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { NodeMonitoring } from "./monitoring.ts";
 import type { Parts } from "./node.ts";
-import { lazyPush } from "./push.ts";
-import { lazyViews } from "./views.ts";
-import { LazyMirrors } from "../mirror/lazy-mirrors.ts";
 
 type DoorParts = Parts & { readonly security: Security };
 /** The HTTP door's port and the registry's, which stop together. `registry`: its URL. */
@@ -60,18 +55,15 @@ async function openDoor(
     import("../../edge/serve.ts"),
   ]);
   const { options, slabs, world, log, security } = parts;
-  const [views, push] = [lazyViews(parts, broker), lazyPush(parts, broker, () => door.codecs)];
   const { http, tls, proxies, hosts = [], corsOrigins = [], serve: serveHere = serve } = options;
   const advertised = options.peer?.advertiseHttp ?? null;
   const peer = options.peer?.advertisePeer ?? options.peer?.listen;
   const own = [http, peer ?? http].map(({ host }) => host.toLowerCase());
   const warn = (message: string, more: Record<string, unknown>) => log.write("warn", message, more);
-  const { secrets, allowPrivate = [] } = options.jobs ?? {};
+  const { secrets } = options.jobs ?? {};
   const site = { world, broker, security, secrets, warn };
-  const mirrors = new LazyMirrors(site);
-  const durableStreams = lazyDurableStreams({ world, broker, security, allowPrivate, warn });
-  const monitoring = new NodeMonitoring(parts, broker, { tls: told, push, security });
-  const s2 = lazyS2(world, broker);
+  const lazy = lazyParts(parts, { site, codecs: () => door.codecs });
+  const monitoring = new NodeMonitoring(parts, broker, { tls: told, push: lazy.push, security });
   const door: Door = createDoor({
     broker,
     slabs,
@@ -81,16 +73,16 @@ async function openDoor(
       corsOrigins,
       isExposed: !http.loopback,
       security,
-      mirrors: () => mirrors.open(),
+      mirrors: lazy.mirrors.open,
       backups: async (...asked) =>
         (await import("../backup/answers.ts")).backupAnswers(site)(...asked),
       jobs: () => jobs.open(),
-      views: views.open,
-      instances: lazyInstances(parts, broker),
+      views: lazy.views.open,
+      instances: lazy.instances.open,
       settings: options.settings,
-      s2: s2.open,
-      durableStreams: durableStreams.open,
-      push: push.open,
+      s2: lazy.s2.open,
+      durableStreams: lazy.durableStreams.open,
+      push: lazy.push.open,
       monitor: () => monitoring.open(),
       tracer: options.monitoring?.tracer,
       diagnostics: options.monitoring?.diagnostics,
@@ -112,22 +104,13 @@ async function openDoor(
     connectionsMax,
     onKafkaClient,
   });
-  for (const part of [mirrors, s2, durableStreams, push]) part.start();
+  for (const part of Object.values(lazy)) part.start();
   await monitoring.start(served.url);
   const stop: Served["stop"] = async (how) => {
-    for (const part of [mirrors, s2, durableStreams, views]) part.close();
-    await Promise.all([monitoring.close(), push.close(how.graceMs), served.stop(how)]);
+    const closing = Object.values(lazy).map((part) => part.close(how.graceMs));
+    await Promise.all([...closing, monitoring.close(), served.stop(how)]);
   };
   return { door, served: { ...served, stop } };
-}
-
-function lazyInstances({ world }: Parts, broker: LocalBroker): () => Promise<Instances> {
-  const load = async () => {
-    const loaded = await import("../../edge/server/compat/kafka-rest/instances.ts");
-    return new loaded.Instances(world, broker);
-  };
-  let instances: Promise<Instances> | undefined;
-  return () => (instances ??= load());
 }
 
 /** Kafka's protocol has no way to tell the client. It tries again and again, so the log says it once a minute. */

@@ -10,9 +10,10 @@ import type { NodeReport } from "../monitoring/alerts/alert-watch.ts";
 import type { Rule } from "../monitoring/alerts/rules.ts";
 import type { Diagnostics } from "../monitoring/diagnostics.ts";
 import type { Monitor, MonitorParts } from "../monitoring/monitor.ts";
-import type { Sample } from "../monitoring/samples.ts";
 import type { Tracer } from "../monitoring/tracer.ts";
+import type { Push } from "../push/push.ts";
 import type { Security } from "../security/security.ts";
+import type { Lazy } from "./lazy.ts";
 import type { Parts } from "./node.ts";
 
 export interface MonitoringOptions {
@@ -29,7 +30,7 @@ export interface MonitoringOptions {
 interface Watched {
   readonly tls: DoorTls | undefined;
   readonly security: Security;
-  readonly push: { samples(): Promise<readonly Sample[]> };
+  readonly push: Lazy<Push>;
 }
 
 /** Longer than a node takes for its samples. */
@@ -48,7 +49,7 @@ export class NodeMonitoring {
     this.#broker = broker;
     this.#sources = [
       () => certificateSamples(tls, parts.world.now()),
-      () => push.samples(),
+      async () => (await push.loading)?.samples() ?? [],
       // Every node knows it, and one tells it.
       () => (broker.controller.leads ? backupSamples(security) : []),
     ];

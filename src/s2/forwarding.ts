@@ -9,7 +9,7 @@ import { Fault } from "../errors.ts";
 import type { CallResult, IncomingCall } from "../transport/calls.ts";
 import type { Stream } from "./catalog.ts";
 import { S2Error, s2ErrorOf } from "./errors.ts";
-import { appendVerb } from "./lazy-s2.ts";
+import { appendVerb } from "./verb.ts";
 import { topicOf } from "./names.ts";
 import type { AppendAck } from "./records.ts";
 import type { Append } from "./sequencing.ts";
