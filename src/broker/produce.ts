@@ -46,6 +46,9 @@ export interface ProducingParts {
   readonly schemas: Schemas;
 }
 
+/** The batch as it is to be stored; the value itself unless that takes long. */
+type Prepared = Slice | Refusal | Promise<Slice | Refusal>;
+
 /** A compressed batch takes up to a millisecond. */
 const lateChecksPerTurn = 16;
 
@@ -111,12 +114,15 @@ export class Producing {
   #appendOne(pending: PendingProduce, at: number): void {
     const { request } = pending;
     const append = request.appends[at];
+    const topic = this.#parts.topics.byName(append.topic);
+    const isOther = append.topicId !== undefined && append.topicId !== topic?.state.topicId;
+    pending.topics[at] = isOther ? null : topic;
     const sender = request.sender ?? request;
     const ahead = this.#lines.size === 0 ? undefined : this.#lines.get(sender);
     const checked =
       ahead === undefined
-        ? this.#prepare(request, append)
-        : ahead.then(() => this.#pause()).then(() => this.#prepare(request, append));
+        ? this.#prepare(pending, at)
+        : ahead.then(() => this.#pause()).then(() => this.#prepare(pending, at));
     if (!(checked instanceof Promise)) return this.#submit(pending, at, checked);
     // Its request may be over before.
     append.batch.retain();
@@ -140,13 +146,12 @@ export class Producing {
   #submit(pending: PendingProduce, at: number, batch: Slice | Refusal): void {
     const { request, verified } = pending;
     const { acks, idempotency, timeoutMs, where, transaction } = request;
-    const { topic: name, topicId, partition, conditions } = request.appends[at];
+    const { topic: name, partition, conditions } = request.appends[at];
     const answer = (outcome: AppendOutcome): void => pending.settle(at, outcome);
     if ("ok" in batch) return answer(batch);
     if (this.#parts.shutdown.isOver) return answer(stopping());
-    const topic = this.#parts.topics.byName(name);
-    if (topic === null || (topicId !== undefined && topicId !== topic.state.topicId))
-      return answer(unknownTopic(name));
+    const topic = pending.topics[at];
+    if (topic === null || topic.deleted) return answer(unknownTopic(name));
     const mirrored = refuseMirrored(topic.state, "write to");
     if (mirrored !== null) return answer(mirrored);
     const log = topic.log(partition);
@@ -172,26 +177,22 @@ export class Producing {
     );
   }
 
-  #prepare(
-    request: ProduceRequest,
-    append: PartitionAppend,
-  ): Slice | Refusal | Promise<Slice | Refusal> {
-    const checked = this.#check(request, append);
+  #prepare({ request, topics }: PendingProduce, at: number): Prepared {
+    const append = request.appends[at];
+    const topic = topics[at];
+    if (topic === null) return unknownTopic(append.topic);
+    const checked = this.#check(request, append, topic);
     if (!request.trusted || append.batch.bytes.length < crossing.bytesMin) return checked;
     return checked instanceof Promise
-      ? checked.then((late) => this.#forCrossing(late, append))
-      : this.#forCrossing(checked, append);
+      ? checked.then((late) => this.#forCrossing(late, topic, append.partition))
+      : this.#forCrossing(checked, topic, append.partition);
   }
 
   /** Compressed once for all links, disks and readers, unless compression.type decides. With gzip, because nobody chose a
    *  codec and it is the only one that every Kafka client reads without a plug-in. */
-  #forCrossing(
-    batch: Slice | Refusal,
-    { topic: name, partition }: PartitionAppend,
-  ): Slice | Refusal | Promise<Slice> {
-    const { topics, regions, large } = this.#parts;
-    const topic = topics.byName(name);
-    if ("ok" in batch || topic?.settings.codec !== null || topic.isInternal) return batch;
+  #forCrossing(batch: Slice | Refusal, topic: Topic, partition: number): Prepared {
+    const { regions, large } = this.#parts;
+    if ("ok" in batch || topic.settings.codec !== null || topic.isInternal) return batch;
     if (!regions.isSpread(topic.logId(partition)) || !isPlain(batch.bytes)) return batch;
     const smaller = (made: Slice | Refusal): Slice =>
       "ok" in made || made.bytes.length > crossing.shareMax * batch.bytes.length ? batch : made;
@@ -199,13 +200,12 @@ export class Producing {
     return made instanceof Promise ? made.then(smaller) : smaller(made);
   }
 
-  /** The batch as it is to be stored. A trusted one is walked only when a bound is in doubt. */
+  /** A trusted batch is walked only when a bound is in doubt. */
   #check(
     { trusted, internal }: ProduceRequest,
     { topic: name, partition, batch }: PartitionAppend,
-  ): Slice | Refusal | Promise<Slice | Refusal> {
-    const topic = this.#parts.topics.byName(name);
-    if (topic === null) return unknownTopic(name);
+    topic: Topic,
+  ): Prepared {
     if (topic.isInternal && internal !== true) return ownRecords(name);
     if (
       name === schemasTopic &&
@@ -223,7 +223,7 @@ export class Producing {
   }
 
   /** In the codec that the topic's compression.type names. It may have grown. */
-  #recoded(batch: Slice, { settings }: Topic): Slice | Refusal | Promise<Slice | Refusal> {
+  #recoded(batch: Slice, { settings }: Topic): Prepared {
     const { codec, maxMessageBytes } = settings;
     if (codec === null) return batch;
     const bounded = (made: Slice | Refusal): Slice | Refusal =>
@@ -233,11 +233,7 @@ export class Producing {
   }
 
   /** Corrects a wrong max timestamp in place, as Kafka does. */
-  #judge(
-    batch: Slice,
-    valid: ValidBatch | Refusal,
-    topic: Topic,
-  ): Slice | Refusal | Promise<Slice | Refusal> {
+  #judge(batch: Slice, valid: ValidBatch | Refusal, topic: Topic): Prepared {
     if (!valid.ok) return valid;
     if (valid.maxTimestamp !== valid.header.maxTimestamp)
       stampMaxTimestamp(batch.bytes, 0, valid.maxTimestamp);
@@ -250,14 +246,15 @@ export class Producing {
   #produced(pending: PendingProduce, began: number): Produced[] {
     this.durations.add(this.#parts.world.monotonic() - began);
     const { appends, timeoutMs } = pending.request;
-    return appends.map((append, at) =>
-      this.#count(append, pending.outcomes[at] ?? timedOut(timeoutMs)),
-    );
+    return appends.map((append, at) => {
+      const outcome = pending.outcomes[at] ?? timedOut(timeoutMs);
+      pending.topics[at]?.traffic.appended(outcome, append.batch.bytes.length);
+      return this.#count(append, outcome);
+    });
   }
 
   /** Named one by one: a spread of the outcome costs four times as much. */
-  #count({ topic, partition, batch }: PartitionAppend, outcome: AppendOutcome): Produced {
-    this.#parts.topics.byName(topic)?.traffic.appended(outcome, batch.bytes.length);
+  #count({ partition, batch }: PartitionAppend, outcome: AppendOutcome): Produced {
     if (!outcome.ok) {
       this.counters.refused += 1;
       return { ...outcome, partition };
@@ -283,6 +280,8 @@ export class Producing {
 /** The appends of one request until all have settled or its time is over. */
 class PendingProduce implements Expiring {
   readonly request: ProduceRequest;
+  /** Of each append, looked up once: it is checked against the topic that it is written to. null: there is none. */
+  readonly topics: (Topic | null)[] = [];
   /** Each in its place, once it has settled. */
   readonly outcomes: (AppendOutcome | undefined)[] = [];
   /** Appends that have not settled. */

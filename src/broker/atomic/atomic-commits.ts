@@ -60,7 +60,7 @@ export class AtomicCommits implements AtomicVerbs {
     const batch = this.#needs.slabs.allocate(batchBytes(records));
     buildBatch(batch.bytes, records);
     const [outcome] = await this.#needs.broker.records.produce({
-      appends: [{ topic, partition, batch, conditions }],
+      appends: [{ topic, topicId, partition, batch, conditions }],
       acks: "all",
       timeoutMs,
       trusted: true,

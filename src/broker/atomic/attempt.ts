@@ -12,7 +12,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Producer } from "../transactions.ts";
-import { unknownPartition, unknownTopic } from "../unknown-names.ts";
+import { unknownPartition } from "../unknown-names.ts";
 import { codes, refuse, type Code, type Refusal } from "../../errors.ts";
 import { batchBytes, buildBatch } from "../../records/batch-builder.ts";
 import { sleep, type World } from "../../world.ts";
@@ -103,13 +103,12 @@ export class Attempt {
     const producer = { id: open.producerId, epoch: open.producerEpoch, baseSequence: 0 };
     const written: WrittenBatch[] = [];
     for (const records of part.batches) {
-      // A new topic of the same name would get no marker.
-      if (broker.topics.withId(topicId) === null) return unknownTopic(topic);
       const batch = slabs.allocate(batchBytes(records));
       buildBatch(batch.bytes, records, { producer, transactional: true });
       const conditions = written.length === 0 ? part.conditions : undefined;
       const [outcome] = await broker.records.produce({
-        appends: [{ topic, partition, batch, conditions }],
+        // By id: a new topic of the same name would get no marker.
+        appends: [{ topic, topicId, partition, batch, conditions }],
         acks: "all",
         timeoutMs: Math.min(this.#plan.timeoutMs, transactionMs),
         trusted: true,
