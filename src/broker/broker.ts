@@ -273,7 +273,7 @@ export interface PartitionLeadership {
   readonly partition: number;
   /** Node id, or null while none is known. */
   readonly leader: number | null;
-  /** 0: unknown. */
+  /** -1: unknown, or not to be compared with what a client remembers. */
   readonly leaderEpoch: number;
   /** Node ids, the preferred leader first. */
   readonly replicas: readonly number[];
@@ -380,6 +380,17 @@ export interface CheckOnly {
   readonly validateOnly?: boolean;
 }
 
+export interface TopicListQuery {
+  readonly prefix: string;
+  /** In lower case: a part of the name, in any case. */
+  readonly contains?: string | undefined;
+  readonly after: string;
+  readonly limit: number;
+  readonly internal: boolean;
+  /** Left out: every topic. */
+  readonly shows?: (topic: string) => boolean;
+}
+
 /** The verbs about topics. */
 export interface TopicVerbs {
   /** Creates. Refuses: invalid_topic_exception, topic_already_exists, invalid_partitions, invalid_replication_factor,
@@ -390,6 +401,7 @@ export interface TopicVerbs {
   alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
+    options?: CheckOnly,
   ): Promise<TopicDescription | Refusal>;
   /** Raises the number of partitions to `total`; fewer is invalid_partitions. `replicas`: of the new ones. */
   addPartitions(
@@ -404,19 +416,10 @@ export interface TopicVerbs {
   describePartitions(
     name: string,
   ): readonly PartitionDescription[] | Refusal | Promise<readonly PartitionDescription[] | Refusal>;
-  /** Who leads each partition, by this node's own knowledge: nobody is asked and nothing is woken. */
+  /** Who leads each partition, by this node's own knowledge: nobody is waited for and nothing is woken. */
   leaders(name: string): readonly PartitionLeadership[] | Refusal;
   /** Names in code point order. */
-  list(query: {
-    readonly prefix: string;
-    /** In lower case: a part of the name, in any case. */
-    readonly contains?: string | undefined;
-    readonly after: string;
-    readonly limit: number;
-    readonly internal: boolean;
-    /** Left out: every topic. */
-    readonly shows?: (topic: string) => boolean;
-  }): {
+  list(query: TopicListQuery): {
     readonly items: readonly TopicDescription[];
     readonly next: string | null;
   };

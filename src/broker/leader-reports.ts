@@ -17,6 +17,8 @@ export type PartitionReports = ReadonlyMap<string, PartitionReport>;
 export interface ReportParts {
   readonly nodeId: number;
   readonly assignments: Assignments;
+  /** Whether packets reach another node now. */
+  readonly reachable: (nodeId: number) => boolean;
   readonly logs: { readonly peers: PeerCalls; leaderOf(logId: string): number | null };
 }
 
@@ -67,8 +69,9 @@ function pages(
   );
 }
 
-/** The known leader, else the first other node of the assignment, which may know. */
-function believed({ assignments, nodeId, logs }: ReportParts, logId: string): number | null {
-  const other = assignments.of(logId).find((one) => one.nodeId !== nodeId);
-  return logs.leaderOf(logId) ?? other?.nodeId ?? null;
+/** The known leader, else another replica, which may know: the leader may be down, or have left the partition. */
+function believed({ assignments, logs, reachable }: ReportParts, logId: string): number | null {
+  const others = assignments.of(logId).flatMap(({ nodeId }) => (reachable(nodeId) ? nodeId : []));
+  const leader = logs.leaderOf(logId);
+  return others.find((nodeId) => nodeId === leader) ?? others.at(0) ?? leader;
 }

@@ -123,6 +123,22 @@ export class PartitionLogs {
     return assignments.isAlone ? nodeId : null;
   }
 
+  /** This node hears by itself who leads the log. */
+  isFollowed(logId: string): boolean {
+    return this.#parts.assignments.isAlone || this.#parts.partitions.opened(logId) !== null;
+  }
+
+  /** Corrects leaderOf() by what the leaders tell. Wakes no idle log. */
+  async learnLeaders(logIds: readonly string[]): Promise<void> {
+    if (this.#shutdown.isOver) return;
+    for (const [logId, { leader }] of await this.reports(logIds)) {
+      const [preferred] = this.#parts.assignments.of(logId);
+      const believed = this.leaderOf(logId) ?? preferred?.nodeId;
+      if (preferred !== undefined && believed !== leader)
+        this.log(logId).finder.moved(believed, leader);
+    }
+  }
+
   /** Of those that the journal holds. */
   logIds(): readonly string[] {
     return [...this.#parts.partitions.logIds()];

@@ -11,17 +11,7 @@ import { defaultFactorMax, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
-import {
-  auditTopic,
-  collisionKey,
-  durableStreamsTopic,
-  instancesTopic,
-  isInternalTopic,
-  jobsTopic,
-  subscriptionsTopic,
-  s2Topic,
-  topicNameFault,
-} from "../cluster/topic-names.ts";
+import { collisionKey, isInternalTopic, topicNameFault } from "../cluster/topic-names.ts";
 import {
   changeConfigs,
   checkConfigNames,
@@ -36,6 +26,7 @@ import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 import type { World } from "../world.ts";
 import type { CheckOnly, NewTopic, ReplicaPlaces, TopicDescription, TopicView } from "./broker.ts";
+import { shapeOf } from "./internal-shapes.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import type { Sessions } from "./sessions.ts";
@@ -113,7 +104,7 @@ export class TopicAdmin {
   async alterConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
-    by: ByMirror = {},
+    { validateOnly = false, ...by }: CheckOnly & ByMirror = {},
   ): Promise<TopicDescription | Refusal> {
     const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
@@ -128,6 +119,8 @@ export class TopicAdmin {
       this.#checkTier(name, after) ??
       rulesRefusal(this.#layout(after), { target: name, factor, names });
     if (unfit !== null) return unfit;
+    const { topics } = this.#parts;
+    if (validateOnly) return topic.describe(topics.describeConfigs(after));
     return await this.#change(topic, {
       kind: "alterConfigs",
       topicId,
@@ -205,17 +198,7 @@ export class TopicAdmin {
   }
 
   async #makeInternal(name: string): Promise<Topic | Refusal> {
-    const created = await this.#submitNew({
-      name,
-      ...({
-        [auditTopic]: auditShape,
-        [durableStreamsTopic]: durableStreamsShape,
-        [jobsTopic]: jobsShape,
-        [subscriptionsTopic]: jobsShape,
-        [instancesTopic]: jobsShape,
-        [s2Topic]: jobsShape,
-      }[name] ?? internalShape),
-    });
+    const created = await this.#submitNew({ name, factor: null, ...shapeOf(name) });
     if (!("ok" in created) || !isOvertaken(created)) return created;
     return this.#parts.topics.byName(name) ?? unknownTopic(name);
   }
@@ -409,33 +392,6 @@ export class TopicAdmin {
     return place(state, { ...wish, tripMs: (from, to) => host.tripBetween(from, to) });
   }
 }
-
-/** Kafka's own: by the number of partitions its tools find a group's. */
-const internalShape = { partitions: 50, factor: null, configs: { "cleanup.policy": "compact" } };
-
-const jobsShape = {
-  partitions: 1,
-  factor: null,
-  configs: { "cleanup.policy": "compact", "max.message.bytes": "1048588" },
-};
-
-/** One batch holds a subscription's cursors in all streams. */
-const durableStreamsShape = {
-  ...jobsShape,
-  configs: { ...jobsShape.configs, "max.message.bytes": "8388608" },
-};
-
-/** Kept for 90 days whatever its size, so that no flood pushes events out. No default of the node changes that. */
-const auditShape = {
-  partitions: 1,
-  factor: null,
-  configs: {
-    "cleanup.policy": "delete",
-    "retention.ms": String(90 * 24 * 3_600_000),
-    "retention.bytes": "-1",
-    "max.message.bytes": "1048588",
-  },
-};
 
 /** `topicId` left out: a new one. */
 type CopyWithId = NewCopy & { readonly topicId?: string };

@@ -15,11 +15,10 @@ import {
 } from "../cluster/topic-settings.ts";
 import type {
   PartitionDescription,
-  PartitionLeadership,
   TopicDescription,
+  TopicListQuery,
   TopicView,
 } from "./broker.ts";
-import { readersOf } from "../cluster/topic-state.ts";
 import type { PartitionBounds } from "../partition/append.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
@@ -193,17 +192,6 @@ export class Topic {
       : this.#described(reports);
   }
 
-  /** What this node knows by itself. */
-  leaders(): readonly PartitionLeadership[] {
-    return this.#state.assignments.map((replicas, partition) => ({
-      partition,
-      leader: this.leaderOf(partition),
-      leaderEpoch: this.bounds(partition).leaderEpoch,
-      replicas: replicas.map(({ nodeId }) => nodeId),
-      readers: readersOf(this.#state, partition).map(({ nodeId }) => nodeId),
-    }));
-  }
-
   /** Of a partition whose leader did not tell: what this node knows. */
   #described(reports: PartitionReports): readonly PartitionDescription[] {
     return this.#state.assignments.map((replicas, partition) => {
@@ -255,17 +243,6 @@ async function withAsleep(
 
 function inSyncNodes({ members }: PartitionReport): readonly number[] {
   return members.filter(({ inSync }) => inSync).map(({ nodeId }) => nodeId);
-}
-
-export interface TopicListQuery {
-  readonly prefix: string;
-  /** In lower case: a part of the name, in any case. */
-  readonly contains?: string | undefined;
-  readonly after: string;
-  readonly limit: number;
-  readonly internal: boolean;
-  /** Left out: every topic. */
-  readonly shows?: (topic: string) => boolean;
 }
 
 export class Topics {

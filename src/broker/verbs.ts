@@ -11,15 +11,19 @@ import { maintenanceVerbs } from "./maintenance.ts";
 import { stopping } from "./shutdown.ts";
 import { Reassignments } from "./reassignments.ts";
 import { replicaCounts } from "./replica-counts.ts";
+import { KnownLeaders } from "./known-leaders.ts";
 import type { BrokerParts } from "./local-broker.ts";
 import { unknownTopic } from "./unknown-names.ts";
 import { newProducerId } from "./producer-ids.ts";
 
-export function topicVerbs({ topics, admin, shutdown, controller }: BrokerParts): TopicVerbs {
+export function topicVerbs(parts: BrokerParts): TopicVerbs {
+  const { topics, admin, shutdown, controller } = parts;
+  const leaders = new KnownLeaders(parts);
   return {
     create: (topic, how) => shutdown.whileOpen(() => admin.create(topic, how)),
     delete: (name) => shutdown.whileOpen(() => admin.delete(name)),
-    alterConfigs: (name, changes) => shutdown.whileOpen(() => admin.alterConfigs(name, changes)),
+    alterConfigs: (name, changes, how) =>
+      shutdown.whileOpen(() => admin.alterConfigs(name, changes, how)),
     addPartitions: (name, total, how) =>
       shutdown.whileOpen(() => admin.addPartitions(name, total, how)),
     describe(name) {
@@ -27,7 +31,10 @@ export function topicVerbs({ topics, admin, shutdown, controller }: BrokerParts)
       return topic === null ? unknownTopic(name) : topics.describe(topic);
     },
     describePartitions: (name) => topics.byName(name)?.describePartitions() ?? unknownTopic(name),
-    leaders: (name) => topics.byName(name)?.leaders() ?? unknownTopic(name),
+    leaders(name) {
+      const topic = topics.byName(name);
+      return topic === null ? unknownTopic(name) : leaders.of(topic);
+    },
     list: (query) => topics.list(query),
     named: (name) => topics.byName(name)?.view ?? null,
     withId: (topicId) => topics.byId(topicId)?.view ?? null,

@@ -3,7 +3,6 @@
 import { theCluster } from "../authorize.ts";
 import type { ConfigEntry, TopicDescription } from "../broker/broker.ts";
 import { topicConfigByName } from "../cluster/topic-configs.ts";
-import { checkConfigNames, checkTopicConfigs } from "../cluster/topic-settings.ts";
 import type { Refusal } from "../errors.ts";
 import type { Call } from "./api.ts";
 import { controllerErrorCode, errorCodes } from "./errors.ts";
@@ -121,21 +120,7 @@ export async function alterTopicConfigs(
   }
   if (!call.may("alter_configs", { type: "topic", name }))
     return { errorCode: errorCodes.topicAuthorizationFailed };
-  const { topics } = call.services.broker;
-  const changed = validateOnly
-    ? check(name, changes, topics.describe(name))
-    : await topics.alterConfigs(name, changes);
-  if (changed === null || !("ok" in changed)) return { errorCode: 0 };
+  const changed = await call.services.broker.topics.alterConfigs(name, changes, { validateOnly });
+  if (!("ok" in changed)) return { errorCode: 0 };
   return { errorCode: controllerErrorCode(changed), errorMessage: changed.detail };
-}
-
-function check(name: string, changes: Changes, topic: TopicDescription | Refusal): Refusal | null {
-  if ("ok" in topic) return topic;
-  const unknown = checkConfigNames(name, Object.keys(changes));
-  if (unknown !== null) return unknown;
-  const values = Object.entries(changes).filter(
-    (entry): entry is [string, string] => entry[1] !== null,
-  );
-  const checked = checkTopicConfigs(name, Object.fromEntries(values));
-  return checked.ok ? null : checked;
 }

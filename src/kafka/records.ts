@@ -79,14 +79,6 @@ export class Records {
   producers(topic: string, partition: number) {
     return this.#records.producers(topic, partition, this.#where);
   }
-
-  deleteRecords(topic: string, partition: number, before: number) {
-    return this.#records.deleteRecords(topic, partition, before);
-  }
-
-  initProducerId() {
-    return this.#records.initProducerId();
-  }
 }
 
 export class Groups {

@@ -26,3 +26,20 @@ test("validateOnly refuses partitions beyond the cluster's limit, as the real re
     await ask("CreatePartitions", { name: "a", count: 10_000, assignments: null }),
   ).toMatchObject({ results: [{ errorCode: 37 }] });
 });
+
+test("validateOnly refuses a config that this node cannot serve, and changes nothing", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("a");
+  await using client = await WireClient.connect(broker.kafka);
+  const check = (name: string, value: string) => {
+    const configs = [{ name, value, configOperation: 0 }];
+    const resources = [{ resourceType: 2, resourceName: "a", configs }];
+    const body = { resources, validateOnly: true };
+    return client.ask({ name: "IncrementalAlterConfigs", version: 1, body });
+  };
+  expect(await check("remote.storage.enable", "true")).toMatchObject({
+    responses: [{ errorCode: 40 }],
+  });
+  expect(await check("retention.ms", "123456")).toMatchObject({ responses: [{ errorCode: 0 }] });
+  expect(await (await broker.fetch("/v1/topics/a")).text()).not.toContain("123456");
+}, 30_000);

@@ -29,14 +29,14 @@ export const initProducerId = api({
   },
   handle: async (request, call) => {
     const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request;
-    const { broker, records, security, where } = call.services;
+    const { broker, security, where } = call.services;
     if (transactionalId === null) {
       if (
         !call.allows("idempotent_write", theCluster) &&
         !security.authorizeAny(call.caller, "write", "topic")
       )
         return refused(errorCodes.clusterAuthorizationFailed);
-      const made = await records.initProducerId();
+      const made = await broker.records.initProducerId();
       if (!made.ok) return refused(errorCode(made));
       return { errorCode: 0, producerId: made.producerId, producerEpoch: made.epoch };
     }

@@ -1,0 +1,46 @@
+// Partitions and configs of the topics that the node makes itself.
+
+import {
+  auditTopic,
+  durableStreamsTopic,
+  instancesTopic,
+  jobsTopic,
+  s2Topic,
+  subscriptionsTopic,
+} from "../cluster/topic-names.ts";
+import type { ConfigValues } from "../cluster/topic-settings.ts";
+
+interface Shape {
+  readonly partitions: number;
+  readonly configs: ConfigValues;
+}
+
+/** Kafka's own: by the number of partitions its tools find a group's. */
+const coordinated: Shape = { partitions: 50, configs: { "cleanup.policy": "compact" } };
+
+/** The newest value of each key, in one order: what a FoldedLog reads. */
+function table(messageBytesMax = 1_048_588): Shape {
+  const configs = { "cleanup.policy": "compact", "max.message.bytes": String(messageBytesMax) };
+  return { partitions: 1, configs };
+}
+
+const shapes: Readonly<Record<string, Shape>> = {
+  [jobsTopic]: table(),
+  [subscriptionsTopic]: table(),
+  [instancesTopic]: table(),
+  [s2Topic]: table(),
+  // One batch holds a subscription's cursors in all streams.
+  [durableStreamsTopic]: table(8_388_608),
+  // Kept for 90 days whatever its size, so that no flood pushes events out. No default of the node changes that.
+  [auditTopic]: {
+    partitions: 1,
+    configs: {
+      "cleanup.policy": "delete",
+      "retention.ms": String(90 * 24 * 3_600_000),
+      "retention.bytes": "-1",
+      "max.message.bytes": "1048588",
+    },
+  },
+};
+
+export const shapeOf = (internalTopic: string): Shape => shapes[internalTopic] ?? coordinated;

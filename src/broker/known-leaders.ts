@@ -1,0 +1,86 @@
+// Who leads a topic's partitions, for clients that go to the leaders themselves.
+//
+// Promise: nobody is waited for and no idle log is woken. A node hears nothing of a log of which it has no open replica, so it
+// asks behind its answer: a client that was sent to the wrong node and asks again hears better. An epoch is told only where it
+// is known and helps. Left to others: leaders that are down or unknown (kafka/services.ts).
+
+import type { Change } from "../cluster/cluster-state.ts";
+import type { Controller } from "../cluster/controller.ts";
+import { readersOf } from "../cluster/topic-state.ts";
+import { sleep, type World } from "../world.ts";
+import type { PartitionLeadership } from "./broker.ts";
+import type { PartitionLogs } from "./partition-logs.ts";
+import type { Topic } from "./topics.ts";
+
+/** Between two rounds of questions, ms. */
+const pauseMs = 100;
+/** So long a topic with the name of a deleted one has no epochs: twice the time after which clients ask by themselves. librdkafka
+ *  ignores a leader whose epoch is below the former topic's, until it has heard of one without an epoch. */
+const reusedMs = 600_000;
+/** Beyond it the names that were deleted first are forgotten. */
+const namesMax = 10_000;
+
+interface KnownLeadersParts {
+  readonly world: World;
+  readonly controller: Controller;
+  readonly logs: PartitionLogs;
+}
+
+export class KnownLeaders {
+  readonly #parts: KnownLeadersParts;
+  /** By the name of a deleted topic: until when its successor has no epochs, monotonic ms. */
+  readonly #reusedUntil = new Map<string, number>();
+  /** Log ids for the next round. */
+  readonly #wanted = new Set<string>();
+  #isAsking = false;
+
+  constructor(parts: KnownLeadersParts) {
+    this.#parts = parts;
+    parts.controller.onChange((change) => this.#changed(change));
+  }
+
+  /** In order of partition. */
+  of(topic: Topic): readonly PartitionLeadership[] {
+    const { world, logs } = this.#parts;
+    const isReused = world.monotonic() < (this.#reusedUntil.get(topic.name) ?? 0);
+    return topic.state.assignments.map((replicas, partition) => {
+      const logId = topic.logId(partition);
+      const isFollowed = logs.isFollowed(logId);
+      if (!isFollowed) this.#askSoon(logId);
+      return {
+        partition,
+        leader: logs.leaderOf(logId),
+        leaderEpoch: isFollowed && !isReused ? logs.bounds(logId).leaderEpoch : -1,
+        replicas: replicas.map(({ nodeId }) => nodeId),
+        readers: readersOf(topic.state, partition).map(({ nodeId }) => nodeId),
+      };
+    });
+  }
+
+  #askSoon(logId: string): void {
+    this.#wanted.add(logId);
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    this.#parts.world.defer(() => void this.#ask());
+  }
+
+  async #ask(): Promise<void> {
+    while (this.#wanted.size > 0) {
+      const logIds = [...this.#wanted];
+      this.#wanted.clear();
+      await this.#parts.logs.learnLeaders(logIds);
+      await sleep(this.#parts.world, pauseMs);
+    }
+    this.#isAsking = false;
+  }
+
+  #changed(change: Change): void {
+    const names = this.#reusedUntil;
+    if (change.kind === "topicCreated" && names.has(change.topic.name))
+      names.set(change.topic.name, this.#parts.world.monotonic() + reusedMs);
+    if (change.kind !== "topicDeleted") return;
+    names.delete(change.topic.name);
+    names.set(change.topic.name, 0);
+    if (names.size > namesMax) names.delete(names.keys().next().value!);
+  }
+}
