@@ -68,13 +68,6 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/slow-links.test.ts",
   },
   {
-    id: "an append passes one that the former leader is about to refuse",
-    file: "src/broker/ordered-appends.ts",
-    find: "if (this.#flight.count > 0) await this.#drain();",
-    replace: "",
-    test: "test/broker/ordered-appends.test.ts",
-  },
-  {
     id: "a deletion of all records is repeated",
     file: "src/broker/partition-verbs.ts",
     find: "before >= 0",

@@ -105,6 +105,13 @@ export const upkeepMutants: readonly Mutant[] = [
     test: whole,
   },
   {
+    id: "upkeep: an append passes one that the former leader is about to refuse",
+    file: "src/broker/ordered-appends.ts",
+    find: "if (this.#flight.count > 0) await this.#drain();",
+    replace: "",
+    test: "test/broker/ordered-appends.test.ts",
+  },
+  {
     id: "upkeep: a session is read at a replica that a move has just created",
     file: "src/broker/partition-log.ts",
     find: "Math.max(this.#shownEnd, offset)",
