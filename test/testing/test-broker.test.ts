@@ -1,10 +1,11 @@
 // rivulet/test as its users meet it.
 
 import { describe, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startBroker } from "../../src/testing/index.ts";
+import { ownTmpdir } from "./own-tmpdir.ts";
 
 for (const storage of ["memory", "disk"] as const) {
   describe(`startBroker() on ${storage}`, () => {
@@ -86,11 +87,11 @@ test("two brokers run side by side, and a folder takes only one of them", async 
 });
 
 test("leaves no folder behind", async () => {
-  const before = readdirSync(tmpdir()).filter((name) => name.startsWith("rivulet-test-"));
+  using own = ownTmpdir();
   {
     await using broker = await startBroker({ storage: "disk" });
     await broker.send("t", { value: "x" });
+    expect(own.folders()).toHaveLength(1);
   }
-  const after = readdirSync(tmpdir()).filter((name) => name.startsWith("rivulet-test-"));
-  expect(after.filter((name) => !before.includes(name) && existsSync(name))).toEqual([]);
+  expect(own.folders()).toEqual([]);
 });

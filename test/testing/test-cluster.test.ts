@@ -1,10 +1,11 @@
 // rivulet/test's cluster as its users meet it.
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster, type TestCluster } from "../../src/testing/index.ts";
+import { ownTmpdir } from "./own-tmpdir.ts";
 
 const values = async (
   from: Pick<TestCluster, "read">,
@@ -20,8 +21,6 @@ setDefaultTimeout(30_000);
 /** What it fails with. */
 const words = (failing: Promise<unknown>): Promise<string> =>
   failing.then(() => "it did not fail", String);
-
-const mine = () => readdirSync(tmpdir()).filter((name) => name.startsWith("rivulet-test-"));
 
 describe("startCluster()", () => {
   test("three nodes, each of which takes any request", async () => {
@@ -137,7 +136,7 @@ describe("startCluster()", () => {
   });
 
   test("leaves no folder of its own behind, and keeps one that it was given", async () => {
-    const before = mine();
+    using own = ownTmpdir();
     const dir = mkdtempSync(join(tmpdir(), "rivulet-kept-"));
     try {
       {
@@ -145,8 +144,9 @@ describe("startCluster()", () => {
         await using kept = await startCluster({ storage: { dir }, nodes: 1 });
         await kept.send("t", { value: "x" });
         await cluster.send("t", { value: "x" });
+        expect(own.folders()).toHaveLength(1);
       }
-      expect(mine().filter((name) => !before.includes(name) && existsSync(name))).toEqual([]);
+      expect(own.folders()).toEqual([]);
       expect(existsSync(join(dir, "node-1", "identity.json"))).toBe(true);
     } finally {
       rmSync(dir, { recursive: true, force: true });
