@@ -7,9 +7,8 @@ import { loadavg } from "node:os";
 import { connectAt, eventually, scratchFolder } from "../connect/rest.ts";
 import { startNodeProcess } from "../durability/node-process.ts";
 
-const [records, idlers, idleMs] = process.argv.includes("--smoke")
-  ? [5_000, 2, 500]
-  : [500_000, 10, 20_000];
+const smoke = process.argv.includes("--smoke");
+const [records, idlers, idleMs] = smoke ? [5_000, 2, 500] : [500_000, 10, 20_000];
 
 using folder = scratchFolder();
 await using node = await startNodeProcess({
@@ -30,8 +29,11 @@ const megabytesOf = (pid: number): number =>
   Number(/VmRSS:\s*(\d+)/.exec(read(pid, "status"))?.[1]) / 1_024;
 const sink = (topics: string) => ({ "connector.class": "file-sink", topics, file: topics });
 
-/** The tasks' process, once that for the checks has ended. */
-const tasksProcess = async () => (await eventually(children, ({ length }) => length === 1))[0];
+/** The tasks' process, once that for the checks has ended. That takes 20 s, so a smoke takes the younger of the two. */
+async function tasksProcess(): Promise<number> {
+  await task("idle-0", ({ state }) => state === "running");
+  return (await eventually(children, ({ length }) => smoke || length === 1)).at(-1)!;
+}
 
 console.log(`Bun ${Bun.version}, load ${loadavg()[0].toFixed(1)}`);
 await ask("PUT /v1/topics/idle", {});

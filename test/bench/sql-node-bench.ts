@@ -16,6 +16,8 @@ import { printConditions } from "./conditions.ts";
 import { usageOf } from "./process-usage.ts";
 import { quantile, tableLines, type BenchRow } from "./report.ts";
 
+const [writes, pulls, creates] = process.argv.includes("--smoke") ? [20, 20, 1] : [500, 2_000, 7];
+
 async function timed(
   what: string,
   count: number,
@@ -36,8 +38,8 @@ async function run(data: string): Promise<void> {
   const [sql, client] = [sqlAt(node.url), connect(node.url)];
   const write = () => client.send("orders", { key: "ann", value: { total: 1 } });
   await sql.rows(orders);
-  await timed("warm-up", 500, write);
-  const rows = [await timed("a plain write", 500, write)];
+  await timed("warm-up", writes, write);
+  const rows = [await timed("a plain write", writes, write)];
 
   const pushed = new SqlSession({ post: sql.post, pause: () => Bun.sleep(100) }).run(
     "SELECT total FROM orders EMIT CHANGES",
@@ -47,19 +49,19 @@ async function run(data: string): Promise<void> {
   };
   await next("cursor");
   rows.push(
-    await timed("a write to its pushed row", 500, () => Promise.all([write(), next("row")])),
+    await timed("a write to its pushed row", writes, () => Promise.all([write(), next("row")])),
   );
   await pushed.return(undefined);
 
   await sql.rows(revenue);
-  await sql.until("SELECT total FROM revenue", [[1_500]]);
+  await sql.until("SELECT total FROM revenue", [[3 * writes]]);
   const pull = () => sql.rows("SELECT total FROM revenue WHERE customer = 'ann'");
-  await timed("warm-up", 2_000, pull);
+  await timed("warm-up", pulls, pull);
   const before = usageOf(node.pid)!.cpuSeconds;
-  rows.push(await timed("a pull by key", 2_000, pull));
-  const pullCpuMs = (usageOf(node.pid)!.cpuSeconds - before) / 2;
+  rows.push(await timed("a pull by key", pulls, pull));
+  const pullCpuMs = ((usageOf(node.pid)!.cpuSeconds - before) * 1_000) / pulls;
   rows.push(
-    await timed("CREATE .. AS SELECT, until it runs", 7, (at) =>
+    await timed("CREATE .. AS SELECT, until it runs", creates, (at) =>
       sql.rows(revenue.replace("revenue", `revenue${at}`)),
     ),
   );

@@ -19,6 +19,10 @@ import { printConditions } from "./conditions.ts";
 
 printConditions();
 
+const [rounds, recordCount, rowCount, pullCount] = process.argv.includes("--smoke")
+  ? [1, 1_000, 2_000, 10]
+  : [3, 50_000, 200_000, 500];
+
 const declared = "ID BIGINT, CUSTOMER STRING, COUNTRY STRING, TOTAL DOUBLE, ITEMS INT";
 const columns = columnsOf(declared);
 const orderOf = (id: number) => [
@@ -32,7 +36,7 @@ const queryOf = (sql: string) => (parseStatement(`${sql};`) as { query: Query })
 
 async function cpuMs(work: () => unknown): Promise<number> {
   let best = Infinity;
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < rounds; round++) {
     const before = process.cpuUsage();
     await work();
     const { user, system } = process.cpuUsage(before);
@@ -44,7 +48,7 @@ async function cpuMs(work: () => unknown): Promise<number> {
 for (const name of ["JSON", "DELIMITED", "AVRO", "JSON_SR", "PROTOBUF"] as const) {
   const spec: FormatSpec = { name, columns, isKey: false };
   const format = createFormat(spec, { sourceOf: () => schemaToRegister(spec), idOf: () => 1 });
-  const records = Array.from({ length: 50_000 }, (_none, id) => format.encode(orderOf(id)));
+  const records = Array.from({ length: recordCount }, (_none, id) => format.encode(orderOf(id)));
   const passes = compileCondition(
     parseExpression("country <> 'US' AND total > 10"),
     scopeOf(columns),
@@ -65,7 +69,7 @@ for (const name of ["JSON", "DELIMITED", "AVRO", "JSON_SR", "PROTOBUF"] as const
 }
 
 const file = new ViewFile();
-const rows = Array.from({ length: 200_000 }, (_none, id) => orderOf(id));
+const rows = Array.from({ length: rowCount }, (_none, id) => orderOf(id));
 file.add("ORDERS", { columns: declared, rows, indexes: [["CUSTOMER"], ["TOTAL"]] });
 const pulls = new Pulls({ world: systemWorld });
 for (const sql of [
@@ -74,9 +78,9 @@ for (const sql of [
   "SELECT * FROM orders ORDER BY total DESC LIMIT 10",
 ]) {
   const ms = await cpuMs(async () => {
-    for (let count = 0; count < 500; count++) await pulls.run(queryOf(sql), file.tables);
+    for (let count = 0; count < pullCount; count++) await pulls.run(queryOf(sql), file.tables);
   });
-  console.log(`${sql}: ${(ms / 500).toFixed(2)} ms of CPU`);
+  console.log(`${sql}: ${(ms / pullCount).toFixed(2)} ms of CPU`);
 }
 pulls.close();
 
