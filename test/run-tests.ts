@@ -4,16 +4,22 @@
 //
 // Promise: the counts are the runner's own; a file that could not be loaded counts as a failure, so does a runner that
 // died without a summary; the exit code is 0 exactly when nothing failed. Arguments go to `bun test` (names of files).
+//
+// Files run side by side, a process for each core; `--parallel=1` runs them one after the other. So a file shares no fixed
+// port or folder with another, and leaves the checkout as it is.
 
+import { availableParallelism } from "node:os";
 import { summaryOf, closingLine } from "./test-summary.ts";
 
 /** Ends a test or hook that hangs. Bun's 5 s also end sound ones: removing an installed package took 12 s on a busy disk. */
 const timeout = "--timeout=60000";
 /** Tests marked `concurrent` mostly wait for real timers, but each has a cluster of processes. */
 const concurrency = "--max-concurrency=3";
+/** A process keeps its modules from file to file: loading and compiling them anew costs more than most files' tests. */
+const parallel = [`--parallel=${Math.min(availableParallelism(), 8)}`, "--no-isolate"];
 
 const child = Bun.spawn(
-  [process.execPath, "test", timeout, concurrency, ...process.argv.slice(2)],
+  [process.execPath, "test", timeout, concurrency, ...parallel, ...process.argv.slice(2)],
   {
     cwd: `${import.meta.dir}/..`,
     stdin: "ignore",

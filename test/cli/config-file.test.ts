@@ -198,7 +198,7 @@ test("rivulet start uses the file that is named, and says so; one that is not na
   writeFileSync(file, 'data = "kept"\nhttp = "127.0.0.1:0"\n[config]\nnum.partitions = 3\n');
   const main = join(import.meta.dir, "../../src/main.ts");
   const start = async (args: readonly string[]) => {
-    const command = [process.execPath, main, "start", "--json", ...args];
+    const command = [process.execPath, main, "start", "--json", "--kafka", "127.0.0.1:0", ...args];
     const options = { cwd: folder, stdout: "pipe", stderr: "pipe", stdin: "ignore" } as const;
     await using child = Bun.spawn(command, options);
     const reader = child.stdout.getReader();

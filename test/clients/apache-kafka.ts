@@ -3,9 +3,10 @@
 // Promise: jars come once, by Maven, below node_modules; whoever lacks Java or Maven hears so. A server is one node with
 // Kafka's defaults, its folder and ports are its own, and it ends with stop().
 
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sparePort } from "../world/spare-port.ts";
+import { installOnce, isInstalled } from "./install-once.ts";
 
 export const kafkaVersion = "4.4.0";
 
@@ -23,7 +24,7 @@ export function kafkaClasses(): string | { readonly why: string } {
 }
 
 /** Its jars were brought before. */
-export const hasKafka = (): boolean => existsSync(join(cache, "installed"));
+export const hasKafka = (): boolean => isInstalled(cache);
 
 /** The same for other packages of Maven's: everything that they need, in this folder. */
 export function classesOf(
@@ -32,25 +33,22 @@ export function classesOf(
 ): string | { readonly why: string } {
   for (const tool of ["java", "mvn"])
     if (Bun.which(tool) === null) return { why: `${tool} is not installed` };
-  const done = join(folder, "installed");
-  const classes = join(folder, "lib/*");
-  if (existsSync(done)) return classes;
-  mkdirSync(folder, { recursive: true });
-  const dependencies = of.map(
-    ([group, artifact, version, classifier = ""]) =>
-      `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version><classifier>${classifier}</classifier></dependency>`,
-  );
-  writeFileSync(
-    join(folder, "pom.xml"),
-    `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
+  const failure = installOnce(folder, () => {
+    const dependencies = of.map(
+      ([group, artifact, version, classifier = ""]) =>
+        `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version><classifier>${classifier}</classifier></dependency>`,
+    );
+    writeFileSync(
+      join(folder, "pom.xml"),
+      `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
 <groupId>rivulet</groupId><artifactId>classes</artifactId><version>1</version>
 <dependencies>${dependencies.join("\n")}</dependencies></project>\n`,
-  );
-  const copy = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"];
-  const { exitCode, stdout } = Bun.spawnSync(copy, { cwd: folder, stdout: "pipe" });
-  if (exitCode !== 0) return { why: `${copy.join(" ")}: ${stdout.toString().slice(0, 300)}` };
-  writeFileSync(done, "");
-  return classes;
+    );
+    const copy = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"];
+    const { exitCode, stdout } = Bun.spawnSync(copy, { cwd: folder, stdout: "pipe" });
+    return exitCode === 0 ? null : { why: `${copy.join(" ")}: ${stdout.toString().slice(0, 300)}` };
+  });
+  return failure ?? join(folder, "lib/*");
 }
 
 export interface KafkaServer {

@@ -120,7 +120,7 @@ describe("rivulet start", () => {
   test("stops when the pipe of its launcher ends", async () => {
     const child = spawn(
       process.execPath,
-      [main, "start", "--data", data, "--http", "127.0.0.1:0"],
+      [main, "start", "--data", data, "--http", "127.0.0.1:0", "--kafka", "127.0.0.1:0"],
       {
         env: { ...process.env, RIVULET_LAUNCHER_PIPE: "3" },
         stdio: ["ignore", "pipe", "ignore", "pipe"],

@@ -7,7 +7,7 @@
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { spawn } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,10 +25,16 @@ const manifest = (await Bun.file(join(root, "package.json")).json()) as {
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "rivulet-package-")));
 const app = join(folder, "app");
 const checkout = join(folder, "package");
+const notCopied = [".git", "node_modules", "dist", "rivulet-data"];
 
 beforeAll(async () => {
   if (!posix) return console.warn("skipped: there is no npm to pack with");
-  await output([npm, "pack", "--silent", "--pack-destination", folder], root);
+  // Packing makes dist/ anew, from which the nodes of other test files start meanwhile: so a copy is packed.
+  const copy = join(folder, "copy");
+  for (const name of readdirSync(root).filter((one) => !notCopied.includes(one)))
+    cpSync(join(root, name), join(copy, name), { recursive: true });
+  symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
+  await output([npm, "pack", "--silent", "--pack-destination", folder], copy);
   const tarball = join(
     folder,
     readdirSync(folder).find((name) => name.endsWith(".tgz"))!,
@@ -208,7 +214,7 @@ async function runs(
 ): Promise<void> {
   const data = join(folder, `data-${readdirSync(folder).length}`);
   const [program, ...args] = command;
-  const flags = ["--data", data, "--http", "127.0.0.1:0"];
+  const flags = ["--data", data, "--http", "127.0.0.1:0", "--kafka", "127.0.0.1:0"];
   // A group of its own: stopped as a terminal's Ctrl-C stops it, the processes between us and the node included.
   // Nothing of the npm that may run these tests: it names a Node, which Bun would then look for.
   const env = { PATH: path, HOME: process.env.HOME ?? folder };
