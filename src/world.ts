@@ -4,6 +4,7 @@
 // runs in virtual time from one seed. Files and sockets have their own adapters (journal/disk, edge/serve).
 
 import { uptime } from "node:os";
+import process from "node:process";
 
 /** A pending timer. cancel() is idempotent and safe after it has fired. */
 export interface Timer {
@@ -18,6 +19,8 @@ export interface World {
   /** Time since the machine was started, ms, in steps of up to a second. It goes on while the machine sleeps, which the
    *  monotonic clock does not. */
   uptime(): number;
+  /** CPU time that the process has used, in all its threads, ms. A simulated world has none. */
+  readonly cpuMs?: () => number;
   /** A number in [0, 1). Not for secrets. */
   random(): number;
   /** Fresh random bytes, owned by the caller; cryptographic in the real world. */
@@ -68,6 +71,7 @@ export function withWallClock(world: World, now: () => number): World {
     now,
     monotonic: world.monotonic.bind(world),
     uptime: world.uptime.bind(world),
+    ...(world.cpuMs && { cpuMs: world.cpuMs }),
     random: world.random.bind(world),
     randomBytes: world.randomBytes.bind(world),
     setTimer: world.setTimer.bind(world),
@@ -80,6 +84,10 @@ export const systemWorld: World = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   uptime: () => uptime() * 1_000,
+  cpuMs() {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000;
+  },
   random: () => Math.random(),
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   setTimer(delayMs, fn) {

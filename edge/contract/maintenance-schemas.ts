@@ -59,12 +59,16 @@ export const maintenanceShapes = {
     paused,
     moving: count("Partitions whose replicas are on their way now"),
     nodes: listOf(
-      answer({
-        nodeId: nodeIdSchema,
-        bytes: count("Of its replicas"),
-        capacityBytes: count("Its files and the free space"),
-        load: count("Bytes written a second to what it leads, with 4,096 more for each write"),
-      }),
+      answer(
+        {
+          nodeId: nodeIdSchema,
+          bytes: count("Of its replicas"),
+          capacityBytes: count("Its files and the free space"),
+          load: count("Bytes written a second to what it leads, with 4,096 more for each write"),
+          cpuPercent: count("Of its process; 100 is one core. Left out until it is measured"),
+        },
+        ["cpuPercent"],
+      ),
     ),
     moves: {
       ...listOf(

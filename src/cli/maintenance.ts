@@ -109,13 +109,14 @@ function faultsOf({ nodeId, mode, replicas, neededBy }: MaintenanceStatus): read
 }
 
 function nodeLines({ nodes }: RebalancePlan): readonly string[] {
-  const rows = nodes.map(({ nodeId, bytes, capacityBytes, load }) => [
+  const rows = nodes.map(({ nodeId, bytes, capacityBytes, load, cpuPercent }) => [
     String(nodeId),
     byteText(bytes),
     `${Math.round((100 * bytes) / capacityBytes)}%`,
     `${byteText(load)}/s`,
+    cpuPercent === undefined ? "-" : `${cpuPercent}%`,
   ]);
-  return tableLines([["node", "holds", "disk", "load"], ...rows]);
+  return tableLines([["node", "holds", "disk", "load", "cpu"], ...rows]);
 }
 
 function moveLine(move: RebalancePlan["moves"][number]): string {

@@ -1,6 +1,7 @@
 // What would even out the nodes of each region.
 //
-//   a node leads 25% more load than the mean                  leaderships go to other voters, which copies nothing
+//   a node leads 25% more load than the mean                  leaderships go to other voters, which copies nothing; not to one
+//                                                             whose CPU is nearly used up, and more so than the giver's
 //   a disk is 10 points fuller than the mean, or beyond 80%   replicas go to emptier disks, if it loses 5% of its bytes by that
 //
 // Promise: pure. A move keeps the placement rules, stays in its region, and leaves its target below where its source was, so
@@ -16,6 +17,8 @@ import { replicasOf } from "./topic-state.ts";
 const loadExcessMax = 0.25;
 /** Below it a node is not busy, however idle the others are. */
 const busyLoadMin = 1_000_000;
+/** A node does nearly all its work in one thread. */
+const cpuPercentMax = 80;
 const diskExcessMax = 0.1;
 const diskShareMax = 0.8;
 const gainMin = 0.05;
@@ -118,14 +121,16 @@ class Balance {
 
   leadersOff(from: Tally, region: readonly Tally[]): readonly BalanceMove[] {
     const loadMax = Math.max(busyLoadMin, (1 + loadExcessMax) * meanOf(region, ({ load }) => load));
+    const cpuMax = Math.max(cpuPercentMax, from.cpuPercent ?? 0);
     const moves: BalanceMove[] = [];
     for (const [logId, load] of from.busiest) {
       if (from.load <= loadMax) break;
       const log = this.#movable(logId);
       // A hundred such moves would not be felt.
       if (log?.voters[0] !== from.nodeId || load * 100 < gainMin * from.load) continue;
+      // The giver is among them.
       const [to] = region
-        .filter(({ nodeId }) => log.voters.includes(nodeId))
+        .filter(({ nodeId, cpuPercent = 0 }) => log.voters.includes(nodeId) && cpuPercent <= cpuMax)
         .sort((a, b) => a.load - b.load);
       if (to.load + load > (1 - gainMin) * from.load) continue;
       from.load -= load;

@@ -1,7 +1,7 @@
 // What each node holds and leads, told to whoever asks. Nothing of it is in the metadata.
 //
 // Rates are measured from one question to the next, and smoothed; the controller's leader asks every ten seconds
-// (rebalancer.ts). Only writes count, because any replica can serve reads. Cost of a report: a sort of the node's replicas.
+// (rebalancer.ts). Only writes count as load, because any replica can serve reads. Cost of a report: a sort of the node's replicas.
 
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -28,6 +28,8 @@ export interface LoadReport {
   readonly capacityBytes: number;
   /** Of the partitions that it leads: bytes a second, with entryBytes for each entry. */
   readonly load: number;
+  /** Of its process, for whatever purpose; 100 is one core. Left out: not measured yet, or by an older program. */
+  readonly cpuPercent?: number;
   /** Logs that it leads and that another node could lead. */
   readonly transferable: number;
   /** By load: 100 at most. */
@@ -58,6 +60,7 @@ export class LoadReports {
   /** By log id, of the partitions led here. */
   #samples = new Map<string, Sample>();
   #sampledAt = -Infinity;
+  #cpu: { readonly usedMs: number; readonly percent?: number } | null = null;
 
   constructor(parts: LoadReportsParts) {
     this.#parts = parts;
@@ -89,8 +92,10 @@ export class LoadReports {
       ([logId, { load }]) => [logId, Math.round(load ?? 0)] as const,
     );
     const space = journal.metrics();
+    const percent = this.#cpu?.percent;
     return {
       nodeId,
+      ...(percent !== undefined && { cpuPercent: Math.round(percent) }),
       bytes: sumOf(sizes),
       capacityBytes: Math.min(space["used_bytes"] + space["free_bytes"], Number.MAX_SAFE_INTEGER),
       load: sumOf(loads),
@@ -106,6 +111,7 @@ export class LoadReports {
     const [before, ms] = [this.#samples, world.monotonic() - this.#sampledAt];
     if (ms < sampleMsMin) return;
     this.#sampledAt = world.monotonic();
+    this.#sampleCpu(ms);
     this.#samples = new Map();
     for (const { logId, commitIndex: index } of host.led()) {
       const [bytes, last] = [sizes.get(logId), before.get(logId)];
@@ -117,6 +123,13 @@ export class LoadReports {
       });
     }
   }
+
+  #sampleCpu(elapsedMs: number): void {
+    const [last, usedMs] = [this.#cpu, this.#parts.world.cpuMs?.()];
+    if (usedMs === undefined) return;
+    const percent = last && smoothed((100 * (usedMs - last.usedMs)) / elapsedMs, last.percent);
+    this.#cpu = { usedMs, ...(percent !== null && { percent }) };
+  }
 }
 
 function loadSince(
@@ -127,8 +140,11 @@ function loadSince(
   // Retention or compaction hides what was written.
   if (bytes < last.bytes) return last.load;
   const load = ((bytes - last.bytes + (index - last.index) * entryBytes) * 1_000) / ms;
-  return newSampleWeight * load + (1 - newSampleWeight) * (last.load ?? load);
+  return smoothed(load, last.load ?? load);
 }
+
+const smoothed = (sample: number, before = sample): number =>
+  newSampleWeight * sample + (1 - newSampleWeight) * before;
 
 const sumOf = (amounts: Ranking): number => amounts.reduce((sum, [, amount]) => sum + amount, 0);
 

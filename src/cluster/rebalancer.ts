@@ -34,7 +34,7 @@ export interface RebalancePlan {
   /** Partitions whose replicas are on their way now, for whatever reason. */
   readonly moving: number;
   /** Those that have answered. */
-  readonly nodes: readonly Pick<LoadReport, "nodeId" | "bytes" | "capacityBytes" | "load">[];
+  readonly nodes: readonly Omit<LoadReport, "transferable" | "busiest" | "largest">[];
   readonly moves: readonly Omit<BalanceMove, "logId" | "voters">[];
   /** To be copied. */
   readonly bytes: number;
@@ -147,11 +147,12 @@ export class Rebalancer {
     return {
       paused: controller.state.rebalancePaused,
       moving: controller.state.unsettled,
-      nodes: reports.map(({ nodeId, bytes, capacityBytes, load }) => ({
+      nodes: reports.map(({ nodeId, bytes, capacityBytes, load, cpuPercent }) => ({
         nodeId,
         bytes,
         capacityBytes,
         load,
+        ...(cpuPercent !== undefined && { cpuPercent }),
       })),
       moves: moves.map(({ logId: _logId, voters: _voters, ...shown }) => shown),
       bytes: bytesOf(moves),

@@ -173,6 +173,19 @@ test.each([
   ).toBe(wanted);
 });
 
+test.each([
+  [[50, 80, 10], "1>2 1>3"],
+  [[50, 95, 10], "1>3"],
+  [[50, 95, 95], ""],
+  [[120, 95, 95], "1>2 1>3"],
+])("balance: no leadership goes to a node that is short of CPU: %j", (percents, wanted) => {
+  const state = stateOf("- - -", "123 123 123");
+  const reports = reportsOf(state, { load: 1e6 });
+  const measured = reports.map((one, at) => ({ ...one, cpuPercent: percents[at] }));
+  const moves = balancePlan(state, measured, []).map(({ from, to }) => `${from}>${to}`);
+  expect(moves.join(" ")).toBe(wanted);
+});
+
 test("balance: nothing moves that rests, for a gain under 5%, or to a node in maintenance", () => {
   const state = stateOf("- -", "1 1");
   const [full, empty] = reportsOf(state, { bytes: 2 });
