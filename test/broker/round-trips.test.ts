@@ -68,3 +68,20 @@ test("among far nodes a new partition is led by its preferred replica within six
     expect(cluster.leaderOf(`t${at}`)?.nodeId).toBe(first);
   }
 });
+
+test("far nodes miss a leader at the same moment, so the first candidate wins", async () => {
+  for (let seed = 1; seed <= 4; seed += 1) {
+    const far = { regions: ["eu", "us", "ap"], roundTripMs: 80, seed };
+    const cluster = await BrokerCluster.of(3, far);
+    must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+    await cluster.world.run(2_000 + 37 * seed);
+    cluster.network.cutOff("eu");
+    const living = () => [2, 3].filter((nodeId) => cluster.node(nodeId).host.lives(1));
+    await cluster.eventually("the silence", () => living().length < 2);
+    await cluster.world.run(5);
+    expect(living()).toEqual([]);
+    // Three trips: pre-vote, vote, the first entry.
+    await cluster.world.run(300);
+    expect([2, 3]).toContain(cluster.leaderOf("t")!.nodeId);
+  }
+});

@@ -47,6 +47,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/round-trips.test.ts",
   },
   {
+    id: "silence is noticed only at a node's own heartbeats",
+    file: "src/consensus/liveness/node-heartbeats.ts",
+    find: "waitMs >= heartbeatMs",
+    replace: "waitMs >= 0",
+    test: "test/broker/round-trips.test.ts",
+  },
+  {
     id: "any voter campaigns first",
     file: "src/consensus/election-trigger.ts",
     find: "this.#pace(former)",

@@ -134,13 +134,27 @@ export class FailureDetector {
     this.#sequence += 1;
     this.#sentAt[this.#sequence % sentKept] = this.#awake;
     this.#sentAtMs[this.#sequence % sentKept] = nowMs;
+    return this.expire(nowMs);
+  }
+
+  /** Between ticks too: whoever was not heard for too long is silent now. */
+  expire(nowMs: number): DetectorActions {
+    const awake = this.#awakeAt(nowMs);
     const silent: number[] = [];
     for (const [node, peer] of this.#peers) {
-      if (!peer.live || this.#awake - peer.heardAt < this.#silenceMs(node)) continue;
+      if (!peer.live || awake - peer.heardAt < this.#silenceMs(node)) continue;
       this.#end(peer);
       silent.push(node);
     }
     return { ...noActions, silent };
+  }
+
+  /** Until the next peer is silent unless it is heard, ms; Infinity: none lives. */
+  expiresInMs(nowMs: number): number {
+    let first = Infinity;
+    for (const [node, { live, heardAt }] of this.#peers)
+      if (live) first = Math.min(first, heardAt + this.#silenceMs(node));
+    return first - this.#awakeAt(nowMs);
   }
 
   /** The heartbeat for a peer, after tick(). `led`: what this node leads there. */

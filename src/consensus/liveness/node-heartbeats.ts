@@ -7,7 +7,7 @@
 //   page of a peer      --> leaders that replicas here do not know; leaders that are none
 //   peer is silent      --> every log that it led has no leader
 //
-// Promise: one timer a node and no message a log; nothing here waits for the disk; packets that cannot be read are
+// Promise: one timer a node, a second just before a peer counts as silent, and no message a log; nothing here waits for the disk; packets that cannot be read are
 // counted and dropped. Left to others: what a replica does without its leader, or with one that it hears of (host).
 
 import type { JournalHealth } from "../../journal/journal.ts";
@@ -64,6 +64,7 @@ export class NodeHeartbeats {
   readonly #answeredAt = new Map<number, number>();
   readonly #reached = new Set<number>();
   #timer: Timer | null = null;
+  #expiry: Timer | null = null;
   readonly #counters = { sent: 0, heard: 0, silent: 0, questions: 0, pages: 0, refused: 0 };
 
   constructor(options: NodeHeartbeatsOptions) {
@@ -80,6 +81,7 @@ export class NodeHeartbeats {
 
   stop(): void {
     this.#timer?.cancel();
+    this.#expiry?.cancel();
     this.#timer = null;
   }
 
@@ -171,6 +173,20 @@ export class NodeHeartbeats {
     for (const link of links) {
       if (link.connected) this.#sendBeat(link.nodeId, link.appendStalledMs);
     }
+    this.#awaitSilence();
+  }
+
+  /** All nodes must miss a leader at the same moment. By their own ticks they did up to 150 ms apart: the first candidate was
+   *  refused by one that still had a leader, and then both campaigned together and split the votes. */
+  #awaitSilence(): void {
+    const { world } = this.#options;
+    const waitMs = this.#detector.expiresInMs(world.monotonic());
+    this.#expiry?.cancel();
+    if (waitMs >= heartbeatMs) return;
+    this.#expiry = world.setTimer(Math.floor(waitMs) + 1, () => {
+      this.#perform(this.#detector.expire(world.monotonic()));
+      this.#awaitSilence();
+    });
   }
 
   #tellReach(): void {
