@@ -110,6 +110,7 @@ class Http2Transport implements Transport {
       ...who,
       auth,
       log,
+      controlAckMs: timings.stallMs / 10,
       authority: options.invitations === undefined ? null : (tls?.ca ?? null),
       admit: options.admit ?? (() => null),
       onStranger: options.onStranger ?? (() => undefined),

@@ -27,6 +27,8 @@ export interface InboundLaneOptions {
   readonly lane: Lane;
   readonly from: number;
   readonly receiver: LaneReceiver;
+  /** In place of ackMs. */
+  readonly ackMs?: number;
   /** The lane ended, because of `why` or because the peer ended it (null). Called once. */
   readonly onEnd: (why: Refusal | null) => void;
 }
@@ -135,7 +137,10 @@ export class InboundLane {
     if (this.#acks === null) return;
     const unacked = this.#options.receiver.receivedBytes - this.#ackedBytes;
     if (unacked >= ackBytes) this.#ack();
-    else this.#ackTimer ??= this.#options.world.setTimer(ackMs, () => this.#ack());
+    else
+      this.#ackTimer ??= this.#options.world.setTimer(this.#options.ackMs ?? ackMs, () =>
+        this.#ack(),
+      );
   }
 
   #ack(): void {

@@ -44,6 +44,8 @@ export interface PeerRoutesOptions {
   /** PEM, for a node that knows only its fingerprint; null: there is none to tell. */
   readonly authority: string | null;
   readonly log: PeerLog;
+  /** The control lane is acknowledged after so long: answering each heartbeat made half of an idle node's wakes. */
+  readonly controlAckMs: number;
   /** Whether a node may connect; null: yes. */
   readonly admit: (nodeId: number) => Refusal | null;
   /** A node of another cluster takes this one for one of its own. */
@@ -305,6 +307,7 @@ export class PeerRoutes {
       lane,
       from,
       receiver,
+      ...(lane === "control" && { ackMs: this.#options.controlAckMs }),
       onEnd: (why) => {
         this.#inbound.delete(inbound);
         if (why !== null)
