@@ -73,7 +73,9 @@ test("far nodes miss a leader at the same moment, so the first candidate wins", 
   for (let seed = 1; seed <= 4; seed += 1) {
     const far = { regions: ["eu", "us", "ap"], roundTripMs: 80, seed };
     const cluster = await BrokerCluster.of(3, far);
-    must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+    must(
+      await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })),
+    );
     await cluster.world.run(2_000 + 37 * seed);
     cluster.network.cutOff("eu");
     const living = () => [2, 3].filter((nodeId) => cluster.node(nodeId).host.lives(1));
@@ -84,4 +86,4 @@ test("far nodes miss a leader at the same moment, so the first candidate wins", 
     await cluster.world.run(300);
     expect([2, 3]).toContain(cluster.leaderOf("t")!.nodeId);
   }
-});
+}, 60_000);

@@ -103,21 +103,36 @@ function longestWait(user: User, since: number): string {
 }
 
 async function throughput(): Promise<void> {
-  const flood = run("eu", "plain-tcp.ts", "flood", new URL(us).hostname);
-  const plain = await megabytesPerSecond(() => sink.lines.at(-1)!);
-  flood.endInput();
-  row("eight plain connections", `${plain.toFixed(1)} MB/s`);
+  // First, because the floods starve the heartbeats.
+  const own = await partitionThroughput();
+  row("one partition, to two regions", `${own.toFixed(1)} MB/s`);
+  const sinks = [sink, run<number>("ap", "plain-tcp.ts", "listen")];
+  // A leader sends everything twice, over its region's one link.
+  for (const [name, count] of [
+    ["eight plain connections", 1],
+    ["eight to each of two regions at once, each", 2],
+  ] as const) {
+    const hosts = urls.slice(1, 1 + count).map((url) => new URL(url).hostname);
+    const floods = hosts.map((host) => run("eu", "plain-tcp.ts", "flood", host));
+    const total = () => sinks.reduce((sum, { lines }) => sum + (lines.at(-1) ?? 0), 0);
+    const plain = (await megabytesPerSecond(total)) / count;
+    for (const flood of floods) flood.endInput();
+    row(name, `${plain.toFixed(1)} MB/s; the partition has ${Math.round((100 * own) / plain)}%`);
+  }
+}
+
+async function partitionThroughput(): Promise<number> {
   const body = randomBytes(250_000);
+  const stop = new AbortController();
   let bytes = 0;
   const keepWriting = async (): Promise<void> => {
-    for (; ; bytes += body.length) await write(eu, body);
+    for (; !stop.signal.aborted; bytes += body.length) await write(eu, body);
   };
-  for (let writer = 0; writer < 48; writer += 1) void keepWriting();
-  const own = await megabytesPerSecond(() => bytes);
-  row(
-    "one partition, to two regions",
-    `${own.toFixed(1)} MB/s, ${Math.round((100 * own) / plain)}%`,
-  );
+  const writing = Promise.all(Array.from({ length: 48 }, keepWriting));
+  const rate = await megabytesPerSecond(() => bytes);
+  stop.abort();
+  await writing;
+  return rate;
 }
 
 /** Over 12 s, once the windows have opened. */
