@@ -14,6 +14,7 @@ import { drawnMutants } from "./drawn-mutants.ts";
 import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
+import { relayMutants } from "./relay-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { readingMutants } from "./reading-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
@@ -443,6 +444,7 @@ export const mutants: readonly Mutant[] = [
   ...nodeMutants,
   ...compactionMutants,
   ...drawnMutants,
+  ...relayMutants,
   ...secondVoterMutants,
   ...testedMutants,
   ...clientMutants,

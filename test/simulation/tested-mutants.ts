@@ -5,27 +5,6 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
-    id: "relays: a source sends entries that differ from the leader's",
-    file: "src/consensus/relays.ts",
-    find: "sumOf(packet) !== sum",
-    replace: "sum < 0",
-    test: "test/consensus/relays.test.ts",
-  },
-  {
-    id: "relays: the leader waits for a source for ever",
-    file: "src/consensus/relay-routes.ts",
-    find: "(route.stalledAt ?? now)",
-    replace: "now",
-    test: "test/consensus/relays.test.ts",
-  },
-  {
-    id: "relays: an order that did not leave counts as sent",
-    file: "src/consensus/relay-routes.ts",
-    find: "source, append))) return this.#rest(to);",
-    replace: "source, append))) now.toFixed();",
-    test: "test/consensus/relays.test.ts",
-  },
-  {
     id: "an acknowledgement that was not counted is answered",
     file: "src/broker/second-voter.ts",
     find: "if (isCounted) return receipt;",
