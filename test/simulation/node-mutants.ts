@@ -168,7 +168,7 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
-    id: "a notice of the release before is obeyed unasked",
+    id: "a notice that is called off keeps its node halted",
     file: "src/node/survivor.ts",
     find: "=> survivors !== undefined;",
     replace: "=> true;",

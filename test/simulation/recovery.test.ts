@@ -109,11 +109,9 @@ test("the notice of a recovery that broke off is not taken for that of a later o
   expect(site.await(recover(2))).toMatchObject({ survivors: [2, 6] });
   site.run(8_000);
   expect(site.await(write(2))).toHaveProperty("offset");
-  const orders = spyOn(SurvivingNode.prototype, "obey");
+  using follows = spyOn(SurvivingNode.prototype, "follow");
   check();
-  const { length } = orders.mock.calls;
-  orders.mockRestore();
-  expect(length).toBe(0);
+  expect(new Set(follows.mock.results.map(({ value }) => value))).toEqual(new Set([false]));
 }, 60_000);
 
 test.each([
