@@ -33,7 +33,6 @@ const verbs = {
   copies: "recovery-copies",
   halt: "recovery-halt",
   notice: "recovery-notice",
-  withdraw: "recovery-withdraw",
   order: "recovery-order",
 } as const;
 
@@ -85,11 +84,6 @@ export interface Survivor {
   expect(order: RecoveryOrder): void;
   /** Number of the latest recovery of which it has a notice; 0: of none. */
   readonly latestNotice: number;
-  /** It takes neither notice nor order of that recovery any more. Returns whether it is in doubt about it. Throws Fault where
-   *  it has obeyed, or stops. */
-  withdraw(recovery: number): boolean;
-  /** Whether it is safe to go on as before. Set by who can ask the other survivors. */
-  isCalledOff: (notice: RecoveryOrder) => Promise<boolean>;
   /** Writes the order down and starts the node anew. Throws Fault where it has withdrawn, or stops. */
   obey(order: RecoveryOrder): void;
 }
@@ -127,10 +121,6 @@ export class Recovery {
       survivor.expect(head as RecoveryOrder);
       return Promise.resolve({ head: null });
     });
-    calls.serve(verbs.withdraw, ({ head }) =>
-      Promise.resolve({ head: survivor.withdraw(head as number) }),
-    );
-    survivor.isCalledOff = (notice) => this.#isCalledOff(notice);
     calls.serve(verbs.order, ({ head }) => {
       const order = head as RecoveryOrder;
       if (order.othersStay !== true && parts.controller.reachesLeader) throw stillLed;
@@ -195,19 +185,6 @@ export class Recovery {
     const own = orders.get(nodeId);
     if (own !== undefined) survivor.obey(own);
     return plan;
-  }
-
-  /** Nobody has obeyed or will if all withdraw, or if one has no notice. A controller with a leader ends the doubt too: halted
-   *  nodes elect none, so those that counted as lost are back and have gone on. */
-  async #isCalledOff({ recovery, survivors = [] }: RecoveryOrder): Promise<boolean> {
-    const { calls, controller, nodeId } = this.#parts;
-    const ask = (to: number) =>
-      calls.call({ to, verb: verbs.withdraw, head: recovery, timeoutMs: askMs }).then(
-        ({ head }) => head === true,
-        () => null,
-      );
-    const answers = await Promise.all(survivors.filter((to) => to !== nodeId).map(ask));
-    return answers.includes(false) || !answers.includes(null) || controller.reachesLeader;
   }
 
   async #tell(to: number, verb: string, head: unknown): Promise<void> {

@@ -37,7 +37,7 @@ import { PeerEventRouter } from "./peer-event-router.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
 import { readRefusal, writeRefusal } from "./refused-folder.ts";
-import { SurvivingNode } from "./survivor.ts";
+import { SurvivingNode, type SurvivingNodeParts } from "./survivor.ts";
 
 export interface PeerSideNeeds {
   readonly world: World;
@@ -172,11 +172,18 @@ export class PeerSide {
       onStranger: (from, cluster, asker) => this.#onStranger(from, cluster, asker),
     });
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
-    const onResume = () => this.#connected().forEach((other) => this.#host?.onUp(other));
-    const restart = (why: Fault) => this.end({ why, next: "restart" });
-    const { recovery = 0 } = this.#identity;
-    this.survivor =
-      dir === null ? null : new SurvivingNode({ world, log, dir, recovery, onResume, restart });
+    const part: Omit<SurvivingNodeParts, "dir"> = {
+      world,
+      log,
+      nodeId,
+      calls: this.calls,
+      recovery: identity.recovery ?? 0,
+      connected: () => this.#connected(),
+      isLed: () => this.#owner?.leaderKnown() === true,
+      onResume: () => this.#connected().forEach((other) => this.#host?.onUp(other)),
+      restart: (why) => this.end({ why, next: "restart" }),
+    };
+    this.survivor = dir === null ? null : new SurvivingNode({ ...part, dir });
   }
 
   /** Why this node may be cut off from the others; null: nobody has refused it, and it is not halted. */

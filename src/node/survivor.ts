@@ -12,6 +12,7 @@ import type { Controller } from "../cluster/controller.ts";
 import { endOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
 import type { Survivor } from "../cluster/recovery.ts";
 import { Fault } from "../errors.ts";
+import type { Calls } from "../transport/calls.ts";
 import { sleep, type Timer, type World } from "../world.ts";
 import type { Log } from "./logs.ts";
 import { forgetOrder, readNotices, readOrder, writeNotices, writeOrder } from "./recovering.ts";
@@ -19,6 +20,14 @@ import { forgetOrder, readNotices, readOrder, writeNotices, writeOrder } from ".
 /** Outlasts the calls of a recovery, of which each may take five seconds. */
 const haltMs = 30_000;
 const againMs = 1_000;
+const askMs = 5_000;
+const verb = "recovery-withdraw";
+
+/** What a node answers when it has withdrawn from a recovery. */
+interface Withdrawn {
+  readonly hasNotice: boolean;
+  readonly isLed: boolean;
+}
 
 const stopping = new Fault("shutting_down", "Cannot recover: a survivor is stopping");
 const brokenOff = new Fault(
@@ -35,6 +44,12 @@ export interface SurvivingNodeParts {
   readonly dir: string;
   /** Of this node's cluster, from 0. */
   readonly recovery: number;
+  readonly nodeId: number;
+  readonly calls: Calls;
+  /** Node ids that packets reach now. */
+  readonly connected: () => readonly number[];
+  /** Whether the controller's leader is reached from here. */
+  readonly isLed: () => boolean;
   /** The replicas may speak again. */
   readonly onResume: () => void;
   readonly restart: (why: Fault) => void;
@@ -52,7 +67,6 @@ export class SurvivingNode implements Survivor {
   /** The recovery whose order it would take. Not on the disk, so a restart withdraws too. */
   #expected: number | null = null;
   #obeyed: RecoveryOrder | null = null;
-  isCalledOff = (_notice: RecoveryOrder): Promise<boolean> => Promise.resolve(false);
   /** The folder may belong to the next start by now. */
   #closed = false;
 
@@ -61,6 +75,9 @@ export class SurvivingNode implements Survivor {
     this.#order = readOrder(parts.dir);
     this.#notices = readNotices(parts.dir).filter(({ recovery }) => recovery > parts.recovery);
     this.#latest = this.latestNotice;
+    parts.calls.serve(verb, ({ head }) =>
+      Promise.resolve({ head: this.#withdraw(head as number) }),
+    );
     if (this.#inDoubt !== undefined) this.#haltFor(againMs);
   }
 
@@ -104,11 +121,29 @@ export class SurvivingNode implements Survivor {
     this.#expected = order.recovery;
   }
 
-  withdraw(recovery: number): boolean {
+  /** It takes neither notice nor order of that recovery any more. Throws Fault where it has obeyed, or stops. */
+  #withdraw(recovery: number): Withdrawn {
     if (this.#closed) throw stopping;
     this.#latest = Math.max(this.#latest, recovery);
     if (this.#expected === recovery) this.#expected = null;
-    return this.#notices.some((one) => one.recovery === recovery && isInDoubt(one));
+    const hasNotice = this.#notices.some((one) => one.recovery === recovery && isInDoubt(one));
+    return { hasNotice, isLed: this.#parts.isLed() };
+  }
+
+  /** Nobody has obeyed or will if all survivors withdraw, or if one has no notice. A controller with a leader ends the doubt too:
+   *  halted nodes elect none, so those that counted as lost are back and have gone on. This must not need the metadata here,
+   *  which a halted node may be unable to get. */
+  async #isCalledOff({ recovery, survivors = [] }: RecoveryOrder): Promise<boolean> {
+    const { calls, connected, nodeId } = this.#parts;
+    const answers = new Map([[nodeId, this.#withdraw(recovery)]]);
+    const ask = async (to: number): Promise<void> => {
+      const { head } = await calls.call({ to, verb, head: recovery, timeoutMs: askMs });
+      answers.set(to, head as Withdrawn);
+    };
+    await Promise.allSettled(connected().map(ask));
+    if ([...answers.values()].some(({ isLed }) => isLed)) return true;
+    const notices = survivors.map((one) => answers.get(one)?.hasNotice);
+    return notices.includes(false) || !notices.includes(undefined);
   }
 
   #keep(notices: readonly RecoveryOrder[]): void {
@@ -132,8 +167,7 @@ export class SurvivingNode implements Survivor {
     const [halt, notice] = [this.#halt, this.#inDoubt];
     try {
       if (notice !== undefined) {
-        this.withdraw(notice.recovery);
-        const isOff = await this.isCalledOff(notice);
+        const isOff = await this.#isCalledOff(notice);
         if (this.#closed || this.#halt !== halt) return;
         if (!isOff || this.#inDoubt !== notice) return this.#stayHalted();
         this.#callOff((one) => one === notice);

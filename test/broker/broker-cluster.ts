@@ -83,8 +83,6 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       halt: () => undefined,
       expect: () => undefined,
       latestNotice: 0,
-      withdraw: () => false,
-      isCalledOff: () => Promise.resolve(false),
       obey: (given: RecoveryOrder) => void (this.order = given),
     };
     const broker = await createBroker({

@@ -183,16 +183,16 @@ export const nodeMutants: readonly Mutant[] = [
   },
   {
     id: "survivors wait for a recovery of which one has no notice",
-    file: "src/cluster/recovery.ts",
-    find: "answers.includes(false) || ",
+    file: "src/node/survivor.ts",
+    find: "notices.includes(false) || ",
     replace: "",
     test: recovery,
   },
   {
     id: "survivors stay halted beside a cluster that works",
-    file: "src/cluster/recovery.ts",
-    find: "(null) || controller.reachesLeader;",
-    replace: "(null);",
+    file: "src/node/survivor.ts",
+    find: "({ isLed }) => isLed",
+    replace: "() => false",
     test: recovery,
   },
   {

@@ -431,7 +431,9 @@ test.each(["removal", "a recovery"])(
 test("the end of a recovery leaves the notice of a later one", () => {
   using site = new Site(1);
   const world = new ProcessWorld(site.time, new Stream(1, "survivor"));
-  const parts = { world, log: silentLog, dir: site.dir, recovery: 1, onResume() {}, restart() {} };
+  const calls = { serve() {}, call: () => Promise.reject(new Error("Nobody is there")) };
+  const node = { world, calls, log: silentLog, dir: site.dir, nodeId: 1, recovery: 1 };
+  const parts = { ...node, connected: () => [], isLed: () => false, onResume() {}, restart() {} };
   writeOrder(site.dir, { recovery: 1, alone: [], stay: null, othersStay: true });
   const survivor = new SurvivingNode(parts);
   survivor.halt();
@@ -452,5 +454,25 @@ test("an order that comes after the survivors have called it off is not obeyed",
   expect(site.await(recover(1))).toMatchObject({ ok: false });
   site.run(35_000);
   expect(site.await(write(2))).toMatchObject({ offset: 1 });
+  check();
+}, 60_000);
+
+test("a folder that was copied with its notice comes back, though its node cannot start while halted", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 5, [1, 2, 3]);
+  lose([3, 4, 5]);
+  intercept(site, node(1), "recovery-order", () => (node(1).kill(), true));
+  void recover(1);
+  site.run(1_000);
+  node(2).backUp();
+  const copy = node(2).copies.at(-1)!;
+  check();
+  site.await(write(1));
+  site.run(1_000);
+  // The only other survivor cannot be asked.
+  node(1).kill();
+  node(2).replaceFolder(copy);
+  node(2).start();
+  expect(site.waitFor(() => node(2).broker?.controller.hasCaughtUp === true, 20_000)).toBe(true);
   check();
 }, 60_000);
