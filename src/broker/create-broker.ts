@@ -287,7 +287,10 @@ async function build(needs: BuildNeeds): Promise<{
   const services = servicesOf(needs, { topics, schemas, shutdown, reachable });
   const markers = { world, topics, sessions: services.sessions };
   const tiered = { ...needs, ...markers, nodeId, intervalMs: settings.tierIntervalMs };
-  const tier = await startTiering(tiered, options.tier);
+  const tier = await startTiering(
+    { ...tiered, reachable, recovery: access?.recovery ?? 0 },
+    options.tier,
+  );
   const broker = new LocalBroker({
     ...needs,
     ...services,

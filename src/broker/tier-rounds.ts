@@ -12,7 +12,7 @@ import { Fault } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import { tieredEnd } from "../partition/tier-manifest.ts";
-import { Buckets } from "../tier/buckets.ts";
+import { Buckets, type BucketsParts } from "../tier/buckets.ts";
 import { PartitionTiering, type TieringParts } from "../tier/partition-tiering.ts";
 import { TierReader } from "../tier/tier-reader.ts";
 import type { Timer } from "../world.ts";
@@ -27,7 +27,8 @@ const partitionsAtOnce = 4;
 /** Records that do not fill an object are uploaded at this age. */
 const uploadAfterMs = 24 * 3_600_000;
 
-export interface RoundsParts extends TieringParts, Pick<BrokerTier, "onFault"> {
+export interface RoundsParts
+  extends TieringParts, Pick<BrokerTier, "onFault">, Pick<BucketsParts, "recovery" | "reachable"> {
   readonly nodeId: number;
   readonly intervalMs: number;
   readonly controller: Controller;
@@ -42,10 +43,11 @@ export function startRounds(
   parts: Omit<RoundsParts, "buckets" | keyof BrokerTier>,
   tier: BrokerTier,
 ): TierRounds {
-  const { world, controller, partitions, nodeId, intervalMs } = parts;
+  const { controller, partitions } = parts;
   const { stores, onFault, objectBytes = 16 * 1024 * 1024, blockBytes = 1024 * 1024 } = tier;
   const clusterId = () => controller.state.clusterId!;
-  const buckets = new Buckets({ world, stores, clusterId, nodeId, intervalMs, onFault });
+  const leadsController = () => controller.leads;
+  const buckets = new Buckets({ ...parts, stores, clusterId, leadsController, onFault });
   const reader = new TierReader(buckets);
   partitions.tier.read = reader.block.bind(reader);
   return new TierRounds({ ...parts, buckets, onFault, objectBytes, blockBytes });

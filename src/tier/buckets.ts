@@ -23,6 +23,11 @@ export interface BucketsParts {
   readonly stores: ReadonlyMap<string, ObjectStore>;
   readonly clusterId: () => string;
   readonly nodeId: number;
+  /** How often the cluster was recovered. */
+  readonly recovery: number;
+  readonly leadsController: () => boolean;
+  /** False for a node that is no member; true for this one. */
+  readonly reachable: (nodeId: number) => boolean;
   /** Between two looks whether a copy of this node runs, ms. */
   readonly intervalMs: number;
   /** Hears that one does, after each look. */
@@ -108,42 +113,63 @@ export class Buckets {
   }
 
   #claim(region: string): Claim {
-    const { world, nodeId, intervalMs, onFault, stores } = this.#parts;
-    const key = () => `${this.#prefixOf("nodes")}${nodeId}`;
-    const range = { position: 0, bytes: tokenBytes };
-    const twin = `A copy of node ${nodeId} runs with ${stores.get(region)!.name} too, so neither deletes objects there. Stop the copy, then restart this node`;
+    const { world, nodeId, recovery, intervalMs, onFault, stores } = this.#parts;
+    const own = () => ({ region, key: `${this.#prefixOf("nodes")}${nodeId}` });
+    const twin = `A copy of node ${nodeId} runs with ${stores.get(region)!.name} too, or a cluster with the same id that goes on without it, so neither deletes objects there. Stop the other, then restart this node`;
     return new Claim({
       world,
       intervalMs,
-      read: () =>
-        this.#request({ action: "read", region, key: key() }, (store, signal) =>
-          store.get(key(), range, signal),
-        ),
-      write: (token) =>
-        this.#request({ action: "write", region, key: key() }, (store, signal) =>
-          store.put(key(), token, signal),
-        ),
+      recovery,
+      read: () => this.#readClaim(own()),
+      write: (token) => this.#writeClaim(own(), token),
+      markAbsent: (mark) => this.#markAbsent(region, mark),
       onTwin: () => onFault(new Fault("policy_violation", twin)),
     });
   }
 
-  async #sweep(
-    { region, prefix }: Record<"region" | "prefix", string>,
-    isDead: IsDead,
-  ): Promise<void> {
+  async #markAbsent(region: string, mark: Uint8Array): Promise<void> {
+    const { leadsController, reachable } = this.#parts;
+    if (!leadsController()) return;
+    const prefix = this.#prefixOf("nodes");
+    for await (const key of this.#keys({ region, prefix })) {
+      const nodeId = key.slice(prefix.length);
+      if (!/^\d+$/.test(nodeId) || reachable(Number(nodeId))) continue;
+      const found = await this.#readClaim({ region, key });
+      if (Buffer.compare(found, mark) !== 0) await this.#writeClaim({ region, key }, mark);
+    }
+  }
+
+  #readClaim(place: KeyPlace): Promise<Uint8Array> {
+    return this.#request({ action: "read", ...place }, (store, signal) =>
+      store.get(place.key, { position: 0, bytes: tokenBytes }, signal),
+    );
+  }
+
+  #writeClaim(place: KeyPlace, token: Uint8Array): Promise<void> {
+    return this.#request({ action: "write", ...place }, (store, signal) =>
+      store.put(place.key, token, signal),
+    );
+  }
+
+  async #sweep({ region, prefix }: Listing, isDead: IsDead): Promise<void> {
+    for await (const key of this.#keys({ region, prefix })) {
+      const object = parseKey(key);
+      if (object === null || !isDead(object)) continue;
+      await this.#request({ action: "delete", region, key }, (store, signal) =>
+        store.delete(key, signal),
+      );
+    }
+  }
+
+  /** Only those with the prefix, whatever the store lists. */
+  async *#keys({ region, prefix }: Listing): AsyncGenerator<string> {
     let cursor: string | null = null;
     for (let pages = 0; pages < pagesMax; pages += 1) {
       const page: KeyPage = await this.#request(
         { action: "list", region, key: prefix },
         (store, signal) => store.list(prefix, cursor, signal),
       );
-      for (const key of page.keys) {
-        const object = key.startsWith(prefix) ? parseKey(key) : null;
-        if (object === null || !isDead(object)) continue;
-        await this.#request({ action: "delete", region, key }, (store, signal) =>
-          store.delete(key, signal),
-        );
-      }
+      yield* page.keys.filter((key) => key.startsWith(prefix));
       cursor = page.cursor;
       if (cursor === null) return;
     }
@@ -198,8 +224,9 @@ export class Buckets {
 
 type IsDead = (object: ObjectOrigin & { readonly name: string }) => boolean;
 
-interface BucketRequest {
+type Listing = Readonly<Record<"region" | "prefix", string>>;
+type KeyPlace = Readonly<Record<"region" | "key", string>>;
+
+interface BucketRequest extends KeyPlace {
   readonly action: keyof typeof timeoutsMs;
-  readonly region: string;
-  readonly key: string;
 }

@@ -34,6 +34,20 @@ export const tierMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "tier: a cluster does not mark the nodes that it goes on without",
+    file: "src/tier/buckets.ts",
+    find: "!leadsController()",
+    replace: "true",
+    test,
+  },
+  {
+    id: "tier: a recovered cluster's mark is taken for the own one",
+    file: "src/tier/claim.ts",
+    find: "absent ${parts.recovery}",
+    replace: "absent",
+    test,
+  },
+  {
     id: "tier: a twin is forgotten when it restarts",
     file: "src/tier/claim.ts",
     find: "afterTwin: 2_880",

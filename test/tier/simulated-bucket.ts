@@ -58,9 +58,9 @@ export class SimulatedBucket implements ObjectStore {
   }
 
   list(prefix: string, cursor: string | null): Promise<KeyPage> {
-    return this.#answer("list", () => {
+    return this.#answer(isClaim(prefix) ? "claim" : "list", () => {
       const wanted = this.mode === "lying" ? "" : prefix;
-      const all = [...this.objects.keys()].filter(
+      const all = [...(isClaim(prefix) ? this.claims : this.objects).keys()].filter(
         (key) => key.startsWith(wanted) && key > (cursor ?? ""),
       );
       const keys = all.sort().slice(0, keysPerPage);

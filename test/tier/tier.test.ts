@@ -281,6 +281,31 @@ test("a running copy of the folder deletes nothing of the original, until it has
   expect(site.keys).toBe(0);
 });
 
+test("a node that was recovered by itself deletes nothing of those that live on without it", () => {
+  using site = evicted(3);
+  const [recovered, ...others] = site.machines;
+  site.isolate(recovered);
+  site.run(15_000);
+  expect(site.faults.join()).not.toContain("A copy of node");
+  const { cluster, controller } = recovered.broker!;
+  expect(site.await(cluster.recover(controller.state.clusterId!))).toMatchObject({ ok: true });
+  site.until(
+    "it goes on",
+    () => recovered.recovery > 0 && recovered.broker?.controller.leads === true,
+  );
+  site.run(2_000);
+  expect(site.await(recovered.broker!.topics.delete("t"))).not.toHaveProperty("code");
+  site.run(2_000);
+  // Not even while the others restart.
+  for (const machine of others) machine.kill();
+  site.run(5_000);
+  recovered.kill();
+  for (const machine of others) machine.start();
+  site.until("the others serve", () => site.brokers.length === 2 && site.leader !== undefined);
+  site.readAll();
+  expect(site.faults.join()).toContain("a cluster with the same id");
+});
+
 test("a listing that strays into another topic deletes nothing there", () => {
   using site = evicted();
   site.await(site.broker.topics.create({ name: "other", configs: tiered }));
