@@ -11,10 +11,10 @@
 import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
+import { committedBatches } from "../mirror/committed-batches.ts";
 import { AbortedTransactions, isTransactionData } from "../partition/aborted-transactions.ts";
 import {
   baseOffsetAt,
-  clearProducer,
   field,
   maxTimestampAt,
   nextOffsetAt,
@@ -151,14 +151,9 @@ export class PartitionCopy {
   ): AsyncGenerator<Uint8Array[]> {
     for await (const page of this.#pages(range, dropped === null ? "committed" : "uncommitted")) {
       const aborted = dropped ?? new AbortedTransactions(page.aborted);
-      const batches = page.batches.filter(
-        (batch) =>
-          recordCountAt(batch, 0) > 0 && !isControlAt(batch, 0) && aborted.of(batch) === null,
-      );
-      for (const batch of batches) {
-        if (isTransactionData(batch)) clearProducer(batch, 0);
+      const batches = committedBatches(page.batches, aborted);
+      for (const batch of batches)
         stampBatch(batch, 0, { baseOffset: baseOffsetAt(batch, 0), leaderEpoch: 0 });
-      }
       yield batches;
     }
   }

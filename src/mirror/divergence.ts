@@ -4,6 +4,9 @@
 // the source has no record at that offset, nothing is known. Left to others: changes of owner (history.ts).
 
 import { granted } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { baseOffsetAt } from "../records/batch-layout.ts";
+import { openRecords } from "../records/record-iterator.ts";
 import type { MirrorParts } from "./site.ts";
 
 export interface Sample {
@@ -33,6 +36,15 @@ export async function sampleBefore(
     if (found.offset >= 0) return found;
   }
   return null;
+}
+
+/** The batch's last record, or an earlier one if it unpacks to much. Throws refusals, also for a batch that is garbage. */
+export async function sampleIn({ broker }: MirrorParts, batch: Uint8Array): Promise<Sample | null> {
+  const [plain] = granted(await broker.forMirrors.large.plain([batch], baseOffsetAt(batch, 0)));
+  const cursor = granted(openRecords(plain, 0, { decodedBytesMax: limits.decodedBytesMax }));
+  let sample: Sample | null = null;
+  while (cursor.next()) sample = { offset: cursor.offset, timestamp: cursor.timestamp };
+  return sample;
 }
 
 /** Another record lies at its offset here. Throws refusals. */

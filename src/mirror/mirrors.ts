@@ -2,13 +2,14 @@
 //
 // Every method throws a Fault where it refuses. Left to others: whether the caller may (the door), but for what source.ts shows.
 
-import { pack } from "msgpackr/pack";
 import type { Caller } from "../authorize.ts";
+import { packApart } from "../bytes/pack-apart.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { unpackFromPeer } from "../transport/message-pack.ts";
 import { sleep } from "../world.ts";
 import { takeOver, type Link } from "./ownership.ts";
+import { bytesOf } from "./pages.ts";
 import {
   envelope,
   exchanges,
@@ -159,9 +160,10 @@ export class Mirrors {
       throw new Fault("wrong_cluster", `Another cluster is at this address: ${own}`);
     if (exchanges[verb].route !== route)
       throw new Fault("invalid_request", `${verb} is not one of the ${route}`);
+    using held = new DisposableStack();
     const handlers: { [V in Verb]: (asked: Asked, question: Question<V>) => Promise<Answer<V>> } = {
       describe,
-      fetch: fetchPages,
+      fetch: (asked, wanted) => fetchPages(asked, wanted, held),
       compare,
       clients,
       release,
@@ -171,7 +173,7 @@ export class Mirrors {
       { ...this.#parts, ...by },
       exchanges[verb].question(question, verb) as never,
     );
-    return new Uint8Array(pack(answer));
+    return packApart(answer, "pages" in answer ? bytesOf((answer as Answer<"fetch">).pages) : 0);
   }
 
   async #link(

@@ -115,7 +115,8 @@ async function keepTails(
   for (const [partition, { from, end }] of tails.entries())
     for (let offset = ends[partition]; Math.max(offset, from) < end;) {
       const position = { topic: topic.name, partition, offset: Math.max(offset, from) };
-      const [page] = await readPages(link, [position], { maxWaitMs: 0 });
+      using held = new DisposableStack();
+      const [page] = await readPages(link, [position], { maxWaitMs: 0, held });
       // Read by name: another node may have finished all this meanwhile.
       logOf(link, topic, partition);
       if (page.nextOffset <= offset)

@@ -11,24 +11,26 @@ import type { PartitionLog } from "../broker/partition-log.ts";
 import { verbs } from "../broker/partition-verbs.ts";
 import { Fault, granted } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { AbortedTransactions, isTransactionData } from "../partition/aborted-transactions.ts";
+import { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import type { AppendOutcome } from "../partition/append.ts";
 import { writeEmptyBatch } from "../records/batch-builder.ts";
 import {
   baseOffsetAt,
   batchHeaderBytes,
-  clearProducer,
   inspectBatch,
   nextOffsetAt,
   recordCountAt,
   stampBatch,
 } from "../records/batch-layout.ts";
 import type { BatchRules } from "../records/batch-validator.ts";
-import { isControlAt } from "../records/control-batch.ts";
+import { nextTurn } from "../world.ts";
+import { committedBatches } from "./committed-batches.ts";
 import type { Page } from "./protocol.ts";
 import type { MirrorParts } from "./site.ts";
 
 const readBytesMax = 4 * limits.entryBytesMax;
+/** Checked or appended before the node's other clients are served: about a millisecond or two. A page may have 60,000 batches. */
+const turnMax = { batches: 250, bytes: limits.entryBytesMax } as const;
 /** A batch counts its offsets in 31 bits. */
 const holeMax = 2 ** 31 - 1;
 const holeBatchesMax = 10_000;
@@ -51,11 +53,21 @@ export const noPage = (problem: string): Page => ({
   logStartOffset: 0,
 });
 
-/** One page a position, up to the last stable offset, owned by the caller. A position below the log start reads from there. */
+/** About what they take in MessagePack. */
+export const bytesOf = (pages: readonly Page[]): number =>
+  pages
+    .flatMap(({ batches }) => batches)
+    .reduce((sum, { length }) => sum + length + 5, 64 * pages.length);
+
+/** One page a position, up to the last stable offset, borrowed until `held` is disposed. A position below the log start reads
+ *  from there. */
 export async function readPages(
   parts: MirrorParts,
   wanted: readonly Omit<FetchPosition, "maxBytes">[],
-  wait: Pick<FetchRequest, "maxWaitMs" | "signal">,
+  {
+    held,
+    ...wait
+  }: Pick<FetchRequest, "maxWaitMs" | "signal"> & { readonly held: DisposableStack },
 ): Promise<Page[]> {
   const positions = wanted.map(({ topic, partition, offset }) => ({
     topic,
@@ -66,25 +78,20 @@ export async function readPages(
   const read = granted(
     await parts.broker.records.fetch({ positions, maxBytes: readBytesMax, minBytes: 1, ...wait }),
   );
+  held.defer(() => read.release());
   const pages = read.partitions.map((one, at) =>
     one.ok ? pageOf(one, wanted[at].offset) : noPage(one.detail),
   );
-  read.release();
   const starts = read.partitions.map((one) =>
     one.ok ? 0 : Number(one.members?.logStartOffset ?? 0),
   );
   if (wanted.every(({ offset }, at) => offset >= starts[at])) return pages;
   const raised = wanted.map((one, at) => ({ ...one, offset: Math.max(one.offset, starts[at]) }));
-  return await readPages(parts, raised, { maxWaitMs: 0 });
+  return await readPages(parts, raised, { maxWaitMs: 0, held });
 }
 
 function pageOf(read: FetchedPartition, offset: number): Page {
-  const aborted = new AbortedTransactions(read.aborted);
-  const batches = read.batches
-    .filter((batch) => recordCountAt(batch, 0) > 0 && !isControlAt(batch, 0))
-    .filter((batch) => aborted.of(batch) === null)
-    .map((batch) => new Uint8Array(batch));
-  for (const batch of batches) if (isTransactionData(batch)) clearProducer(batch, 0);
+  const batches = committedBatches(read.batches, new AbortedTransactions(read.aborted));
   const last = read.batches.at(-1);
   // A log start may lie within a batch, and a copy must never end there.
   const reached = offset === read.highWatermark ? offset : 0;
@@ -102,26 +109,54 @@ export interface CopyTarget {
 
 /** Committed when it resolves. After a fault a prefix may be. */
 export async function appendPage(
-  { broker }: MirrorParts,
-  { log, epoch, offset }: CopyTarget,
+  parts: MirrorParts,
+  target: CopyTarget,
   page: Page,
 ): Promise<void> {
-  const batches = [...withHoles(page, offset)];
-  for (const bytes of page.batches)
-    granted(await broker.forMirrors.large.check({ bytes }, copyRules));
-  const appends = batches.map(async (bytes) => {
-    const batch = broker.forMirrors.slabs.allocate(bytes.length);
-    batch.bytes.set(bytes);
-    const conditions = { expectedOffset: baseOffsetAt(bytes, 0), copiedIn: epoch };
-    const outcome = await new Promise<AppendOutcome>((answer) =>
-      log.append({ batch, acks: "all", timeoutMs: 10_000, conditions }, answer),
-    );
-    batch.release();
-    return outcome;
-  });
+  const { log, offset } = target;
+  const batches: Uint8Array[] = [];
+  for await (const some of inTurns(parts, withHoles(page, offset))) {
+    for (const bytes of some)
+      granted(await parts.broker.forMirrors.large.check({ bytes }, copyRules));
+    batches.push(...some);
+  }
+  const appends: Promise<AppendOutcome>[] = [];
+  for await (const some of inTurns(parts, batches))
+    appends.push(...some.map((bytes) => appendBatch(parts, target, bytes)));
   (await Promise.all(appends)).forEach(granted);
   if (offset === 0 && appends.length > 0 && page.logStartOffset > 0)
     granted(await log.atLeader(verbs.deleteRecords, { before: page.logStartOffset }));
+}
+
+async function appendBatch(
+  { broker }: MirrorParts,
+  { log, epoch }: CopyTarget,
+  bytes: Uint8Array,
+): Promise<AppendOutcome> {
+  const batch = broker.forMirrors.slabs.allocate(bytes.length);
+  batch.bytes.set(bytes);
+  const conditions = { expectedOffset: baseOffsetAt(bytes, 0), copiedIn: epoch };
+  const outcome = await new Promise<AppendOutcome>((answer) =>
+    log.append({ batch, acks: "all", timeoutMs: 10_000, conditions }, answer),
+  );
+  batch.release();
+  return outcome;
+}
+
+/** The batches in order, one turn's worth at a time. */
+async function* inTurns({ world }: MirrorParts, batches: Iterable<Uint8Array>) {
+  let some: Uint8Array[] = [];
+  let bytes = 0;
+  for (const batch of batches) {
+    if (some.length === turnMax.batches || bytes >= turnMax.bytes) {
+      yield some;
+      await nextTurn(world);
+      [some, bytes] = [[], 0];
+    }
+    some.push(batch);
+    bytes += batch.length;
+  }
+  yield some;
 }
 
 function* withHoles({ batches, nextOffset }: Page, offset: number): Generator<Uint8Array> {

@@ -1,13 +1,16 @@
 // Copies the records of the partitions that this node leads: one long poll for all of them, then their appends.
 //
-// Promise: it remembers nothing that matters; the log's end is its position. Left to others: everything about topics
-// (supervisor.ts).
+//   source   | page 1 | page 2 | page 3 |
+//   here              | page 1 | page 2 | page 3 |       one is asked for while the one before is committed
+//
+// Promise: it remembers nothing that matters; the log's end is its position, and a page that does not begin there is dropped.
+// Two answers at most are in memory. Left to others: everything about topics (supervisor.ts).
 
 import { verbs } from "../broker/partition-verbs.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import { refusalOf, granted } from "../errors.ts";
-import { sampleBefore, type Sample } from "./divergence.ts";
+import { sampleBefore, sampleIn, type Sample } from "./divergence.ts";
 import { isCompared } from "./history.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
@@ -23,8 +26,11 @@ export class Puller {
   readonly #link: Link;
   /** Logs that sit out: they have failed just now, or hold an election. */
   readonly #resting = new Set<string>();
-  /** With the end for which each was taken: an idle log is not read again. */
-  readonly #samples = new WeakMap<Pull["log"], { end: number; sample: Sample | null }>();
+  /** With the end for which each was taken: a log is read only when it does not end with its last page. */
+  readonly #samples = new WeakMap<Pull["log"], { end: number; sample: Promise<Sample | null> }>();
+  /** Where logs will end once the last answer is appended. */
+  readonly #comingEnds = new Map<Pull["log"], number>();
+  #appended: Promise<unknown> = Promise.resolve();
   #rounds = 0;
   #quietUntil = -Infinity;
 
@@ -46,13 +52,12 @@ export class Puller {
     const waitMs = pollMs / Math.ceil(led.length / positionsMax);
     while (led.length > 0) {
       const pulls = led.splice(0, positionsMax);
-      const { pages } = await link.remote.ask("fetch", {
-        positions: await mapBounded(pulls, (pull) => this.#withSample(pull)),
-        waitMs,
-      });
-      await Promise.all(
+      const positions = await mapBounded(pulls, (pull) => this.#withSample(pull));
+      const { pages } = await link.remote.ask("fetch", { positions, waitMs });
+      await this.#appended;
+      this.#appended = Promise.all(
         pulls.map((pull, at) =>
-          this.#append(pull, pages[at]).catch((thrown) =>
+          this.#append(pull, pages[at], positions[at].sample).catch((thrown) =>
             this.#rest(pull, refusalOf(thrown).detail),
           ),
         ),
@@ -76,7 +81,7 @@ export class Puller {
     }
     const { originId, history } = topic.owner!;
     const { epoch, clusterId } = history.at(-1)!;
-    const offset = log.bounds().logEndOffset;
+    const offset = this.#comingEnds.get(log) ?? log.bounds().logEndOffset;
     const regions = replicas.map(
       ({ nodeId }) => controller.state.nodes.get(nodeId)?.region ?? null,
     );
@@ -91,13 +96,13 @@ export class Puller {
   /** Without one where the log cannot be read just now: a tier that is down must not stop the copying. */
   async #withSample({ log, offset: end, position }: Pull): Promise<Position> {
     const known = this.#samples.get(log);
-    if (known?.end === end) return { ...position, sample: known.sample };
-    const sample = await sampleBefore(this.#link, position, end).catch(() => null);
+    const sample =
+      known?.end === end ? known.sample : sampleBefore(this.#link, position, end).catch(() => null);
     this.#samples.set(log, { end, sample });
-    return { ...position, sample };
+    return { ...position, sample: await sample };
   }
 
-  async #append(pull: Pull, page: Page): Promise<void> {
+  async #append(pull: Pull, page: Page, sample: Sample | null): Promise<void> {
     const {
       log,
       epoch,
@@ -105,9 +110,17 @@ export class Puller {
       position: { topic, partition },
     } = pull;
     if (page.problem !== null) return this.#rest(pull, page.problem);
-    if (page.nextOffset <= offset) return;
-    granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
-    await appendPage(this.#link, pull, page);
+    if (page.nextOffset <= offset || log.bounds().logEndOffset !== offset) return;
+    this.#expect(log, page, sample);
+    try {
+      granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
+      await appendPage(this.#link, pull, page);
+    } catch (thrown) {
+      this.#samples.delete(log);
+      throw thrown;
+    } finally {
+      this.#comingEnds.delete(log);
+    }
     if (offset > 0 && page.logStartOffset > offset)
       this.#link.warn("The source deleted records before they were mirrored", {
         topic,
@@ -115,6 +128,15 @@ export class Puller {
         from: offset,
         end: page.logStartOffset,
       });
+  }
+
+  /** The next question goes on behind the page, before the log can be read there. */
+  #expect(log: Pull["log"], { batches, nextOffset: end }: Page, before: Sample | null): void {
+    const last = batches.at(-1);
+    const sample =
+      last === undefined ? Promise.resolve(before) : sampleIn(this.#link, last).catch(() => null);
+    this.#comingEnds.set(log, end);
+    this.#samples.set(log, { end, sample });
   }
 
   #rest({ log: { logId }, position: { topic, partition } }: Pull, detail: string): void {

@@ -80,16 +80,18 @@ function matching({ broker, security, caller }: Asked, topics: string): TopicSta
     .filter(({ owner }) => owner?.history.length !== 0);
 }
 
+/** Its batches are borrowed until `held` is disposed. */
 export async function fetchPages(
   asked: Asked,
   { positions, waitMs }: Question<"fetch">,
+  held: DisposableStack,
 ): Promise<Answer<"fetch">> {
   const before = positions.map((position) => problemOf(asked, position));
   const allowed = positions.filter((_, at) => before[at] === null);
   const read =
     allowed.length === 0
       ? []
-      : await readPages(asked, allowed, { maxWaitMs: waitMs, signal: asked.signal });
+      : await readPages(asked, allowed, { maxWaitMs: waitMs, signal: asked.signal, held });
   const pages = positions.map((position, at) => {
     if (before[at] !== null) return noPage(before[at]);
     const [page, problem] = [read.shift()!, problemOf(asked, position)];

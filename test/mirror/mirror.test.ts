@@ -1,6 +1,6 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { committedOf } from "../../src/mirror/clients.ts";
-import { granted } from "../../src/errors.ts";
+import { granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
 import { changeOwner, logOf, setSeals } from "../../src/mirror/site.ts";
@@ -11,6 +11,7 @@ import { writeEmptyBatch } from "../../src/records/batch-builder.ts";
 import { batchHeaderBytes, field, stampBatch, stampCrc } from "../../src/records/batch-layout.ts";
 import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
+import { nextTurn } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
 import { produce } from "../broker/requests.ts";
 import { aclOf } from "../security/secure-node.ts";
@@ -117,6 +118,53 @@ test("a copy crosses a hole of more than 31 bits, and retention passes it", asyn
   await world.run(2_000);
   for (const { broker } of c.cluster.nodes) await world.until(broker.runRetention());
   expect(await c.read()).toEqual([]);
+});
+
+test("the next page is asked for before the last is committed, by a sample of that one", async () => {
+  const { sites, world, a, b } = await mirrored();
+  const log = logOf(partsOf(b), stateOf(b), 0);
+  const asked: object[] = [];
+  sites.onFetch = ({ positions }) => {
+    const { offset, sample } = positions.find(({ partition }) => partition === 0)!;
+    if (offset > 2) asked.push({ offset, sample, committed: log.bounds().highWatermark });
+  };
+  await write(a, "c", "d");
+  await world.run(1_000);
+  const sample = { offset: 3, timestamp: 1_700_000_000_000 };
+  expect(asked[0]).toEqual({ offset: 4, sample, committed: 2 });
+});
+
+test("behind a page that failed, a copy goes on at its log's end while the source still grows", async () => {
+  const { sites, world, a, b } = await mirrored();
+  sites.delayMs = 700;
+  spyOn(b.broker.forMirrors.large, "check").mockReturnValueOnce(refuse("overloaded", "once"));
+  for (let i = 0; i < 20; i++) {
+    await write(a, `${i}`);
+    await world.run(500);
+  }
+  const [copy, all] = [await b.read(), await a.read()];
+  expect(copy.length).toBeGreaterThan(10);
+  expect(copy).toEqual(all.slice(0, copy.length));
+});
+
+test("a page of many batches leaves turns to the node's other clients", async () => {
+  const { world, b } = await mirrored();
+  const batches = Array.from({ length: 1_000 }, (_, at) => {
+    const { bytes } = keyedBatch(["x"]);
+    stampBatch(bytes, 0, { baseOffset: 2 + at, leaderEpoch: 1 });
+    return bytes;
+  });
+  const page = { problem: null, batches, nextOffset: 1_002, logStartOffset: 0 };
+  const log = logOf(partsOf(b), stateOf(b), 0);
+  const appends = spyOn(log, "append").mock.calls;
+  const appended = appendPage(partsOf(b), { log, epoch: 0, offset: 2 }, page);
+  const othersTurn = async (): Promise<number> => {
+    while (appends.length === 0) await nextTurn(world);
+    return appends.length;
+  };
+  expect(await world.until(othersTurn())).toBeLessThanOrEqual(500);
+  await world.until(appended);
+  expect(log.bounds().highWatermark).toBe(1_002);
 });
 
 test("configs and partitions follow the owner, deletions do not", async () => {

@@ -3,8 +3,13 @@
 import { join } from "node:path";
 
 const mutants: readonly (readonly [test: string, file: string, find: string, replace: string])[] = [
-  ["log start", "mirror/pages", "aborted.of(batch) === null", "true"],
+  ["log start", "mirror/committed-batches", "aborted.of(batch) === null", "true"],
   ["holes", "partition/appender", "header.lastOffsetDelta + 1", "header.recordCount || 1"],
+  ["next page", "mirror/puller", "this.#comingEnds.set(log, end);", ""],
+  ["next page", "mirror/puller", "sampleIn(this.#link, last)", "Promise.resolve(before)"],
+  ["page that failed", "mirror/puller", "log.bounds().logEndOffset !== offset", "false"],
+  ["page that failed", "mirror/puller", "this.#comingEnds.delete(log);", ""],
+  ["many batches", "mirror/pages", "await nextTurn(world);", ""],
   ["placement", "mirror/source", "allows(rules, label)", "true"],
   ["deletions", "mirror/source", "owner?.originId !== position.originId", "!owner"],
   ["held back", "mirror/clients", "Math.min(one.offset", "Math.max(one.offset"],

@@ -6,6 +6,7 @@ import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import "../../src/groups/machine.ts";
 import { Mirrors } from "../../src/mirror/mirrors.ts";
+import type { Question } from "../../src/mirror/protocol.ts";
 import type { Connect } from "../../src/mirror/remote.ts";
 import { granted } from "../../src/errors.ts";
 import { batchBytes, buildBatch, type BatchOptions } from "../../src/records/batch-builder.ts";
@@ -27,6 +28,10 @@ export class Sites {
   lossChance = 0;
   /** Questions of this verb never arrive. */
   lostVerb = "";
+  /** Added to the way of a question, and again of its answer. */
+  delayMs = 0;
+  /** Hears of each question for records as it leaves. */
+  onFetch = (_: Question<"fetch">): void => undefined;
 
   constructor(seed = 1) {
     this.world = new VirtualWorld(seed);
@@ -45,12 +50,14 @@ export class Sites {
       const site = this.byName.get(hostname)!;
       const node = site.cluster.node(Number(port));
       const travel = async (): Promise<void> => {
-        await sleep(this.world, 5 + this.world.below(60));
+        await sleep(this.world, this.delayMs + 5 + this.world.below(60));
         if (this.world.random() < this.lossChance || !site.processes.has(node) || site.isCutOff)
           throw new Error("lost");
       };
+      const { verb, question } = unpack(body) as { verb: string; question: Question<"fetch"> };
+      if (verb === "fetch") this.onFetch(question);
       await travel();
-      if ((unpack(body) as { verb: string }).verb === this.lostVerb) throw new Error("lost");
+      if (verb === this.lostVerb) throw new Error("lost");
       const answer = await node.whileAlive(
         site.processes.get(node)!.mirrors.answer(route, body, { caller: anonymous }),
       );

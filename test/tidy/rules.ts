@@ -75,6 +75,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
     "src/transport",
     "src/tls",
     "src/records",
+    "src/bytes",
     ".",
   ],
   "src/push": ["src/broker", "src/security", "src/cluster", "src/transport", "src/bytes", "."],
