@@ -31,7 +31,7 @@ export class Sites {
   /** Added to the way of a question, and again of its answer. */
   delayMs = 0;
   /** Hears of each question for records as it leaves. */
-  onFetch = (_: Question<"fetch">): void => undefined;
+  onFetch: (question: Question<"fetch">) => void = () => undefined;
 
   constructor(seed = 1) {
     this.world = new VirtualWorld(seed);
