@@ -63,7 +63,7 @@ export class Client {
   readonly #epochs: number[];
   readonly #unsettled: (Unsettled | null)[];
   readonly #ends: number[];
-  readonly #patienceMs: number;
+  #patienceMs: number;
   #stopped = false;
   idle = true;
 
@@ -102,6 +102,8 @@ export class Client {
     while (time.now < end) {
       const outcome = await this.#append(group, this.#values(), { acks: "all" });
       if (outcome?.ok === true) return true;
+      // A trip between regions may outlast the impatient.
+      if (time.now > end - msMax / 2) this.#patienceMs = Math.max(...patienceMs);
       await time.sleep(100);
     }
     return false;
