@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import type { Action } from "../authorize.ts";
 import type { TextRecord } from "../broker/folded-log.ts";
 import { Fault } from "../errors.ts";
+import { checkShare } from "../fair-share.ts";
 import { callerFor } from "../security/owners.ts";
 import type { Security } from "../security/security.ts";
 import { finds, rows, type CatalogTable, type Subscription } from "./catalog-table.ts";
@@ -66,9 +67,14 @@ export class Subscriptions {
         return this.#handOver(before, wish.owner);
       if (before !== undefined)
         throw new Rejection("SUBSCRIPTION_EXISTS", `${id} exists with another configuration`);
-      const { subscriptionsMax } = streamLimits;
-      if (table.subscriptions.size >= subscriptionsMax)
-        throw new Fault("policy_violation", `A cluster may have ${subscriptionsMax} subscriptions`);
+      const { principal } = wish.owner;
+      const all = [...table.subscriptions.values()];
+      checkShare(principal, {
+        noun: "subscriptions",
+        max: streamLimits.subscriptionsMax,
+        taken: all.length,
+        own: () => all.filter(({ owner }) => owner.principal === principal).length,
+      });
       return [
         ...(table.seed === null ? [rows.seed(this.#randomText(32))] : []),
         rows.subscription(id, subscription),

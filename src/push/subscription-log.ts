@@ -6,6 +6,7 @@ import { FoldedLog } from "../broker/folded-log.ts";
 import type { LocalBroker } from "../broker/local-broker.ts";
 import { subscriptionsTopic } from "../cluster/topic-names.ts";
 import { Fault, granted } from "../errors.ts";
+import { checkShare } from "../fair-share.ts";
 import { pause, sleep, type World } from "../world.ts";
 import { Slots } from "./slots.ts";
 import { SubscriptionTable, type Subscription } from "./subscription.ts";
@@ -136,8 +137,11 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
           "invalid_request",
           `A subscription may have ${subscriptionCharsMax} characters, got ${text.length}`,
         );
-      if (before === null && count >= subscriptionsMax)
-        throw new Fault("policy_violation", `A cluster may have ${subscriptionsMax} subscriptions`);
+      if (before === null && after !== null) {
+        const { principal } = after.owner;
+        const own = () => countOf(principal, { stored, written });
+        checkShare(principal, { noun: "subscriptions", max: subscriptionsMax, taken: count, own });
+      }
       count += Number(after !== null) - Number(before !== null);
       if (text !== JSON.stringify(before)) written.set(name, after);
       return () => resolve(after);
@@ -146,4 +150,15 @@ function decideAll(stored: ReadonlyMap<string, Subscription>, changes: readonly 
     }
   });
   return { written, answers };
+}
+
+function countOf(
+  principal: string,
+  { stored, written }: Record<"stored" | "written", ReadonlyMap<string, Subscription | null>>,
+): number {
+  let count = 0;
+  for (const [name, one] of stored)
+    if (one?.owner.principal === principal && !written.has(name)) count += 1;
+  for (const one of written.values()) if (one?.owner.principal === principal) count += 1;
+  return count;
 }
