@@ -13,7 +13,7 @@ import { HttpServer } from "./http/server.ts";
 import type { Door } from "./server/door.ts";
 
 export interface ServeOptions {
-  readonly door: Pick<Door, "answer" | "close">;
+  readonly door: Pick<Door, "answer" | "close"> & Partial<Pick<Door, "precedence">>;
   /** Clock of its timeouts; the system's unless given. */
   readonly world?: World;
   /** Address to bind; 127.0.0.1 unless the operator decided otherwise. */
@@ -65,6 +65,7 @@ export async function serve({
     connectionsMax,
     heldBytesMax: limits.heldBytesMax,
     answer,
+    deferDear: door.precedence?.defer,
     onKafkaClient,
   });
   let stopping: Promise<void> | null = null;

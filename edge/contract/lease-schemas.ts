@@ -68,7 +68,8 @@ export const leaseShapes = {
         minimum: 1,
         maximum: 4_194_304,
         default: 1_048_576,
-        description: "Of the batches that are read; one record always comes",
+        description:
+          "Of the batches that are read; fewer come where their text would pass 6 MiB, and one record always comes",
       },
       waitMs: {
         type: "integer",

@@ -16,6 +16,7 @@ import { limits } from "../../src/limits.ts";
 import { headOf, idleSeconds, type DateText, type Framing } from "./answer-head.ts";
 import type { Crowd, Member } from "../../src/sockets/crowd.ts";
 import type { Wire } from "../../src/sockets/listen.ts";
+import { Exchange } from "./exchange.ts";
 import { isHttp2, refusalInHttp2 } from "./http2-refusal.ts";
 import { IncomingBody } from "./incoming-body.ts";
 import type {
@@ -39,7 +40,12 @@ export interface ConnectionParts {
   readonly now: () => number;
   /** Calls back in the next turn of the event loop. */
   readonly defer: (work: () => void) => void;
+  /** For small requests of those who have asked before. */
   readonly budget: TurnBudget;
+  /** For all else, so that the first kind never waits behind it. */
+  readonly dearBudget: TurnBudget;
+  /** For large reads from an address whose bytes do not fit into `held`. */
+  readonly crowdingBudget: TurnBudget;
   readonly date: DateText;
   readonly isStopping: () => boolean;
   readonly onKafkaClient?: ((address: string) => void) | undefined;
@@ -62,6 +68,8 @@ export const waits = {
 const headBytesMax = limits.headerBytesMax + limits.urlBytesMax;
 /** Ten thousand connections may each keep one. */
 const smallHeadBytes = 2_048;
+/** What has fewer bytes is short work, read or written. */
+const smallBytesMax = 16_384;
 /** A body that is longer is not worth reading to keep the connection. */
 const drainBytesMax = 65_536;
 /** A chunk is sent in one piece with its frame up to here; beyond it the copy costs more than two writes. */
@@ -79,6 +87,8 @@ export class Connection implements Member {
   #isDeferred = false;
   /** The socket is not read. */
   #isPaused = false;
+  /** It is not read before the budget allows. */
+  #isHeldBack = false;
   #body: IncomingBody | null = null;
   #exchange: Exchange | null = null;
   /** Where the answer under way comes from. */
@@ -110,6 +120,8 @@ export class Connection implements Member {
     this.address = wire.remoteAddress;
     this.secured = wire.secured;
     this.dueAt = parts.now() + waits.idleMs;
+    if (parts.dearBudget.isSpent) this.#holdBack(parts.dearBudget, costs.open);
+    else parts.dearBudget.spend(costs.open);
   }
 
   /** No request is under way. */
@@ -121,7 +133,33 @@ export class Connection implements Member {
   data(bytes: Buffer): void {
     if (this.#state !== "open" || this.#isHalfClosed) return;
     this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
+    const { length } = bytes;
     this.#advance();
+    if (length < smallBytesMax) return;
+    const { held, crowdingBudget, dearBudget } = this.#parts;
+    const budget = held.isCrowding(this.address) ? crowdingBudget : dearBudget;
+    budget.spend(length * costs.byte);
+    const sendsMore = this.#input !== null || this.#body?.isWhole === false;
+    if (sendsMore && budget.isSpent) this.#holdBack(budget, length * costs.byte);
+  }
+
+  /** The runtime reads every socket that has bytes in every turn, half a megabyte of each: sixty uploads made turns of 30 ms.
+   *  `cost`: what the next read is likely to take. */
+  #holdBack(budget: TurnBudget, cost: number): void {
+    if (this.#isHeldBack) return;
+    this.#isHeldBack = true;
+    this.counted();
+    budget.later(this.address, () => {
+      this.#isHeldBack = false;
+      if (this.#state !== "closed") budget.spend(cost);
+      this.counted();
+    });
+  }
+
+  /** For the request that is next, or under way. */
+  get #budget(): TurnBudget {
+    const isSmall = (this.#input?.length ?? 0) + this.#headBytes < smallBytesMax;
+    return isSmall && this.#knownHead !== null ? this.#parts.budget : this.#parts.dearBudget;
   }
 
   /** Reports the bytes held for this caller, and stops reading the socket while enough of them wait. */
@@ -133,15 +171,15 @@ export class Connection implements Member {
     else if (this.#isHolding) this.#parts.held.leave(this);
     this.#isHolding = bytes > 0;
     const isFull = this.#state === "open" && (input > headBytesMax || this.#body?.isFull === true);
-    if (isFull === this.#isPaused) return;
-    this.#isPaused = isFull;
-    if (isFull) this.#wire.pause();
+    if ((isFull || this.#isHeldBack) === this.#isPaused) return;
+    this.#isPaused = !this.#isPaused;
+    if (this.#isPaused) this.#wire.pause();
     else this.#wire.resume();
   }
 
   /** The caller sends no more; it may still read. */
   end(): void {
-    const { budget } = this.#parts;
+    const budget = this.#parts.dearBudget;
     if (this.#state === "closed") return;
     if (budget.isSpent) return budget.later(this.address, () => this.end());
     if (this.#state === "ending" && this.#live?.receive !== undefined && this.#unsentBytes === 0)
@@ -227,7 +265,7 @@ export class Connection implements Member {
   #advance(): void {
     // A part of a body whose length is known is only handed on.
     const parses = this.#exchange === null || this.#body?.left === Infinity || this.#isEndless;
-    if (this.#parts.budget.isSpent && this.#input !== null && parses) this.#advanceLater();
+    if (this.#input !== null && parses && this.#budget.isSpent) this.#advanceLater();
     if (this.#state === "open" && !this.#isDeferred) {
       if (this.#body?.isWhole === false) this.#fill(this.#body);
       if (this.#input !== null && this.#live?.receive !== undefined) this.#passOn(this.#input);
@@ -245,9 +283,9 @@ export class Connection implements Member {
       this.#isDeferred = false;
       this.#advance();
     };
-    const { budget, defer } = this.#parts;
+    const budget = this.#budget;
     if (budget.isSpent) budget.later(this.address, advance);
-    else defer(advance);
+    else this.#parts.defer(advance);
   }
 
   /** To the protocol that was switched to. */
@@ -256,7 +294,7 @@ export class Connection implements Member {
     if (this.#state === "closed") return;
     this.#input = rest(input, taken);
     this.#parts.crowd.take(this);
-    this.#parts.budget.spend(costs.request);
+    this.#budget.spend(costs.request);
     if (taken > 0 && this.#input !== null) this.#advanceLater();
   }
 
@@ -268,7 +306,7 @@ export class Connection implements Member {
     if (taken < 0) this.#isHalfClosed = true;
     if (body.isWhole) return true;
     if (this.#input !== null) {
-      this.#parts.budget.spend(costs.chunks);
+      this.#budget.spend(costs.chunks);
       this.#advanceLater();
     } else if (this.#isHalfClosed) body.breakOff();
     return taken >= 0;
@@ -297,10 +335,10 @@ export class Connection implements Member {
     const end = input.indexOf(headEnd);
     if (end < 0 || end > headBytesMax) return this.#waitForHead(input);
     const text = input.toString("latin1", 0, end);
+    const cost = this.#knownHead === null ? costs.firstRequest : costs.request;
+    this.#budget.spend(cost + end * costs.byte);
     this.#input = rest(input, end + headEnd.length);
     if (this.#input === null) freeBytes(input);
-    const cost = this.#knownHead === null ? costs.firstRequest : costs.request;
-    this.#parts.budget.spend(cost + end * costs.byte);
     if (text === this.#knownText && this.#knownHead !== null) return this.#knownHead;
     const head = parseHead(text);
     if ("status" in head) return head;
@@ -378,7 +416,7 @@ export class Connection implements Member {
     if (typeof body === "function") return this.#follow(exchange, answer, body);
     const isText = typeof body === "string";
     const length = body === null ? 0 : isText ? Buffer.byteLength(body) : body.length;
-    this.#parts.budget.spend(length * costs.byte);
+    (length < smallBytesMax ? this.#budget : this.#parts.dearBudget).spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#writeText(head);
     else if (isText) this.#write(head + body, head.length + length);
@@ -440,6 +478,8 @@ export class Connection implements Member {
         if (framing === "chunked") this.#writeChunk(done ? null : value);
         else if (!done) this.#write(value, value.length);
         if (done) return true;
+        // Where its rest was copied, only that is counted.
+        if (!this.#unsent.some(({ buffer }) => buffer === value.buffer)) freeBytes(value);
         if (this.#unsentBytes > 0)
           await new Promise<void>((resolve) => {
             this.#drained = resolve;
@@ -535,42 +575,4 @@ function withoutEmptyLines(input: Buffer): Buffer | null {
   let at = 0;
   while (input[at] === 0x0d || input[at] === 0x0a) at += 1;
   return at === 0 ? input : rest(input, at);
-}
-
-/** A request under way. */
-class Exchange implements HttpRequest {
-  readonly head: RequestHead;
-  readonly body: IncomingBody | null;
-  readonly address: string;
-  readonly secured: Wire["secured"];
-  #left: AbortController | null = null;
-  #hasLeft = false;
-
-  constructor(head: RequestHead, body: IncomingBody | null, { address, secured }: Connection) {
-    this.head = head;
-    this.body = body;
-    this.address = address;
-    this.secured = secured;
-  }
-
-  get method(): string {
-    return this.head.method;
-  }
-  get target(): string {
-    return this.head.target;
-  }
-  get headers(): HeaderTable {
-    return this.head.headers;
-  }
-
-  get signal(): AbortSignal {
-    this.#left ??= new AbortController();
-    if (this.#hasLeft) this.#left.abort();
-    return this.#left.signal;
-  }
-
-  leave(): void {
-    this.#hasLeft = true;
-    this.#left?.abort();
-  }
 }

@@ -15,7 +15,7 @@ import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
-import { TurnBudget } from "./turn-budget.ts";
+import { costsMax, crowdingMs, TurnBudget } from "./turn-budget.ts";
 
 export interface HttpServerOptions {
   /** Where, and on which runtime. */
@@ -26,6 +26,8 @@ export interface HttpServerOptions {
   readonly heldBytesMax: number;
   /** Never throws, never rejects. */
   readonly answer: (request: HttpRequest) => Answering;
+  /** Calls back in a later turn in which long work may be done (precedence.ts); left out: in the next. */
+  readonly deferDear?: ((work: () => void) => void) | undefined;
   /** Hears the address of each Kafka client that has come to the wrong port. */
   readonly onKafkaClient?: ((address: string) => void) | undefined;
   readonly speakHttp2?: ConnectionParts["speakHttp2"];
@@ -41,6 +43,7 @@ export class HttpServer {
     const { listen, world, connectionsMax, heldBytesMax, answer } = options;
     const table = new ConnectionTable<Connection>(world, connectionsMax);
     this.#table = table;
+    const defer = (work: () => void): void => world.defer(work);
     const parts: ConnectionParts = {
       answer,
       onKafkaClient: options.onKafkaClient,
@@ -48,8 +51,10 @@ export class HttpServer {
       crowd: table.crowd,
       held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),
-      defer: (work) => world.defer(work),
-      budget: new TurnBudget((work) => world.defer(work)),
+      defer,
+      budget: new TurnBudget(defer),
+      dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
+      crowdingBudget: new TurnBudget((work) => world.setTimer(crowdingMs, work), costsMax.crowding),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,
     };

@@ -3,16 +3,28 @@
 // Why: one turn brings the events of a thousand sockets, and a short write takes five turns.
 //
 // Promise: work beyond the budget is done in later turns; addresses take turns, and each keeps its order. Cost while the budget
-// lasts: an addition. Left to others: long work of one request (../server/steps.ts).
+// lasts: an addition. Left to others: long work of one request (../server/steps.ts), who goes first (precedence.ts).
 
 import { Rounds } from "../../src/sockets/rounds.ts";
 
-/** A few milliseconds of work. */
-const costMax = 256;
+/** What one turn may cost. */
+export const costsMax = {
+  /** A few milliseconds, so that the writes of hundreds of steady callers share one flush. */
+  steady: 256,
+  /** Of callers that come, leave, or send and get much: about a millisecond. */
+  dear: 48,
+  /** Of those who send more than can be kept; not of a turn but of `crowdingMs`. */
+  crowding: 128,
+} as const;
+
+/** So they get 50 MB/s at the most. Each read is a new buffer, and 125 MB of those are a full collection, however soon they are
+ *  freed: a flood of unfinished bodies made two a second. */
+export const crowdingMs = 10;
 
 export const costs = {
-  /** Low, so that the writes of hundreds of steady callers still share one flush. */
   request: 1 / 4,
+  /** The socket's first read follows, of whatever size. */
+  open: 6,
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
@@ -20,31 +32,33 @@ export const costs = {
   pageByte: 1 / 2_048,
   /** A thousand records may take 8 KB, and a millisecond to become text. */
   pageRecord: 1 / 8,
-  /** Of a head or of an answer. */
+  /** Of a head, a large read or an answer. */
   byte: 1 / 4_096,
   /** As many small chunks as are read in one call (chunked.ts). */
-  chunks: costMax,
+  chunks: costsMax.dear,
 } as const;
 
 export class TurnBudget {
   readonly #defer: (work: () => void) => void;
+  readonly #costMax: number;
   readonly #waiting = new Rounds<() => void>();
   #spent = 0;
   #isRenewing = false;
 
   /** `defer` calls back in the next turn of the event loop. */
-  constructor(defer: (work: () => void) => void) {
+  constructor(defer: (work: () => void) => void, costMax: number = costsMax.steady) {
     this.#defer = defer;
+    this.#costMax = costMax;
   }
 
   get isSpent(): boolean {
-    return this.#spent >= costMax;
+    return this.#spent >= this.#costMax;
   }
 
   spend(cost: number): void {
     this.#spent += cost;
     // Quiet turns share one budget, so that they need no callback each.
-    if (this.#isRenewing || this.#spent < costMax / 4) return;
+    if (this.#isRenewing || this.#spent < this.#costMax / 4) return;
     this.#isRenewing = true;
     this.#defer(this.#renew);
   }

@@ -5,7 +5,7 @@
 // nothing of it is applied.
 
 import { freeBytes } from "../../src/bytes/free.ts";
-import { appendPiece, joinBytes } from "../../src/bytes/join.ts";
+import { appendPiece, joinBytes, joinInSteps, lengthOf } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { mediaTypes } from "../contract/names.ts";
@@ -13,7 +13,7 @@ import type { HttpBody } from "../http/message.ts";
 import { acceptedEncodings, bodyEncoding, decode } from "./content-encoding.ts";
 import type { Deadline } from "./deadlines.ts";
 import type { Services } from "./services.ts";
-import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
+import { stepBytesMin } from "./steps.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
 
 const empty = new Uint8Array(0);
@@ -30,15 +30,28 @@ export function readBody(
   return inTurn(services, context, sent);
 }
 
+/** As it came: whole, or in pieces. */
+type Sent = Uint8Array | readonly Uint8Array[];
+
 /** The bytes, once it is a large body's turn; it ends with the answer. */
 function inTurn(
   services: Services,
   context: RequestContext,
-  bytes: Uint8Array | Refusal,
+  sent: Sent | Refusal,
 ): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
-  if (!(bytes instanceof Uint8Array) || bytes.length < stepBytesMin) return bytes;
-  return takeTurn(services, context, { bytes: bytes.length }).then((refused) => refused ?? bytes);
+  if ("ok" in sent || (sent instanceof Uint8Array && sent.length < stepBytesMin)) return sent;
+  const pieces = [sent].flat();
+  return takeTurn(services, context, { bytes: lengthOf(pieces) }).then<Uint8Array | Refusal>(
+    (refused) => {
+      if (refused === null) return joinInSteps(pieces, stepOf(services, context));
+      pieces.forEach(freeBytes);
+      return refused;
+    },
+  );
 }
+
+const stepOf = (services: Services, context: RequestContext) => () =>
+  services.steps.next(context.request.address);
 
 /** For a request that has none. null: it has its turn, and a step. */
 export async function takeTurn(
@@ -65,8 +78,10 @@ async function readDecoded(
     context.ownHeaders["accept-encoding"] = acceptedEncodings;
     return encoding;
   }
-  const bytes = await readSent(services, context);
-  if (encoding === null || !(bytes instanceof Uint8Array)) return inTurn(services, context, bytes);
+  const sent = await readSent(services, context);
+  if (encoding === null || "ok" in sent) return inTurn(services, context, sent);
+  const bytes = await inTurn(services, context, sent);
+  if ("ok" in bytes) return bytes;
   const { requestBodyBytesMax: bytesMax } = limits;
   // Few bytes may hold as many as there may be, but seldom do: then once more, with a turn for all of them.
   for (const likely of [bytes.length * likelyRatio, bytesMax]) {
@@ -74,9 +89,8 @@ async function readDecoded(
     endTurn(context);
     const refused = await takeTurn(services, context, { bytes: room, heldBytes: bytes.length });
     if (refused !== null) return refused;
-    const decoded = await decode(bytes, { encoding, bytesMax: room });
-    if (decoded instanceof Uint8Array && decoded.length > ownStepBytesMin)
-      await services.steps.next(context.request.address);
+    const step = stepOf(services, context);
+    const decoded = await decode(bytes, { encoding, bytesMax: room, step });
     if (decoded !== "more") return decoded;
   }
   return tooLarge("more after decoding");
@@ -88,7 +102,7 @@ const likelyRatio = 20;
 function readSent(
   services: Services,
   { headers, request: { body } }: RequestContext,
-): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
+): Uint8Array | Refusal | Promise<Sent | Refusal> {
   const length = headers["content-length"];
   if (body === null)
     return length === undefined && headers["content-type"] !== undefined ? withoutLength : empty;
@@ -109,7 +123,7 @@ function tooLarge(found: string): Refusal {
   return refuse("body_too_large", detail);
 }
 
-async function readChunks(services: Services, body: HttpBody): Promise<Uint8Array | Refusal> {
+async function readChunks(services: Services, body: HttpBody): Promise<Sent | Refusal> {
   const { deadlines, world } = services;
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -127,7 +141,7 @@ async function readChunks(services: Services, body: HttpBody): Promise<Uint8Arra
       deadlines.add(deadline);
       const chunk = await body.read();
       if (isSilent) return tooSilent();
-      if (chunk === null) return chunks.length === 1 ? chunks.pop()! : joinBytes(chunks);
+      if (chunk === null) return bytes < stepBytesMin ? joinBytes(chunks) : chunks.splice(0);
       bytes += chunk.length;
       if (bytes > limits.requestBodyBytesMax) {
         body.cancel();

@@ -9,6 +9,7 @@ import process from "node:process";
 import { promisify } from "node:util";
 import type { Gzip, ZstdCompress } from "node:zlib";
 import { freeBytes } from "../../src/bytes/free.ts";
+import { joinInSteps } from "../../src/bytes/join.ts";
 import { refuse, type Refusal } from "../../src/errors.ts";
 import { zstdFrames } from "../../src/records/zstd-frames.ts";
 import { clipped } from "./validate.ts";
@@ -42,41 +43,48 @@ export function bodyEncoding(header: string | undefined): BodyEncoding | null | 
   return refuse("unsupported_media_type", detail);
 }
 
+interface Decoding {
+  readonly encoding: BodyEncoding;
+  readonly bytesMax: number;
+  /** Waits until others had their turn, while much is put together. */
+  readonly step?: () => Promise<void>;
+}
+
 /** The decoded bytes, owned by the caller; "more": than `bytesMax`. Refuses invalid_request for what is not of that
  *  coding. */
 export async function decode(
   bytes: Uint8Array,
-  { encoding, bytesMax }: { readonly encoding: BodyEncoding; readonly bytesMax: number },
+  { encoding, bytesMax, step = () => Promise.resolve() }: Decoding,
 ): Promise<Uint8Array | "more" | Refusal> {
-  try {
-    if (encoding === "zstd") return await decodeZstd(bytes, bytesMax);
-    const inflate = promisify(encoding === "gzip" ? zlib().gunzip : zlib().inflate);
-    return plain(await inflate(bytes, { maxOutputLength: bytesMax }));
-  } catch (thrown) {
-    const code = thrown instanceof Error && "code" in thrown ? thrown.code : undefined;
-    return code === "ERR_BUFFER_TOO_LARGE" ? "more" : undecodable(encoding);
-  }
-}
-
-/** The runtimes pass over a frame that is cut off: frames are measured first, then each is decoded alone. */
-async function decodeZstd(
-  bytes: Uint8Array,
-  bytesMax: number,
-): Promise<Uint8Array | "more" | Refusal> {
-  const ends = zstdFrames(bytes);
-  const unzstd = promisify(zlib().zstdDecompress);
-  if (ends === null) return undecodable("zstd");
-  const parts: Uint8Array[] = [];
-  let left = bytesMax;
-  let start = 0;
+  // The runtimes pass over a frame of zstd that is cut off: frames are measured first, then each is decoded alone.
+  const ends = encoding === "zstd" ? zstdFrames(bytes) : [bytes.length];
+  if (ends === null) return undecodable(encoding);
+  const pieces: Uint8Array[] = [];
+  let [start, length] = [0, 0];
   for (const end of ends) {
-    if (left < 1) return "more";
-    const part = await unzstd(bytes.subarray(start, end), { maxOutputLength: left });
-    parts.push(part);
-    left -= part.length;
+    const decoder = decoderOf(encoding, bytesMax);
+    const outcome = await new Promise<"more" | "fault" | "end">((resolve) => {
+      decoder.on("data", (piece: Buffer) => {
+        pieces.push(piece);
+        length += piece.length;
+        if (length <= bytesMax) return;
+        decoder.destroy();
+        resolve("more");
+      });
+      decoder.on("error", () => resolve("fault")).on("end", () => resolve("end"));
+      decoder.end(bytes.subarray(start, end));
+    });
+    decoder.destroy();
+    if (outcome !== "end") return outcome === "more" ? outcome : undecodable(encoding);
     start = end;
   }
-  return plain(parts.length === 1 ? parts[0] : Buffer.concat(parts));
+  return plain(await joinInSteps(pieces, step));
+}
+
+function decoderOf(encoding: BodyEncoding, bytesMax: number) {
+  const { createGunzip, createInflate, createZstdDecompress } = zlib();
+  const create = { gzip: createGunzip, deflate: createInflate, zstd: createZstdDecompress };
+  return create[encoding]({ chunkSize: bytesMax > 4 * 1_048_576 ? 65_536 : 16_384 });
 }
 
 function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
@@ -113,30 +121,36 @@ export function encodingOf(
   return body.length < encodedBytesMin ? null : answerEncoding(acceptEncoding);
 }
 
-/** The encoded text as a body: small ones at once, large ones off this thread. */
+/** The encoded text as a body: small ones at once, large ones off this thread. `done` is called once, when the text is
+ *  needed no longer. */
 export function encodeText(
   text: string | Uint8Array,
   encoding: Encoding,
+  done: () => void,
 ): Uint8Array | ReadableStream<Uint8Array> {
   const { gzip, gzipSync, zstdCompress, zstdCompressSync } = zlib();
   const bytes = typeof text === "string" ? Buffer.from(text, "utf8") : text;
-  if (bytes.length <= inPlaceBytesMax)
+  if (bytes.length <= inPlaceBytesMax) {
+    done();
     return encoding === "gzip"
       ? gzipSync(bytes, gzipOptions)
       : zstdCompressSync(bytes, zstdOptions());
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const encoded =
-          encoding === "gzip"
-            ? promisify(gzip)(bytes, gzipOptions)
-            : promisify(zstdCompress)(bytes, zstdOptions());
-        controller.enqueue(await encoded);
-        controller.close();
-      },
+  }
+  const encoded =
+    encoding === "gzip"
+      ? promisify(gzip)(bytes, gzipOptions)
+      : promisify(zstdCompress)(bytes, zstdOptions());
+  return streamOf(encoded.finally(done));
+}
+
+/** A function of its own: the stream lives as long as its reader, and must not keep the text. */
+function streamOf(whole: Promise<Uint8Array>): ReadableStream<Uint8Array> {
+  return new ReadableStream<Uint8Array>({
+    async start(controller) {
+      controller.enqueue(await whole);
+      controller.close();
     },
-    { highWaterMark: 0 },
-  );
+  });
 }
 
 /** Encoders of answers that are made as they are read. Each takes 400 KB for as long as its caller reads: beyond so many,

@@ -21,6 +21,7 @@ import type { World } from "../../src/world.ts";
 import { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Answering, HttpAnswer, HttpRequest } from "../http/message.ts";
+import { Precedence } from "../http/precedence.ts";
 import { TurnBudget } from "../http/turn-budget.ts";
 import { requestOf, responseOf } from "../http/web.ts";
 import { accessRoutes } from "./access.ts";
@@ -50,6 +51,7 @@ import { DoorMetrics } from "./metrics.ts";
 import { histogramRoute } from "./histogram.ts";
 import { issuerRoutes } from "./issuers.ts";
 import { loginRoutes } from "./login.ts";
+import { objectsMax } from "./object-turn.ts";
 import { oidcLoginRoutes } from "./oidc-login.ts";
 import { monitoringRoutes } from "./monitoring.ts";
 import { nodeRoutes } from "./node-routes.ts";
@@ -100,6 +102,8 @@ export interface Door {
   readonly routes: readonly Route[];
   /** Its Workers, which push shares. */
   readonly codecs: RecordCodecs;
+  /** Of its small writes, also over the long work of its sockets. */
+  readonly precedence: Precedence;
 }
 
 const defaults: DoorOptions = {
@@ -150,6 +154,7 @@ export const routes: readonly Route[] = [
 
 export function createDoor({ broker, slabs, world, options = {} }: DoorParts): Door {
   const closing = new AbortController();
+  const precedence = new Precedence(world);
   const services: Services = {
     broker,
     security: options.security ?? new Security({ world }),
@@ -161,11 +166,13 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     deadlines: new Deadlines(world),
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax),
+    objectTurns: new Turns(objectsMax),
     pageTurns: new Turns(limits.pagedBytesMax),
-    pageBudget: new TurnBudget((work) => world.defer(work)),
+    pageBudget: new TurnBudget(precedence.defer),
     encoders: new Encoders(),
     codecs: new RecordCodecs(world),
-    steps: new Steps(world),
+    steps: new Steps(world, precedence.defer),
+    precedence,
     waiters: new Crowd(limits.waitersMax),
     groupCommits: new GroupCommits(world),
     feeds: new LiveFeeds(),
@@ -179,6 +186,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
   return {
     routes,
     codecs: services.codecs,
+    precedence,
     answer,
     fetch(request) {
       const asked = requestOf(request);

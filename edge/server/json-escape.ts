@@ -7,6 +7,8 @@ const escapes = Array.from({ length: 0x5d }, (_, byte) =>
   encodeUtf8(JSON.stringify(String.fromCharCode(byte)).slice(1, -1)),
 );
 const lengths = Uint8Array.from({ length: 256 }, (_, byte) => escapes[byte]?.length ?? 1);
+/** The last byte of each escape: `\n` and `\u001f` differ in nothing else but their length and one digit. */
+const lasts = Uint8Array.from(escapes, (escape) => escape.at(-1)!);
 
 /** Bytes that the text takes when it is escaped. */
 export function escapedLength(text: Uint8Array): number {
@@ -22,6 +24,15 @@ export function escapeInto(text: Uint8Array, target: Uint8Array): void {
     const byte = text[i];
     const length = lengths[byte];
     if (length === 1) target[at++] = byte;
-    else for (let k = 0; k < length; k++) target[at++] = escapes[byte][k];
+    else {
+      target[at] = 0x5c;
+      if (length === 6) {
+        target[at + 1] = 0x75;
+        target[at + 2] = target[at + 3] = 0x30;
+        target[at + 4] = 0x30 + (byte >> 4);
+      }
+      at += length;
+      target[at - 1] = lasts[byte];
+    }
   }
 }

@@ -105,7 +105,8 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
     await handBack(services.broker, call.group, taken);
     return call.refuse(lapsed);
   }
-  const records = await textOf(call, taken, shown.as);
+  const { records, count } = await textOf(call, taken, shown.as);
+  await handBack(services.broker, call.group, taken.slice(count));
   const rest = JSON.stringify({ leaseMs: leased.leaseMs, failed });
   const texts = ['{"records":[', ...records, `],${rest.slice(1)}\n`];
   const answer =
@@ -116,20 +117,27 @@ async function handleLease(call: RouteContext): Promise<HttpAnswer> {
   return respond(context, { status: 200, type: mediaTypes.json, isText: true }, answer);
 }
 
-/** Parted by commas. */
-async function textOf(call: RouteContext, records: readonly LeasedRecord[], as: ShownAs) {
-  const texts: Utf8Text[] = [];
-  let bytes = 0;
-  for (const record of records) {
-    if (bytes > projectedBytesMax) {
+/** Escapes make a text up to six times as long as its record, and an answer waits whole for its reader. */
+const textBytesMax = 6 * 1_048_576;
+
+/** Of the first `count` records, parted by commas. */
+async function textOf(call: RouteContext, leased: readonly LeasedRecord[], as: ShownAs) {
+  const records: Utf8Text[] = [];
+  let [count, inStep, textBytes] = [0, 0, 0];
+  for (; count < leased.length; count += 1) {
+    if (inStep > projectedBytesMax) {
       await call.step();
-      bytes = 0;
+      inStep = 0;
     }
-    bytes += record.value?.length ?? 0;
-    if (texts.length > 0) texts.push(",");
-    texts.push(...leasedTexts(record, as));
+    const stored = leased[count].value?.length ?? 0;
+    if (count > 0 && textBytes + stored > textBytesMax) break;
+    const texts = leasedTexts(leased[count], as);
+    inStep += stored;
+    textBytes += texts[0].length;
+    if (count > 0) records.push(",");
+    records.push(...texts);
   }
-  return texts;
+  return { records, count };
 }
 
 /** The leases that were refused, each with why. */

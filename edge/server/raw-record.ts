@@ -7,6 +7,7 @@ import type { RecordHeader } from "../../src/records/batch-builder.ts";
 import { headerNames, mediaTypes } from "../contract/names.ts";
 import type { RouteContext } from "./route-context.ts";
 import { decodeBase64, parseHeaderList, type RecordsInput } from "./record-json.ts";
+import { reachedAt, type RequestContext } from "./request-context.ts";
 
 export interface RawCall extends Pick<RouteContext, "mediaType"> {
   readonly query: {
@@ -66,4 +67,11 @@ function headersOf({ header }: RawCall): readonly RecordHeader[] | Refusal {
   const headers = text === null ? "must be base64url of UTF-8" : parseHeaderList(text);
   if (typeof headers !== "string") return headers;
   return refuse("invalid_request", `Rivulet-Headers ${headers}`);
+}
+
+/** For a form, which `curl -d` sends by itself: the command that was meant. */
+export function correctedCommand(context: RequestContext): string {
+  const url = `${reachedAt(context)}${context.request.target}`;
+  const quoted = `'${url.replaceAll("'", "%27")}'`;
+  return `A form is no record: send Content-Type text/plain or application/json. Text: curl -H 'Content-Type: text/plain' --data-binary 'hello' ${quoted}   JSON: curl --json '{"records":[{"value":"hello"}]}' ${quoted}`;
 }

@@ -73,7 +73,11 @@ export function respond(
     const encoding = encodingOf(body, context.headers["accept-encoding"]);
     if (encoding !== null) {
       context.ownHeaders["content-encoding"] = encoding;
-      return { status, headers: context.heads.of(context, type), body: encodeText(body, encoding) };
+      // The text of a large answer is counted nowhere while it waits for a thread, so the turn lasts until then.
+      const { turn } = context;
+      context.turn = null;
+      const encoded = encodeText(body, encoding, () => turn?.end());
+      return { status, headers: context.heads.of(context, type), body: encoded };
     }
   }
   return { status, headers: context.heads.of(context, type), body };

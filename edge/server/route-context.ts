@@ -257,6 +257,14 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     return this.services.steps.next(this.context.request.address);
   }
 
+  /** As items.map(), in steps where it takes long. */
+  map<Item, Made>(
+    items: Iterable<Item>,
+    make: (item: Item, index: number) => Made,
+  ): Promise<Made[]> {
+    return this.services.steps.map(this.context.request.address, items, make);
+  }
+
   /** The body within the limits of size and time. */
   body(): Uint8Array | Refusal | Promise<Uint8Array | Refusal> {
     const body = readBody(this.services, this.context);

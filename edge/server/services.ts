@@ -7,6 +7,7 @@ import type { RecordCodecs } from "../../src/registry/record-codecs.ts";
 import type { S2 } from "../../src/s2/s2.ts";
 import type { Security } from "../../src/security/security.ts";
 import type { World } from "../../src/world.ts";
+import type { Precedence } from "../http/precedence.ts";
 import type { TurnBudget } from "../http/turn-budget.ts";
 import type { Instances } from "./compat/kafka-rest/instances.ts";
 import type { Encoders } from "./content-encoding.ts";
@@ -103,6 +104,8 @@ export interface Services {
   readonly heads: ResponseHeaders;
   /** For large bodies. */
   readonly turns: Turns;
+  /** For what large bodies of JSON become (object-turn.ts). */
+  readonly objectTurns: Turns;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
   /** Of pages too short for a turn of their own: one write can wake a thousand long polls. */
@@ -110,6 +113,7 @@ export interface Services {
   readonly encoders: Encoders;
   readonly codecs: RecordCodecs;
   readonly steps: Steps;
+  readonly precedence: Precedence;
   /** Long polls and tails. One that makes room answers with what there is; a tail's reader comes back. */
   readonly waiters: Crowd;
   readonly groupCommits: GroupCommits;

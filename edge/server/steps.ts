@@ -16,6 +16,7 @@ import { Rounds } from "../../src/sockets/rounds.ts";
 
 /** A turn in which nothing was done takes a few microseconds. */
 const idleMs = 0.02;
+const workMs = 2;
 const patienceTurns = 8;
 /** A turn with a step that took this long is followed by a pause of about one write, or a quarter of its time. */
 const longStepMs = 12;
@@ -26,23 +27,43 @@ const partitionsPerStep = 64;
 
 export class Steps {
   readonly #world: World;
+  readonly #defer: (work: () => void) => void;
   readonly #waiting = new Rounds<() => void>();
   /** world.monotonic() of the last turn. */
   #lookedAt = 0;
   #patience = patienceTurns;
   #isRunning = false;
 
-  constructor(world: World) {
+  /** `defer` calls back in a later turn in which long work may be done (../http/precedence.ts). */
+  constructor(world: World, defer = (work: () => void): void => world.defer(work)) {
     this.#world = world;
+    this.#defer = defer;
   }
 
   /** Resolves when the next step for this address may be done: at once, and without an await behind it. */
   next(address: string): Promise<void> {
     return new Promise((resolve) => {
-      if (!this.#isRunning) this.#world.defer(this.#go);
+      if (!this.#isRunning) this.#defer(this.#go);
       this.#isRunning = true;
       this.#waiting.add(address, resolve);
     });
+  }
+
+  /** As items.map(), with a step whenever that has taken `workMs`. */
+  async map<Item, Made>(
+    address: string,
+    items: Iterable<Item>,
+    make: (item: Item, index: number) => Made,
+  ): Promise<Made[]> {
+    const made: Made[] = [];
+    let beganAt = this.#world.monotonic();
+    for (const item of items) {
+      made.push(make(item, made.length));
+      if (this.#world.monotonic() - beganAt < workMs) continue;
+      await this.next(address);
+      beganAt = this.#world.monotonic();
+    }
+    return made;
   }
 
   /** What `ask` answers for all of these partitions, in order. Many are asked a few in each step, and no step waits for the answers
@@ -65,7 +86,7 @@ export class Steps {
     this.#lookedAt = now;
     if (isBusy && this.#patience > 0) {
       this.#patience -= 1;
-      this.#world.defer(this.#go);
+      this.#defer(this.#go);
     } else {
       this.#patience = patienceTurns;
       this.#world.defer(this.#afterStep);

@@ -20,6 +20,8 @@ const placeOfLeft = "left";
 
 export interface Size {
   readonly bytes: number;
+  /** What it takes of the room; left out: its bytes. */
+  readonly weight?: number;
   /** What is here of it while it waits; 0: that is counted elsewhere, and it is never refused. */
   readonly heldBytes?: number;
 }
@@ -34,8 +36,8 @@ export class Turns {
   }
 
   /** A turn without waiting; null: there is no room, or others wait for it. */
-  now(bytes: number): Turn | null {
-    return this.#laneOf(bytes).now(bytes);
+  now(bytes: number, weight = bytes): Turn | null {
+    return this.#laneOf(bytes).now(weight);
   }
 
   /** Others wait for a turn of this size. */
@@ -46,7 +48,7 @@ export class Turns {
   /** A turn; null: too much waits. `left`: the caller has left, or has only closed its sending side and still wants its
    *  answer. All of those share one place in the round, so that they do not hold up their address. */
   async take(address: string, size: Size, left?: AbortSignal): Promise<Turn | null> {
-    return this.now(size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, left);
+    return this.now(size.bytes, size.weight) ?? this.#laneOf(size.bytes).wait(address, size, left);
   }
 
   #laneOf(bytes: number): Lane {
@@ -57,6 +59,8 @@ export class Turns {
 /** To be ended once. */
 export interface Turn {
   end(): void;
+  /** It takes so much of the room from now on, even if that is not free. Does nothing after the end. */
+  weigh?(weight: number): void;
 }
 
 /** Whoever ends its turn sets it to null. */
@@ -88,10 +92,10 @@ class Lane {
 
   wait(
     address: string,
-    { bytes: wanted, heldBytes = wanted }: Size,
+    { bytes: whole, weight = whole, heldBytes = whole }: Size,
     left?: AbortSignal,
   ): Promise<Turn | null> {
-    const bytes = Math.min(wanted, this.#bytesMax);
+    const bytes = Math.min(weight, this.#bytesMax);
     return new Promise((resolve) => {
       let place = left?.aborted === true ? placeOfLeft : address;
       const move = (): void => {
@@ -120,10 +124,17 @@ class Lane {
 
   #begin(bytes: number): Turn {
     this.#free -= bytes;
-    return { end: () => this.#end(bytes) };
+    let taken: number | null = bytes;
+    const change = (to: number | null): void => {
+      if (taken === null) return;
+      const freed = taken - (to ?? 0);
+      taken = to;
+      this.#give(freed);
+    };
+    return { end: () => change(null), weigh: change };
   }
 
-  #end(bytes: number): void {
+  #give(bytes: number): void {
     this.#free += bytes;
     for (;;) {
       // One that is large is not passed over for ever by those that would fit.

@@ -35,8 +35,9 @@ import {
   type Placed,
   type PlacementView,
 } from "./placement.ts";
+import { takeObjectTurn, objectsIn, type Weigh } from "./object-turn.ts";
 import { problemOf } from "./problem.ts";
-import { rawRecord } from "./raw-record.ts";
+import { correctedCommand, rawRecord } from "./raw-record.ts";
 import { countExpired, receiptText, timestampOf } from "./receipts.ts";
 import { respond } from "./response-headers.ts";
 import { writeBatches, type BatchesPlan } from "./record-batches.ts";
@@ -46,7 +47,6 @@ import { carryTrace, produce, traceField } from "./traces.ts";
 import { challengeOf, webhookLine, webhookMechanism, webhookRecord } from "./webhook.ts";
 import { route, type Answer, type Fields, type Route } from "./route.ts";
 import { ownStepBytesMin, stepBytesMin } from "./steps.ts";
-import { reachedAt } from "./request-context.ts";
 import { encodeRecords, usesSchemas } from "./schema-write.ts";
 
 const writeQuery = {
@@ -259,10 +259,13 @@ async function writeWhole(
   bytes: Uint8Array | Refusal,
 ): Promise<HttpAnswer> {
   if (!(bytes instanceof Uint8Array)) return call.refuse(bytes);
+  const isDear =
+    bytes.length >= stepBytesMin && parse === parseBody && call.mediaType === mediaTypes.json;
+  const weigh = isDear ? await takeObjectTurn(call, bytes.length) : null;
   let tries = 0;
   for (;;) {
     tries += 1;
-    const answer = await writeBody(call, parse, bytes);
+    const answer = await writeBody(call, { parse, weigh }, bytes);
     // A topic that was deleted meanwhile is created anew by whoever writes to it.
     if (!("status" in answer) && tries < triesMax) continue;
     freeBytes(bytes);
@@ -273,12 +276,13 @@ async function writeWhole(
 /** A refusal: the topic was deleted or has grown since its view was taken, and holds nothing of this try. */
 async function writeBody(
   call: WriteCall,
-  parse: Parse,
+  { parse, weigh }: { readonly parse: Parse; readonly weigh: Weigh | null },
   bytes: Uint8Array,
 ): Promise<HttpAnswer | Refusal> {
   const parsed = parse(call, bytes);
   const input = parsed instanceof Promise ? await parsed : parsed;
   if (!input.ok) return call.refuse(input);
+  weigh?.(objectsIn(input.records));
   const foreign = call.keys?.refusedRecord(call, input.records);
   if (foreign) return call.refuse(foreign.refusal);
   const isLong = bytes.length >= stepBytesMin;
@@ -297,8 +301,9 @@ async function writeBody(
   if (!placed.ok) return call.refuse(placed);
   const request = requestOf(call, tried, { placed, bytes });
   if ("ok" in request) return call.refuse(request);
+  const { broker, steps, precedence } = call.services;
+  if (!isLong) precedence.begin();
   try {
-    const { broker, steps } = call.services;
     const outcomes = await steps.overPartitions(
       call.context.request.address,
       request.appends,
@@ -309,6 +314,7 @@ async function writeBody(
     if (isLong && input.records.length > shortAnswerRecordsMax) await call.step();
     return answerOutcomes(call, tried, { placed, outcomes });
   } finally {
+    if (!isLong) precedence.end();
     for (const { batch } of request.appends) batch.release();
   }
 }
@@ -333,7 +339,8 @@ function worstOf(refusals: readonly Refusal[]): Refusal {
 /** What cannot be meant, told before the body is read. */
 function contradiction(call: WriteCall): Refusal | null {
   const type = call.mediaType;
-  if (type === mediaTypes.form) return refuse("unsupported_media_type", correctedCommand(call));
+  if (type === mediaTypes.form)
+    return refuse("unsupported_media_type", correctedCommand(call.context));
   const raw = type === mediaTypes.bytes || type === mediaTypes.text || type === "";
   const lines = type === mediaTypes.lines;
   const batches = type === mediaTypes.batches && call.partition >= 0;
@@ -426,13 +433,6 @@ function producerOf(call: WriteCall): BatchProducer | Refusal | undefined {
   const detail =
     "Rivulet-Producer-Id, Rivulet-Producer-Epoch and Rivulet-Producer-Sequence come together";
   return refuse("invalid_request", detail);
-}
-
-/** What `curl -d` sends by itself; the command that was meant. */
-function correctedCommand(call: WriteCall): string {
-  const url = `${reachedAt(call.context)}${call.context.request.target}`;
-  const quoted = `'${url.replaceAll("'", "%27")}'`;
-  return `A form is no record: send Content-Type text/plain or application/json. Text: curl -H 'Content-Type: text/plain' --data-binary 'hello' ${quoted}   JSON: curl --json '{"records":[{"value":"hello"}]}' ${quoted}`;
 }
 
 const notUtf8 =

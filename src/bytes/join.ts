@@ -1,12 +1,39 @@
 // Pieces of bytes as one.
 
+import { freeBytes } from "./free.ts";
+
+export const lengthOf = (parts: readonly Uint8Array[]): number =>
+  parts.reduce((sum, { length }) => sum + length, 0);
+
 /** A copy in memory of its own, owned by the caller. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  const whole = new Uint8Array(lengthOf(parts));
   let at = 0;
   for (const part of parts) {
     whole.set(part, at);
     at += part.length;
+  }
+  return whole;
+}
+
+/** Memory that was never touched takes up to 4 ms a megabyte in a virtual machine. */
+const stepBytes = 1_048_576;
+
+/** As one; the parts are used up. `step` is awaited after each megabyte. */
+export async function joinInSteps(
+  parts: readonly Uint8Array[],
+  step: () => Promise<void>,
+): Promise<Uint8Array> {
+  if (parts.length === 1) return parts[0];
+  const whole = new Uint8Array(lengthOf(parts));
+  let [at, steppedAt] = [0, 0];
+  for (const part of parts) {
+    whole.set(part, at);
+    at += part.length;
+    freeBytes(part);
+    if (at - steppedAt < stepBytes) continue;
+    steppedAt = at;
+    await step();
   }
   return whole;
 }

@@ -14,6 +14,8 @@ export const streamLimits = {
   appendMessagesMax: 100_000,
   /** ... which this max.message.bytes holds, with the records' own bytes and the writers' state. */
   batchBytesMax: 8 * MiB,
+  /** Of an append or a page: so many are worked on before others have their turn. */
+  messagesPerStep: 4_096,
   /** A read ends with the append in which it gets so far. */
   pageBytes: 1 * MiB,
   /** Of one stream. Beyond it, the one that has been silent longest is forgotten. */

@@ -23,6 +23,8 @@ export interface Range {
   readonly to: number;
   /** In place of the broker's. */
   readonly records?: Pick<RecordVerbs, "fetch"> | undefined;
+  /** Awaited between many records; left out: the next turn of the event loop. */
+  readonly step?: () => Promise<void>;
 }
 
 interface Waiting {
@@ -114,18 +116,21 @@ export class StreamLog {
 
   /** Shows the records of one fetch, borrowed, and returns the offset behind them. */
   async #scan(range: Range, visit: (record: RecordCursor) => void): Promise<number> {
-    const { from, to } = range;
+    const { from, to, step = () => nextTurn(this.#world) } = range;
     const maxBytes = streamLimits.pageBytes;
     const positions = [{ topic: this.topic, partition: 0, offset: from, maxBytes }];
     const wanted = { positions, maxBytes, minBytes: 1, maxWaitMs: 1_000, plain: true };
     const fetched = granted(await (range.records ?? this.#broker.records).fetch(wanted));
     try {
       this.#checkTopic();
-      let next = from;
+      let [next, count] = [from, 0];
       for (const bytes of granted(fetched.partitions[0]).batches) {
         const options = { decodedBytesMax: limits.decodedBytesMax, fromOffset: from };
         const records = granted(openRecords(bytes, 0, options));
-        while (!records.control && records.next() && records.offset < to) visit(records);
+        while (!records.control && records.next() && records.offset < to) {
+          visit(records);
+          if (++count % streamLimits.messagesPerStep === 0) await step();
+        }
         next = records.batch.baseOffset + records.batch.lastOffsetDelta + 1;
         if (next >= to) return to;
       }
@@ -161,6 +166,7 @@ export class StreamLog {
     for (let tries = 0; this.#world.monotonic() < deadline; tries += 1) {
       const before = tries === 0 ? this.known : await this.head();
       const { head, records, outcomes } = plan(before, appends, this.#world.now());
+      if (records.length > streamLimits.messagesPerStep) await nextTurn(this.#world);
       if (records.length === 0 ? tries > 0 : await this.#produce(records, before.end)) {
         this.#adopt(head);
         return outcomes;
@@ -194,19 +200,19 @@ export class StreamLog {
 
 function plan(before: Head, appends: readonly Append[], timestamp: number) {
   const head = before.copy();
-  const written: NewRecord[][] = [];
+  const records: NewRecord[] = [];
   const outcomes: Outcome[] = [];
   let bytes = 0;
   for (const append of appends) {
     if (bytes >= limits.entryBytesMax) break;
     const verdict = head.judge(append);
     if (verdict.kind === "written") {
-      written.push(
-        head.write(append).map(({ value, headers }) => ({ key: null, value, headers, timestamp })),
-      );
-      bytes += batchBytes(written.at(-1)!);
+      const first = records.length;
+      for (const { value, headers } of head.write(append))
+        records.push({ key: null, value, headers, timestamp });
+      bytes += batchBytes(records.slice(first));
     }
     outcomes.push({ ...verdict, tail: head.tail, isClosed: head.isClosed });
   }
-  return { head, records: written.flat(), outcomes };
+  return { head, records, outcomes };
 }

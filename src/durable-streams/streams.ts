@@ -38,6 +38,7 @@ export interface Page {
   readonly next: number;
 }
 
+type Reading = Pick<Range, "records" | "step">;
 type Place = Pick<Stream, "path" | "topicId">;
 /** The head of the call that hands an append to the leader of its topic; the values are the call's body. */
 type Forwarded = Place & Omit<Append, "values"> & { readonly lengths: readonly number[] };
@@ -75,19 +76,19 @@ export class Streams {
   }
 
   /** From the offset toward the tail, about streamLimits.pageBytes. */
-  async read({ stream, tail }: Extent, from: number, records?: Range["records"]): Promise<Page> {
+  async read({ stream, tail }: Extent, from: number, reading?: Reading): Promise<Page> {
     if (from > tail) throw invalid(`The offset lies beyond the end of the stream ${stream.path}`);
     const pages: (readonly Uint8Array[])[] = [];
     let [next, bytes] = [from, 0];
     for (const { part, end } of this.#partsOf(stream, tail)) {
       if (next >= end) continue;
-      const page = await this.#readPart(part, { from: next, to: end, records });
+      const page = await this.#readPart(part, { from: next, to: end, ...reading });
       pages.push(page.values);
       next = page.next;
       bytes += page.values.reduce((sum, { length }) => sum + length, 0);
       if (next < end || bytes >= streamLimits.pageBytes) break;
     }
-    return { values: pages.flat(), next };
+    return { values: pages.length === 1 ? pages[0] : pages.flat(), next };
   }
 
   /** The stream once it has grown or is closed, or as it was when the wait is over. It does not expire meanwhile. */
@@ -154,13 +155,13 @@ export class Streams {
     }));
   }
 
-  async #readPart(part: Stream, { from, to, records }: Range): Promise<Page> {
+  async #readPart(part: Stream, { from, to, ...reading }: Range): Promise<Page> {
     const base = baseOf(part);
     try {
       const { values, next } = await this.logOf(part).read({
         from: from - base,
         to: to - base,
-        records,
+        ...reading,
       });
       return { values, next: base + next };
     } catch (fault) {

@@ -24,9 +24,14 @@ interface Group {
   readonly members: Map<Member, number>;
 }
 
+/** Addresses that are remembered as crowding. */
+const crowdingMax = 1_024;
+
 export class Crowd {
   readonly #max: number;
   readonly #byAddress = new Map<string, Group>();
+  /** Addresses that have made room since half of it was free. */
+  readonly #crowding = new Set<string>();
   #taken = 0;
 
   constructor(max: number) {
@@ -35,6 +40,11 @@ export class Crowd {
 
   get taken(): number {
     return this.#taken;
+  }
+
+  /** The address has had to make room, and room is still short: more for it is likely to push more of its own out. */
+  isCrowding(address: string): boolean {
+    return this.#crowding.has(address);
   }
 
   /** The member does something, and takes `amount` from now on. */
@@ -57,6 +67,7 @@ export class Crowd {
     group.members.delete(member);
     group.amount -= amount;
     this.#taken -= amount;
+    if (this.#crowding.size > 0 && this.#taken < this.#max / 2) this.#crowding.clear();
     if (group.members.size === 0) this.#byAddress.delete(member.address);
   }
 
@@ -73,6 +84,8 @@ export class Crowd {
     for (const [quietest, amount] of most.members) {
       if (quietest === newest || amount < mostAmount / others / 2) continue;
       this.leave(quietest);
+      if (this.#crowding.size >= crowdingMax) this.#crowding.clear();
+      this.#crowding.add(quietest.address);
       quietest.drop();
       return true;
     }

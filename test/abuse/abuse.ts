@@ -1,4 +1,4 @@
-// bun test/abuse/abuse.ts [--seconds 600] [--only WORDS]
+// bun test/abuse/abuse.ts [--seconds 600] [--only PATTERN]
 //
 // A real node, honest clients that write, read and follow, and strangers who do their worst beside them (strangers.ts). First the
 // honest clients are alone for a while. A second node, the control, has the same honest clients and no strangers: its latencies are

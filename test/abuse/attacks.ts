@@ -6,6 +6,7 @@
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { Callers } from "./callers.ts";
 import { dearBodies, dearReads, type Dear } from "./dearest-requests.ts";
+import { crowdedRequests, dearOfOtherApis, preparations } from "./other-routes.ts";
 
 /** Its topics: `small`, `huge` that takes records of 16 MiB, `large` with 16 MB of records, `wide` with 1,000 partitions. */
 export interface Target {
@@ -14,7 +15,7 @@ export interface Target {
   readonly peerPort: number;
 }
 
-/** Makes the topics. */
+/** Makes the topics, and what other-routes.ts needs. */
 export async function prepare(url: string, peerPort: number): Promise<Target> {
   const post = async (path: string, type: string, body: string): Promise<void> => {
     const answer = await fetch(url + path, {
@@ -31,6 +32,11 @@ export async function prepare(url: string, peerPort: number): Promise<Target> {
     await post(`/v1/topics/${topic}/records`, "text/plain", "x");
   const megabyte = "x".repeat(1_000_000);
   for (let i = 0; i < 16; i += 1) await post("/v1/topics/large/records", "text/plain", megabyte);
+  for (const { path, method = "POST", headers = {}, body } of preparations) {
+    const asked = { method, headers, body: (body?.() ?? null) as BodyInit | null };
+    const answer = await fetch(url + path, asked);
+    if (answer.status >= 300) throw new Error(`${path}: ${await answer.text()}`);
+  }
   return { url, port: Number(new URL(url).port), peerPort };
 }
 
@@ -51,18 +57,22 @@ const addressOf = (i: number): string => `127.0.0.${2 + (i % 5)}`;
 
 const pause = (ms: number): Promise<void> => Bun.sleep(ms);
 
+/** A node that takes a flood slowly must not be spared the other attacks by that. */
+const callingMsMax = 8_000;
+
 /** So many callers that each send the same and then stand still for a while. */
 function standing(
   name: string,
   { count, holdMs = 3_000, reads = true }: { count: number; holdMs?: number; reads?: boolean },
-  sent: () => string | Uint8Array,
+  sent: (caller: number) => string | Uint8Array,
 ): Attack {
   return {
     name,
     async round(target, callers, isOver) {
-      const bytes = sent();
-      for (let i = 0; i < count && !isOver(); i += 1) {
-        await callers.call({ port: target.port, from: addressOf(i) }, bytes, { reads });
+      const same = sent.length === 0 ? sent(0) : null;
+      const lateAt = performance.now() + callingMsMax;
+      for (let i = 0; i < count && !isOver() && performance.now() < lateAt; i += 1) {
+        await callers.call({ port: target.port, from: addressOf(i) }, same ?? sent(i), { reads });
         if (i % 20 === 19) await pause(5);
       }
       for (let ms = 0; ms < holdMs && !isOver(); ms += 100) await pause(100);
@@ -189,6 +199,31 @@ const dear = (name: string, requests: readonly Dear[]): Attack => ({
 export const dearAttacks: readonly Attack[] = [
   dear("the dearest bodies", dearBodies),
   dear("the dearest reads", dearReads),
+  dear("the dearest of other programs' APIs", dearOfOtherApis),
 ];
 
-export const attacks: readonly Attack[] = [...memoryAttacks, ...crowdAttacks, ...dearAttacks];
+function bytesOf({ method = "GET", path, headers = {}, body }: Dear): Uint8Array {
+  const sent = Buffer.from((body?.() ?? "") as string);
+  const fields = Object.entries({ ...headers, "content-length": sent.length });
+  const text = fields.map(([name, value]) => `${name}: ${value}\r\n`).join("");
+  return Buffer.concat([Buffer.from(head(`${method} ${path}`, text)), sent]);
+}
+
+/** `{caller}` in a path stands for the number of each. */
+export const otherRouteAttacks: readonly Attack[] = crowdedRequests.map(
+  ({ count, reads, ...one }) =>
+    standing(
+      one.name,
+      { count, reads },
+      one.path.includes("{caller}")
+        ? (caller) => bytesOf({ ...one, path: one.path.replace("{caller}", String(caller)) })
+        : () => bytesOf(one),
+    ),
+);
+
+export const attacks: readonly Attack[] = [
+  ...memoryAttacks,
+  ...crowdAttacks,
+  ...dearAttacks,
+  ...otherRouteAttacks,
+];

@@ -9,6 +9,7 @@ import { EventReader } from "../edge/events.ts";
 import { ask, prepare } from "./attacks.ts";
 import { dearBodies, dearReads } from "./dearest-requests.ts";
 import { LivezWatch } from "./livez-watch.ts";
+import { dearOfOtherApis } from "./other-routes.ts";
 
 /** CPU time between two answers; half of it is usual. What a busy machine puts off comes together. */
 const heldMsMax = 200;
@@ -29,7 +30,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test.each([...dearReads, ...dearBodies].map((dear) => [dear.name, dear] as const))(
+test.each(
+  [...dearReads, ...dearBodies, ...dearOfOtherApis].map((dear) => [dear.name, dear] as const),
+)(
   "%s",
   async (_, dear) => {
     const body = dear.body?.();

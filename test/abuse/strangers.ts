@@ -12,7 +12,7 @@ import { Callers } from "./callers.ts";
 interface Plan {
   readonly target: Target;
   readonly ms: number;
-  /** Words that an attack's name must hold. */
+  /** A regular expression that an attack's name must match. */
   readonly only: string;
 }
 
@@ -29,7 +29,7 @@ export async function runStrangers(
 }
 
 async function abuse({ target, ms, only }: Plan): Promise<void> {
-  const chosen = attacks.filter(({ name }) => name.includes(only));
+  const chosen = attacks.filter(({ name }) => new RegExp(only).test(name));
   const endsAt = performance.now() + ms;
   const isOver = (): boolean => performance.now() > endsAt;
   const underWay: string[] = [];

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { valuesOf } from "../../edge/server/compat/durable-streams/content.ts";
+import { eventRender, valuesOf } from "../../edge/server/compat/durable-streams/content.ts";
 import type { RouteContext } from "../../edge/server/route-context.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { decodeUtf8Lenient, encodeUtf8 } from "../../src/bytes/unicode.ts";
@@ -21,3 +21,13 @@ test.each([
     expect([steps > count / 10_000, context.turn !== null]).toEqual([isLong, isLong]);
   },
 );
+
+test("an event is the same wherever its text is cut into pieces", () => {
+  for (let before = 8_186; before < 8_194; before += 1) {
+    const text = ` ${"x".repeat(before)}\r\n 😀\r\r\n\n  y`;
+    const pieces = [...eventRender("text/plain")([encodeUtf8(text)])];
+    expect(pieces.map(decodeUtf8Lenient).join("")).toBe(
+      `event: data\ndata:  ${"x".repeat(before)}\ndata:  😀\ndata:\ndata:\ndata:   y\n\n`,
+    );
+  }
+});

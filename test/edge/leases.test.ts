@@ -210,3 +210,22 @@ test("large records come whole to many groups at once, and compressed where that
   };
   await Promise.all(Array.from({ length: 8 }, leaseFor));
 });
+
+test("records whose text would be too long for one answer come with the next, and that was no delivery", async () => {
+  const value = Array.from({ length: 600_000 }, (_, i) => String.fromCharCode(i % 35)).join("");
+  const { topics } = await queueOf();
+  for (let i = 0; i < 4; i += 1) await broker.send(topics[0], [{ value }]);
+  for (const offsets of [
+    [0, 1],
+    [2, 3],
+  ]) {
+    const response = await fetch(`${broker.url}/v1/groups/escapes/lease`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ topics, maxBytes: 4_194_304, waitMs: 20_000 }),
+    });
+    expect(await response.json()).toMatchObject({
+      records: offsets.map((offset) => ({ offset, value, deliveryCount: 1 })),
+    });
+  }
+});

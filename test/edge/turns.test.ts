@@ -43,3 +43,15 @@ test("one large body passes a crowd that waits at another address", async () => 
   await Promise.all(waiting);
   expect(done).toEqual(["a1", "b1", "a2", "a3"]);
 });
+
+test("a turn that weighs less than was thought lets the next one in, and weighs nothing after its end", async () => {
+  const turns = new Turns(200);
+  const first = turns.now(1, 100)!;
+  const second = turns.take("a", { bytes: 1, weight: 60 });
+  expect(turns.isAwaited(1)).toBe(true);
+  first.weigh!(40);
+  (await second)!.end();
+  first.end();
+  first.weigh!(40);
+  expect(turns.now(100)).not.toBeNull();
+});

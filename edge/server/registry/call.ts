@@ -13,6 +13,7 @@ import { resolveAlias } from "../../../src/registry/scopes.ts";
 import type { RegistryState } from "../../../src/registry/state.ts";
 import { contextOf, defaultContext, qualify } from "../../../src/registry/subject-names.ts";
 import { decodeUtf8 } from "../../../src/bytes/unicode.ts";
+import { parseInSteps, TooMuch } from "../json-values.ts";
 import { endTurn } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method } from "../route.ts";
@@ -30,6 +31,8 @@ export type Operation = readonly [
 
 /** Escapes make a body longer than its record. */
 const bodyBytesMax = 2 * registryLimits.recordBytesMax;
+/** Of a large body, in which a schema is one string. */
+const valuesMax = 20_000;
 const mediaTypes = /^(?:application\/(?:(?:vnd\.schemaregistry(?:\.v1)?\+)?json|octet-stream))?$/;
 
 export class RegistryCall {
@@ -120,8 +123,9 @@ export class RegistryCall {
     if (bytes.length > bodyBytesMax)
       fail("too_large", `A body may have ${bodyBytesMax} bytes, got ${bytes.length}`);
     try {
-      return JSON.parse(decodeUtf8(bytes) ?? "");
-    } catch {
+      return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
+    } catch (thrown) {
+      if (thrown instanceof TooMuch) fail("too_large", `The body is too large: ${thrown.message}`);
       return fail("bad_request", "The body is not JSON in UTF-8");
     }
   }

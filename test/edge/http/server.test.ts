@@ -124,6 +124,35 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(inTurnMax).toBeLessThanOrEqual(2 * 32);
     });
 
+    test("of an address that sends more than can be kept is read by the clock, and nobody else waits for that", async () => {
+      let kept = 0;
+      listen(
+        async (request) => {
+          const { body, target } = request;
+          let bytes = 0;
+          for (
+            let piece = await body?.read();
+            piece;
+            piece = await body?.read().catch(() => null)
+          ) {
+            body!.keep((bytes += piece.length));
+            if (target === "/second") kept = bytes;
+          }
+          return echo({ ...request, method: "POST", target, body: null });
+        },
+        { heldBytesMax: 3_000_000 },
+      );
+      const [first, second, other] = [line(), line(), line()];
+      first.socket.write(post("/first", "x".repeat(1_000_000)).slice(0, -1));
+      second.socket.write(post("/second", "x".repeat(8_000_000)));
+      await until(() => first.closed, "room to be made");
+      other.send("GET /other HTTP/1.1\r\nHost: x\r\n\r\n".repeat(100));
+      await other.until(() => said(other).length === 100);
+      expect(kept).toBeLessThan(6_000_000);
+      await until(() => (world.advance(10), said(second).length === 1), "the body to be read");
+      expect(kept).toBe(8_000_000);
+    });
+
     test("hands on a body of one-byte chunks in few pieces, and serves others meanwhile", async () => {
       const sizes: number[] = [];
       listen(async (request) => {

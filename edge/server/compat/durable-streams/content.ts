@@ -16,10 +16,13 @@ import { takeTurn } from "../../body.ts";
 import { isJson, JsonFault, JsonReader } from "../../json-reader.ts";
 import { endTurn } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
+import { stepBytesMin } from "../../steps.ts";
 
-const messagesPerStep = 8_192;
+const { messagesPerStep } = streamLimits;
 /** What a message weighs beside its text until it is written: a view and a record. */
 const messageBytes = 256;
+/** Of an answer, made between two looks at the clock. */
+const pieceChars = 8_192;
 
 /** None for an empty body, and for an empty list. Messages keep their text, so no number loses a digit. Many are read in steps,
  *  and the request then has a turn for what they weigh. */
@@ -33,7 +36,7 @@ export async function valuesOf(
   if (body.length === 0) return [];
   if (!isJsonType(contentType)) return [body];
   const { bytes, ends } = await messagesOf(http, body);
-  if (ends.length > messagesPerStep) {
+  if (ends.length * messageBytes > stepBytesMin) {
     const size = { bytes: body.length + ends.length * messageBytes, heldBytes: 2 * body.length };
     endTurn(http.context);
     granted((await takeTurn(http.services, http.context, size)) ?? {});
@@ -72,46 +75,69 @@ async function messagesOf(http: RouteContext, body: Uint8Array) {
 
 const tooLarge = (most: string) => new Rejection("PAYLOAD_TOO_LARGE", `An append may have ${most}`);
 
-export function bodyOf(values: readonly Uint8Array[], contentType: string): string | Uint8Array {
-  return isJsonType(contentType) ? listOf(values) : joinBytes(values);
+/** A page as it is sent, in owned pieces. */
+export type Render = (values: readonly Uint8Array[]) => Iterable<Uint8Array>;
+
+/** For one answer: the bytes of each of its pages. Those of JSON are a list once they stand between "[" and "]". */
+export function bodyRender(contentType: string): Render {
+  if (!isJsonType(contentType)) return (values) => [joinBytes(values)];
+  const items = itemTexts();
+  return (values) => Iterator.from(items(values)).map(encodeUtf8);
 }
 
-/** bodyOf() for the values of many pages, in owned pieces. */
-export async function* piecesOf(
-  pages: AsyncIterable<readonly Uint8Array[]>,
-  contentType: string,
-): AsyncGenerator<Uint8Array, void> {
-  if (!isJsonType(contentType)) {
-    for await (const values of pages) yield joinBytes(values);
-    return;
-  }
-  yield encodeUtf8("[");
+/** Messages with commas between them, also between those of two calls, a few in each text. What another door wrote that is
+ *  not JSON becomes a string: one such record must not stop every reader for good. */
+function itemTexts() {
   let separator = "";
-  for await (const values of pages) {
-    if (values.length === 0) continue;
-    yield encodeUtf8(separator + itemsOf(values));
-    separator = ",";
-  }
-  yield encodeUtf8("]");
-}
-
-const listOf = (values: readonly Uint8Array[]): string => `[${itemsOf(values)}]`;
-
-/** What another door wrote that is not JSON becomes a string: one such record must not stop every reader for good. */
-function itemsOf(values: readonly Uint8Array[]): string {
-  const texts = values.map(decodeUtf8Lenient);
-  return texts.map((text) => (isJson(text) ? text : JSON.stringify(text))).join(",");
+  return function* (values: readonly Uint8Array[]): Generator<string> {
+    let items = "";
+    for (const value of values) {
+      const text = decodeUtf8Lenient(value);
+      items += separator + (isJson(text) ? text : JSON.stringify(text));
+      separator = ",";
+      if (items.length < pieceChars) continue;
+      yield items;
+      items = "";
+    }
+    if (items !== "") yield items;
+  };
 }
 
 /** Server-sent events can carry only text. */
 export const needsBase64 = (contentType: string): boolean =>
   !isJsonType(contentType) && !mediaTypeOf(contentType).startsWith("text/");
 
-/** For one connection: the text of each page's event. */
-export function eventTexts(contentType: string): (values: readonly Uint8Array[]) => string {
-  if (isJsonType(contentType)) return listOf;
-  if (needsBase64(contentType)) return (values) => Buffer.concat(values).toString("base64");
+/** For one connection: the event `data` of each page that has values. */
+export function eventRender(contentType: string): Render {
   // An append may end in the middle of a character.
   const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-  return (values) => decoder.decode(joinBytes(values), { stream: true });
+  function* textsOf(values: readonly Uint8Array[]): Generator<string> {
+    if (isJsonType(contentType)) {
+      yield "[";
+      yield* itemTexts()(values);
+      yield "]";
+    } else if (needsBase64(contentType)) yield Buffer.concat(values).toString("base64");
+    else {
+      const text = decoder.decode(joinBytes(values), { stream: true });
+      yield text.startsWith(" ") ? ` ${text}` : text;
+    }
+  }
+  return function* (values) {
+    if (values.length === 0) return;
+    yield encodeUtf8("event: data\ndata:");
+    for (const text of textsOf(values))
+      for (const lines of dataLines(text)) yield encodeUtf8(lines);
+    yield encodeUtf8("\n\n");
+  };
+}
+
+/** Every kind of line end in the data begins a new field, so none can end the event. Readers drop one leading space. */
+function* dataLines(text: string): Generator<string> {
+  for (let [start, end] = [0, 0]; start < text.length; start = end) {
+    end = start + pieceChars;
+    // Not within a character, a line end, or before the space that follows one.
+    if (text.codePointAt(end - 1)! > 0xffff || text.startsWith("\r\n", end - 1)) end += 1;
+    if (text[end] === " ") end += 1;
+    yield text.slice(start, end).replaceAll(/(?:\r\n|\r|\n)( ?)/g, "\ndata:$1$1");
+  }
 }

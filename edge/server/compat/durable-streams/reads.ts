@@ -1,9 +1,15 @@
 // HEAD and GET of a stream: catching up, long polls and server-sent events (the protocol's sections 5.5 to 5.8, and 10).
 
-import { encodeUtf8 } from "../../../../src/bytes/unicode.ts";
-import { offsetText, parseOffset, topicOf } from "../../../../src/durable-streams/names.ts";
+import { lengthOf } from "../../../../src/bytes/join.ts";
+import { encodeUtf8, encodeUtf8All } from "../../../../src/bytes/unicode.ts";
+import {
+  isJsonType,
+  offsetText,
+  parseOffset,
+  topicOf,
+} from "../../../../src/durable-streams/names.ts";
 import { invalid } from "../../../../src/durable-streams/rejection.ts";
-import type { Extent, Page } from "../../../../src/durable-streams/streams.ts";
+import type { Extent } from "../../../../src/durable-streams/streams.ts";
 import { granted } from "../../../../src/errors.ts";
 import type { World } from "../../../../src/world.ts";
 import type { HttpAnswer, LiveBody } from "../../../http/message.ts";
@@ -12,7 +18,7 @@ import { readInTurn } from "../../page.ts";
 import { respond } from "../../response-headers.ts";
 import { payDebt, throttle } from "../../throttling.ts";
 import { bare, demand, setEnd, type Call } from "./call.ts";
-import { bodyOf, eventTexts, needsBase64, piecesOf } from "./content.ts";
+import { bodyRender, eventRender, needsBase64, type Render } from "./content.ts";
 
 /** The protocol leaves it to the server. Proxies end what is silent for 30 s, and the protocol's suite waits for 20. */
 const longPollMs = 15_000;
@@ -26,6 +32,13 @@ interface Read extends Call {
   readonly from: number;
   /** The one that the reader was given last. */
   readonly cursor: string | null;
+  readonly render: Render;
+}
+
+interface Page {
+  /** Whoever sends them takes them out: a slow reader must hold only what its connection counts. */
+  readonly pieces: Uint8Array[];
+  readonly next: number;
 }
 
 export async function describeStream({ http, durable, path }: Call): Promise<HttpAnswer> {
@@ -43,7 +56,8 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
   granted((await throttle(http, "consumer_byte_rate")) ?? {});
   let extent = await durable.streams.extentOf(await durable.streams.use(path));
   const from = offset === "now" ? extent.tail : offset === "start" ? extent.start : offset;
-  const read = { ...call, from, cursor };
+  const type = extent.stream.contentType;
+  const read = { ...call, from, cursor, render: (live === "sse" ? eventRender : bodyRender)(type) };
   if (live === "sse") return events(read, extent, await pageOf(read, extent, from));
   if (live !== null && from === extent.tail && !extent.isClosed) {
     const [poll, before] = [new LongPoll(http, longPollMs), extent];
@@ -61,26 +75,29 @@ export async function readStream(call: Call): Promise<HttpAnswer> {
   if (live !== null && page.next === from) return bare(http, 204);
   if (offset !== "now" && isKnown(read, extent, { page, isLive: live !== null }))
     return bare(http, 304);
-  const type = extent.stream.contentType;
-  const body =
-    first.next === page.next
-      ? bodyOf(first.values, type)
-      : readableOf(piecesOf(pagesOf(read, extent, first), type));
-  return respond(http.context, { status: 200, type }, body);
+  const isList = isJsonType(type);
+  if (isList) first.pieces.unshift(encodeUtf8("["));
+  if (first.next < page.next)
+    return respond(http.context, { status: 200, type }, readableOf(pagesOf(read, extent, first)));
+  if (isList) first.pieces.push(encodeUtf8("]"));
+  return respond(http.context, { status: 200, type, isText: isList }, take(first));
 }
+
+const take = ({ pieces }: Page): Uint8Array => encodeUtf8All(pieces.splice(0));
 
 /** Up to the extent's tail. What goes wrong on the way breaks the answer off, so that nobody takes it for whole. */
 async function* pagesOf(read: Read, extent: Extent, page: Page) {
   const { http, path } = read;
-  yield page.values;
+  yield take(page);
   while (page.next < extent.tail) {
     await payDebt(http, "consumer_byte_rate");
     await http.step();
     page = await pageOf(read, extent, page.next);
     granted(http.lapsed() ?? {});
     demand(http, "read", path);
-    yield page.values;
+    yield take(page);
   }
+  if (isJsonType(extent.stream.contentType)) yield encodeUtf8("]");
 }
 
 /** A piece is made when the caller has taken the one before. */
@@ -110,13 +127,14 @@ function queryOf(search: string) {
   return { offset, live, cursor: query.get("cursor") } as const;
 }
 
-async function pageOf({ http, durable }: Call, extent: Extent, from: number): Promise<Page> {
-  const page = await readInTurn(http, (records) => durable.streams.read(extent, from, records));
-  http.charge(
-    "consumer_byte_rate",
-    page.values.reduce((sum, { length }) => sum + length, 0),
-  );
-  return page;
+/** A large one is read and made in its turn: its messages weigh many times their bytes. */
+function pageOf({ http, durable, render }: Read, extent: Extent, from: number): Promise<Page> {
+  return readInTurn(http, async (records) => {
+    const reading = { records, step: () => http.step() };
+    const { values, next } = await durable.streams.read(extent, from, reading);
+    http.charge("consumer_byte_rate", lengthOf(values));
+    return { pieces: await http.map(render(values), (piece) => piece), next };
+  });
 }
 
 function standing({ tail, isClosed }: Extent, { next }: Page) {
@@ -162,9 +180,9 @@ function events(read: Read, extent: Extent, page: Page): HttpAnswer {
     let goOn: (() => void) | undefined;
     poll.signal.addEventListener("abort", () => goOn?.());
     const send = async (): Promise<void> => {
-      for await (const text of eventsOf(read, poll, { extent, page })) {
+      for await (const event of eventsOf(read, poll, { extent, page })) {
         if (poll.signal.aborted) return;
-        if (!line.write(encodeUtf8(text))) await new Promise<void>((resolve) => (goOn = resolve));
+        if (!line.write(take(event))) await new Promise<void>((resolve) => (goOn = resolve));
       }
     };
     const end = (): void => (isThere ? line.end() : undefined);
@@ -186,7 +204,6 @@ function events(read: Read, extent: Extent, page: Page): HttpAnswer {
 async function* eventsOf(read: Read, poll: LongPoll, first: { extent: Extent; page: Page }) {
   const { http, durable } = read;
   let { extent, page } = first;
-  const textOf = eventTexts(extent.stream.contentType);
   // Within one answer it must not go back, as a fresh jitter could make it.
   const least = Number(nextCursor(http.services.world, read.cursor));
   for (;;) {
@@ -197,20 +214,12 @@ async function* eventsOf(read: Read, poll: LongPoll, first: { extent: Extent; pa
       ...(isEnd ? { streamClosed: true } : { streamCursor }),
       ...(isUpToDate && { upToDate: true }),
     };
-    const data = page.values.length === 0 ? "" : eventText("data", textOf(page.values));
-    yield data + eventText("control", JSON.stringify(control));
+    page.pieces.push(encodeUtf8(`event: control\ndata:${JSON.stringify(control)}\n\n`));
+    yield page;
     if (isEnd) return;
     await payDebt(http, "consumer_byte_rate");
     if (isUpToDate) extent = await durable.streams.grown(extent, poll);
     if (poll.leftMs === 0 || poll.signal.aborted) return;
     page = await pageOf(read, extent, page.next);
   }
-}
-
-/** Every kind of line end in the data begins a new field, so none can end the event. Readers drop one leading space. */
-function eventText(name: string, data: string): string {
-  const lines = data
-    .split(/\r\n|\r|\n/)
-    .map((line) => `data:${line.startsWith(" ") ? " " : ""}${line}\n`);
-  return `event: ${name}\n${lines.join("")}\n`;
 }

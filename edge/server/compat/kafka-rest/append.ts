@@ -62,7 +62,7 @@ export async function append(
     batchesOf(own, view.maxMessageBytes),
   );
   if (batches.length === 0) return outcomes;
-  const appends = batches.map(({ partition, records: own }): PartitionAppend => {
+  const appends = await http.map(batches, ({ partition, records: own }): PartitionAppend => {
     const batch = slabs.allocate(batchBytes(own));
     buildBatch(batch.bytes, own);
     return { topic: view.name, partition, batch };

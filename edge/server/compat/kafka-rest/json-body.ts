@@ -5,13 +5,15 @@ import { decodeUtf8, encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { int32, listOf, members, text, type Reader } from "../../../../src/registry/json-fields.ts";
-import { JsonFault, JsonReader } from "../../json-reader.ts";
+import { JsonFault, TooLong } from "../../json-reader.ts";
+import { TooMuch, valuesAtOnce, valuesInSteps, type ValuesWanted } from "../../json-values.ts";
+import { takeObjectTurn } from "../../object-turn.ts";
 import { endTurn } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
+import { ownStepBytesMin, stepBytesMin } from "../../steps.ts";
 
 /** Of what is not records' data: enough for limits.recordsPerRequestMax records with a few headers each. */
 const valuesMax = 250_000;
-const depthMax = 8;
 /** Partitions or topics that one request names. */
 export const placesMax = 1_000;
 
@@ -54,7 +56,12 @@ function withoutSpaces(json: string): string {
 /** A body with records; members with one of the names come as RawJson. undefined: there is none. */
 export async function recordsBody(http: RouteContext, raw: readonly string[]): Promise<unknown> {
   const bytes = await bytesOf(http);
-  return bytes.length === 0 ? undefined : parseJson(bytes, raw);
+  if (bytes.length === 0) return undefined;
+  const weigh = bytes.length < stepBytesMin ? null : await takeObjectTurn(http, bytes.length);
+  const wanted = wantedWith(raw);
+  const body = await parseLong(http, bytes, wanted);
+  weigh?.(wanted.values);
+  return body;
 }
 
 /** Any other body. undefined: there is none. */
@@ -67,7 +74,7 @@ export async function smallBody(http: RouteContext): Promise<unknown> {
     throw new Fault("body_too_large", detail);
   }
   http.context.request.body?.keep(bytes.length);
-  return bytes.length === 0 ? undefined : parseJson(bytes, []);
+  return bytes.length === 0 ? undefined : parseLong(http, bytes, wantedWith([]));
 }
 
 async function bytesOf(http: RouteContext): Promise<Uint8Array> {
@@ -79,35 +86,50 @@ async function bytesOf(http: RouteContext): Promise<Uint8Array> {
   return bytes;
 }
 
-/** Throws the Fault invalid_request. */
+/** Throws the Fault invalid_request, or message_too_large. */
 export function parseJson(bytes: Uint8Array, raw: readonly string[]): unknown {
+  try {
+    return valuesAtOnce(textOf(bytes), wantedWith(raw));
+  } catch (thrown) {
+    throw faultOf(thrown);
+  }
+}
+
+/** The same, in steps. */
+async function parseLong(http: RouteContext, bytes: Uint8Array, wanted: ValuesWanted) {
+  const json = textOf(bytes);
+  if (bytes.length > ownStepBytesMin) await http.step();
+  return await valuesInSteps(json, wanted, () => http.step()).catch((thrown: unknown) => {
+    throw faultOf(thrown);
+  });
+}
+
+function textOf(bytes: Uint8Array): string {
   const json = decodeUtf8(bytes);
   if (json === null) throw new Fault("invalid_request", "The body is not valid UTF-8");
-  const reader = new JsonReader(json);
-  let values = 0;
-  function read(depth: number, name: string): unknown {
-    if (++values > valuesMax) reader.fail(`at most ${valuesMax} values`);
-    const kind = reader.kind();
-    if (kind !== "null" && raw.includes(name)) return new RawJson(reader.raw());
-    if (kind !== "object" && kind !== "list") return reader.scalar(kind);
-    if (depth === depthMax) reader.fail(`at most ${depthMax} levels`);
-    reader.open(kind);
-    const entries: [string, unknown][] = [];
-    while (reader.more(kind, entries.length === 0)) {
-      const member = kind === "object" ? reader.name() : "";
-      entries.push([member, read(depth + 1, member)]);
-    }
-    return kind === "object" ? Object.fromEntries(entries) : entries.map(([, value]) => value);
-  }
-  try {
-    reader.passMark();
-    const value = read(0, "");
-    reader.finish();
-    return value;
-  } catch (thrown) {
-    if (!(thrown instanceof JsonFault)) throw thrown;
-    throw new Fault("invalid_request", `The body is not JSON: ${thrown.message}`);
-  }
+  return json;
+}
+
+/** It counts the values that it was shown. */
+const wantedWith = (raw: readonly string[]): ValuesWanted & { values: number } => ({
+  valuesMax,
+  values: 0,
+  own(reader, name, kind) {
+    this.values += 1;
+    if (kind === "null" || !raw.includes(name)) return undefined;
+    reader.rawMax = kind === "text" ? Infinity : limits.jsonValueCharsMax;
+    return new RawJson(reader.raw());
+  },
+});
+
+function faultOf(thrown: unknown): unknown {
+  if (thrown instanceof JsonFault)
+    return new Fault("invalid_request", `The body is not JSON: ${thrown.message}`);
+  if (thrown instanceof TooMuch)
+    return new Fault("invalid_request", `The body is too large: ${thrown.message}`);
+  if (!(thrown instanceof TooLong)) return thrown;
+  const detail = `A key or value that is no string may have ${limits.jsonValueCharsMax} characters`;
+  return new Fault("message_too_large", detail);
 }
 
 export const rawJson: Reader<RawJson> = (value) => value as RawJson;

@@ -11,6 +11,7 @@ import { s2Error } from "../../../../src/s2/errors.ts";
 import { topicOf } from "../../../../src/s2/names.ts";
 import type { S2 } from "../../../../src/s2/s2.ts";
 import type { Schema } from "../../../contract/json-schema.ts";
+import { parseInSteps, TooMuch } from "../../json-values.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { throttle } from "../../throttling.ts";
 import { clipped, faultsOf } from "../../validate.ts";
@@ -62,16 +63,22 @@ export async function bodyOf({ http }: Call): Promise<Uint8Array> {
 
 /** The body, which has the schema's shape; none, and null, count as {}. */
 export async function jsonOf(call: Call, schema: Schema): Promise<object> {
-  const value = parsed(await bodyOf(call)) ?? {};
+  const value = (await parsed(call, await bodyOf(call))) ?? {};
   const [fault] = faultsOf(schema, value, "body");
   if (fault === undefined) return value;
   throw s2Error("invalid", fault);
 }
 
-function parsed(bytes: Uint8Array): unknown {
+/** Enough for a batch with all the records and headers that it may have. */
+const valuesMax = 100_000;
+
+async function parsed({ http }: Call, bytes: Uint8Array): Promise<unknown> {
+  if (bytes.length === 0) return null;
   try {
-    return bytes.length === 0 ? null : JSON.parse(decodeUtf8(bytes) ?? "");
-  } catch {
+    return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
+  } catch (thrown) {
+    if (thrown instanceof TooMuch)
+      throw s2Error("invalid", `The body is too large: ${thrown.message}`);
     throw s2Error("bad_json", "The body is not JSON");
   }
 }

@@ -50,7 +50,8 @@ async function produceFromPath({ http, params, query }: RestCall) {
 
 async function produceFromBody({ http }: RestCall) {
   const body = await recordsBody(http, ["key", "value"]);
-  const read = listUpTo(limits.recordsPerRequestMax, (sent, at): Message => {
+  const all = listUpTo(limits.recordsPerRequestMax, (sent, at) => ({ sent, at }));
+  const messages = await http.map(all([body].flat(), "the messages"), ({ sent, at }): Message => {
     const { topic = http.topic, headers = [], ...parts } = readMessage(sent, at);
     if (topic === "") throw new Fault("invalid_request", "A message must name its topic");
     if (!Object.hasOwn(sent as object, "value"))
@@ -58,7 +59,7 @@ async function produceFromBody({ http }: RestCall) {
     const pairs = headers.map(({ key = "", value = null }) => [key, value] as const);
     return { topic, record: newRecord({ ...parts, headers: pairs }) };
   });
-  return http.json(200, await produce(http, read([body].flat(), "the messages")));
+  return http.json(200, await produce(http, messages));
 }
 
 async function produceFromWebhook({ http: opened, query }: RestCall) {

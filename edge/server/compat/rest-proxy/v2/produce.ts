@@ -37,7 +37,7 @@ async function produce({ http, params }: RestCall) {
   const format = formatOf(http);
   const request = readRequest((await recordsBody(http, recordParts)) ?? {}, "The body");
   const sent = request.records ?? fail("unprocessable", "records must not be empty");
-  const records = sent.map(({ key, value }) =>
+  const records = await http.map(sent, ({ key, value }) =>
     newRecord({ key: key && bytesOf(key, format), value: value && bytesOf(value, format) }),
   );
   const schemas = recordParts.flatMap((part) => wantedSchema(request, { part, format }) ?? []);

@@ -1,0 +1,94 @@
+// A large body of JSON as plain values, read in steps, for the APIs of other programs.
+//
+// Why not JSON.parse: six megabytes of `{},` hold the thread for 300 ms and become 150 MB. Promise: as JSON.parse, a name that
+// comes twice has its last value; the number of values is bounded, and with it their memory.
+
+import { JsonReader, type JsonKind } from "./json-reader.ts";
+
+/** Text that is read before others have their turn. */
+const stepChars = 32_768;
+const depthMax = 8;
+
+/** The text has more values, or more levels of them, than are wanted. */
+export class TooMuch extends Error {
+  override readonly name = "TooMuch";
+}
+
+export interface ValuesWanted {
+  readonly valuesMax: number;
+  /** Reads the value of a member with this name in its own way; undefined: it has not, and the value is read as any. */
+  readonly own?: (reader: JsonReader, name: string, kind: JsonKind) => unknown;
+}
+
+/** Throws JsonFault or TooMuch. */
+export async function valuesInSteps(
+  text: string,
+  wanted: ValuesWanted,
+  step: () => Promise<void>,
+): Promise<unknown> {
+  const reading = read(text, wanted);
+  for (let next = reading.next(); ; next = reading.next()) {
+    if (next.done === true) return next.value;
+    await step();
+  }
+}
+
+/** Throws JsonFault or TooMuch. */
+export function valuesAtOnce(text: string, wanted: ValuesWanted): unknown {
+  const reading = read(text, wanted);
+  for (let next = reading.next(); ; next = reading.next())
+    if (next.done === true) return next.value;
+}
+
+/** JSON.parse() where the text is too short to be dear. Throws JsonFault, SyntaxError or TooMuch. */
+export async function parseInSteps(
+  text: string,
+  valuesMax: number,
+  step: () => Promise<void>,
+): Promise<unknown> {
+  return text.length <= 2 * stepChars ? JSON.parse(text) : valuesInSteps(text, { valuesMax }, step);
+}
+
+interface Open {
+  readonly kind: "object" | "list";
+  readonly names: string[];
+  readonly values: unknown[];
+}
+
+/** Yields where a step is due. */
+function* read(text: string, wanted: ValuesWanted): Generator<void, unknown> {
+  const { valuesMax } = wanted;
+  const reader = new JsonReader(text);
+  const body: Open = { kind: "list", names: [], values: [] };
+  const outer: Open[] = [];
+  let [inner, stepAt] = [body, stepChars];
+  reader.passMark();
+  for (let count = 1; body.values.length === 0; count += 1) {
+    if (count > valuesMax) throw new TooMuch(`it may have ${valuesMax} values`);
+    if (reader.at >= stepAt) {
+      yield;
+      stepAt = reader.at + stepChars;
+    }
+    const name = inner.kind === "object" ? inner.names[inner.names.push(reader.name()) - 1] : "";
+    const kind = reader.kind();
+    const value = wanted.own?.(reader, name, kind);
+    if (value !== undefined) inner.values.push(value);
+    else if (kind !== "object" && kind !== "list") inner.values.push(reader.scalar(kind));
+    else {
+      if (outer.push(inner) > depthMax) throw new TooMuch(`it may have ${depthMax} levels`);
+      reader.open(kind);
+      inner = { kind, names: [], values: [] };
+    }
+    while (inner !== body && !reader.more(inner.kind, inner.values.length === 0)) {
+      const closed = inner;
+      inner = outer.pop()!;
+      inner.values.push(valueOf(closed));
+    }
+  }
+  reader.finish();
+  return body.values[0];
+}
+
+function valueOf({ kind, names, values }: Open): unknown {
+  return kind === "list" ? values : Object.fromEntries(names.map((name, at) => [name, values[at]]));
+}
