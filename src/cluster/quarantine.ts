@@ -271,7 +271,8 @@ export class Quarantine {
     const { host, journal } = this.#parts;
     if (stored === null) this.#outgrown.add(logId);
     else if (newer.index > own.configuration.index && host.replica(logId) === null) {
-      const configuration = encodeConfiguration({ ...newer, changes: [] });
+      const changes = own.configuration.changes.filter((at) => at > newer.index);
+      const configuration = encodeConfiguration({ ...newer, changes });
       await journal.enqueue({ replica: stored.replica, configuration });
     }
   }

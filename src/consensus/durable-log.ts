@@ -75,8 +75,11 @@ export class DurableLog {
   #settled: (() => void)[] = [];
   /** A core is gone whose last writes may still succeed, and with them what it believed. */
   #stale = false;
-  /** The commit index of the newest write that has not failed. It runs ahead of commitIndex while entries are written. */
+  /** The commit index of the newest write. It runs ahead of commitIndex while entries are written. */
   #queuedCommit = 0;
+  /** Why the core's entries or snapshot were not written. Until what is known here follows the journal again nothing is
+   *  written: the commit index and the changes of members would speak of a log that is not on the disk. */
+  #failure: { readonly error: unknown } | null = null;
 
   constructor(parts: DurableLogParts) {
     this.#parts = parts;
@@ -109,7 +112,7 @@ export class DurableLog {
       context,
       replica,
       feed: this.feed,
-      unsettled: () => (this.#stale ? this.settled() : null),
+      unsettled: () => (this.#stale || this.#failure !== null ? this.settled() : null),
       installs: () => (node()?.core.log.unstable.snapshot ?? null) !== null,
       freeze: () => this.feed.snapshot(this.starts.current),
       write: (part) => this.write({ replica, state: part }),
@@ -225,11 +228,12 @@ export class DurableLog {
   }
 
   async #enqueue(write: ReplicaWrite): Promise<void> {
+    if (this.#failure !== null) throw this.#failure.error;
     this.#queuedCommit = write.hardState?.commit ?? this.#queuedCommit;
     try {
       await this.#parts.context.journal.enqueue(write);
     } catch (error) {
-      this.#queuedCommit = 0;
+      if (write.entries !== undefined || write.reset !== undefined) this.#failure = { error };
       throw error;
     }
   }
@@ -268,6 +272,8 @@ export class DurableLog {
   #followJournal(): void {
     if (!this.#stale || this.#writes > 0) return;
     this.#stale = false;
+    this.#failure = null;
+    this.#queuedCommit = 0;
     const { logStart, configuration, lastIndex } = this.#stored;
     this.configurations.fellBack(configuration, lastIndex);
     this.#parts.context.journal.applied(this.#parts.number, lastIndex);

@@ -3,11 +3,12 @@
 //   log-start entry committed --> machine's state durable at or beyond it --> journal.trim() --> durable --> told
 //
 // Promise: the log is cut only below a durable snapshot of the state, and never past a change of members that a core has yet
-// to apply; who asked hears of it when a restart cannot bring the records back. Left to others: where it should start (partition), which files that frees (journal).
+// to apply; who asked hears of it when a restart cannot bring the records back. Left to others: where it should start
+// (partition), which files that frees (journal).
 
 import { assert } from "../assert.ts";
 import { refusalOf, type Refusal } from "../errors.ts";
-import type { Journal, LogStart } from "../journal/journal.ts";
+import type { Journal, LogStart, ReplicaState } from "../journal/journal.ts";
 import { logIndex, offset, type LogIndex, type LocalReplicaId } from "../quantities.ts";
 import { logStartDraft } from "./payload.ts";
 import type { EntryDraft, Replica } from "./replica.ts";
@@ -22,6 +23,8 @@ interface Waiter {
 export class LogStarts {
   readonly #journal: Journal;
   readonly #replica: LocalReplicaId;
+  /** Kept, for the replica may be dropped while its log is cut. */
+  readonly #stored: ReplicaState;
   /** Makes the machine's state and the commit index durable, at its applied index. */
   readonly #save: () => Promise<void>;
   /** Everything up to here is committed, and no change of members in it waits for a core. */
@@ -41,7 +44,8 @@ export class LogStarts {
     this.#replica = replica;
     this.#save = of.save;
     this.#committed = of.committed;
-    this.#current = journal.state(replica).logStart;
+    this.#stored = journal.state(replica);
+    this.#current = this.#stored.logStart;
   }
 
   /** The newest applied log start. Neither its index nor its offset ever falls. */
@@ -91,7 +95,7 @@ export class LogStarts {
     }
     try {
       // It moves nothing: the journal's own start may not be durable yet.
-      await this.#journal.trim(this.#replica, this.#journal.state(this.#replica).logStart);
+      await this.#journal.trim(this.#replica, this.#stored.logStart);
       return { ok: true };
     } catch (thrown) {
       return refusalOf(thrown);
@@ -120,7 +124,7 @@ export class LogStarts {
 
   /** A start that a leader's snapshot told may lie beyond what is committed here so far: it waits for the entries. */
   #behind(): boolean {
-    const { logStart } = this.#journal.state(this.#replica);
+    const { logStart } = this.#stored;
     if (this.#current.index > this.#committed() + 1) return false;
     return logStart.index < this.#current.index || logStart.offset < this.#current.offset;
   }

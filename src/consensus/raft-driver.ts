@@ -223,11 +223,15 @@ export class RaftDriver {
     const { journal, world } = context;
     const { commitIndex, configurations } = log;
     const unapplied = configurations.changes.find((index) => index <= commitIndex);
+    // A former core's last write may have brought a commit index that nobody applied. Without it this core could campaign
+    // among the members of two changes ago.
+    const { hardState } = journal.state(number);
+    const commit = Math.max(hardState.commit, commitIndex);
     const storage: ReplicaStorage = new ReplicaStorage({
       journal,
       replica: number,
       changes,
-      hardState: { ...journal.state(number).hardState, commit: commitIndex },
+      hardState: { ...hardState, commit },
       confState: configurations.state,
       reads: new CatchUpReads(
         { ...context, isThrottled: (to) => this.#isThrottled(to) },

@@ -2,10 +2,14 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 
+import { newMessage, type Message } from "../../raft/index.ts";
+import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { changePayload, type Payload } from "../../src/consensus/payload.ts";
 import { encodeStatePacket } from "../../src/consensus/wire/state-packets.ts";
 import { Fault } from "../../src/errors.ts";
+import { holdsData } from "../../src/journal/writer.ts";
 import { logIndex, offset } from "../../src/quantities.ts";
-import { command, TestCluster, type TestNode } from "./cluster.ts";
+import { command, record, TestCluster, type TestNode } from "./cluster.ts";
 
 setDefaultTimeout(60_000);
 
@@ -107,6 +111,130 @@ test("a state that is saved meanwhile does not take back the commit index that c
   const { states, number } = cluster.on(3).replica;
   await cluster.until(states.save());
   expect(node.journal.state(number).hardState.commit).toBe(cluster.on(1).replica.commitIndex);
+});
+
+/** As a journal whose queue is full does. */
+function refuseRecords({ journal }: TestNode, then?: () => void): { count: number } {
+  const refused = { count: 0 };
+  const enqueue = journal.enqueue.bind(journal);
+  journal.enqueue = (write) => {
+    if (!holdsData(write.entries ?? [])) return enqueue(write);
+    refused.count += 1;
+    then?.();
+    throw new Fault("overloaded", "the queue is full");
+  };
+  return refused;
+}
+
+test("a core that starts anew after a refused write is not elected by the members of two changes ago", async () => {
+  const cluster = await three();
+  await cluster.add(2);
+  const { network, nodes } = cluster;
+  const [first, , third] = nodes;
+  const { replica } = cluster.on(1);
+  const ids = nodes.map(({ id }) => id);
+  for (const node of nodes.slice(3)) node.create("g", { incarnation: 1, voters: [] });
+  const change = (voters: number) =>
+    replica.changeMembers({ voters: ids.slice(0, voters), learners: ids.slice(voters) });
+  expect(await cluster.until(change(3))).toEqual(ok);
+  await cluster.say(first, ["b"]);
+  await cluster.heard(["a", "b"]);
+  // Node 3 gets two changes, and is still writing them when records are refused.
+  third.diskMs.append = 400;
+  const refused = refuseRecords(third);
+  expect(await cluster.until(change(4))).toEqual(ok);
+  expect(await cluster.until(change(5))).toEqual(ok);
+  await cluster.world.run(20);
+  for (const other of [1, 4, 5]) network.cut(2, other);
+  replica.propose(record(first, replica, "c"), replica.role.term);
+  await cluster.eventually("the refusal", () => refused.count > 0);
+  third.diskMs.append = 1;
+  for (const other of [1, 4, 5]) network.cut(3, other);
+  await cluster.world.run(1_500);
+  cluster.wake();
+  await cluster.world.run(3_000);
+  expect(cluster.on(1).machine.said).toEqual(["a", "b", "c"]);
+  expect(cluster.on(3).machine.roles.filter(({ leader }) => leader)).toEqual([]);
+});
+
+test("a state that is saved in the turn of a refused write does not take back the commit index", async () => {
+  const cluster = await three();
+  const [first, , third] = cluster.nodes;
+  const { replica } = cluster.on(1);
+  const { states, number } = cluster.on(3).replica;
+  third.diskMs.append = 200;
+  await cluster.say(first, ["b"]);
+  await cluster.say(first, ["c"]);
+  const { commitIndex } = replica;
+  await cluster.world.run(20);
+  const refused = refuseRecords(third, () => void states.save().catch(() => undefined));
+  replica.propose(record(first, replica, "d"), replica.role.term);
+  await cluster.eventually("the refusal", () => refused.count > 0);
+  cluster.network.isolate(3);
+  await cluster.world.run(1_000);
+  expect(third.journal.state(number).hardState.commit).toBe(commitIndex);
+});
+
+test("a change of members that a refused write was to replace is applied after a restart, if it wins", async () => {
+  const cluster = await three();
+  const node = cluster.node(3);
+  cluster.network.isolate(3);
+  const { lastIndex: last } = cluster.on(3).replica;
+  const addLearner = (id: number, index: number) => {
+    const change = { transition: "auto", steps: [{ type: "addLearner", id }] } as const;
+    const data = changePayload(change, offset(0), cluster.on(3).replica.clock());
+    return { index, term: 1, type: "confChange", change, data, bytes: 0 } as const;
+  };
+  const append = (from: number, facts: Partial<Message<Payload>>) => {
+    const message = { ...newMessage<Payload>("MsgApp", 3, from), logTerm: 1, commit: last + 1 };
+    (cluster.on(3).replica as HostedReplica).receive({ ...message, ...facts });
+  };
+  // The next leader's record comes in the turn in which the first change is applied.
+  const enqueue = node.journal.enqueue.bind(node.journal);
+  node.journal.enqueue = async (write) => {
+    const done = await enqueue(write);
+    if (write.entries === undefined) return done;
+    const data = { ...record(node, cluster.on(3).replica, "b"), time: write.entries[1].time };
+    const entry = {
+      index: last + 2,
+      term: 2,
+      type: "normal",
+      change: null,
+      data,
+      bytes: 1,
+    } as const;
+    cluster.world.defer(() => append(2, { term: 2, index: last + 1, entries: [entry] }));
+    return done;
+  };
+  const refused = refuseRecords(node);
+  append(1, { term: 1, index: last, entries: [addLearner(4, last + 1), addLearner(5, last + 2)] });
+  await cluster.world.run(100);
+  expect(refused.count).toBe(1);
+  node.crash();
+  await node.start();
+  append(1, { term: 3, index: last + 2, commit: last + 2 });
+  await cluster.world.run(100);
+  append(1, { term: 3, index: last + 2, commit: last + 2 });
+  await cluster.world.run(100);
+  expect(cluster.on(3).replica.members.learners).toMatchObject([{ nodeId: 4 }, { nodeId: 5 }]);
+});
+
+test("a log that is removed while its start moves reports no bug", async () => {
+  const cluster = await TestCluster.of(1);
+  const [node] = cluster.nodes;
+  cluster.group("g");
+  await cluster.until(cluster.on(1).replica.lead());
+  await cluster.say(node, ["a"]);
+  const { journal } = node;
+  const [trim, state] = [journal.trim.bind(journal), journal.state.bind(journal)];
+  const asked: unknown[] = [];
+  journal.trim = async (replica, start) => {
+    await Promise.all([trim(replica, start), node.host.remove("g")]);
+    journal.state = (number) => (asked.push(number), state(number));
+  };
+  void cutAll(cluster, node).catch(() => undefined);
+  await cluster.world.run(100);
+  expect(asked).toEqual([]);
 });
 
 test("a sole voter whose write is refused at once gives up the write that is under way too", async () => {
