@@ -11,6 +11,7 @@ import { clientMutants } from "./client-mutants.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
 import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
+import { interruptionMutants } from "./interruption-mutants.ts";
 import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
 import { registryMutants } from "./registry-mutants.ts";
@@ -447,6 +448,7 @@ export const mutants: readonly Mutant[] = [
   ...relayMutants,
   ...secondVoterMutants,
   ...testedMutants,
+  ...interruptionMutants,
   ...clientMutants,
   ...readingMutants,
   ...transactionMutants,

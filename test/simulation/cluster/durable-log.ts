@@ -1,9 +1,12 @@
 // What the disk of one replica holds for certain, as its journal told: the terms of its entries, its term, its vote.
 //
 // It outlives the process. Promise: a term never falls and a vote of a term never changes (Raft's own memory); what was
-// told to be durable is there after a crash, unless a write that was under way may have replaced it. Left to others:
+// told to be durable is there after a crash, unless a write that was under way may have replaced it. Each write is judged as
+// if it were the last: the commit index has not fallen, and a start would find every change of members. Left to others:
 // watching the journal (watch-journal.ts), comparing logs with each other (committed-log.ts).
 
+import { decodeConfiguration } from "../../../src/consensus/configuration.ts";
+import { entryKinds } from "../../../src/journal/journal.ts";
 import type {
   HardState,
   LogEntry,
@@ -62,6 +65,9 @@ export class DurableLog {
   /** Where the log ended when a term or vote was written, which is synced under any durability. */
   #lastAtVote = 0;
   #hard: HardState | null = null;
+  #configuration: ReturnType<typeof decodeConfiguration> | null = null;
+  /** Indexes of the changes of members that this process wrote, and that the log still holds. */
+  #changes: number[] = [];
   /** Writes whose outcome is not known: under way, or failed and perhaps there all the same. */
   readonly #doubts: Doubt[] = [];
   #writes = 0;
@@ -113,6 +119,16 @@ export class DurableLog {
     if (write.reset !== undefined) this.#reset(write.reset.index - 1, write.reset.prevTerm);
     for (const entry of write.entries ?? []) this.#append(entry);
     if (write.hardState !== undefined) this.#remember(write.hardState);
+    if (write.configuration !== undefined)
+      this.#configuration = decodeConfiguration(write.configuration);
+    this.#checkChanges(write);
+  }
+
+  /** A core begins with this commit index. With less than the disk has it may be two changes of members behind. */
+  started(commit: number): void {
+    if (commit >= (this.#hard?.commit ?? 0)) return;
+    const detail = `${this.who} starts a core at ${commit}, its disk has ${this.#hard?.commit}`;
+    throw new Violation("durable commit", detail);
   }
 
   failed(number: number): void {
@@ -134,6 +150,21 @@ export class DurableLog {
     }
     this.#last = state.lastIndex;
     this.#hard = state.hardState;
+    this.#configuration = state.configuration && decodeConfiguration(state.configuration);
+    this.#changes = [];
+  }
+
+  #checkChanges({ reset, state }: ReplicaWrite): void {
+    const wrong = (what: string) => new Violation("durable members", `${this.who} ${what}`);
+    if (this.#configuration === null) {
+      if (this.#last > 0 || state !== undefined) throw wrong("has rows and no configuration");
+      return;
+    }
+    const { index, changes } = this.#configuration;
+    const gone = changes.find((at) => at < (reset?.index ?? 0));
+    if (gone !== undefined) throw wrong(`must apply change ${gone}, which a snapshot replaced`);
+    const unknown = this.#changes.find((at) => at > index && !changes.includes(at));
+    if (unknown !== undefined) throw wrong(`would not find the change at ${unknown}`);
   }
 
   #checkRecovered(state: ReplicaState, { termOf, harmed, lostUnsynced }: Found): void {
@@ -166,9 +197,12 @@ export class DurableLog {
     this.#terms.clear();
     this.#terms.set(index, term);
     this.#last = index;
+    this.#changes = [];
   }
 
   #append(entry: LogEntry): void {
+    if (entry.index <= this.#last) this.#changes = this.#changes.filter((at) => at < entry.index);
+    if (entry.kind === entryKinds.config) this.#changes.push(entry.index);
     for (let index: number = entry.index; index <= this.#last; index += 1)
       this.#terms.delete(index);
     const previous = entry.index === 1 ? 0 : this.#terms.get(entry.index - 1);
@@ -185,6 +219,10 @@ export class DurableLog {
     if (hard.term === this.term && this.vote !== 0 && hard.vote !== this.vote) {
       const detail = `${this.who} voted for ${this.vote} and then for ${hard.vote} in term ${hard.term}`;
       throw new Violation("vote uniqueness", detail);
+    }
+    if (hard.commit < (this.#hard?.commit ?? 0)) {
+      const detail = `${this.who} wrote commit ${hard.commit} after ${this.#hard?.commit}`;
+      throw new Violation("durable commit", detail);
     }
     if (hard.term !== this.term || hard.vote !== this.vote) this.#lastAtVote = this.#last;
     this.#hard = hard;

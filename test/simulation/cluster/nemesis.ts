@@ -45,6 +45,7 @@ export class Nemesis {
     this.#leapBack();
     for (const node of nodes.values()) {
       node.disk.heal();
+      node.interruptions?.heal();
       node.resume();
       node.start();
     }
@@ -89,6 +90,8 @@ export class Nemesis {
       transfer: () => this.#transfer(),
       "tug-of-war": () => this.#tugOfWar(),
       "replace-node": () => this.#replace(),
+      "crash-behind-write": () => this.#crashBehindWrite(),
+      "writes-refused": () => this.#refuseWrites(),
     };
     return table[kind]();
   }
@@ -194,6 +197,29 @@ export class Nemesis {
       this.#cluster.crash(node, how);
       this.#later(this.#durationMs() / 2, () => node.start());
     });
+    return true;
+  }
+
+  #crashBehindWrite(): boolean {
+    const node = this.#node();
+    const { interruptions } = node;
+    if (interruptions === null) return false;
+    interruptions.onLastWrite = () => {
+      if (node.interruptions !== interruptions) return;
+      this.#cluster.crash(node, "process");
+      this.#later(this.#durationMs() / 2, () => node.start());
+    };
+    if (this.#random.chance(0.3)) node.saveStates();
+    return true;
+  }
+
+  /** A state may be due in the turn of any write. */
+  #refuseWrites(): boolean {
+    const node = this.#victim();
+    const { interruptions } = node;
+    if (interruptions === null) return false;
+    interruptions.onRefused = () => this.#random.chance(0.3) && node.saveStates();
+    this.#later(this.#durationMs() / 4, () => (interruptions.onRefused = null));
     return true;
   }
 

@@ -35,6 +35,7 @@ import type { MemoryNetwork } from "../../../src/transport/memory-network.ts";
 import type { MemoryTransport } from "../../../src/transport/memory-transport.ts";
 import type { InPacket } from "../../../src/transport/transport.ts";
 import { DurableLog } from "./durable-log.ts";
+import { Interruptions } from "./interruptions.ts";
 import type { Losses } from "./losses.ts";
 import type { GroupInvariants } from "./group-invariants.ts";
 import { NodeDisk } from "./node-disk.ts";
@@ -83,6 +84,7 @@ interface Life {
   readonly transport: MemoryTransport;
   /** Null until the journal is open. */
   journal: Journal | null;
+  interruptions: Interruptions | null;
   host: Host | null;
   readonly hosted: Map<string, Hosted>;
   /** Its host takes nothing more. */
@@ -125,6 +127,11 @@ export class SimulatedNode {
     return this.#parts.clock;
   }
 
+  /** Null while no journal is open. */
+  get interruptions(): Interruptions | null {
+    return this.#life?.interruptions ?? null;
+  }
+
   /** Null while the node is down, or not a member, or still opening it. */
   partition(logId: string): Partition | null {
     return this.#life?.hosted.get(logId)?.partition ?? null;
@@ -154,6 +161,7 @@ export class SimulatedNode {
       world,
       transport,
       journal: null,
+      interruptions: null,
       host: null,
       hosted: new Map(),
       stopping: false,
@@ -293,6 +301,7 @@ export class SimulatedNode {
     disk.wentBack = false;
     disk.lostUnsynced = false;
     life.journal = journal;
+    life.interruptions = new Interruptions(journal);
     const host = createReplicaHost({
       world: life.world,
       journal,
@@ -301,7 +310,10 @@ export class SimulatedNode {
       slabs: disk.slabs,
       levels,
       onWanted: () => void time.after(0, () => this.reconcile(), life.world),
-      onCore: (logId, _incarnation, core) => watchCore(core, logs.get(logId)!.invariants),
+      onCore: (logId, incarnation, raw) => {
+        this.#durable(logId, incarnation)!.started(raw.core.log.committed);
+        watchCore(raw, logs.get(logId)!.invariants);
+      },
     });
     // Of other nodes, too: a leader notices who has lost what it had acknowledged.
     host.onDamage(({ logId, identity, fault }) => this.#renew(logId, identity, fault.message));

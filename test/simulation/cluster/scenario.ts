@@ -1,13 +1,13 @@
 // What a seed means: the size of the cluster, its speed, its clocks, and which faults may happen (a swarm: each seed
 // enables a random subset, and a quarter of the seeds none at all).
 //
-// Promise: everything comes from the stream "scenario", nothing from the course of the simulation. Left to others:
+// Promise: everything comes from the seed, nothing from the course of the simulation. Left to others:
 // causing the faults (nemesis.ts).
 
 import type { packetKinds } from "../../../src/consensus/wire/packet-kinds.ts";
 import { Stream } from "../../world/random.ts";
 
-export const faultKinds = [
+const commonFaults = [
   // network
   "loss",
   "delay",
@@ -40,6 +40,9 @@ export const faultKinds = [
   "tug-of-war",
   "replace-node",
 ] as const;
+/** Aimed at single writes (interruptions.ts). Drawn from a stream of their own, so that known seeds keep the rest. */
+const interruptions = ["crash-behind-write", "writes-refused"] as const;
+export const faultKinds = [...commonFaults, ...interruptions] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface Scenario {
@@ -99,7 +102,11 @@ export function scenarioOf(options: {
   const nodes = draw.pick([3, 3, 3, 3, 3, 3, 4, 5, 5, 2, 1]);
   const calm = draw.chance(0.25);
   const share = draw.pick([0.15, 0.3, 0.5]);
-  const drawn = faultKinds.filter(() => draw.chance(share));
+  const aimed = new Stream(seed, "interruptions");
+  const drawn = [
+    ...commonFaults.filter(() => draw.chance(share)),
+    ...interruptions.filter(() => aimed.chance(share)),
+  ];
   const possible = (only ?? (calm ? [] : drawn)).filter(
     (kind) => nodes >= 3 || !needThree.has(kind),
   );

@@ -1,0 +1,54 @@
+// Mutants whose harm shows when one write is refused, or is the last to reach the disk.
+
+import type { Mutant } from "./mutant-list.ts";
+
+const test = "test/consensus/interruptions.test.ts";
+
+export const interruptionMutants: readonly Mutant[] = [
+  {
+    id: "changes of members outlive the log that a snapshot replaced",
+    file: "src/consensus/configurations.ts",
+    find: "this.#become({ state, index, changes: [] });",
+    replace: "this.applied(index, state);",
+    faults: ["membership", "isolate", "transfer"],
+    test,
+  },
+  {
+    id: "the log is cut past a change of members that no core has applied",
+    file: "src/consensus/durable-log.ts",
+    find: "Math.min(this.commitIndex, change - 1)",
+    replace: "this.commitIndex",
+    test,
+  },
+  {
+    id: "a saved state takes the commit index back",
+    file: "src/consensus/durable-log.ts",
+    find: "this.commitIndex, this.#queuedCommit, ",
+    replace: "this.commitIndex, ",
+    faults: ["crash-behind-write", "disk-slow"],
+    test,
+  },
+  {
+    id: "a core that starts anew forgets the commit index on the disk",
+    file: "src/consensus/raft-driver.ts",
+    find: "Math.max(hardState.commit, commitIndex)",
+    replace: "commitIndex",
+    faults: ["writes-refused", "disk-slow"],
+    test,
+  },
+  {
+    id: "what the core believed is written behind its refused write",
+    file: "src/consensus/durable-log.ts",
+    find: "this.#failure = { error };",
+    replace: "this.#queuedCommit = 0;",
+    faults: ["writes-refused", "disk-slow"],
+    test,
+  },
+  {
+    id: "a replica's first row may come without its configuration",
+    file: "src/consensus/durable-log.ts",
+    find: "this.#stored.configuration === null",
+    replace: "false",
+    test,
+  },
+];
