@@ -11,7 +11,7 @@ import { writeEmptyBatch } from "../../src/records/batch-builder.ts";
 import { batchHeaderBytes, field, stampBatch, stampCrc } from "../../src/records/batch-layout.ts";
 import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
-import { nextTurn } from "../../src/world.ts";
+import { nextTurn, sleep } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
 import { produce } from "../broker/requests.ts";
 import { aclOf } from "../security/secure-node.ts";
@@ -120,9 +120,19 @@ test("a copy crosses a hole of more than 31 bits, and retention passes it", asyn
   expect(await c.read()).toEqual([]);
 });
 
+/** Checking a batch takes 200 ms, as a large page does. */
+function slowChecks({ broker, cluster }: Site) {
+  const { large } = broker.forMirrors;
+  const check = large.check.bind(large);
+  return spyOn(large, "check").mockImplementation((batch, rules) =>
+    sleep(cluster.world, 200).then(() => check(batch, rules)),
+  );
+}
+
 test("the next page is asked for before the last is committed, by a sample of that one", async () => {
   const { sites, world, a, b } = await mirrored();
   const log = logOf(partsOf(b), stateOf(b), 0);
+  slowChecks(b);
   const asked: object[] = [];
   sites.onFetch = ({ positions }) => {
     const { offset, sample } = positions.find(({ partition }) => partition === 0)!;
@@ -137,7 +147,9 @@ test("the next page is asked for before the last is committed, by a sample of th
 test("behind a page that failed, a copy goes on at its log's end while the source still grows", async () => {
   const { sites, world, a, b } = await mirrored();
   sites.delayMs = 700;
-  spyOn(b.broker.forMirrors.large, "check").mockReturnValueOnce(refuse("overloaded", "once"));
+  slowChecks(b).mockImplementationOnce(() =>
+    sleep(world, 200).then(() => refuse("overloaded", "once")),
+  );
   for (let i = 0; i < 20; i++) {
     await write(a, `${i}`);
     await world.run(500);
