@@ -10,7 +10,6 @@ export const interruptionMutants: readonly Mutant[] = [
     file: "src/consensus/configurations.ts",
     find: "this.#become({ state, index, changes: [] });",
     replace: "this.applied(index, state);",
-    faults: ["membership", "isolate", "transfer"],
     test,
   },
   {
@@ -41,7 +40,6 @@ export const interruptionMutants: readonly Mutant[] = [
     file: "src/consensus/durable-log.ts",
     find: "this.#failure = { error };",
     replace: "this.#queuedCommit = 0;",
-    faults: ["writes-refused", "disk-slow"],
     test,
   },
   {
