@@ -74,6 +74,8 @@ const smallBytesMax = 16_384;
 const drainBytesMax = 65_536;
 /** A chunk is sent in one piece with its frame up to here; beyond it the copy costs more than two writes. */
 const joinedBytesMax = 16_384;
+/** Likewise a text with its head. */
+const joinedTextBytesMax = 262_144;
 const crlf = Buffer.from("\r\n");
 
 export class Connection implements Member {
@@ -419,10 +421,12 @@ export class Connection implements Member {
     (length < smallBytesMax ? this.#budget : this.#parts.dearBudget).spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#writeText(head);
-    else if (isText) this.#write(head + body, head.length + length);
+    else if (isText && length <= joinedTextBytesMax) this.#write(head + body, head.length + length);
     else {
+      const bytes = isText ? Buffer.from(body) : body;
       this.#writeText(head);
-      this.#write(body, length);
+      this.#write(bytes, length);
+      if (isText) this.#freeUnlessUnsent(bytes);
     }
     this.#answered(keep);
   }
@@ -478,8 +482,7 @@ export class Connection implements Member {
         if (framing === "chunked") this.#writeChunk(done ? null : value);
         else if (!done) this.#write(value, value.length);
         if (done) return true;
-        // Where its rest was copied, only that is counted.
-        if (!this.#unsent.some(({ buffer }) => buffer === value.buffer)) freeBytes(value);
+        this.#freeUnlessUnsent(value);
         if (this.#unsentBytes > 0)
           await new Promise<void>((resolve) => {
             this.#drained = resolve;
@@ -493,6 +496,11 @@ export class Connection implements Member {
       this.#source = null;
     }
     return false;
+  }
+
+  /** For owned bytes that were written. Where their rest was copied, only the copy is counted. */
+  #freeUnlessUnsent(bytes: Uint8Array): void {
+    if (!this.#unsent.some(({ buffer }) => buffer === bytes.buffer)) freeBytes(bytes);
   }
 
   /** null: the last one. */

@@ -51,7 +51,6 @@ import { DoorMetrics } from "./metrics.ts";
 import { histogramRoute } from "./histogram.ts";
 import { issuerRoutes } from "./issuers.ts";
 import { loginRoutes } from "./login.ts";
-import { objectsMax } from "./object-turn.ts";
 import { oidcLoginRoutes } from "./oidc-login.ts";
 import { monitoringRoutes } from "./monitoring.ts";
 import { nodeRoutes } from "./node-routes.ts";
@@ -166,7 +165,6 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     deadlines: new Deadlines(world),
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax),
-    objectTurns: new Turns(objectsMax),
     pageTurns: new Turns(limits.pagedBytesMax),
     pageBudget: new TurnBudget(precedence.defer),
     encoders: new Encoders(),

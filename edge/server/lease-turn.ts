@@ -4,6 +4,7 @@
 
 import { bytesOfLeased, type Leased, type LeaseRequest } from "../../src/broker/shares.ts";
 import type { Refusal } from "../../src/errors.ts";
+import { left } from "./page.ts";
 import type { RouteContext } from "./route-context.ts";
 import { stepBytesMin } from "./steps.ts";
 
@@ -36,6 +37,7 @@ async function leaseAfterWait(
   const { address, signal } = context.request;
   await handedBack;
   context.turn = await services.pageTurns.take(address, { bytes, heldBytes: 0 }, signal);
+  if (context.turn === null) return left;
   const leased = await (await services.broker.shares()).lease({ ...request, waitMs: 0 });
   await call.step();
   return leased;

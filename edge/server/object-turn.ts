@@ -1,38 +1,47 @@
-// JSON becomes objects of up to thirty times its bytes, and nobody knows how many before it is read: so a large body is taken
-// for the worst until then, and counts for what it has become until its request's turn ends.
+// JSON becomes objects of up to thirty times its bytes: a body that may hold many has its turn (turns.ts) for what they would
+// weigh, and once it is read for what they do weigh.
 //
-// Why: turns by bytes (turns.ts) let 120 bodies of 130 KB be read side by side, which took 250 MB. Reading is this one thread's
-// work, so that fewer at a time are no slower.
+// Why: by their bytes 120 bodies of 130 KB were read side by side, which took 250 MB. Commas bound the objects, and are
+// counted in a small part of the time that reading takes.
 
+import { Buffer } from "node:buffer";
+import type { Refusal } from "../../src/errors.ts";
+import { limits } from "../../src/limits.ts";
+import { takeTurn } from "./body.ts";
+import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 
-/** Of all bodies under way: records, headers and their members, of 100 to 200 bytes each. */
-export const objectsMax = 512 * 1_024;
-/** `["a","b"],` is a header. */
-const bytesPerObjectMin = 8;
+/** Of a record, a header or a member of one. Less than they take, as a body takes more than its bytes. */
+const objectBytes = 128;
+/** So many fill a lane. */
+const commasMax = limits.workedBytesMax / 2 / objectBytes;
 
-/** Is told how many objects were kept. */
-export type Weigh = (objects: number) => void;
-
-/** Once, for a request that has a turn for its body. */
-export async function takeObjectTurn(call: RouteContext, bytes: number): Promise<Weigh> {
-  const { services, context } = call;
-  const size = { bytes, weight: Math.ceil(bytes / bytesPerObjectMin), heldBytes: 0 };
-  const free = services.objectTurns.now(bytes, size.weight);
-  // What holds no bytes while it waits is never refused.
-  const own = free ?? (await services.objectTurns.take(context.request.address, size))!;
-  const ofBody = context.turn;
-  context.turn = {
-    end() {
-      own.end();
-      ofBody?.end();
-    },
-  };
-  if (free === null) await call.step();
-  return (objects) => own.weigh?.(objects);
+/** For a request that has a turn for this body. null: it has one for its objects too. */
+export async function takeObjectTurn(
+  { services, context }: RouteContext,
+  body: Uint8Array,
+): Promise<Refusal | null> {
+  const weight = commasIn(body) * objectBytes;
+  if (weight <= body.length) return null;
+  endTurn(context);
+  return await takeTurn(services, context, { bytes: body.length + weight, heldBytes: body.length });
 }
 
-/** A record is two, and each header one. */
+/** The body of so many bytes is read, and so many objects were kept. */
+export function weighObjects(
+  { context }: RouteContext,
+  { bytes, objects }: { readonly bytes: number; readonly objects: number },
+): void {
+  context.turn?.weigh?.(bytes + objects * objectBytes);
+}
+
 export function objectsIn(records: readonly { readonly headers: readonly unknown[] }[]): number {
-  return records.reduce((sum, { headers }) => sum + 2 + headers.length, 0);
+  return records.reduce((sum, { headers }) => sum + 1 + headers.length, 0);
+}
+
+function commasIn({ buffer, byteOffset, length }: Uint8Array): number {
+  const bytes = Buffer.from(buffer, byteOffset, length);
+  let count = 0;
+  for (let at = 0; count < commasMax && (at = bytes.indexOf(0x2c, at) + 1) > 0;) count += 1;
+  return count;
 }

@@ -246,12 +246,13 @@ async function fetchAfterWait(
   const { request } = context;
   endTurn(context);
   context.turn = await pageTurns.take(request.address, { bytes, heldBytes: 0 }, request.signal);
+  if (context.turn === null) return left;
   const fetched = await fetch(true);
   await steps.next(request.address);
   return fetched;
 }
 
-const left = refuse("overloaded", "The caller left before its turn came");
+export const left = refuse("overloaded", "The caller left before its turn came");
 
 function fetchRecords(
   { broker }: Services,

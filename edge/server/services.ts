@@ -104,8 +104,6 @@ export interface Services {
   readonly heads: ResponseHeaders;
   /** For large bodies. */
   readonly turns: Turns;
-  /** For what large bodies of JSON become (object-turn.ts). */
-  readonly objectTurns: Turns;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
   /** Of pages too short for a turn of their own: one write can wake a thousand long polls. */

@@ -17,7 +17,7 @@ import { LineIntake } from "./ndjson-intake.ts";
 import { Block, isBlank, linesPerStep } from "./ndjson-records.ts";
 import { parseRecord, parseRecords, type RecordInput } from "./record-json.ts";
 import { parseJsonBody, wrongMediaType, type RouteContext } from "./route-context.ts";
-import { takeObjectTurn, objectsIn } from "./object-turn.ts";
+import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
 import { stepBytesMin } from "./steps.ts";
 import { faultsOf } from "./validate.ts";
 
@@ -57,14 +57,15 @@ export async function readTransaction(
 async function readJson(call: RouteContext, hash: Hash | null): Promise<TransactionBody | Refusal> {
   const bytes = await call.body();
   if (!(bytes instanceof Uint8Array)) return bytes;
-  const weigh = bytes.length < stepBytesMin ? null : await takeObjectTurn(call, bytes.length);
+  const crowded = bytes.length < stepBytesMin ? null : await takeObjectTurn(call, bytes);
+  if (crowded !== null) return crowded;
   hash?.update(bytes);
   const text = decodeUtf8(asUtf8(bytes, call.context.headers[headerNames.contentType]));
   if (text === null) return refuse("invalid_request", "The body is not valid UTF-8");
   const step = (): Promise<void> => call.step();
   const input = await parseRecords(text, { messageBytesMax, step, form: "commit" });
   if (!input.ok) return input;
-  weigh?.(objectsIn(input.records));
+  weighObjects(call, { bytes: bytes.length, objects: objectsIn(input.records) });
   const fields = parseAs("Transaction", `{${input.members?.join(",") ?? ""}}`);
   return "ok" in fields ? fields : { ...fields, records: input.records as TopicRecord[] };
 }

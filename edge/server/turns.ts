@@ -5,7 +5,7 @@
 // nobody who has half a megabyte.
 //
 // Promise: addresses take turns, and each has its own in the order in which they came; together they have at most `bytesMax`, and
-// twice as much may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
+// as much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
 import { Crowd, type Member } from "../../src/sockets/crowd.ts";
 import { Rounds } from "../../src/sockets/rounds.ts";
@@ -17,12 +17,11 @@ interface Waiter extends Member {
 
 const largeBytesMin = 2 * 1_048_576;
 const placeOfLeft = "left";
+const leftMax = 32;
 
 export interface Size {
   readonly bytes: number;
-  /** What it takes of the room; left out: its bytes. */
-  readonly weight?: number;
-  /** What is here of it while it waits; 0: that is counted elsewhere, and it is never refused. */
+  /** What is here of it while it waits; 0: that is counted elsewhere, and it is not refused for that. */
   readonly heldBytes?: number;
 }
 
@@ -31,13 +30,14 @@ export class Turns {
   readonly #large: Lane;
 
   constructor(bytesMax: number) {
-    this.#small = new Lane(bytesMax / 2);
-    this.#large = new Lane(bytesMax / 2);
+    const waiting = new Crowd(bytesMax);
+    this.#small = new Lane(bytesMax / 2, waiting);
+    this.#large = new Lane(bytesMax / 2, waiting);
   }
 
   /** A turn without waiting; null: there is no room, or others wait for it. */
-  now(bytes: number, weight = bytes): Turn | null {
-    return this.#laneOf(bytes).now(weight);
+  now(bytes: number): Turn | null {
+    return this.#laneOf(bytes).now(bytes);
   }
 
   /** Others wait for a turn of this size. */
@@ -46,9 +46,10 @@ export class Turns {
   }
 
   /** A turn; null: too much waits. `left`: the caller has left, or has only closed its sending side and still wants its
-   *  answer. All of those share one place in the round, so that they do not hold up their address. */
+   *  answer. All of those share one place in the round, so that they do not hold up their address; beyond `leftMax` they are
+   *  refused, for nearly all of a crowd that does this are gone. */
   async take(address: string, size: Size, left?: AbortSignal): Promise<Turn | null> {
-    return this.now(size.bytes, size.weight) ?? this.#laneOf(size.bytes).wait(address, size, left);
+    return this.now(size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, left);
   }
 
   #laneOf(bytes: number): Lane {
@@ -60,7 +61,7 @@ export class Turns {
 export interface Turn {
   end(): void;
   /** It takes so much of the room from now on, even if that is not free. Does nothing after the end. */
-  weigh?(weight: number): void;
+  weigh?(bytes: number): void;
 }
 
 /** Whoever ends its turn sets it to null. */
@@ -75,10 +76,10 @@ class Lane {
   readonly #crowd: Crowd;
   #free: number;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, waiting: Crowd) {
     this.#bytesMax = bytesMax;
     this.#free = bytesMax;
-    this.#crowd = new Crowd(2 * bytesMax);
+    this.#crowd = waiting;
   }
 
   get isAwaited(): boolean {
@@ -92,14 +93,18 @@ class Lane {
 
   wait(
     address: string,
-    { bytes: whole, weight = whole, heldBytes = whole }: Size,
+    { bytes: wanted, heldBytes = wanted }: Size,
     left?: AbortSignal,
   ): Promise<Turn | null> {
-    const bytes = Math.min(weight, this.#bytesMax);
+    const bytes = Math.min(wanted, this.#bytesMax);
     return new Promise((resolve) => {
-      let place = left?.aborted === true ? placeOfLeft : address;
+      let place = address;
       const move = (): void => {
         this.#queue.remove(place, waiter);
+        if (this.#queue.countOf(placeOfLeft) >= leftMax) {
+          this.#crowd.leave(waiter);
+          return waiter.drop();
+        }
         place = placeOfLeft;
         this.#queue.add(place, waiter);
       };
@@ -119,6 +124,7 @@ class Lane {
       left?.addEventListener("abort", move);
       this.#queue.add(place, waiter);
       if (heldBytes > 0) this.#crowd.take(waiter, heldBytes);
+      if (left?.aborted === true) move();
     });
   }
 
@@ -131,7 +137,7 @@ class Lane {
       taken = to;
       this.#give(freed);
     };
-    return { end: () => change(null), weigh: change };
+    return { end: () => change(null), weigh: (to) => change(Math.min(to, this.#bytesMax)) };
   }
 
   #give(bytes: number): void {

@@ -35,7 +35,7 @@ import {
   type Placed,
   type PlacementView,
 } from "./placement.ts";
-import { takeObjectTurn, objectsIn, type Weigh } from "./object-turn.ts";
+import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
 import { problemOf } from "./problem.ts";
 import { correctedCommand, rawRecord } from "./raw-record.ts";
 import { countExpired, receiptText, timestampOf } from "./receipts.ts";
@@ -261,11 +261,12 @@ async function writeWhole(
   if (!(bytes instanceof Uint8Array)) return call.refuse(bytes);
   const isDear =
     bytes.length >= stepBytesMin && parse === parseBody && call.mediaType === mediaTypes.json;
-  const weigh = isDear ? await takeObjectTurn(call, bytes.length) : null;
+  const crowded = isDear ? await takeObjectTurn(call, bytes) : null;
+  if (crowded !== null) return call.refuse(crowded);
   let tries = 0;
   for (;;) {
     tries += 1;
-    const answer = await writeBody(call, { parse, weigh }, bytes);
+    const answer = await writeBody(call, parse, bytes);
     // A topic that was deleted meanwhile is created anew by whoever writes to it.
     if (!("status" in answer) && tries < triesMax) continue;
     freeBytes(bytes);
@@ -276,16 +277,16 @@ async function writeWhole(
 /** A refusal: the topic was deleted or has grown since its view was taken, and holds nothing of this try. */
 async function writeBody(
   call: WriteCall,
-  { parse, weigh }: { readonly parse: Parse; readonly weigh: Weigh | null },
+  parse: Parse,
   bytes: Uint8Array,
 ): Promise<HttpAnswer | Refusal> {
   const parsed = parse(call, bytes);
   const input = parsed instanceof Promise ? await parsed : parsed;
   if (!input.ok) return call.refuse(input);
-  weigh?.(objectsIn(input.records));
   const foreign = call.keys?.refusedRecord(call, input.records);
   if (foreign) return call.refuse(foreign.refusal);
   const isLong = bytes.length >= stepBytesMin;
+  if (isLong) weighObjects(call, { bytes: bytes.length, objects: objectsIn(input.records) });
   if (isLong) await call.step();
   const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;

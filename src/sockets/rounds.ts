@@ -15,6 +15,10 @@ export class Rounds<T> {
     return undefined;
   }
 
+  countOf(address: string): number {
+    return this.#waiting.get(address)?.size ?? 0;
+  }
+
   add(address: string, waiter: T): void {
     const own = this.#waiting.get(address);
     if (own === undefined) this.#waiting.set(address, new Set([waiter]));

@@ -46,12 +46,22 @@ test("one large body passes a crowd that waits at another address", async () => 
 
 test("a turn that weighs less than was thought lets the next one in, and weighs nothing after its end", async () => {
   const turns = new Turns(200);
-  const first = turns.now(1, 100)!;
-  const second = turns.take("a", { bytes: 1, weight: 60 });
+  const first = turns.now(100)!;
+  const second = turns.take("a", { bytes: 60 });
   expect(turns.isAwaited(1)).toBe(true);
   first.weigh!(40);
   (await second)!.end();
   first.end();
   first.weigh!(40);
   expect(turns.now(100)).not.toBeNull();
+});
+
+test("of a crowd that has left only a few still wait", async () => {
+  const turns = new Turns(200);
+  const first = turns.now(100)!;
+  const gone = new AbortController();
+  const all = Array.from({ length: 50 }, () => turns.take("a", { bytes: 1 }, gone.signal));
+  gone.abort();
+  first.end();
+  expect((await Promise.all(all)).filter((turn) => turn !== null)).toHaveLength(32);
 });

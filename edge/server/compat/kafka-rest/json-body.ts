@@ -1,13 +1,14 @@
 // Bodies of JSON in which records' data stays text, so that no number loses a digit; and readers for their members, beside
 // those of the registry (json-fields.ts), which are as lenient as the servers that these APIs come from.
 
+import { freeBytes } from "../../../../src/bytes/free.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../../src/bytes/unicode.ts";
 import { Fault, granted } from "../../../../src/errors.ts";
 import { limits } from "../../../../src/limits.ts";
 import { int32, listOf, members, text, type Reader } from "../../../../src/registry/json-fields.ts";
 import { JsonFault, TooLong } from "../../json-reader.ts";
 import { TooMuch, valuesAtOnce, valuesInSteps, type ValuesWanted } from "../../json-values.ts";
-import { takeObjectTurn } from "../../object-turn.ts";
+import { takeObjectTurn, weighObjects } from "../../object-turn.ts";
 import { endTurn } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { ownStepBytesMin, stepBytesMin } from "../../steps.ts";
@@ -57,10 +58,11 @@ function withoutSpaces(json: string): string {
 export async function recordsBody(http: RouteContext, raw: readonly string[]): Promise<unknown> {
   const bytes = await bytesOf(http);
   if (bytes.length === 0) return undefined;
-  const weigh = bytes.length < stepBytesMin ? null : await takeObjectTurn(http, bytes.length);
+  const { length } = bytes;
+  if (length >= stepBytesMin) granted((await takeObjectTurn(http, bytes)) ?? {});
   const wanted = wantedWith(raw);
   const body = await parseLong(http, bytes, wanted);
-  weigh?.(wanted.values);
+  weighObjects(http, { bytes: length, objects: wanted.values });
   return body;
 }
 
@@ -95,10 +97,11 @@ export function parseJson(bytes: Uint8Array, raw: readonly string[]): unknown {
   }
 }
 
-/** The same, in steps. */
+/** The same, in steps. The bytes are used up. */
 async function parseLong(http: RouteContext, bytes: Uint8Array, wanted: ValuesWanted) {
   const json = textOf(bytes);
-  if (bytes.length > ownStepBytesMin) await http.step();
+  freeBytes(bytes);
+  if (json.length > ownStepBytesMin) await http.step();
   return await valuesInSteps(json, wanted, () => http.step()).catch((thrown: unknown) => {
     throw faultOf(thrown);
   });
