@@ -27,6 +27,7 @@ import type {
   LiveBody,
   LiveSource,
 } from "./message.ts";
+import type { RefusedSenders } from "./refused-senders.ts";
 import { headEndOf, parseHead, type HeadFault, type RequestHead } from "./request-head.ts";
 import { costs, type TurnBudget } from "./turn-budget.ts";
 
@@ -44,8 +45,9 @@ export interface ConnectionParts {
   readonly budget: TurnBudget;
   /** For all else, so that the first kind never waits behind it. */
   readonly dearBudget: TurnBudget;
-  /** For large reads from an address whose bytes do not fit into `held`. */
+  /** For large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
   readonly crowdingBudget: TurnBudget;
+  readonly refused: RefusedSenders;
   readonly date: DateText;
   readonly isStopping: () => boolean;
   readonly onKafkaClient?: ((address: string) => void) | undefined;
@@ -133,13 +135,14 @@ export class Connection implements Member {
 
   /** The socket brings bytes, which are the connection's from now on. */
   data(bytes: Buffer): void {
-    if (this.#state !== "open" || this.#isHalfClosed) return;
+    if (this.#state !== "open" || this.#isHalfClosed) return freeBytes(bytes);
     this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
     const { length } = bytes;
     this.#advance();
     if (length < smallBytesMax) return;
-    const { held, crowdingBudget, dearBudget } = this.#parts;
-    const budget = held.isCrowding(this.address) ? crowdingBudget : dearBudget;
+    const { held, refused, crowdingBudget, dearBudget } = this.#parts;
+    const isCrowding = held.isCrowding(this.address) || refused.has(this.address);
+    const budget = isCrowding ? crowdingBudget : dearBudget;
     budget.spend(length * costs.byte);
     const sendsMore = this.#input !== null || this.#body?.isWhole === false;
     if (sendsMore && budget.isSpent) this.#holdBack(budget, length * costs.byte);
@@ -408,6 +411,7 @@ export class Connection implements Member {
 
   #send(exchange: Exchange, answer: HttpAnswer): void {
     const { body } = answer;
+    if (answer.status === 503) this.#parts.refused.add(this.address, exchange.head.bodyBytes);
     if (this.#state !== "open") {
       this.#body?.cancel();
       if (body instanceof ReadableStream) void body.cancel().catch(() => undefined);

@@ -15,6 +15,7 @@ import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
+import { RefusedSenders } from "./refused-senders.ts";
 import { costsMax, crowdingMs, TurnBudget } from "./turn-budget.ts";
 
 export interface HttpServerOptions {
@@ -55,6 +56,7 @@ export class HttpServer {
       budget: new TurnBudget(defer),
       dearBudget: new TurnBudget(options.deferDear ?? defer, costsMax.dear),
       crowdingBudget: new TurnBudget((work) => world.setTimer(crowdingMs, work), costsMax.crowding),
+      refused: new RefusedSenders(() => world.monotonic()),
       date: new DateText(() => world.now()),
       isStopping: () => this.#stopping,
     };

@@ -10,6 +10,7 @@ import { limits } from "../../src/limits.ts";
 import { takeTurn } from "./body.ts";
 import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
+import { largeBytesMin } from "./turns.ts";
 
 /** Of a record, a header or a member of one. Less than they take, as a body takes more than its bytes. */
 const objectBytes = 128;
@@ -24,7 +25,9 @@ export async function takeObjectTurn(
   const weight = commasIn(body) * objectBytes;
   if (weight <= body.length) return null;
   endTurn(context);
-  return await takeTurn(services, context, { bytes: body.length + weight, heldBytes: body.length });
+  // What is nearly all objects is slow to read too: it waits with the large ones, and holds up no ordinary batch.
+  const bytes = Math.max(body.length + weight, weight > 8 * body.length ? largeBytesMin : 0);
+  return await takeTurn(services, context, { bytes, heldBytes: body.length });
 }
 
 /** The body of so many bytes is read, and so many objects were kept. */

@@ -8,7 +8,7 @@
 // too: the loop is idle while a write is at the disk, and its answer would wait for the next long step.
 //
 // Promise: at most one step a turn of the event loop, and behind `patienceTurns` busy ones it is done all the same; addresses
-// take turns, and at one of them steps are done in the order in which they were asked for. Cost: some 10 us a step; whoever
+// take turns, those that have had little first, and at one of them steps are done in the order in which they were asked for. Cost: some 10 us a step; whoever
 // asks for one has work for a multiple of that.
 
 import type { World } from "../../src/world.ts";
@@ -22,6 +22,10 @@ const patienceTurns = 8;
 const longStepMs = 12;
 const pauseMsMin = 5;
 const pauseMsMax = 25;
+/** An address whose steps took less than `littleMs` of the last `rememberedMs` of all steps goes before the others: half a
+ *  megabyte takes six steps, and waited for each of them behind every crowd. */
+const [littleMs, rememberedMs] = [50, 1_000];
+const lookAheadMax = 32;
 /** One that must be woken first takes a tenth of a millisecond. */
 const partitionsPerStep = 64;
 
@@ -33,6 +37,11 @@ export class Steps {
   #lookedAt = 0;
   #patience = patienceTurns;
   #isRunning = false;
+  /** Whose the last step was. */
+  #address = "";
+  /** What steps have taken of late, by address and in all. */
+  readonly #usedMs = new Map<string, number>();
+  #allUsedMs = 0;
 
   /** `defer` calls back in a later turn in which long work may be done (../http/precedence.ts). */
   constructor(world: World, defer = (work: () => void): void => world.defer(work)) {
@@ -90,12 +99,28 @@ export class Steps {
     } else {
       this.#patience = patienceTurns;
       this.#world.defer(this.#afterStep);
-      this.#waiting.take()?.();
+      this.#address = this.#nextAddress();
+      this.#waiting.takeOf(this.#address)?.();
     }
   };
 
+  /** The first that has had little, else the first. */
+  #nextAddress(): string {
+    const some = this.#waiting.addresses().take(lookAheadMax).toArray();
+    return some.find((address) => (this.#usedMs.get(address) ?? 0) < littleMs) ?? some[0];
+  }
+
+  #count(tookMs: number): void {
+    this.#usedMs.set(this.#address, (this.#usedMs.get(this.#address) ?? 0) + tookMs);
+    this.#allUsedMs += tookMs;
+    if (this.#allUsedMs < rememberedMs) return;
+    this.#usedMs.clear();
+    this.#allUsedMs = 0;
+  }
+
   readonly #afterStep = (): void => {
     const tookMs = this.#world.monotonic() - this.#lookedAt;
+    this.#count(tookMs);
     if (this.#waiting.isEmpty) this.#isRunning = false;
     else if (tookMs < longStepMs) this.#go();
     else this.#world.setTimer(Math.min(Math.max(tookMs / 4, pauseMsMin), pauseMsMax), this.#go);

@@ -15,7 +15,7 @@ interface Waiter extends Member {
   go(): void;
 }
 
-const largeBytesMin = 2 * 1_048_576;
+export const largeBytesMin = 2 * 1_048_576;
 const placeOfLeft = "left";
 const leftMax = 32;
 

@@ -27,14 +27,24 @@ export class Rounds<T> {
 
   /** The next one, which waits no longer; its address stands last now. */
   take(): T | undefined {
-    for (const [address, own] of this.#waiting) {
-      const [first] = own;
-      own.delete(first);
-      this.#waiting.delete(address);
-      if (own.size > 0) this.#waiting.set(address, own);
-      return first;
-    }
+    for (const address of this.#waiting.keys()) return this.takeOf(address);
     return undefined;
+  }
+
+  /** The same for this address, out of turn. */
+  takeOf(address: string): T | undefined {
+    const own = this.#waiting.get(address);
+    if (own === undefined) return undefined;
+    const [first] = own;
+    own.delete(first);
+    this.#waiting.delete(address);
+    if (own.size > 0) this.#waiting.set(address, own);
+    return first;
+  }
+
+  /** Those that wait, in their turn. */
+  addresses(): IteratorObject<string> {
+    return this.#waiting.keys();
   }
 
   /** Idempotent. */

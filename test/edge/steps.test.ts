@@ -28,6 +28,22 @@ test("a step waits while others are busy, but not for ever", async () => {
   expect(await doneIn(1, ["a", "a"])).toBe(`${"|".repeat(9)}a0${"|".repeat(9)}a1`);
 });
 
+test("an address that has had little goes before those that have had much", async () => {
+  let [now, done] = [0, ""];
+  const steps = new Steps({ ...systemWorld, monotonic: () => now });
+  const work = async (address: string, count: number, ms: number): Promise<void> => {
+    for (let i = 0; i < count; i += 1) {
+      await steps.next(address);
+      now += ms;
+      done += address;
+    }
+  };
+  await Promise.all([work("a", 5, 10), work("b", 5, 10)]);
+  done = "";
+  await Promise.all([work("a", 2, 10), work("b", 2, 10), work("c", 3, 1)]);
+  expect(done).toBe("cccabab");
+});
+
 test("a long step is followed by a pause", async () => {
   expect((await doneIn(20, ["a", "a"])).replaceAll("|", "")).toBe("a0 pause a1");
 });

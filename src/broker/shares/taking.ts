@@ -99,15 +99,23 @@ export class Taking {
     const fetched = granted(read);
     const { batches, aborted } = fetched;
     const bytes = batches.reduce((sum, { length }) => sum + length, 0);
+    if (this.#endTurn === null && this.#bytes + bytes > turnBytesMin) {
+      // From the disk each caller has a copy of its own. No await: this function would keep it alive.
+      fetched.release();
+      return this.#readInTurn();
+    }
     try {
-      if (this.#endTurn === null && this.#bytes + bytes > turnBytesMin)
-        this.#endTurn = await ownTurn(this.#parts.world);
-      else if (bytes > turnBytesMin) await nextTurn(this.#parts.world);
+      if (bytes > turnBytesMin) await nextTurn(this.#parts.world);
       await this.#offerAll(batches, new AbortedTransactions(aborted), offset);
     } finally {
       fetched.release();
     }
     return batches.length > 0;
+  }
+
+  async #readInTurn(): Promise<boolean> {
+    this.#endTurn = await ownTurn(this.#parts.world);
+    return await this.#readOn();
   }
 
   async #offerAll(batches: readonly Uint8Array[], aborted: AbortedTransactions, from: number) {

@@ -153,6 +153,17 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(kept).toBe(8_000_000);
     });
 
+    test("of an address whose large body was refused for want of room is read by the clock too", async () => {
+      listen(async (request) => ({ ...(await echo(request)), status: 503, body: "POST ;" }));
+      const [sender, other] = [line(), line()];
+      sender.socket.write(post("/a", "x".repeat(4_000_000)).repeat(2));
+      await until(() => said(sender).length > 0, "the first answer");
+      other.send("GET /other HTTP/1.1\r\nHost: x\r\n\r\n".repeat(100));
+      await other.until(() => said(other).length === 100);
+      expect(said(sender)).toHaveLength(1);
+      await until(() => (world.advance(10), said(sender).length === 2), "the second answer");
+    });
+
     test("hands on a body of one-byte chunks in few pieces, and serves others meanwhile", async () => {
       const sizes: number[] = [];
       listen(async (request) => {
