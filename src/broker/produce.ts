@@ -8,7 +8,7 @@ import type { Slice } from "../bytes/slab.ts";
 import { Durations } from "../durations.ts";
 import { refuse, refusalOf, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { maxTimestampAt, stampMaxTimestamp } from "../records/batch-layout.ts";
+import { clearHugeTimestamps, maxTimestampAt, stampMaxTimestamp } from "../records/batch-layout.ts";
 import { refuseSize, type BatchRules, type ValidBatch } from "../records/batch-validator.ts";
 import { foreignRecords, schemasTopic, writerConfig } from "../registry/topic.ts";
 import type { World } from "../world.ts";
@@ -216,6 +216,7 @@ export class Producing {
     if (!topic.has(partition)) return unknownPartition(name, partition);
     const now = this.#parts.world.now();
     if (trusted && withinRules(batch.bytes, topic, now)) return this.#recoded(batch, topic);
+    if (topic.settings.timestampType === "LogAppendTime") clearHugeTimestamps(batch.bytes);
     const valid = this.#parts.large.check(batch, rulesOf(topic, now));
     return valid instanceof Promise
       ? valid.then((late) => this.#judge(batch, late, topic))

@@ -159,6 +159,16 @@ export function stampMaxTimestamp(bytes: Uint8Array, at: number, time: number): 
   stampCrc(bytes, at);
 }
 
+/** Sets timestamps beyond 2^53 (nanoseconds, mostly) to 0, for a topic that puts its own time in their place. Any other batch
+ *  stays as it is, also one whose CRC is wrong. */
+export function clearHugeTimestamps(bytes: Uint8Array): void {
+  const header = inspectBatch(bytes);
+  if (header.ok || header.code !== "invalid_timestamp") return;
+  if (uint32At(bytes, field.crc) !== batchCrc(bytes, 0)) return;
+  putInt64(bytes, field.baseTimestamp, 0);
+  stampMaxTimestamp(bytes, 0, 0);
+}
+
 /** Sums the batch anew, after a change behind the CRC. */
 export function stampCrc(bytes: Uint8Array, at: number): void {
   putInt32(bytes, at + field.crc, batchCrc(bytes, at));

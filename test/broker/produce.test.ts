@@ -91,6 +91,22 @@ describe("timestamps", () => {
     fetched.release();
   });
 
+  test("LogAppendTime takes a client that counts nanoseconds, but not its damaged batch", async () => {
+    const { broker } = await startNode();
+    const configs = { "message.timestamp.type": "LogAppendTime" };
+    must(await broker.topics.create({ name: "t", configs }));
+    const [whole, damaged] = [batchOf("a", "b"), batchOf("a", "b")];
+    for (const { bytes } of [whole, damaged])
+      for (const at of [field.baseTimestamp, field.maxTimestamp]) bytes[at] = 0x18;
+    stampCrc(whole.bytes, 0);
+    expect(await broker.records.produce(produce("t", whole))).toMatchObject([
+      { ok: true, logAppendTime: now },
+    ]);
+    expect(await broker.records.produce(produce("t", damaged))).toMatchObject([
+      { code: "corrupt_message" },
+    ]);
+  });
+
   test("append times never run back, though the clock does and the node restarts", async () => {
     let node = await startNode();
     const configs = { "message.timestamp.type": "LogAppendTime" };
