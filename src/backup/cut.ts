@@ -8,6 +8,7 @@
 
 import { theCluster } from "../authorize.ts";
 import { askEveryCoordinator, transactionsTopic } from "../broker/coordinators.ts";
+import { chosenFactor } from "../cluster/layout.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isBeingRestored } from "../cluster/topic-owner.ts";
@@ -132,7 +133,7 @@ function selected(asked: Asked, { topics: patterns, storedIn }: Selection) {
 }
 
 async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
-  const { name, topicId, factor, configs } = topic;
+  const { name, topicId, configs } = topic;
   const { topics } = broker.forMirrors;
   const told = await broker.records.currentBounds(name, [], "linearizable");
   const settings = topics.byId(topicId)?.settings;
@@ -142,7 +143,7 @@ async function cutOf({ broker }: Asked, topic: TopicState): Promise<CutTopic> {
   return {
     name,
     topicId,
-    factor,
+    factor: chosenFactor(topic),
     configs: Object.entries(configs),
     defaults: topics
       .describeConfigs(configs)

@@ -7,7 +7,7 @@
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment, ByMirror, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
-import { defaultFactorMax, Layout } from "../cluster/layout.ts";
+import { chosenFactor, defaultFactorMax, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
 import { place } from "../cluster/placement.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
@@ -110,14 +110,14 @@ export class TopicAdmin {
     if (topic === null) return unknownTopic(name);
     const checked = checkChanges(name, changes);
     if (!checked.ok) return checked;
-    const { topicId, factor, configs } = topic.state;
+    const { topicId, configs } = topic.state;
     const after = changeConfigs(configs, checked.changes);
     const names = Object.keys(changes).filter((config) => after[config] !== configs[config]);
     const copied = by.ownerRevision === undefined ? names.find(isMirroredConfig) : undefined;
     const unfit =
       (copied === undefined ? null : refuseMirrored(topic.state, `set ${copied} of`)) ??
       this.#checkTier(name, after) ??
-      rulesRefusal(this.#layout(after), { target: name, factor, names });
+      rulesRefusal(this.#layout(after), { target: name, factor: chosenFactor(topic.state), names });
     if (unfit !== null) return unfit;
     const { topics } = this.#parts;
     if (validateOnly) return topic.describe(topics.describeConfigs(after));
@@ -153,8 +153,10 @@ export class TopicAdmin {
       this.#checkPlaces(topic.state, total - first, replicas);
     if (unfit !== null) return unfit;
     if (validateOnly) return { ...this.#parts.topics.describe(topic), partitions: total };
-    const { topicId } = topic.state;
-    const assignments = replicas?.map(assignmentOn) ?? this.#place(total - first, topic.state);
+    const { topicId, configs } = topic.state;
+    const assignments =
+      replicas?.map(assignmentOn) ??
+      this.#place(total - first, { factor: chosenFactor(topic.state), configs });
     const changed = await this.#change(topic, {
       kind: "addPartitions",
       topicId,

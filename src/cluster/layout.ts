@@ -7,7 +7,7 @@
 // Promise: pure. Never two on one machine, never one outside placement.only. Among right sets choose() keeps the voters that
 // there are, so what it chose once it chooses again. Left to others: load and silence (placement.ts, voters.ts).
 
-import type { ClusterState, NodeState } from "./cluster-state.ts";
+import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
 import { isEvacuated } from "./node-registry.ts";
 import { allows, rulesOf, type PlacementRules } from "./placement-rules.ts";
 import { machineOf, regionOf } from "./regions.ts";
@@ -15,6 +15,13 @@ import type { ConfigValues } from "./topic-settings.ts";
 
 /** Replicas of a partition for which nobody chose a factor; fewer survive no loss, wherever they lie. */
 export const defaultFactorMax = 3;
+
+/** The replicas that a person chose for a partition, at the topic's creation or by moving it to more nodes; null: nobody did.
+ *  The first partition stands for the topic, as in Kafka. */
+export function chosenFactor({ factor, assignments }: TopicState, partition = 0): number | null {
+  const voters = assignments[partition]?.length ?? 0;
+  return voters > (factor ?? defaultFactorMax) ? voters : factor;
+}
 
 export interface Choice {
   /** Voters wanted; fewer come where there are not so many machines. */

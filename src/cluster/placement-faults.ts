@@ -2,7 +2,7 @@
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { ClusterState, NodeState, TopicState } from "./cluster-state.ts";
-import { defaultFactorMax, idsOf, Layout } from "./layout.ts";
+import { chosenFactor, defaultFactorMax, idsOf, Layout } from "./layout.ts";
 import { allows } from "./placement-rules.ts";
 import { machineOf, missingRegions } from "./regions.ts";
 import type { ConfigValues } from "./topic-settings.ts";
@@ -94,7 +94,7 @@ export function topicFault(
     if (voters.length < wanted)
       return `partition ${partition} has ${voters.length} of ${wanted} replicas; machines that may hold it: ${layout.machines}`;
   }
-  return rulesFault(layout, topic.factor);
+  return rulesFault(layout, chosenFactor(topic));
 }
 
 /** What is wrong with the nodes' --region and --machine, a sentence each. */

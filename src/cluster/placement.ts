@@ -13,6 +13,7 @@ import type { ClusterState, NodeLoad, NodeState } from "./cluster-state.ts";
 import type { Assignment, ReassignedPartition } from "./commands.ts";
 import {
   countIn,
+  chosenFactor,
   defaultFactorMax,
   hasMajority,
   idsOf,
@@ -175,7 +176,7 @@ class Plan {
     for (const [partition, assignment] of topic.assignments.entries()) {
       if (changes.length === limit) break;
       const placed: Placed = {
-        factor: topic.factor,
+        factor: chosenFactor(topic, partition),
         voters: idsOf(assignment),
         readers: idsOf(readersOf(topic, partition)),
         readIn: this.#readIn(layout, topic, partition),
@@ -258,7 +259,7 @@ class Plan {
     const among = without(
       standsIn ? new Set([...this.#silent, ...(this.#view.full ?? [])]) : this.#silent,
     );
-    const wanted = Math.max(layout.factor(factor), machinesIn(staying));
+    const wanted = layout.factor(factor);
     const size = Math.min(wanted, machinesIn(among));
     // Two copies on one machine are better than one, and its name may be a mistake.
     if (

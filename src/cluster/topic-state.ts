@@ -30,7 +30,7 @@ export interface TopicState {
   /** The counts of partitions that it had before, oldest first, as long as an idempotency key may have been placed by
    *  one: a retry is placed by its first try's. */
   readonly earlierCounts: readonly EarlierCount[];
-  /** Replicas a partition that a person chose; null: as many as nodes allow, up to three. */
+  /** Replicas a partition that a person chose at its creation; null: as many as nodes allow, up to three. See chosenFactor(). */
   readonly factor: number | null;
   /** Partitions whose assignment was ever changed. */
   readonly moves: ReadonlyMap<number, Reassignment>;

@@ -13,6 +13,7 @@
 // Promise: without a promotion no two clusters take writes at once. Any number of nodes may do these steps at the same time:
 // records change by their revision, and seals never go back.
 
+import { chosenFactor } from "../cluster/layout.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
@@ -75,7 +76,8 @@ export async function createCopy(
   const { name, partitions } = source;
   const configs = { ...replaced?.configs, ...Object.fromEntries(source.configs) };
   const owner = { ...followerOf(link, source), revision: (replaced?.owner?.revision ?? 0) + 1 };
-  const wish = { name, partitions, configs, replicationFactor: replaced?.factor ?? undefined };
+  const replicationFactor = (replaced && chosenFactor(replaced)) ?? undefined;
+  const wish = { name, partitions, configs, replicationFactor };
   granted(
     await link.broker.forMirrors.admin.createCopy(wish, {
       owner,

@@ -87,6 +87,26 @@ test("a topic for which nobody chose a factor is raised as nodes join; a chosen 
   expect(Math.max(...leads) - Math.min(...leads)).toBeLessThanOrEqual(1);
 });
 
+test.each([
+  [1, [1, 2, 3]],
+  [null, [1, 2, 3, 4, 5]],
+])(
+  "replicas that a person added to a factor of %p outlast the nodes they lie on",
+  (factor, nodes) => {
+    const state = clusterOf(Array.from({ length: 8 }, () => null));
+    create(state, 1, 1, factor);
+    const votersNow = () => state.topic("t1")!.assignments[0].map(({ nodeId }) => nodeId);
+    const changes = [{ partition: 0, nodes, expected: votersNow() }];
+    do_(state, { kind: "assignReplicas", topicId: id(1), changes });
+    for (const nodeId of [1, 2]) {
+      do_(state, { kind: "drainNode", nodeId });
+      carryOut(state);
+      expect(votersNow()).not.toContain(nodeId);
+    }
+    expect(votersNow()).toHaveLength(nodes.length);
+  },
+);
+
 test("a replica that is added has an incarnation that was never given", () => {
   const state = clusterOf([null]);
   create(state, 1, 2, null);

@@ -153,3 +153,15 @@ test("without a controller, changes of metadata time out, which Streams and Conn
   });
   expect(await Promise.all(answers)).toMatchObject(answers.map(() => [{ errorCode: 7 }]));
 }, 60_000);
+
+test("a replication factor that was raised by moves holds for new partitions", async () => {
+  await using cluster = await startCluster();
+  await cluster.createTopic("orders", { replicationFactor: 1 });
+  await using client = await WireClient.connect(cluster.nodes[0].kafka);
+  await client.ask(moveTo([1, 2, 3]));
+  const topics = [{ name: "orders", count: 2, assignments: null }];
+  await client.ask({ name: "CreatePartitions", version: 3, body: { topics, timeoutMs: 20_000 } });
+  const asked = { name: "Metadata", version: 12, body: { topics: [{ name: "orders" }] } };
+  const partitions = partitionsIn(await client.ask(asked), "topics");
+  expect(partitions.map(({ replicaNodes }) => replicaNodes.length)).toEqual([3, 3]);
+}, 30_000);
