@@ -174,7 +174,7 @@ class PendingFetch {
     const { minBytes, maxBytes } = this.#request;
     let begun = 0;
     for (const position of this.#positions) {
-      if (this.bytes >= maxBytes) return;
+      if (this.bytes >= maxBytes) return await this.#learnUnreadBounds();
       if (!position.asked && ++begun % positionsPerTurn === 0)
         await new Promise<void>((resolve) => this.#world.defer(resolve));
       let more = !position.asked || position.behind;
@@ -188,6 +188,15 @@ class PendingFetch {
         more = read > 0 && this.bytes < maxBytes && !isNearlyFull && position.behind;
       }
     }
+  }
+
+  /** The answer names every position's end, and readers stop there: also that of one for whose records there was no room. */
+  async #learnUnreadBounds(): Promise<void> {
+    const needsMajority = this.#request.consistency === "linearizable";
+    const unknown = this.#positions.filter(
+      ({ asked, log }) => !asked && log !== null && (needsMajority || !log.isLedHere),
+    );
+    await Promise.all(unknown.map((position) => position.learnBounds()));
   }
 
   /** As fill(), in one trip however many positions there are, and history in none. */
@@ -333,6 +342,16 @@ class Position {
       const isReached = await log.reaches(bounds.highWatermark, regions.commitWaitMs(log));
       this.homeEndMin = isReached ? bounds.highWatermark : null;
     }
+  }
+
+  /** Instead of a read. */
+  async learnBounds(): Promise<void> {
+    const log = this.log!;
+    const bounds =
+      this.refusal ??
+      (await log.admits(this.#request.where)) ??
+      (await log.currentBounds(this.consistency, this.#request.isolation));
+    if ("ok" in bounds) this.refusal = bounds;
   }
 
   /** Positions are read one after another, and each read in another region is a trip. */

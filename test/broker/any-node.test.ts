@@ -40,6 +40,19 @@ describe("a node that does not lead", () => {
 
   const run = <T>(work: T): Promise<Awaited<T>> => cluster.until(work);
 
+  test("tells where a log ends also when the answer has no room for its records", async () => {
+    const [large, { topic, led, absent }] = [await topicOf(), await topicOf()];
+    must((await run(led.records.produce(produce(large.topic, batchOf("fills it")))))[0]);
+    must((await run(led.records.produce(produce(topic, batchOf("a", "b")))))[0]);
+    const positions = [large.topic, topic].map((name) => ({ ...at(0, 0), topic: name }));
+    const request = { ...fetchOf(topic), positions, maxBytes: 1 };
+    const fetched = must(await run(absent.records.fetch(request)));
+    expect(fetched.partitions[1]).toMatchObject({ batches: [], highWatermark: 2 });
+    fetched.release();
+    const onlyHere = { ...fetchOf(topic, at(0, 0)), maxBytes: 0, where: "here" } as const;
+    expect(valuesOf(await run(absent.records.fetch(onlyHere)))).toEqual(["not_leader_or_follower"]);
+  });
+
   test("decides conditions where they can be decided", async () => {
     const { topic, elsewhere } = await topicOf();
     let end = 0;
