@@ -190,12 +190,20 @@ export class TestCluster extends TestClient implements AsyncDisposable {
   /** Id of the node that leads the partition, waited for while there is none; it runs and says so itself. Rejects after
    *  20 s. */
   async leaderOf(topic: string, partition: number): Promise<number> {
+    await this.#openIfSole(topic, partition);
     return await soon(`a leader of ${topic}-${partition}`, () => {
       for (const { id, isRunning, running } of this.nodes)
         if (isRunning && running?.broker.cluster.leaderOf(topic, partition)?.nodeId === id)
           return id;
       return null;
     });
+  }
+
+  /** A partition with one replica has no election, and no leader before its first use. */
+  async #openIfSole(topic: string, partition: number): Promise<void> {
+    const broker = this.nodes.find(({ isRunning }) => isRunning)?.running?.broker;
+    const replicas = broker?.controller.state.topic(topic)?.assignments[partition];
+    if (replicas?.length === 1) await broker?.records.currentBounds(topic, [partition]);
   }
 
   /** Resolves when every node has its vote in the cluster's metadata. */

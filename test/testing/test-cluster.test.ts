@@ -51,6 +51,13 @@ describe("startCluster()", () => {
     });
   }
 
+  test("names the leader of a partition with one replica before its first record", async () => {
+    await using cluster = await startCluster();
+    await cluster.createTopic("t", { partitions: 3, replicationFactor: 1 });
+    const leaders = await Promise.all([0, 1, 2].map((at) => cluster.leaderOf("t", at)));
+    expect(new Set(leaders).size).toBe(3);
+  });
+
   test("tells of no partition without a leader when all were restarted and nobody has used it yet", async () => {
     await using cluster = await startCluster();
     await cluster.createTopic("t", { partitions: 3, replicationFactor: 3 });
