@@ -52,7 +52,7 @@ export class Steps {
   /** Resolves when the next step for this address may be done: at once, and without an await behind it. */
   next(address: string): Promise<void> {
     return new Promise((resolve) => {
-      if (!this.#isRunning) this.#defer(this.#go);
+      if (!this.#isRunning) this.#deferFor(address);
       this.#isRunning = true;
       this.#waiting.add(address, resolve);
     });
@@ -95,7 +95,7 @@ export class Steps {
     this.#lookedAt = now;
     if (isBusy && this.#patience > 0) {
       this.#patience -= 1;
-      this.#defer(this.#go);
+      this.#deferFor(this.#nextAddress());
     } else {
       this.#patience = patienceTurns;
       this.#world.defer(this.#afterStep);
@@ -107,7 +107,17 @@ export class Steps {
   /** The first that has had little, else the first. */
   #nextAddress(): string {
     const some = this.#waiting.addresses().take(lookAheadMax).toArray();
-    return some.find((address) => (this.#usedMs.get(address) ?? 0) < littleMs) ?? some[0];
+    return some.find((address) => this.#hadLittle(address)) ?? some[0];
+  }
+
+  #hadLittle(address: string): boolean {
+    return (this.#usedMs.get(address) ?? 0) < littleMs;
+  }
+
+  /** Only who has had much waits for small writes: a new tail would run behind their records, and never join its feed. */
+  #deferFor(address: string): void {
+    if (this.#hadLittle(address)) this.#world.defer(this.#go);
+    else this.#defer(this.#go);
   }
 
   #count(tookMs: number): void {
