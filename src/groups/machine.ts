@@ -132,12 +132,20 @@ const beginnings: ReadonlySet<GroupRequest["kind"]> = new Set([
   "useShareGroup",
 ]);
 
+/** A leader that was deposed without hearing of it may find that these have nothing to write, where its successor would not. */
+const changes: ReadonlySet<GroupRequest["kind"]> = new Set([
+  "commitOffsets",
+  "deleteOffsets",
+  "deleteGroup",
+]);
+
 function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
   const refusal =
     nameFault(request) ??
     refuseForShare(turn, request) ??
     (beginnings.has(request.kind) ? noPlaceFor(turn, request.groupId) : null);
   if (refusal !== null) return turn.answer(ticket, refusal);
+  if (changes.has(request.kind)) turn.confirm();
   switch (request.kind) {
     case "joinGroup":
       return joinGroup(turn, request, ticket);

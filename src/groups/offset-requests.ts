@@ -31,13 +31,11 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
   const records: GroupRecord[] = [];
   const topics = request.topics.map((ofTopic) => {
     const { topic, partitions } = ofTopic;
-    const known = turn.topics.named(topic);
-    const topicId = ofTopic.topicId === noUuid ? (known?.topicId ?? noUuid) : ofTopic.topicId;
-    // An offset of a former topic of that name would take the place of all that this one has.
-    const count = known?.topicId === topicId ? known.partitions : 0;
+    const topicId =
+      ofTopic.topicId === noUuid ? (turn.topics.named(topic)?.topicId ?? noUuid) : ofTopic.topicId;
     const outcomes = partitions.map((committed) => {
-      const code = faultOf(turn, count, committed);
       const one = { topic, topicId, committed };
+      const code = faultOf(turn, groupId, one);
       // Where a transaction has a say, the order of records decides.
       const mustWrite = transaction !== undefined || isPending(topic, committed.partition);
       if (code === null && (mustWrite || !isRepeated(turn, groupId, one)))
@@ -76,10 +74,21 @@ const presentOf = ({ states, time }: Turn, groupId: string) => ({
   time,
 });
 
-function faultOf({ settings }: Turn, partitions: number, committed: PartitionOffset): Code | null {
-  const { partition, metadata } = committed;
-  if (partition < 0 || partition >= partitions) return "unknown_topic_or_partition";
-  return metadata.length > settings.offsetMetadataCharsMax ? "offset_metadata_too_large" : null;
+function faultOf(turn: Turn, groupId: string, one: Committed): Code | null {
+  if (!exists(turn, groupId, one)) return "unknown_topic_or_partition";
+  const isLarge = one.committed.metadata.length > turn.settings.offsetMetadataCharsMax;
+  return isLarge ? "offset_metadata_too_large" : null;
+}
+
+function exists({ topics, states }: Turn, groupId: string, one: Committed): boolean {
+  const { topic, topicId, committed } = one;
+  const known = topics.named(topic);
+  // An offset of a former topic of that name would take the place of all that this one has.
+  if (known !== null && known.topicId !== topicId) return false;
+  if (committed.partition >= 0 && committed.partition < (known?.partitions ?? 0)) return true;
+  // This node may not have heard of what the coordinator before it knew.
+  const stored = offsetsState(states, groupId)?.topics.get(topic);
+  return stored?.topicId === topicId && offsetOf(stored, committed.partition) !== null;
 }
 
 interface Committed {

@@ -110,7 +110,7 @@ export class Turn {
     this.#answers.push([ticket, answer]);
   }
 
-  /** The answers permit something about which nothing is written. */
+  /** The answers need a majority's word that this node leads. Records that are written bring it. */
   confirm(): void {
     this.#mustConfirm = true;
   }
@@ -134,7 +134,7 @@ export class Turn {
       records: this.#records,
       answers: this.#answers,
       deadlines: this.#deadlines,
-      confirm: this.#mustConfirm,
+      confirm: this.#mustConfirm && this.#records.length === 0,
       transaction: this.#transaction,
     };
   }

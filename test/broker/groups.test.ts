@@ -75,6 +75,21 @@ test("a group outlives the node that coordinated it", async () => {
   expect(topics[0].partitions[0].offset).toBe(7);
 });
 
+test("a coordinator that is cut off answers no change from its own states, though that would write nothing", async () => {
+  const cluster = await clusterWithTopic();
+  const { groups: first } = cluster.broker(1);
+  must(await cluster.until(first.ask(commit("billing", 7), anywhere)));
+  const { nodeId } = must(await cluster.until(first.coordinatorOf("billing")));
+  cluster.network.isolate(nodeId);
+  const { groups } = cluster.broker(nodeId);
+  const topics = [{ topic: "t", topicId: noUuid, partitions: [1] }];
+  const asked = [
+    groups.ask(commit("billing", 7), here),
+    groups.ask({ kind: "deleteOffsets", groupId: "billing", topics }, here),
+  ] as const;
+  expect(await cluster.until(Promise.all(asked))).toMatchObject([{ ok: false }, { ok: false }]);
+});
+
 test("nobody but the node writes to its own topic, deletes it or gives it partitions", async () => {
   const cluster = await clusterWithTopic();
   const { groups, topics } = cluster.broker(1);

@@ -44,6 +44,17 @@ describe("poll", () => {
     expect(club.now("poll", { memberId: "b", memberEpoch: 1 }).assignment).toHaveLength(1);
   });
 
+  test("commits at a new coordinator that has not heard of the topic yet", () => {
+    const club = new Club({ orders: 2 });
+    const { memberEpoch } = joins(club, "a");
+    club.now("poll", { memberId: "a", memberEpoch, done: done({ 1: 0 }) });
+    club.trial.moveLeader();
+    club.topics.delete("orders");
+    club.now("poll", { memberId: "a", memberEpoch, done: done({ 1: 7 }) });
+    club.topics.set("orders", 2);
+    expect(club.offsets()).toEqual({ 1: 7 });
+  });
+
   test("takes no commit back, whichever request comes last", () => {
     const club = new Club({ orders: 2 });
     const { memberEpoch } = joins(club, "a");

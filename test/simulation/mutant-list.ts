@@ -11,6 +11,7 @@ import { clientMutants } from "./client-mutants.ts";
 import { compactionMutants } from "./compaction-mutants.ts";
 import type { Episode } from "./controller/simulation.ts";
 import { drawnMutants } from "./drawn-mutants.ts";
+import { groupMutants } from "./group-mutants.ts";
 import { interruptionMutants } from "./interruption-mutants.ts";
 import { jobMutants } from "./job-mutants.ts";
 import { journalMutants } from "./journal-mutants.ts";
@@ -453,6 +454,7 @@ export const mutants: readonly Mutant[] = [
   ...readingMutants,
   ...transactionMutants,
   ...shareMutants,
+  ...groupMutants,
   ...atomicMutants,
   ...registryMutants,
   ...jobMutants,
