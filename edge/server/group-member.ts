@@ -50,6 +50,8 @@ export class GroupMember {
   readonly #memberId: string;
   #epoch: number;
   #held: readonly Held[];
+  /** Of topics that were deleted. The token keeps them until nothing is in hand, for the caller may still name them as done. */
+  #deleted: readonly InHand[] = [];
   #assigned: readonly OfTopic<number>[] = [];
 
   private constructor(
@@ -90,8 +92,11 @@ export class GroupMember {
     });
     // Anybody can make a token, so the offsets that it would commit need the same right as any others.
     const forbidden = held.find(({ topic }) => !mayRead(call, topic));
-    if (forbidden === undefined) return new GroupMember(call, wants, { ...token, held });
-    return notReadable(call, call.shows(forbidden.topic) ? forbidden.topic : forbidden.topicId);
+    if (forbidden !== undefined)
+      return notReadable(call, call.shows(forbidden.topic) ? forbidden.topic : forbidden.topicId);
+    const member = new GroupMember(call, wants, { ...token, held });
+    member.#deleted = token.inHand.filter(({ topicId }) => topics.withId(topicId) === null);
+    return member;
   }
 
   /** Partitions whose position is known, in the order of the assignment. */
@@ -106,7 +111,8 @@ export class GroupMember {
 
   get token(): string {
     const { group, caller } = this.#call;
-    const token = { memberId: this.#memberId, epoch: this.#epoch, inHand: this.#held };
+    const inHand = [...this.#held, ...this.#deleted];
+    const token = { memberId: this.#memberId, epoch: this.#epoch, inHand };
     return tokenText(token, { group, principal: ownerOf(caller) });
   }
 
@@ -129,7 +135,7 @@ export class GroupMember {
       return { ...one, next };
     });
     const [strange] = offsets.keys();
-    if (strange !== undefined)
+    if (strange !== undefined && this.#deleted.length === 0)
       return refuse("invalid_request", `done names ${strange}, of which the token has nothing`);
     // Whoever reads by other routes may have got further than the token knows, but not beyond the log.
     const further = this.#held.filter(
@@ -149,6 +155,7 @@ export class GroupMember {
       for (const [at, partition] of partitions.entries())
         if (since[at] > this.#epoch) had.delete(keyOf({ topicId, partition }));
     this.#heard(answer);
+    this.#deleted = [];
     this.#held = this.#assigned.flatMap(({ topicId, partitions }) =>
       partitions.flatMap((partition) => {
         const one = had.get(`${topicId}/${partition}`);
@@ -161,7 +168,7 @@ export class GroupMember {
   /** As speak(), but among regions it does not wait while the coordinator's last word holds (group-commits.ts). */
   async speakSoon(): Promise<Refusal | null> {
     const { broker, groupCommits, world } = this.#call.services;
-    if (!broker.cluster.spansRegions()) return await this.speak();
+    if (!broker.cluster.spansRegions() || this.#deleted.length > 0) return await this.speak();
     // It goes on reading them, so none may be taken for released.
     const owned = byTopic(this.#held, ({ partition }) => partition);
     const standing = this.#standing(this.#epoch, owned);
@@ -296,6 +303,14 @@ export class GroupMember {
     const placed = new Map(positions.map((one) => [keyOf(one), one]));
     const rest = this.#held.filter((one) => !placed.has(keyOf(one)));
     this.#held = [...rest, ...positions].sort(byPlace);
+  }
+
+  /** Reading ends there. */
+  forget(deletedTopicId: string): void {
+    const isOfIt = ({ topicId }: { readonly topicId: string }) => topicId === deletedTopicId;
+    this.#deleted = [...this.#deleted, ...this.#held.filter(isOfIt)];
+    this.#held = this.#held.filter((one) => !isOfIt(one));
+    this.#assigned = this.#assigned.filter((one) => !isOfIt(one));
   }
 
   /** What the caller hears whose membership is over. What is committed is not lost: an earlier try may have done it, whose answer

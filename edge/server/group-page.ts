@@ -55,8 +55,8 @@ export async function readGroupPage(
     decimalsAsBytes,
   } = request;
   const held = rotate(request.held, ({ next }) => next);
-  const positions = held.map(({ topic, partition, next }) => {
-    return { topic, partition, offset: next, maxBytes };
+  const positions = held.map(({ topic, topicId, partition, next }) => {
+    return { topic, topicId, partition, offset: next, maxBytes };
   });
   const room = { positions, maxBytes, minBytes, plain: true, isolation, consistency };
   const fetched = await fetchInTurn(services, context, (again) =>

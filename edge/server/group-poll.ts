@@ -155,8 +155,13 @@ class GroupPolling {
   }
 
   /** What cannot be read now is tried again while there is time; the caller hears of it when nothing else has come. */
-  async #mend({ refused }: GroupPage): Promise<Refusal | "placed" | null> {
+  async #mend(page: GroupPage): Promise<Refusal | "placed" | null> {
     const { from = "earliest" } = this.#poll;
+    const { topics } = this.#call.services.broker;
+    const isDeleted = (topicId: string): boolean => topics.withId(topicId) === null;
+    for (const topicId of new Set(page.refused.map(({ held }) => held.topicId)))
+      if (isDeleted(topicId)) this.#member.forget(topicId);
+    const refused = page.refused.filter(({ held }) => !isDeleted(held.topicId));
     for (const { held, refusal } of refused) {
       if (refusal.code !== "offset_out_of_range") continue;
       const failed = await placeAgain(this.#call, this.#member, { held, refusal, from });

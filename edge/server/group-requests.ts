@@ -17,10 +17,12 @@ export async function askGroup<K extends RequestKind>(
 ): Promise<AnswerOf<K>> {
   const { broker, world, closing } = services;
   const until = world.monotonic() + patienceMs;
-  for (;;) {
+  for (let isInDoubt = false; ;) {
     const answer = await broker.groups.ask(request, { where: "anywhere" });
-    if (answer.ok || !isPassing(answer) || closing.aborted) return answer;
-    if (world.monotonic() >= until) return answer;
+    if (answer.ok) return answer;
+    isInDoubt ||= answer.sideEffects === "unknown";
+    if (!isPassing(answer) || closing.aborted || world.monotonic() >= until)
+      return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await pause(world, againMs, closing);
   }
 }
@@ -43,7 +45,8 @@ export function fenced(
   if (!overCodes.has(refusal.code)) return refusal;
   const places = inHand.map(({ topic, partition }) => ({ topic, partition }));
   const detail = `${refusal.detail}; go on without a token`;
-  return refuse("fenced_member_epoch", detail, { members: { rejoin: true, lost: places } });
+  const members = { rejoin: true, lost: places };
+  return refuse("fenced_member_epoch", detail, { sideEffects: refusal.sideEffects, members });
 }
 
 const overCodes: ReadonlySet<string> = new Set([

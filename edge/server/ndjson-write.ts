@@ -16,6 +16,7 @@ import type {
   PartitionAppend,
   TopicView,
 } from "../../src/broker/broker.ts";
+import { deletedTopic } from "../../src/broker/unknown-names.ts";
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
 import { refuse, refusalOf, type Refusal } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
@@ -216,13 +217,17 @@ class LineWriter {
   async #step(): Promise<Step> {
     const holder: Holder = { turn: null };
     try {
-      const known = this.#view!;
-      const view = this.#call.services.broker.topics.withId(known.topicId);
-      if (view === null) return this.#deleted(known.name);
-      const room = Math.min(view.maxMessageBytes, limits.messageBytesMax);
+      const { topics } = this.#call.services.broker;
+      const { name, topicId } = this.#view!;
+      const room = Math.min(topics.messageBytesMax(name), limits.messageBytesMax);
       const lines = await this.#lines.next(room);
       const turn = (holder.turn = lines.turn);
       if (turn !== null) await this.#call.step();
+      if (lines.records.length === 0) return this.#told(lines, []);
+      // Only now: the lines may have been long in coming.
+      const view = topics.withId(topicId);
+      if (view === null)
+        return this.#ending(deletedTopic(name), { line: lines.lines[0], receipts: "" });
       const encoded = usesSchemas(view, lines.records)
         ? await this.#encoded(lines, view, holder)
         : lines;
@@ -238,12 +243,6 @@ class LineWriter {
     } finally {
       holder.turn?.end();
     }
-  }
-
-  #deleted(topic: string): Step {
-    const detail = `Topic ${topic} was deleted`;
-    const refusal = refuse("unknown_topic_or_partition", detail);
-    return this.#ending(refusal, { line: this.#lines.line + 1, receipts: "" });
   }
 
   /** Ends before the first record that does not fit its schema. */
@@ -290,7 +289,7 @@ class LineWriter {
       const batch = slabs.allocate(batchBytes(records));
       buildBatch(batch.bytes, records, built);
       this.#call.charge("producer_byte_rate", batch.bytes.length);
-      const append = { topic: view.name, partition, batch };
+      const append = { topic: view.name, topicId: view.topicId, partition, batch };
       return conditions === null ? append : { ...append, conditions };
     });
     try {

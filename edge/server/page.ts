@@ -259,13 +259,11 @@ function fetchRecords(
   request: Omit<PageRequest, keyof PageRoom | "context" | "isLeft">,
 ): Promise<FetchResponse | Refusal> {
   const { view, positions, fetchBytes, minBytes, waitMs, consistency, signal } = request;
-  // Between two pages the name may have gone to another topic.
-  if (broker.topics.withId(view.topicId) === null)
-    return Promise.resolve(refuse("unknown_topic_or_partition", `Topic ${view.name} was deleted`));
   return broker.records.fetch({
     consistency,
     positions: rotate(positions, offsetOf).map(({ partition, offset }) => ({
       topic: view.name,
+      topicId: view.topicId,
       partition,
       offset,
       maxBytes: fetchBytes,

@@ -47,3 +47,8 @@ export function problemResponse(refusal: Refusal, context: RequestContext): Http
   const head = { status: problem.status, type: mediaTypes.problem };
   return respond(context, head, `${JSON.stringify(problem)}\n`);
 }
+
+/** One for all: if anything may have been written, it says so. */
+export function worstOf(refusals: readonly Refusal[]): Refusal {
+  return refusals.find(({ sideEffects }) => sideEffects === "unknown") ?? refusals[0];
+}

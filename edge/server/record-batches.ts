@@ -33,7 +33,7 @@ import type { Position } from "../../src/records/cursor.ts";
 import { LongPoll } from "./long-poll.ts";
 import { fetchInTurn } from "./page.ts";
 import { outOfRange } from "./positions.ts";
-import { problemOf } from "./problem.ts";
+import { problemOf, worstOf } from "./problem.ts";
 import { setReachedHeader } from "./reached.ts";
 import { setAgeHeader } from "./request-context.ts";
 import { respond } from "./response-headers.ts";
@@ -67,9 +67,12 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
   const found = topicForWrite(call);
   const view = found instanceof Promise ? await found : found;
   if ("ok" in view) return call.refuse(view);
-  const appends = batches.map((batch, at) => appendOf(call, { body, batches, batch, at, plan }));
+  const appends = batches.map((batch, at) =>
+    appendOf(call, { view, body, batches, batch, at, plan }),
+  );
+  const write = plan.conditions?.expectedOffset === undefined ? produce : produceInTurn;
   try {
-    const outcomes = await produce(call, {
+    const outcomes = await write(call, {
       acks: plan.acks,
       timeoutMs: call.services.options.requestTimeoutMs,
       appends,
@@ -80,6 +83,27 @@ export async function writeBatches(call: RouteContext, plan: BatchesPlan): Promi
   } finally {
     for (const { batch } of appends) batch.release();
   }
+}
+
+/** Each batch behind the success of the one before: else another writer may move the log end to where a later one is wanted. */
+async function produceInTurn(call: RouteContext, request: ProduceRequest): Promise<Outcome[]> {
+  const { world } = call.services;
+  const until = world.monotonic() + request.timeoutMs;
+  const outcomes: Outcome[] = [];
+  for (const append of request.appends) {
+    const last = outcomes.at(-1);
+    const timeoutMs = last === undefined ? request.timeoutMs : Math.ceil(until - world.monotonic());
+    if (last?.ok === false || timeoutMs <= 0) outcomes.push(notTried(last!));
+    else outcomes.push(...(await produce(call, { ...request, timeoutMs, appends: [append] })));
+  }
+  return outcomes;
+}
+
+function notTried(last: Outcome): Outcome {
+  const refusal = last.ok
+    ? refuse("request_timed_out", "Not appended: the batches before it took all of the time")
+    : refuse(last.code, "Not appended, as the batch before it failed");
+  return { ...refusal, partition: last.partition };
 }
 
 /** Where each batch begins and what it says of itself. */
@@ -114,6 +138,7 @@ function severalUnderOneKey(count: number): Refusal {
 function appendOf(
   call: RouteContext,
   of: {
+    readonly view: TopicView;
     readonly body: Uint8Array;
     readonly batches: readonly BatchHeader[];
     readonly batch: BatchHeader;
@@ -121,11 +146,16 @@ function appendOf(
     readonly plan: BatchesPlan;
   },
 ): PartitionAppend {
-  const { body, batches, batch, at, plan } = of;
+  const { view, body, batches, batch, at, plan } = of;
   const slice = call.services.slabs.allocate(batch.totalBytes);
   slice.bytes.set(body.subarray(batch.at, batch.at + batch.totalBytes));
   stampBatch(slice.bytes, 0, { baseOffset: 0, leaderEpoch: -1 });
-  const append = { topic: call.topic, partition: call.partition, batch: slice };
+  const append = {
+    topic: view.name,
+    topicId: view.topicId,
+    partition: call.partition,
+    batch: slice,
+  };
   const { conditions } = plan;
   if (conditions === null || conditions === undefined) return append;
   if (conditions.expectedOffset === undefined) return { ...append, conditions };
@@ -152,9 +182,8 @@ function tellWritten(
   if (view.created) call.setHeader(headerNames.topicCreated, "true");
   if (acks === "none") return call.json(202, { accepted: countOf(batches) });
   if (acks === "all-regions") setReachedHeader(call, outcomes);
-  const [first] = outcomes;
   const appended = outcomes.filter((one) => one.ok);
-  if (!first.ok && appended.length === 0) return call.refuse(first);
+  if (appended.length === 0) return call.refuse(worstOf(outcomes.filter((one) => !one.ok)));
   call.services.metrics.recordsWritten += appended.reduce((sum, one) => sum + one.recordCount, 0);
   const { partition, baseOffset, recordCount, leaderEpoch } = appended.at(-1)!;
   call.setTermHeader(partition, leaderEpoch);
@@ -213,11 +242,12 @@ async function fetchBatches(
   signal: AbortSignal,
 ): Promise<HttpAnswer> {
   const { view, positions, maxBytes, minBytes, waitMs } = wanted;
+  const { name: topic, topicId } = view;
   const { services, consistency, isolation } = call;
   const fetched = await fetchInTurn(services, call.context, (again) =>
     services.broker.records.fetch({
       ...(consistency === undefined ? {} : { consistency }),
-      positions: positions.map((position) => ({ topic: view.name, ...position, maxBytes })),
+      positions: positions.map((position) => ({ topic, topicId, ...position, maxBytes })),
       maxBytes,
       minBytes,
       isolation,

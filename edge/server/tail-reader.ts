@@ -208,9 +208,9 @@ export class TailReader {
   }
 
   #fetch(indexes: readonly number[], consistency: "local" | "leader"): Promise<Found["fetched"]> {
-    const { topic, isolation } = this.#subject;
+    const { topic, topicId, isolation } = this.#subject;
     return this.#services.broker.records.fetch({
-      positions: indexes.map((i) => ({ topic, ...this.#places[i], maxBytes: readBytes })),
+      positions: indexes.map((i) => ({ topic, topicId, ...this.#places[i], maxBytes: readBytes })),
       maxBytes: readBytes,
       minBytes: 0,
       maxWaitMs: 0,
@@ -228,9 +228,7 @@ export class TailReader {
       (part, i) =>
         part.ok || Number(part.members?.["logStartOffset"]) > this.#places[indexes[i]].offset,
     );
-    // Its name may be another topic's by now.
-    const isDeleted = this.#services.broker.topics.withId(this.#subject.topicId) === null;
-    if (isRecordsOrGaps || isDeleted) return fetched;
+    if (isRecordsOrGaps) return fetched;
     fetched.release();
     return await this.#fetch(indexes, "local");
   }

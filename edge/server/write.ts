@@ -36,7 +36,7 @@ import {
   type PlacementView,
 } from "./placement.ts";
 import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
-import { problemOf } from "./problem.ts";
+import { problemOf, worstOf } from "./problem.ts";
 import { correctedCommand, rawRecord } from "./raw-record.ts";
 import { countExpired, receiptText, timestampOf } from "./receipts.ts";
 import { respond } from "./response-headers.ts";
@@ -332,11 +332,6 @@ const isWithoutTopic = (outcome: Outcome): outcome is Refusal & { readonly parti
 const isStale = (outcome: Outcome): outcome is Refusal & { readonly partition: number } =>
   !outcome.ok && outcome.code === "stale_partition_count";
 
-/** One for all: if anything may have been written, it says so. */
-function worstOf(refusals: readonly Refusal[]): Refusal {
-  return refusals.find(({ sideEffects }) => sideEffects === "unknown") ?? refusals[0];
-}
-
 /** What cannot be meant, told before the body is read. */
 function contradiction(call: WriteCall): Refusal | null {
   const type = call.mediaType;
@@ -501,7 +496,7 @@ function buildAppends(
   return placed.appends.map(({ partition, records }, at) => {
     const batch = call.services.slabs.allocate(sizes[at]);
     buildBatch(batch.bytes, records, options);
-    const append = { topic: view.name, partition, batch };
+    const append = { topic: view.name, topicId: view.topicId, partition, batch };
     return conditions === null ? append : { ...append, conditions };
   });
 }

@@ -168,6 +168,8 @@ export interface Appended {
 
 export interface FetchPosition {
   readonly topic: string;
+  /** If given, a topic of that name with another id counts as unknown. */
+  readonly topicId?: string | undefined;
   readonly partition: number;
   /** Next offset wanted. */
   readonly offset: number;

@@ -26,7 +26,7 @@ import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } fro
 import { stopping, type Shutdown } from "./shutdown.ts";
 import { outOfRange, type PartitionLog } from "./partition-log.ts";
 import { lags, type Regions } from "./regions/regions.ts";
-import { unknownPartition, unknownTopic } from "./unknown-names.ts";
+import { deletedTopic, unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { TopicTraffic } from "./topic-traffic.ts";
 import type { Topic, Topics } from "./topics.ts";
 import type { WaitRoom } from "./wait-room.ts";
@@ -145,7 +145,7 @@ class PendingFetch {
     this.#world = world;
     this.#request = request;
     this.#positions = request.positions.map(
-      (asked) => new Position(topics.byName(asked.topic), asked, request),
+      (asked) => new Position(topics.meant(asked), asked, request),
     );
   }
 
@@ -293,7 +293,8 @@ class Position {
     this.room = asked.maxBytes;
     this.compacted = topic?.view.compacted === true;
     this.log = topic?.log(asked.partition) ?? null;
-    if (topic === null) this.refusal = unknownTopic(asked.topic);
+    if (topic === null)
+      this.refusal = (asked.topicId === undefined ? unknownTopic : deletedTopic)(asked.topic);
     else if (this.log === null) this.refusal = unknownPartition(asked.topic, asked.partition);
   }
 

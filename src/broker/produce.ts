@@ -114,9 +114,7 @@ export class Producing {
   #appendOne(pending: PendingProduce, at: number): void {
     const { request } = pending;
     const append = request.appends[at];
-    const topic = this.#parts.topics.byName(append.topic);
-    const isOther = append.topicId !== undefined && append.topicId !== topic?.state.topicId;
-    pending.topics[at] = isOther ? null : topic;
+    pending.topics[at] = this.#parts.topics.meant(append);
     const sender = request.sender ?? request;
     const ahead = this.#lines.size === 0 ? undefined : this.#lines.get(sender);
     const checked =

@@ -14,6 +14,7 @@ import {
   type TopicSettings,
 } from "../cluster/topic-settings.ts";
 import type {
+  FetchPosition,
   PartitionDescription,
   TopicDescription,
   TopicListQuery,
@@ -268,6 +269,12 @@ export class Topics {
   byName(name: string): Topic | null {
     const state = this.#cluster().topic(name);
     return state === null ? null : this.#topicOf(state);
+  }
+
+  /** With `topicId` left out, whichever has the name. */
+  meant({ topic, topicId }: Pick<FetchPosition, "topic" | "topicId">): Topic | null {
+    const found = this.byName(topic);
+    return topicId === undefined || topicId === found?.state.topicId ? found : null;
   }
 
   byId(topicId: string): Topic | null {

@@ -17,3 +17,8 @@ export function unknownLog(logId: string): Refusal {
   const detail = `There is no partition ${logId}: its topic was deleted, or is not known here yet`;
   return refuse("unknown_topic_or_partition", detail);
 }
+
+/** For one who knew it by its id. */
+export function deletedTopic(name: string): Refusal {
+  return refuse("unknown_topic_or_partition", `Topic ${name} was deleted`);
+}

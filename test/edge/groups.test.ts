@@ -1,5 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { createDoor } from "../../edge/server/door.ts";
+import type { Broker } from "../../src/broker/broker.ts";
+import { refuse } from "../../src/errors.ts";
+import { systemWorld } from "../../src/world.ts";
 import { stubSecurity } from "../security/stub-security.ts";
 import { openDoor, overriding, type Answered, type DoorUnderTest, type Json } from "./harness.ts";
 
@@ -48,6 +51,73 @@ async function until<T>(of: () => Promise<T>, holds: (found: T) => boolean): Pro
     await Bun.sleep(20);
   }
 }
+
+const writeOther = (...texts: readonly string[]) =>
+  node.ask("POST /v1/topics/other/records", { records: texts.map((value) => ({ value })) });
+
+/** A poll that meets `change` just before its first read. */
+async function pollMeeting({ token }: Json, change: () => Promise<unknown>): Promise<Json> {
+  let changed: Promise<unknown> | undefined;
+  const fetch: Broker["records"]["fetch"] = (request) =>
+    (changed ??= change()).then(() => node.broker.records.fetch(request));
+  const door = createDoor({ ...node, broker: overriding(node.broker, { records: { fetch } }) });
+  const answer = await door.fetch(post("poll", { token }));
+  door.close();
+  return (await answer.json()) as Json;
+}
+
+describe("a member of which one topic is deleted", () => {
+  const topics = ["orders", "other"];
+
+  test("under its poll goes on with the others", async () => {
+    await writeOther("x");
+    const first = await join({ topics });
+    const second = await pollMeeting(first, () => node.ask("DELETE /v1/topics/other"));
+    expect(second).toMatchObject({ records: [], assignment: [{ topic: "orders" }] });
+    await write(0, "a");
+    expect(values(await poll(second))).toEqual(["a"]);
+  });
+
+  test("and made anew does not read that one from the former one's position", async () => {
+    await writeOther("x");
+    const second = await pollMeeting(await join({ topics }), async () => {
+      await node.ask("DELETE /v1/topics/other");
+      await writeOther("first", "second");
+    });
+    expect(second.records).toEqual([]);
+  });
+
+  test("may still say how far it got there", async () => {
+    await writeOther("x");
+    await write(0, "a");
+    const { token } = await join({ topics });
+    await node.ask("DELETE /v1/topics/other");
+    const done = [
+      { ...place(0), offset: 1 },
+      { topic: "other", partition: 0, offset: 1 },
+    ];
+    const alive = await ask("heartbeat", { token, done });
+    expect(await poll(alive, { done })).toMatchObject({ records: [] });
+    const { json } = await node.ask("GET /v1/groups/billing/offsets?topic=orders");
+    expect(json.items[0]).toMatchObject({ ...place(0), offset: 1 });
+  });
+});
+
+test("a change whose first answer was lost is not refused as if nothing had happened", async () => {
+  await ask("offsets", { offsets: [{ ...place(0), offset: 0 }] });
+  const { groups } = node.broker;
+  const lost = [refuse("node_unreachable", "no answer", { sideEffects: "unknown" })];
+  const losing: typeof groups.ask = async (request, how) => {
+    const answer = await groups.ask(request, how);
+    return lost.pop() ?? answer;
+  };
+  const broker = overriding(node.broker, { groups: { ask: losing } });
+  const door = createDoor({ ...node, world: systemWorld, broker });
+  const url = "http://127.0.0.1:7480/v1/groups/billing";
+  const answer = await door.fetch(new Request(url, { method: "DELETE" }));
+  door.close();
+  expect(await answer.json()).toMatchObject({ code: "group_id_not_found", sideEffects: "unknown" });
+});
 
 describe("a fetch loop", () => {
   test("gets each record once, and the next poll commits it", async () => {

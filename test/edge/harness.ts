@@ -101,6 +101,7 @@ export interface Verbs {
   readonly topics?: Partial<TopicVerbs>;
   readonly records?: Partial<RecordVerbs>;
   readonly cluster?: Partial<ClusterVerbs>;
+  readonly groups?: Partial<Broker["groups"]>;
 }
 
 /** The broker with some of its verbs replaced. */
@@ -110,6 +111,7 @@ export function overriding(broker: Broker, verbs: Verbs): Broker {
     topics: { ...topics, ...verbs.topics },
     records: { ...records, ...verbs.records },
     cluster: { ...cluster, ...verbs.cluster },
+    groups: { ...broker.groups, ...verbs.groups },
   };
   return new Proxy(broker, {
     get(target, name) {

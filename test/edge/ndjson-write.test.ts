@@ -294,7 +294,7 @@ class Stream {
   /** The door asks for a piece. */
   wanting = false;
 
-  constructor(query = "") {
+  constructor(query = "", route = onPartition) {
     const body = new ReadableStream<Uint8Array>(
       {
         start: (controller) => void (this.#controller = controller),
@@ -305,7 +305,7 @@ class Stream {
       },
       { highWaterMark: 0 },
     );
-    this.answer = node.send(onPartition + query, { headers: lines, body });
+    this.answer = node.send(route + query, { headers: lines, body });
   }
 
   write(text: string): void {
@@ -394,6 +394,32 @@ describe("a stream of lines", () => {
     expect(await stream.rest()).toMatchObject([
       { line: 2, error: { code: "unknown_topic_or_partition" } },
     ]);
+  });
+
+  test("writes nothing to a topic that was made anew while it waited for a line", async () => {
+    const stream = new Stream();
+    stream.write(good("a"));
+    await stream.read();
+    await node.ask("DELETE /v1/topics/t");
+    await node.ask("POST /v1/topics", { name: "t", partitions: 2 });
+    stream.write(good("b"));
+    expect(await stream.rest()).toMatchObject([
+      { line: 2, error: { code: "unknown_topic_or_partition" } },
+    ]);
+    expect((await node.ask("GET /v1/topics/t/records")).json.records).toEqual([]);
+  });
+
+  test("places keys by the partitions that there are when their line comes", async () => {
+    const stream = new Stream("", path);
+    stream.write(good("a"));
+    await stream.read();
+    await node.ask("PATCH /v1/topics/t", { partitions: 16 });
+    const record = { key: "key", value: "b" };
+    const [{ partition }] = (await node.ask(path, { records: [record] })).json.receipts;
+    expect(partition).toBeGreaterThan(1);
+    stream.write(`${JSON.stringify(record)}\n`);
+    stream.end();
+    expect((await stream.rest())[0]).toMatchObject({ partition });
   });
 
   test("with a line that never ends is stopped at the limit", async () => {

@@ -8,7 +8,8 @@ import {
   stampCrc,
 } from "../../src/records/batch-layout.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
-import { openDoor, type DoorUnderTest } from "./harness.ts";
+import { refuse } from "../../src/errors.ts";
+import { openDoor, overriding, type DoorUnderTest } from "./harness.ts";
 
 const type = "application/vnd.rivulet.record-batch";
 const path = "/v1/topics/t/partitions/0/records";
@@ -119,6 +120,29 @@ test("an expected offset is the first batch's, the others are wanted behind it",
   expect([late.status, late.json.code]).toEqual([412, "expected_offset_mismatch"]);
   expect((await expecting(3)).status).toBe(200);
   expect(await values()).toHaveLength(6);
+});
+
+test("no batch lands behind another writer's, though it is where that batch was wanted", async () => {
+  await node.ask(`POST ${path}`, { records: [{ value: "other" }] });
+  const body = joinBytes([batchOf(["a"]), batchOf(["b"])]);
+  const late = await node.ask(`POST ${path}`, body, {
+    ...asBatches,
+    "rivulet-expected-offset": "0",
+  });
+  expect([late.status, await values()]).toEqual([412, ["other"]]);
+});
+
+test("a body is not refused as if nothing had happened while a later batch of it may be written", async () => {
+  const outcomes = [
+    refuse("corrupt_message", "first"),
+    refuse("request_timed_out", "second", { sideEffects: "unknown" }),
+  ].map((one) => ({ ...one, partition: 0 }));
+  const slow = await openDoor({}, (broker) =>
+    overriding(broker, { records: { produce: () => Promise.resolve(outcomes) } }),
+  );
+  const body = joinBytes([batchOf(["a"]), batchOf(["b"])]);
+  expect((await slow.ask(`POST ${path}`, body, asBatches)).json["sideEffects"]).toBe("unknown");
+  await slow.close();
 });
 
 test("what Kafka's clients may not send is refused here too", async () => {

@@ -27,7 +27,7 @@ export const atomicMutants: readonly Mutant[] = [
   {
     id: "atomic: a lost answer counts as an abort",
     file: "src/broker/atomic/attempt.ts",
-    find: "heard.unknown ? lost : interrupted",
+    find: 'answer.sideEffects === "unknown" ? lost : interrupted',
     replace: "interrupted",
     test: "test/atomic/cluster.test.ts",
   },

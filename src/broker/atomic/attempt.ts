@@ -147,19 +147,18 @@ export class Attempt {
   /** Asks until every partition has its marker. */
   async #commit(open: Open, written: Written): Promise<Outcome | Refusal> {
     const receipts = this.#plan.idempotency === undefined ? "" : JSON.stringify(written);
-    const heard = { committed: false, unknown: false };
+    const heard = { committed: false };
     const answer = await this.#retry(async () => {
       const ended = await this.#end(open, "commit", receipts);
       heard.committed ||= ended.ok;
-      heard.unknown ||= !ended.ok && ended.sideEffects === "unknown";
       return ended.ok && !ended.isComplete ? incomplete : ended;
     });
     // An id goes on to its next transaction only when the markers of this one are written.
     const isOver = !answer.ok && abortedCodes.has(answer.code);
     if (answer.ok || (isOver && heard.committed)) return { ok: true, written, duplicate: false };
     if (heard.committed) return incomplete;
-    if (isOver) return heard.unknown ? lost : interrupted;
-    return heard.unknown ? { ...answer, sideEffects: "unknown" } : answer;
+    if (!isOver) return answer;
+    return answer.sideEffects === "unknown" ? lost : interrupted;
   }
 
   #end({ producerId, producerEpoch }: Open, outcome: "commit" | "abort", receipts = "") {
@@ -194,16 +193,20 @@ const lastingCodes: ReadonlySet<Code> = new Set([
   "too_many_idempotency_keys",
 ]);
 
-/** Asks again while the refusal is retryable and `deadline` (monotonic ms) has not passed. */
+/** Asks again while the refusal is retryable and `deadline` (monotonic ms) has not passed. If any try may have had
+ *  effects, the last refusal says so. */
 export async function retryUntil<A extends Answer>(
   world: World,
   deadline: number,
   ask: () => Promise<A>,
 ): Promise<A> {
-  for (;;) {
+  for (let isInDoubt = false; ;) {
     const answer = await ask();
-    if (answer.ok || !codes[answer.code].retryable || lastingCodes.has(answer.code)) return answer;
-    if (world.monotonic() >= deadline) return answer;
+    if (answer.ok) return answer;
+    isInDoubt ||= answer.sideEffects === "unknown";
+    const isLasting = !codes[answer.code].retryable || lastingCodes.has(answer.code);
+    if (isLasting || world.monotonic() >= deadline)
+      return isInDoubt ? { ...answer, sideEffects: "unknown" } : answer;
     await sleep(world, retryMs);
   }
 }

@@ -230,6 +230,7 @@ async function read(
       }
       return {
         topic: name,
+        topicId: one.topic === "" ? one.topicId : undefined,
         partition: one.partition,
         offset: one.fetchOffset,
         maxBytes: one.partitionMaxBytes,

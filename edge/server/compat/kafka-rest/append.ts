@@ -65,7 +65,7 @@ export async function append(
   const appends = await http.map(batches, ({ partition, records: own }): PartitionAppend => {
     const batch = slabs.allocate(batchBytes(own));
     buildBatch(batch.bytes, own);
-    return { topic: view.name, partition, batch };
+    return { topic: view.name, topicId: view.topicId, partition, batch };
   });
   try {
     const how = { acks: "all", timeoutMs: options.requestTimeoutMs, trusted: true } as const;
