@@ -42,7 +42,8 @@ export interface Disk {
   /** `length` bytes from `position` on, fewer where the file ends, none of a file that is gone. Owned by the caller.
    *  Rejects with storage_failed where the device cannot read them. */
   read(file: string, position: number, length: number): Promise<Uint8Array<ArrayBuffer>>;
-  /** Deletes files; unknown names are ignored. Reads that are under way end as if they were there. */
+  /** Deletes files; unknown names are ignored. Reads that are under way end as if they were there. Rejects with
+   *  storage_failed where the device refuses. */
   remove(names: readonly string[]): Promise<void>;
   /** Free bytes on the volume, and bytes of all that lies in the journal's folder, sealed data included: an
    *  estimate where there are many files. */

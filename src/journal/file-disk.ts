@@ -125,7 +125,11 @@ export class FileDisk implements Disk {
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => rm(join(this.#options.dir, name), { force: true })));
+    try {
+      await Promise.all(names.map((name) => rm(join(this.#options.dir, name), { force: true })));
+    } catch (error) {
+      throw storageFault(`delete ${names.join(", ")}`, error);
+    }
   }
 
   async space(): Promise<{ readonly freeBytes: number; readonly usedBytes: number }> {

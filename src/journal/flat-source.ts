@@ -26,7 +26,7 @@ interface FlatRow {
 interface Range extends SealRange {
   /** From the first index on; empty where no frame has the entry. */
   readonly entries: FlatRow[];
-  readonly parts: FlatRow[];
+  parts: FlatRow[];
 }
 
 /** The logs of the job, each with what lives of it. `damage` grows while their blocks are taken. */
@@ -123,11 +123,10 @@ function takeRow(range: Range, row: FlatRow): void {
 }
 
 /** Part 0 begins anew: what is there of a state with this index was never finished. */
-function takePart({ parts }: Range, row: FlatRow): void {
+function takePart(range: Range, row: FlatRow): void {
   const { index, baseOffset: part } = row.head;
-  const first = parts.findIndex(({ head }) => head.index === index);
-  if (part === 0 && first >= 0) parts.splice(first);
-  parts.push(row);
+  if (part === 0) range.parts = range.parts.filter(({ head }) => head.index !== index);
+  range.parts.push(row);
 }
 
 function* blocksIn(

@@ -31,7 +31,8 @@ export class Flush {
   readonly notes: readonly LogRow[];
   /** The notes, and what the writes say. */
   readonly rows: LogRow[];
-  /** Holds a vote, a term, a drop, a log start or a note: synced under any durability. */
+  /** Holds a vote, a term, a note, or a row for which older files are deleted (a drop, a log start, the end of a state): synced
+   *  under any durability. */
   sync: boolean;
   /** How many rows stand when each write is complete. */
   readonly #ends: number[] = [];
@@ -64,7 +65,7 @@ export class Flush {
     if (part !== null) this.#add(log, partRow(part));
     if (write.drop) this.#add(log, controlRow("drop"));
     if (hardState !== null) this.#hardStates.set(log, hardState);
-    this.sync ||= write.votes || write.drop || reset !== null;
+    this.sync ||= write.votes || write.drop || reset !== null || part?.last === true;
     this.#ends.push(this.rows.length);
   }
 

@@ -60,9 +60,14 @@ function* joinedBlocks(files: SegmentFiles, runs: readonly NamedRun[]): Iterable
   if (!builder.empty) yield builder.finish();
 }
 
+/** Each part once, from the newest file, as readers take it: a seal or a merge that was cut off and done again leaves it twice. */
 function* wholeParts(files: SegmentFiles, logId: string, states: PlacedState[]): Iterable<Part> {
-  for (const { file, span, index } of states)
+  const taken = new Set<string>();
+  for (const { file, span, index } of states.toSorted((a, b) => (a.file < b.file ? 1 : -1)))
     for (const part of files.open(file)?.parts(span, index) ?? []) {
+      const key = `${index}/${part.part}`;
+      if (taken.has(key)) continue;
+      taken.add(key);
       if (partSum(seedOf(logId), part) !== part.sum)
         throw damagedSegment(file, `part ${part.part} of a state fails its sum`);
       yield part;

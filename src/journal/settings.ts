@@ -3,7 +3,7 @@
 import { limits } from "../limits.ts";
 
 export interface JournalSettings {
-  /** "full": every flush is synced. "os": only votes, terms, drops, log starts and marks are. */
+  /** "full": every flush is synced. "os": only votes, terms, drops, log starts, saved states and marks are. */
   readonly durability: "full" | "os";
   /** Budget of slabs and cached entries, bytes. */
   readonly cacheBytesMax: number;

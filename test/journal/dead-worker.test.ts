@@ -1,6 +1,8 @@
 // The thread that seals dies, whatever killed it: another one begins, and nobody waits for the dead one.
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { logIndex } from "../../src/quantities.ts";
 import { systemWorld } from "../../src/world.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
@@ -94,4 +96,18 @@ test("a job whose thread has died between two steps ends, though another thread 
   });
   expect(await job.catch((error: unknown) => error)).toMatchObject({ code: "storage_failed" });
   await bench.sweep();
+});
+
+test("a flat file that cannot be deleted does not end the process, and sealing goes on", async () => {
+  await using bench = new FolderJournal({ fileRowsMax: 20, world });
+  const journal = await bench.open();
+  // A folder in its place refuses the deletion, as a failing disk does. The writer has the file open, and nothing will live in it.
+  const first = join(bench.dir, "wal-0000000001");
+  rmSync(first);
+  mkdirSync(first);
+  const replica = bench.create("a/0");
+  await Promise.all([bench.append(replica, { count: 20 }), journal.drop(replica)]);
+  await bench.append(bench.create("b/0"), { count: 20 });
+  await until(() => journal.metrics()["files_sealed"] === 1);
+  expect(journal.healthState).toBe("ok");
 });

@@ -9,6 +9,7 @@ import { VirtualWorld } from "../world/virtual-world.ts";
 import { batchOf } from "../partition/batches.ts";
 import { entryOf } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
+import { readState, writeState } from "./states.ts";
 
 const hardState = { term: term(1), vote: 1, commit: logIndex(0) };
 
@@ -118,4 +119,29 @@ test("a log start is written once", async () => {
   const before = journal.metrics()["rows_written"];
   await world.until(journal.enqueue({ replica, configuration: new Uint8Array(1) }));
   expect(journal.metrics()["rows_written"] - before).toBe(1);
+});
+
+test("durability os: a state is on the platter before the one that it replaces is deleted", async () => {
+  const world = new VirtualWorld(1);
+  const store = new SimulatedStore({ random: () => 0.6 });
+  const slabs = createSlabPool();
+  const options = { world, slabs, freeBytesMin: 0, fileMsMax: 10_000, durability: "os" } as const;
+  const journal = await world.until(openJournal({ ...options, store }));
+  const replica = journal.createReplica({ logId: "topic/0", incarnation: 1 });
+  const save = (index: number) => {
+    const entries = [entryOf(slabs, { index, term: 1, baseOffset: index - 1 })];
+    const write = { replica, entries, hardState: { ...hardState, commit: logIndex(index) } };
+    const state = { index: logIndex(index), bytes: new Uint8Array(20_000).fill(index) };
+    return world.until(writeState(journal, state, write, 20_000));
+  };
+  await save(1);
+  const start = { index: logIndex(2), prevTerm: term(1), offset: offset(1) };
+  await world.until(journal.trim(replica, start));
+  await world.run(11_000);
+  await save(2);
+  await world.run(3_000);
+  expect(journal.metrics()["files"]).toBe(1);
+  const found = await world.until(openJournal({ ...options, store: store.crash("power") }));
+  const state = await world.until(readState(found, found.state(replica)));
+  expect(state?.bytes).toHaveLength(20_000);
 });

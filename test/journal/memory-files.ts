@@ -44,7 +44,11 @@ export class MemoryFiles implements SegmentFiles {
         const [entries, batches] = [block.entries.slice(), block.batches.slice()];
         file.blocks.push({ ...block, id: file.blocks.length + 1, span, sum, entries, batches });
       },
-      part: (part, sum) => void file.parts.push({ ...part, sum }),
+      part(part, sum) {
+        if (new MemoryReader(name, file).part(part.span, part.index, part.part) !== null)
+          throw new Fault("storage_failed", `Cannot write ${name}: the part is there already`);
+        file.parts.push({ ...part, sum });
+      },
       finish: (head) => void (file.head = head),
       abandon: () => this.remove([name]),
     };

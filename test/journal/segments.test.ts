@@ -182,6 +182,17 @@ for (const [form, make] of [
       expect(bench.files()).toEqual([]);
     });
 
+    test("a state that begins anew leaves the whole one that came between its tries", async () => {
+      const bench = await opened();
+      const first = (index: number, n: number) =>
+        partRow(3, { index, number: 0, last: index === 5, bytes: bytes(n) });
+      const flushes = [[first(7, 1)], [first(5, 2)], [first(7, 3)]];
+      await seal(bench, flushes, [{ ...range(orders, 8, 7), states: [5, 7] }]);
+      const read = (index: number) => bench.segments.readPart(orders, { index, part: 0 });
+      expect(await read(5)).toEqual({ bytes: bytes(2), last: true });
+      expect(await read(7)).toEqual({ bytes: bytes(3), last: false });
+    });
+
     test("dead runs free their files, and a log with much data has one of its own", async () => {
       const bench = await opened();
       const large = entriesFrom(1, 9, MB);
@@ -204,7 +215,9 @@ for (const [form, make] of [
           ...rowsOf(3, entriesFrom(first, last, 3_000)),
           ...rowsOf(4, entriesFrom(first, last)),
         ];
-        if (file === 3) rows.push(partRow(3, { index: 7, number: 0, last: true, bytes: bytes(1) }));
+        // Twice, as where a node stopped between a segment and the deletion of its flat file. The later one counts.
+        if (file === 2 || file === 3)
+          rows.push(partRow(3, { index: 7, number: 0, last: true, bytes: bytes(file - 2) }));
         const logs = [{ ...range(orders, first, last), states: [7] }, range(clicks, first, last)];
         await seal(bench, [rows], logs);
         expect(await bench.segments.merge(MB, go)).toBe(file === 15);

@@ -11,6 +11,27 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/given-up-file.test.ts",
   },
   {
+    id: "under durability os a state is deleted for one that is not synced",
+    file: "src/journal/flush.ts",
+    find: " || part?.last === true",
+    replace: "",
+    test: "test/journal/given-up-file.test.ts",
+  },
+  {
+    id: "a state that begins anew takes the whole one along",
+    file: "src/journal/flat-source.ts",
+    find: "range.parts.filter(({ head }) => head.index !== index)",
+    replace: "[]",
+    test: "test/journal/segments.test.ts",
+  },
+  {
+    id: "a merge writes a part twice",
+    file: "src/journal/merge-source.ts",
+    find: "if (taken.has(key)) continue;",
+    replace: "",
+    test: "test/journal/segments.test.ts",
+  },
+  {
     id: "closing waits for room on a full disk",
     file: "src/journal/open-journal.ts",
     find: "this.#writer.stopWaitingForRoom();",
