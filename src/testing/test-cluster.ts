@@ -124,6 +124,8 @@ export class TestCluster extends TestClient implements AsyncDisposable {
   async kill(id: number): Promise<void> {
     const node = this.node(id);
     this.#network.kill(id);
+    // A pause ends with the life that it held up.
+    for (const other of this.nodes) if (other !== node) this.#network.unclog(other.id, id);
     await node.kill();
   }
 

@@ -58,6 +58,15 @@ describe("startCluster()", () => {
     expect(new Set(leaders).size).toBe(3);
   });
 
+  test("a node that is killed while it is paused hears the others after its restart", async () => {
+    await using cluster = await startCluster();
+    cluster.pause(3);
+    await cluster.kill(3);
+    await cluster.restart(3);
+    await cluster.send("t", { value: "heard" });
+    await cluster.node(3).waitFor("t", 1, { consistency: "local", timeoutMs: 20_000 });
+  }, 60_000);
+
   test("tells of no partition without a leader when all were restarted and nobody has used it yet", async () => {
     await using cluster = await startCluster();
     await cluster.createTopic("t", { partitions: 3, replicationFactor: 3 });
