@@ -4,7 +4,7 @@
 // created and removed (cluster/), what the log's own configuration says by now (consensus).
 
 import { initialMembersOf, isGone, placeOf } from "../cluster/initial-members.ts";
-import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { Controller } from "../cluster/controller.ts";
 import type { Quarantine } from "../cluster/quarantine.ts";
 import type { Survivor } from "../cluster/recovery.ts";
 import { regionOf } from "../cluster/regions.ts";
@@ -12,34 +12,36 @@ import { replicasOf } from "../cluster/topic-state.ts";
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { InitialMembers } from "../consensus/replica.ts";
 
+type Metadata = Pick<Controller, "state" | "isDeleted">;
+
 export class Assignments {
   readonly nodeId: number;
-  readonly #cluster: () => ClusterState;
+  readonly #metadata: Metadata;
   readonly #quarantine: Quarantine | null;
   readonly #survivor: Survivor | null;
 
   constructor(
-    cluster: () => ClusterState,
+    metadata: Metadata,
     nodeId: number,
     quarantine: Quarantine | null = null,
     survivor: Survivor | null = null,
   ) {
     this.#survivor = survivor;
     this.#quarantine = quarantine;
-    this.#cluster = cluster;
+    this.#metadata = metadata;
     this.nodeId = nodeId;
   }
 
   /** This node is the whole cluster: whatever there is, it leads. */
   get isAlone(): boolean {
-    return this.#cluster().nodes.size < 2;
+    return this.#metadata.state.nodes.size < 2;
   }
 
   /** Wanted replicas, the preferred leader first; empty for a log that is not there (any more). */
   of(logId: string): readonly ReplicaIdentity[] {
     const place = placeOf(logId);
     if (place === null) return [];
-    return this.#cluster().topicById(place.topicId)?.assignments[place.partition] ?? [];
+    return this.#metadata.state.topicById(place.topicId)?.assignments[place.partition] ?? [];
   }
 
   /** of(), and the learners behind them. */
@@ -47,32 +49,32 @@ export class Assignments {
     const place = placeOf(logId);
     return place === null
       ? []
-      : replicasOf(this.#cluster().topicById(place.topicId), place.partition);
+      : replicasOf(this.#metadata.state.topicById(place.topicId), place.partition);
   }
 
   /** The log is there, or was: asking again later would tell nothing else. */
   knows(logId: string): boolean {
     const place = placeOf(logId);
-    if (place === null || this.#cluster().deleted.has(place.topicId)) return true;
+    if (place === null || this.#metadata.state.deleted.has(place.topicId)) return true;
     return this.of(logId).length > 0;
   }
 
   /** Name of the log's topic; "" where it is not there (any more). */
   topicOf(logId: string): string {
     const place = placeOf(logId);
-    return (place === null ? null : this.#cluster().topicById(place.topicId))?.name ?? "";
+    return (place === null ? null : this.#metadata.state.topicById(place.topicId))?.name ?? "";
   }
 
   /** For a person: "orders-0"; the log's id where the topic is not there (any more). */
   nameOf(logId: string): string {
     const place = placeOf(logId);
-    const topic = place === null ? null : this.#cluster().topicById(place.topicId);
+    const topic = place === null ? null : this.#metadata.state.topicById(place.topicId);
     return place === null || topic === null ? logId : `${topic.name}-${place.partition}`;
   }
 
   /** How the replica on this node is created; null: none belongs here. */
   initialMembersHere(logId: string): InitialMembers | null {
-    const initial = initialMembersOf(this.#cluster(), logId, this.nodeId);
+    const initial = initialMembersOf(this.#metadata.state, logId, this.nodeId);
     return initial && this.#quarantine?.isOutgrown(logId) === true
       ? { ...initial, voters: [] }
       : initial;
@@ -86,17 +88,18 @@ export class Assignments {
   /** A committed record says that this node's replica of that incarnation is out of the log for good, and no recovery is
    *  about to take it back. */
   isGone(logId: string, incarnation: number): boolean {
-    if (!isGone(this.#cluster(), logId, { nodeId: this.nodeId, incarnation })) return false;
+    if (this.#metadata.isDeleted(placeOf(logId)?.topicId ?? "")) return true;
+    if (!isGone(this.#metadata.state, logId, { nodeId: this.nodeId, incarnation })) return false;
     return this.of(logId).length === 0 || this.#survivor?.keeps(logId) !== true;
   }
 
   /** Without its zone; "" when it told none. */
   regionOf(nodeId: number): string {
-    return regionOf(this.#cluster().nodes.get(nodeId)?.region ?? null) ?? "";
+    return regionOf(this.#metadata.state.nodes.get(nodeId)?.region ?? null) ?? "";
   }
 
   /** URL of the node's HTTP door; null when it told none. */
   httpOf(nodeId: number): string | null {
-    return this.#cluster().nodes.get(nodeId)?.http ?? null;
+    return this.#metadata.state.nodes.get(nodeId)?.http ?? null;
   }
 }

@@ -207,7 +207,7 @@ async function openMetadata(
   const isRecovering = () => access?.survivor?.isRecovering === true;
   const guarded = { ...starting, host, controller, isRecovering };
   const quarantine = access && (await Quarantine.open(guarded));
-  const assignments = new Assignments(() => controller.state, nodeId, quarantine, access?.survivor);
+  const assignments = new Assignments(controller, nodeId, quarantine, access?.survivor);
   return { listen, controller, assignments, quarantine };
 }
 
@@ -420,11 +420,10 @@ function openReadModel(
   return new ReadModel({ world, path, state: () => controller.state });
 }
 
-/** A crash between a deletion's commit and the drop of its replicas leaves them behind: named by the controller, and
- *  only those are dropped. A replica that no record names stays, whatever it is. */
+/** Replicas of topics that were deleted just before a crash, or while this node was away. A replica that no record names
+ *  stays, whatever it is. */
 async function dropLeftovers(controller: Controller, logs: PartitionLogs): Promise<void> {
-  const deleted = Array.from(controller.state.deleted.values());
-  for (const { topicId, partitions } of deleted)
-    for (let partition = 0; partition < partitions; partition += 1)
-      await logs.remove(`${topicId}/${partition}`).catch(() => undefined);
+  for (const logId of logs.logIds())
+    if (controller.isDeleted(placeOf(logId)?.topicId ?? ""))
+      await logs.remove(logId).catch(() => undefined);
 }

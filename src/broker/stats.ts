@@ -111,7 +111,7 @@ export class Stats implements StatsVerbs {
   constructor(parts: StatsParts) {
     this.#parts = parts;
     const { world, partitions, calls, controller, nodeId } = parts;
-    this.#assignments = new Assignments(() => controller.state, nodeId);
+    this.#assignments = new Assignments(controller, nodeId);
     this.#history = new WrittenHistory({
       world,
       partitions: () => partitions.all(),

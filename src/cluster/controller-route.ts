@@ -98,11 +98,14 @@ export class ControllerRoute {
     const { world } = this.#access;
     const deadline = world.monotonic() + submitMsMax;
     let pause: number = pauseMs.first;
+    // Of all tries: an earlier one may still commit, whatever the last one hears.
+    let sideEffects: Refusal["sideEffects"] = "none";
     for (;;) {
       const outcome = await this.#try(command, deadline, way);
       if (!outcome.ok) this.#named = Number(outcome.members?.leader ?? 0);
       if (outcome.ok || !mayTryAgain(outcome, command)) return outcome;
-      if (deadline - world.monotonic() <= pause) return this.#inVain(outcome);
+      if (outcome.sideEffects !== "none") sideEffects = outcome.sideEffects;
+      if (deadline - world.monotonic() <= pause) return this.#inVain({ ...outcome, sideEffects });
       await sleep(this.#access.world, pause * (0.5 + world.random() / 2));
       pause = Math.min(pause * 2, pauseMs.max);
     }

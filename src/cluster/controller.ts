@@ -26,6 +26,7 @@ import { changesBetween } from "./changes-between.ts";
 import { decodeState, encodeState } from "./cluster-snapshot.ts";
 import { ClusterState, type Applied, type Change } from "./cluster-state.ts";
 import { decodeCommand, encodeCommand, levelRefusal, type Command } from "./commands.ts";
+import { Conditions } from "./conditions.ts";
 import {
   ControllerRoute,
   type ClusterAccess,
@@ -33,6 +34,7 @@ import {
   type CommandResult,
 } from "./controller-route.ts";
 import { askForPeers } from "./peer-list.ts";
+import { RecentlyApplied } from "./recently-applied.ts";
 import { Successions } from "./successions.ts";
 import { isSame } from "./topic-state.ts";
 
@@ -40,9 +42,6 @@ export { controllerLogId };
 
 /** Commands between two snapshots: a replay of this many takes a few ms. */
 const snapshotEvery = 1_000;
-
-/** Outcomes remembered for submitters on this node whose command was applied here before they heard of its index. */
-const outcomesMax = 1_000;
 
 /** A node of a cluster that starts does not wait longer for a leader: it may be the first of all that come up. */
 const followMsMax = 3_000;
@@ -85,10 +84,9 @@ export class Controller implements StateMachine {
   readonly #roleListeners = new Set<(role: Role) => void>();
   /** Each with who waits for it. */
   readonly #proposer = new Proposer<(outcome: Outcome) => void>();
-  /** Newest last; only with others. */
-  readonly #outcomes = new Map<number, Applied>();
-  /** Called after each apply. */
-  readonly #watchers = new Set<() => void>();
+  #recent = new RecentlyApplied();
+  /** Checked after each apply. */
+  readonly #conditions = new Conditions();
   #appliedIndex = 0;
   #appliedSinceSnapshot = 0;
   #cutting = false;
@@ -213,6 +211,14 @@ export class Controller implements StateMachine {
     return this.#replica;
   }
 
+  /** A committed command has deleted the topic. Not so where metadata that was taken anew merely lacks it. */
+  isDeleted(topicId: string): boolean {
+    if (this.#state.deleted.has(topicId)) return true;
+    // A backup may have brought the id back.
+    const isMissing = this.hasCaughtUp && this.#state.topicById(topicId) === null;
+    return isMissing && this.#recent.deletions.has(topicId);
+  }
+
   /** Hears of every change from now on, until the answer is called. */
   onChange(listener: ChangeListener): () => void {
     this.#listeners.add(listener);
@@ -263,6 +269,14 @@ export class Controller implements StateMachine {
     return (await this.#submitHere(command)).applied;
   }
 
+  /** At the leader: the command is applied to the very state that is here now, or refused with precondition_failed because
+   *  another one is under way. Never rejects. */
+  async submitUnlessBusy(command: Command): Promise<Applied> {
+    if (!this.leads || this.#proposer.open.length > 0)
+      return refuse("precondition_failed", `Cannot submit ${command.kind}: the state may change`);
+    return (await this.#submitHere(command)).applied;
+  }
+
   restore(index: LogIndex): StateSink {
     return whole((snapshot) => this.#restore(index, snapshot));
   }
@@ -270,9 +284,12 @@ export class Controller implements StateMachine {
   #restore(index: LogIndex, snapshot: Uint8Array): void {
     const state = this.#decode(snapshot);
     if (this.#coming !== null) this.#coming = state;
-    else this.#become(state);
+    else {
+      if (index > this.#appliedIndex) this.#recent.noteSkip(this.#state, state);
+      this.#become(state);
+    }
     this.#appliedIndex = index;
-    this.#passed();
+    this.#conditions.check();
   }
 
   apply(entries: readonly LogEntry[]): void {
@@ -287,7 +304,7 @@ export class Controller implements StateMachine {
     const last = entries.at(-1);
     if (last === undefined) return;
     this.#appliedIndex = last.index;
-    this.#passed();
+    this.#conditions.check();
     this.#cutWhenLong(last);
   }
 
@@ -308,7 +325,7 @@ export class Controller implements StateMachine {
   onLost(index: LogIndex, refusal: Refusal): void {
     for (const { meant: settle } of this.#proposer.lost(index))
       settle({ applied: { ...refusal, sideEffects: "unknown" }, index: 0 });
-    this.#passed();
+    this.#conditions.check();
   }
 
   /** At a start: the replica is damaged, or leaders speak to its successor alone. */
@@ -352,7 +369,7 @@ export class Controller implements StateMachine {
   async #beginAnew(incarnation: number): Promise<void> {
     this.#replica = await this.#host.replace(controllerLogId, this, incarnation);
     this.#coming = new ClusterState();
-    this.#outcomes.clear();
+    this.#recent = new RecentlyApplied();
     this.#appliedIndex = 0;
   }
 
@@ -365,7 +382,7 @@ export class Controller implements StateMachine {
     this.#hasCaughtUp = true;
     this.#become(coming);
     this.#followLevel();
-    this.#passed();
+    this.#conditions.check();
     return barrier;
   }
 
@@ -435,7 +452,7 @@ export class Controller implements StateMachine {
       (this.#state.nodes.get(nodeId)?.controllerIncarnation ?? 0) >= incarnation ||
       this.#state.removedNodes.has(nodeId);
     if (replica === "known" && (incarnation === 1 || here())) return;
-    if (await this.#until(here, world, deadline - world.monotonic())) return;
+    if (await this.#conditions.until(here, world, deadline - world.monotonic())) return;
     const why = barrier.ok ? "its metadata does not name this node" : barrier.detail;
     const detail = `Cannot join: nothing was heard of the cluster for ${waitMs} ms (${why})`;
     throw new Fault("request_timed_out", detail);
@@ -448,7 +465,7 @@ export class Controller implements StateMachine {
       this.#misfit !== null ||
       this.replica.damaged ||
       this.#appliedIndex >= this.replica.commitIndex;
-    if (await this.#until(known, world, joinMsMax)) return;
+    if (await this.#conditions.until(known, world, joinMsMax)) return;
     throw new Fault(
       "request_timed_out",
       "Cannot read the cluster's metadata from the disk in time",
@@ -481,30 +498,10 @@ export class Controller implements StateMachine {
     const { told, timeoutMs, access } = of;
     const { index } = told;
     const here = (): boolean => this.#coming === null && this.#appliedIndex >= index;
-    if (await this.#until(here, access.world, timeoutMs)) return this.#outcomes.get(index) ?? told;
+    if (await this.#conditions.until(here, access.world, timeoutMs))
+      return this.#recent.outcomes.get(index) ?? told;
     const detail = "What came of the change is committed, but has not come to this node yet";
     return refuse("request_timed_out", detail, { sideEffects: told.ok ? "unknown" : "none" });
-  }
-
-  /** Whether the condition came true in time. It can change when something is applied. */
-  #until(condition: () => boolean, world: World, timeoutMs: number): Promise<boolean> {
-    if (condition()) return Promise.resolve(true);
-    return new Promise((resolve) => {
-      const over = (came: boolean): void => {
-        timer.cancel();
-        this.#watchers.delete(look);
-        resolve(came);
-      };
-      const look = (): void => {
-        if (condition()) over(true);
-      };
-      const timer = world.setTimer(Math.max(0, timeoutMs), () => over(false));
-      this.#watchers.add(look);
-    });
-  }
-
-  #passed(): void {
-    for (const watcher of this.#watchers) watcher();
   }
 
   #tell(change: Change): void {
@@ -531,10 +528,12 @@ export class Controller implements StateMachine {
     this.#appliedSinceSnapshot += 1;
     if (applied.ok && this.#coming === null) {
       if (applied.change.kind === "level") this.#followLevel();
-      if (applied.first) this.#tell(applied.first);
-      this.#tell(applied.change);
+      for (const change of applied.first ? [applied.first, applied.change] : [applied.change]) {
+        if (change.kind === "topicDeleted") this.#recent.noteDeletion(change.topic.topicId);
+        this.#tell(change);
+      }
     }
-    if (this.#route !== null) this.#remember(entry.index, applied);
+    if (this.#route !== null) this.#recent.noteOutcome(entry.index, applied);
     this.#proposer.applied(entry)?.meant({ applied, index: entry.index });
   }
 
@@ -557,15 +556,6 @@ export class Controller implements StateMachine {
       this.#misfit = fault;
       this.#tell({ kind: "level", level: this.#state.level });
       throw fault;
-    }
-  }
-
-  #remember(index: number, applied: Applied): void {
-    this.#outcomes.set(index, applied);
-    if (this.#outcomes.size <= outcomesMax) return;
-    for (const oldest of this.#outcomes.keys()) {
-      this.#outcomes.delete(oldest);
-      return;
     }
   }
 

@@ -4,10 +4,10 @@
 //   a change of nodes or of a moved partition, a node that came up or fell silent, or the slow tick
 //     --> next command --> submitted, applied --> next ...
 //
-// Promise: one command at a time, each from the state that the one before left; at most unsettledMax partitions move at
-// once; silent where this node does not lead. It plans again from the state alone, so that a new leader goes on where
-// the former one stopped. Left to others: the plans themselves (placement.ts, voters.ts), carrying them out
-// (reconciler.ts).
+// Promise: one command at a time, each from the state that the one before left; only so many partitions move at once
+// (copies-under-way.ts); silent where this node does not lead. It plans again from the state alone, so that a new
+// leader goes on where the former one stopped. Left to others: the plans themselves (placement.ts, voters.ts), carrying
+// them out (reconciler.ts).
 
 import type { Timer, World } from "../world.ts";
 import { Absences } from "./absences.ts";
@@ -22,8 +22,6 @@ import type { ReadSurvey } from "./read-survey.ts";
 import type { Rebalancer } from "./rebalancer.ts";
 import { votersPlan } from "./voters.ts";
 
-/** Partitions that move at once, of the whole cluster. */
-export const unsettledMax = 100;
 /** A voter that is silent so long gives its vote to a node that is up, where there is one to spare. */
 const downMs = 30_000;
 const tickMs = 5_000;
@@ -101,7 +99,10 @@ export class Planner {
     if (command === null) return;
     const { controller } = this.#parts;
     if (command.kind === "assignReplicas") this.#copies.begin(controller.state, command);
-    const outcome = await controller.submit(command);
+    // A topic that is being created may lie on the node that looks empty.
+    const outcome = await (command.kind === "removeNode"
+      ? controller.submitUnlessBusy(command)
+      : controller.submit(command));
     if (outcome.ok) this.#again = true;
   }
 
@@ -124,7 +125,7 @@ export class Planner {
       demand: reads?.demand,
       room: this.#copies.room(state, silent),
     };
-    const [moves] = reassignments(state, unsettledMax - state.unsettled, view);
+    const [moves] = reassignments(state, this.#copies.movesLeft(state, silent), view);
     if (moves !== undefined) return { kind: "assignReplicas", ...moves };
     const nodeId = this.#emptied(state);
     return nodeId === null ? null : { kind: "removeNode", nodeId };

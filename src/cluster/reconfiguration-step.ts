@@ -8,9 +8,9 @@
 //
 // Promise: pure. Voters change only to the wanted ones, in one step (but for a leader that has nobody to hand over to:
 // it stays for one step more, and not in the controller's log, where two or four voters would come about); a voter is
-// added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay have
-// them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's joint
-// consensus has that. Left to others: doing it (reconciler.ts).
+// added only when it has all records that the leader had a moment ago, and leaves only when most of those that stay are
+// heard and have them; a step that was done is followed by another or by none: it ends. Safety does not depend on it: Raft's
+// joint consensus has that. Left to others: doing it (reconciler.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import type { MemberProgress, Members, MembersTarget } from "../consensus/replica.ts";
@@ -59,13 +59,14 @@ export function nextStep(given: ReconfigurationView): ReconfigurationStep {
   return step.kind === "change" ? (keepCopies(step.target.voters, view) ?? step) : step;
 }
 
-/** A voter leaves when a majority of the next `voters` has what is committed. Before that it may hold the only other copy of
- *  a record, even if it is damaged elsewhere, and the log would stand still until the others have caught up. */
+/** A voter leaves when a majority of the next `voters` is heard and has what is committed. Before that it may hold the only
+ *  other copy of a record, even if it is damaged elsewhere, and the log would stand still until the others have caught up. */
 function keepCopies(voters: Replicas, view: ReconfigurationView): ReconfigurationStep | null {
   if (view.members.voters.every((replica) => includes(voters, replica))) return null;
-  const behind = voters.filter(
-    (replica) => (progressOf(view.progress, replica)?.matchIndex ?? 0) < view.floor,
-  );
+  const behind = voters.filter((replica) => {
+    const progress = progressOf(view.progress, replica);
+    return progress?.active !== true || progress.matchIndex < view.floor;
+  });
   if (behind.length * 2 < voters.length) return null;
   const active = behind.some((replica) => progressOf(view.progress, replica)?.active === true);
   return { kind: "wait", behind, active };

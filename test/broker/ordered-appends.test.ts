@@ -47,7 +47,7 @@ class Bench {
       { kind: "createTopic", name: "t", topicId, assignments: [assignment], configs: {} },
       0,
     );
-    const assignments = new Assignments(() => state, 1);
+    const assignments = new Assignments({ state, isDeleted: () => false }, 1);
     const { world, shutdown } = this;
     const calls: Calls = { call: (request) => this.#call(request), serve: () => undefined };
     const peers = new PeerCalls(calls, new AbortController().signal);

@@ -42,7 +42,7 @@ function damagedFollower(boundsHere = bounds): {
       return Promise.resolve({ head: { ...head, lengths: [bytes.length] }, body: bytes });
     },
   };
-  const assignments = new Assignments(() => new ClusterState(), 1);
+  const assignments = new Assignments({ state: new ClusterState(), isDeleted: () => false }, 1);
   const peers = new PeerCalls(calls, new AbortController().signal);
   const parts = { world, nodeId: 1, shutdown: new Shutdown(), assignments, peers };
   const none = { budget: { bytes: 0 }, host: () => null, peek: () => null };

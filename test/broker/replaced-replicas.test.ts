@@ -168,3 +168,23 @@ test.each([0, 15, 30, 45, 60])(
     expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
   },
 );
+
+test("a node that was away while its replica moved on and the topic was deleted drops it", async () => {
+  const cluster = await BrokerCluster.of(4);
+  const { broker } = cluster.node(1);
+  const { state } = broker.controller;
+  must(await cluster.until(broker.topics.create({ name: "t", replicas: [[1, 2, 4]] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  const node = cluster.node(4);
+  await cluster.eventually("its replica", () => incarnations(node).length === 2);
+  node.crash();
+  await cluster.until(broker.cluster.reassign([{ topic: "t", partition: 0, nodes: [1, 2, 3] }]));
+  await cluster.eventually("the end of the move", () => state.unsettled === 0);
+  const topicIds = [state.topic("t")!.topicId];
+  must(await cluster.until(broker.topics.delete("t")));
+  // As the other holders do at their next round of retention.
+  for (const nodeId of [1, 2, 3])
+    must(await cluster.until(broker.controller.submit({ kind: "forgetTopics", topicIds, nodeId })));
+  await cluster.until(node.start());
+  await cluster.eventually("only the metadata", () => incarnations(node).length === 1);
+});

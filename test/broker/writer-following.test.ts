@@ -53,7 +53,7 @@ async function movesOf(
     controller,
     host: { tripBetween: (a: number, b: number) => (a === b ? 0 : 80) },
     partitions: { all: () => partitions },
-    assignments: new Assignments(() => state, 1),
+    assignments: new Assignments({ state, isDeleted: () => false }, 1),
     settings: { secondVoter },
   } as unknown as WriterFollowingParts);
   for (let minute = 0; minute < 240; minute += 1) {

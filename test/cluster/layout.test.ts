@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import type { ClusterState } from "../../src/cluster/cluster-state.ts";
-import { CopiesUnderWay, copiesPerNodeMax } from "../../src/cluster/copies-under-way.ts";
+import { CopiesUnderWay, copiesPerNodeMax, movesMax } from "../../src/cluster/copies-under-way.ts";
 import { idsOf, Layout } from "../../src/cluster/layout.ts";
 import { rulesFault, labelWarnings, topicFault } from "../../src/cluster/placement-faults.ts";
 import { place, reassignments } from "../../src/cluster/placement.ts";
@@ -146,6 +146,18 @@ test("a node fills a few replicas at a time, not counting those that cannot go o
   do_(state, { kind: "assignReplicas", ...moves });
   expect(plan()).toEqual([]);
   expect(copies.room(state, new Set([1]))(2)).toBe(copiesPerNodeMax);
+});
+
+test("moves that cannot end do not keep the planner from ending them, or from beginning others", async () => {
+  const state = withTopic(at("a"), { partitions: movesMax });
+  join(state, 2, "a");
+  do_(state, { kind: "assignReplicas", ...reassignments(state, movesMax)[0] });
+  const world = new VirtualWorld(1);
+  const copies = new CopiesUnderWay(world);
+  expect(copies.movesLeft(state, new Set([2]))).toBe(movesMax);
+  expect(copies.movesLeft(state, new Set())).toBe(0);
+  await world.run(10 * 60_000);
+  expect(copies.movesLeft(state, new Set())).toBe(movesMax);
 });
 
 test("from anywhere the voters are right after one move, and the readers after another", () => {

@@ -95,6 +95,15 @@ test("without a majority a command is refused in time, in words", async () => {
   expect(joining).toMatchObject({ ok: false, members: { votersReachable: 1, voters: 3 } });
 });
 
+test("a command whose first try may still commit is not refused as one that did nothing", async () => {
+  const cluster = await MemoryCluster.of(3);
+  await cluster.members("1 2 3");
+  const leader = cluster.leading("controller")!;
+  for (const node of cluster.living) if (node !== leader) node.crash();
+  const refused = await cluster.world.until(leader.controller.submit(create("a", 1)));
+  expect(refused).toMatchObject({ ok: false, sideEffects: "unknown" });
+});
+
 test("a topic for which nobody chose a factor is raised as nodes join; its words are everywhere", async () => {
   const cluster = await MemoryCluster.of(1);
   const raised = `${await cluster.topic("raised")}/0`;

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Change } from "../../src/cluster/cluster-state.ts";
+import { movesMax } from "../../src/cluster/copies-under-way.ts";
 import { preferLeader } from "../../src/cluster/leaderships.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 import { id } from "./states.ts";
@@ -209,4 +210,46 @@ test("two of three copies of the metadata that are replaced at once go one after
   await cluster.eventually("their successors", () => others.every(isNew), 60_000);
   await cluster.members("1 2 3");
   await cluster.topic("a");
+});
+
+const on = (...nodeIds: number[]) => nodeIds.map((nodeId) => ({ nodeId, incarnation: 1 }));
+const topicA = { kind: "createTopic", name: "a", topicId: id(1), configs: {} } as const;
+
+test("a node that died while a hundred partitions were moving to it is taken out of them", async () => {
+  const cluster = await MemoryCluster.of(4);
+  const assignments = Array.from({ length: movesMax }, () => on(1, 2, 3));
+  await cluster.submit(cluster.any, { ...topicA, assignments });
+  cluster.node(4).crash();
+  const move = { nodes: [1, 2, 4], expected: [1, 2, 3] };
+  const changes = assignments.map((_, partition) => ({ partition, ...move }));
+  await cluster.submit(cluster.any, { kind: "assignReplicas", topicId: id(1), changes });
+  await cluster.submit(cluster.any, { kind: "drainNode", nodeId: 4 });
+  const isBegun = () => cluster.any.state.load(4).replicas < movesMax;
+  await cluster.eventually("a move that is turned around", isBegun, 10_000);
+});
+
+test("removing a node while another one is down stops no partition", async () => {
+  const cluster = await MemoryCluster.of(3);
+  const group = `${await cluster.topic("a")}/0`;
+  await cluster.say(group, "one");
+  await cluster.world.run(20_000);
+  cluster.node(2).crash();
+  await cluster.world.run(5_000);
+  await cluster.submit(cluster.any, { kind: "drainNode", nodeId: 3 });
+  await cluster.world.run(10_000);
+  await cluster.say(group, "two");
+  await cluster.submit(cluster.any, { kind: "drainNode", nodeId: 2 });
+  await cluster.eventually("both removed", () => cluster.any.state.nodes.size === 1);
+  expect(cluster.heard(cluster.node(1), group)).toEqual(["one", "two"]);
+});
+
+test("a topic that is created on a node while that is removed moves away first", async () => {
+  const cluster = await MemoryCluster.of(4);
+  const leader = cluster.leading("controller")!;
+  void leader.controller.submit({ kind: "drainNode", nodeId: 4 });
+  await cluster.world.run(1);
+  await cluster.submit(leader, { ...topicA, assignments: [on(4)], explicitFactor: true });
+  await cluster.eventually("its removal", () => leader.state.removedNodes.has(4));
+  await cluster.say(`${id(1)}/0`, "one");
+  expect(leader.state.load(4).replicas).toBe(0);
 });

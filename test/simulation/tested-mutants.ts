@@ -290,6 +290,27 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/cluster/reconfiguration-step.test.ts",
   },
   {
+    id: "a voter leaves while those that stay are down",
+    file: "src/cluster/reconfiguration-step.ts",
+    find: "progress?.active !== true || progress.matchIndex",
+    replace: "progress === null || progress.matchIndex",
+    test: "test/cluster/memory-moves.test.ts",
+  },
+  {
+    id: "moves to a dead node take all places",
+    file: "src/cluster/planner.ts",
+    find: "this.#copies.movesLeft(state, silent)",
+    replace: "100 - state.unsettled",
+    test: "test/cluster/memory-moves.test.ts",
+  },
+  {
+    id: "a node is removed under a topic that is being created",
+    file: "src/cluster/controller.ts",
+    find: " || this.#proposer.open.length > 0",
+    replace: "",
+    test: "test/cluster/memory-moves.test.ts",
+  },
+  {
     id: "two replicas of three are replaced at once",
     file: "src/cluster/reconfiguration-step.ts",
     find: "  const staying = othersLeave ? following : following.slice(1);",
