@@ -13,6 +13,7 @@ import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { PartitionReport } from "../partition/report.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
+import type { Sessions } from "./sessions.ts";
 import { reportsAwake, type Topic, type Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 
@@ -41,6 +42,7 @@ export interface ReassignmentParts {
   readonly controller: Controller;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
+  readonly sessions: Sessions;
   readonly reaches: (nodeId: number) => boolean;
 }
 
@@ -66,7 +68,10 @@ export class Reassignments {
 
   /** In the order asked for; each settles when the metadata says so, and the replicas move behind it. */
   async reassign(wanted: readonly WantedReplicas[]): Promise<readonly Done[]> {
-    const { controller, topics } = this.#parts;
+    const { controller, topics, sessions } = this.#parts;
+    // Old metadata would say that the replicas lie as wanted already.
+    const caughtUp = await sessions.catchUp();
+    if (!caughtUp.ok) return wanted.map(() => caughtUp);
     const moves = wanted.some(({ nodes }) => nodes === null) ? await this.underWay() : [];
     const outcomes = new Map<WantedReplicas, Done>();
     const changes = new Map<

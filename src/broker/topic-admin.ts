@@ -2,7 +2,8 @@
 //
 // Promise: what is refused changed nothing; what is answered is committed and, for a deletion, its bytes are dead.
 // Several writers to one unknown topic create it once. The check before the command gives good messages; the state
-// checks again, because two wishes may race. Left to others: the state (cluster-state.ts), the replicas (topics.ts).
+// checks again, because two wishes may race. That a name is taken, or unknown, is said from current metadata only.
+// Left to others: the state (cluster-state.ts), the replicas (topics.ts).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Assignment, ByMirror, NewCopy } from "../cluster/commands.ts";
@@ -68,6 +69,11 @@ export class TopicAdmin {
     wish: NewTopic,
     { validateOnly = false }: CheckOnly = {},
   ): Promise<TopicDescription | Refusal> {
+    const { controller, sessions } = this.#parts;
+    if (controller.state.nameTaken(wish.name) !== null) {
+      const caughtUp = await sessions.catchUp();
+      if (!caughtUp.ok) return caughtUp;
+    }
     if (validateOnly) return this.#preview(wish);
     const created = await this.#create(wish);
     return "ok" in created ? created : this.#parts.topics.describe(created);
@@ -81,12 +87,13 @@ export class TopicAdmin {
 
   async delete(name: string): Promise<Refusal | { readonly ok: true }> {
     const { topics, settings } = this.#parts;
-    const topic = topics.byName(name);
+    const topic = topics.byName(name) ?? (await this.#lookFor(name));
     // Not unknownTopic(): nobody who deletes a topic wants to hear how to create it.
     if (topic === null) {
       const detail = `Cannot delete topic ${JSON.stringify(name.slice(0, 300))}: there is none`;
       return refuse("unknown_topic_or_partition", detail);
     }
+    if ("ok" in topic) return topic;
     if (isInternalTopic(name)) return ownShape(name);
     if (!settings.deleteTopics)
       return refuse("policy_violation", `Cannot delete ${name}: delete.topic.enable is false`);
@@ -106,8 +113,8 @@ export class TopicAdmin {
     changes: Readonly<Record<string, string | null>>,
     { validateOnly = false, ...by }: CheckOnly & ByMirror = {},
   ): Promise<TopicDescription | Refusal> {
-    const topic = this.#parts.topics.byName(name);
-    if (topic === null) return unknownTopic(name);
+    const topic = this.#parts.topics.byName(name) ?? (await this.#lookFor(name));
+    if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
     const checked = checkChanges(name, changes);
     if (!checked.ok) return checked;
     const { topicId, configs } = topic.state;
@@ -138,8 +145,8 @@ export class TopicAdmin {
       ...by
     }: CheckOnly & ByMirror & { readonly replicas?: ReplicaPlaces } = {},
   ): Promise<TopicDescription | Refusal> {
-    const topic = this.#parts.topics.byName(name);
-    if (topic === null) return unknownTopic(name);
+    const topic = this.#parts.topics.byName(name) ?? (await this.#lookFor(name));
+    if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
     const first = topic.partitions;
     if (isInternalTopic(name)) return ownShape(name);
     const refusal = partitionsFault(name, total) ?? this.#checkStorage();
@@ -179,7 +186,10 @@ export class TopicAdmin {
     const underWay = this.#creating.get(name);
     if (underWay !== undefined)
       return underWay.then((view) => ("ok" in view ? view : { ...view, created: false }));
-    if (!this.#parts.settings.autoCreateTopics || isInternalTopic(name)) return this.#lookFor(name);
+    if (!this.#parts.settings.autoCreateTopics || isInternalTopic(name))
+      return this.#lookFor(name).then((found) =>
+        found === null || "ok" in found ? (found ?? unknownTopic(name)) : found.view,
+      );
     const creating = this.#createForWrite(name).finally(() => this.#creating.delete(name));
     this.#creating.set(name, creating);
     return creating;
@@ -205,11 +215,11 @@ export class TopicAdmin {
     return this.#parts.topics.byName(name) ?? unknownTopic(name);
   }
 
-  /** It may have been made through another node a moment ago. */
-  async #lookFor(name: string): Promise<TopicView | Refusal> {
+  /** It may have been made through another node a moment ago. null: there is none. */
+  async #lookFor(name: string): Promise<Topic | null | Refusal> {
     const { sessions, topics } = this.#parts;
     const caughtUp = await sessions.catchUp();
-    return caughtUp.ok ? (topics.byName(name)?.view ?? unknownTopic(name)) : caughtUp;
+    return caughtUp.ok ? topics.byName(name) : caughtUp;
   }
 
   /** Another creation may be faster, and a deletion faster still. */

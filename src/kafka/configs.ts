@@ -102,10 +102,11 @@ function changedList(before: string, value: string, adds: boolean): string {
   return (adds ? [...items, ...named.filter((item) => !items.includes(item))] : kept).join(",");
 }
 
-/** Changes a topic's configs, or with `validateOnly` says whether that could be done. */
+/** Changes a topic's configs, or with `validateOnly` says whether that could be done. `changesFrom` is given the topic as it
+ *  is now, also at a node that lags. */
 export async function alterTopicConfigs(
   resource: { readonly resourceType: number; readonly resourceName: string },
-  changes: Changes,
+  changesFrom: (topic: TopicDescription | Refusal) => { readonly changes: Changes } | Outcome,
   { validateOnly, call }: { readonly validateOnly: boolean; readonly call: Call },
 ): Promise<Outcome> {
   const { resourceType: type, resourceName: name } = resource;
@@ -120,7 +121,13 @@ export async function alterTopicConfigs(
   }
   if (!call.may("alter_configs", { type: "topic", name }))
     return { errorCode: errorCodes.topicAuthorizationFailed };
-  const changed = await call.services.broker.topics.alterConfigs(name, changes, { validateOnly });
+  const { cluster, topics } = call.services.broker;
+  const caughtUp = await cluster.catchUp();
+  if (!caughtUp.ok)
+    return { errorCode: controllerErrorCode(caughtUp), errorMessage: caughtUp.detail };
+  const wanted = changesFrom(topics.describe(name));
+  if ("errorCode" in wanted) return wanted;
+  const changed = await topics.alterConfigs(name, wanted.changes, { validateOnly });
   if (!("ok" in changed)) return { errorCode: 0 };
   return { errorCode: controllerErrorCode(changed), errorMessage: changed.detail };
 }

@@ -395,3 +395,34 @@ test("a change whose answer was lost with its leader is not refused as if nothin
   cluster.node(1).crash();
   expect(await cluster.until(setting)).toMatchObject({ ok: false, sideEffects: "unknown" });
 }, 30_000);
+
+test("a node that lags does not answer a change from the metadata that it has", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [current, lagging] = [cluster.broker(1), cluster.broker(3)];
+  const moveTo = (broker: typeof current, nodes: number[]) =>
+    broker.cluster.reassign([{ topic: "moved", partition: 0, nodes }]);
+  for (const name of ["gone", "moved"])
+    await cluster.until(lagging.topics.create({ name, replicas: [[1]] }));
+  cluster.network.clog(1, 3);
+  await cluster.until(current.topics.delete("gone"));
+  for (const name of ["a", "b", "c"])
+    await cluster.until(current.topics.create({ name, replicas: [[1]] }));
+  await cluster.until(moveTo(current, [2]));
+  expect(lagging.topics.names()).toEqual(["gone", "moved"]);
+  const changes = Promise.all([
+    lagging.topics.create({ name: "gone" }),
+    lagging.topics.delete("a"),
+    lagging.topics.alterConfigs("b", { "retention.ms": "5000" }),
+    lagging.topics.addPartitions("c", 2),
+    moveTo(lagging, [1]),
+  ]);
+  cluster.network.unclog(1, 3);
+  expect(await cluster.until(changes)).toMatchObject([
+    { name: "gone" },
+    { ok: true },
+    { name: "b" },
+    { partitions: 2 },
+    [{ ok: true }],
+  ]);
+  expect(current.controller.state.topic("moved")?.assignments).toMatchObject([[{ nodeId: 1 }]]);
+}, 30_000);

@@ -41,10 +41,11 @@ export const deleteAcls = api({
     }),
   },
   handle: async ({ filters }, call) => {
-    const refusal = refuseAclRequest("alter", call);
+    // Old metadata would match nothing, which reads as success.
+    const ready = refuseAclRequest("alter", call) ?? (await call.services.broker.cluster.catchUp());
     const filterResults = [];
     for (const one of filters) {
-      const filter = refusal ?? filterOf(one);
+      const filter = ready.ok ? filterOf(one) : ready;
       if ("ok" in filter) filterResults.push({ ...errorFields(filter), matchingAcls: [] });
       else filterResults.push({ errorCode: 0, matchingAcls: await remove(filter, call) });
     }

@@ -1,5 +1,7 @@
 // Replaces all configs of a topic: the older way, in which what is not named goes back to its default.
 
+import type { TopicDescription } from "../../broker/broker.ts";
+import type { Refusal } from "../../errors.ts";
 import { alterTopicConfigs } from "../configs.ts";
 import { api } from "../api.ts";
 import { shortList } from "../request-lists.ts";
@@ -31,16 +33,19 @@ export const alterConfigs = api({
     responses: await call.budget.each(
       resources,
       async ({ resourceType, resourceName, configs }) => {
-        const before = call.services.broker.topics.describe(resourceName);
-        const own = "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
-        const changes = {
-          ...Object.fromEntries(own.map(({ name }) => [name, null])),
-          ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
+        const replacing = (before: TopicDescription | Refusal) => {
+          const own =
+            "ok" in before ? [] : before.configs.filter(({ source }) => source === "topic");
+          const changes = {
+            ...Object.fromEntries(own.map(({ name }) => [name, null])),
+            ...Object.fromEntries(configs.map(({ name, value }) => [name, value])),
+          };
+          return { changes };
         };
         const resource = { resourceType, resourceName };
         return {
           ...resource,
-          ...(await alterTopicConfigs(resource, changes, { validateOnly, call })),
+          ...(await alterTopicConfigs(resource, replacing, { validateOnly, call })),
         };
       },
       ({ configs }) => configs.length,

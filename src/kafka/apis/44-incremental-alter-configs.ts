@@ -40,12 +40,11 @@ export const incrementalAlterConfigs = api({
           const outcome = await alterGroupConfigs(resourceName, configs, { validateOnly, call });
           return { ...resource, ...outcome };
         }
-        const changes = changesOf(configs, call.services.broker.topics.describe(resourceName));
-        if ("errorCode" in changes) return { ...resource, ...changes };
-        return {
-          ...resource,
-          ...(await alterTopicConfigs(resource, changes.changes, { validateOnly, call })),
-        };
+        const outcome = await alterTopicConfigs(resource, (topic) => changesOf(configs, topic), {
+          validateOnly,
+          call,
+        });
+        return { ...resource, ...outcome };
       },
       ({ configs }) => configs.length,
     ),

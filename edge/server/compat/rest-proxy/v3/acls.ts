@@ -112,6 +112,7 @@ async function createAcls({ http }: RestCall) {
 async function deleteAcls({ http, query }: RestCall) {
   for (const name of enumerated) required(query.get(name) || undefined, name);
   const made = new Resources(http);
+  granted(await http.services.broker.cluster.catchUp());
   const acls = findAcls(securityOf(http), filterOf(query));
   granted(await removeAcls(securityOf(http), http.caller, acls));
   return http.json(200, { data: acls.map((acl) => aclJson(made, acl)) });
