@@ -84,6 +84,8 @@ export async function askMembers(
 ): Promise<JoinAnswer & { readonly ok: true }> {
   return await withPatience(joining, async () => {
     const faults: Fault[] = [];
+    // These say least: the address of the member that this node replaces is among them.
+    const unreached: Fault[] = [];
     for (const place of places) {
       try {
         const answer = (await ask(place)) as JoinAnswer;
@@ -92,10 +94,10 @@ export async function askMembers(
         if (answer.members?.["final"] === true) break;
       } catch (fault) {
         if (!(fault instanceof Fault)) throw fault;
-        faults.push(fault);
+        (fault.code === "node_unreachable" ? unreached : faults).push(fault);
       }
     }
-    throw faults.find(({ retryable }) => !retryable) ?? faults[0];
+    throw faults.find(({ retryable }) => !retryable) ?? faults.at(0) ?? unreached[0];
   });
 }
 

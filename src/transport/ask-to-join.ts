@@ -11,13 +11,17 @@ import { PeerAuth, type PeerAuthOptions } from "./peer-auth.ts";
 import { answeredFault, type PeerClient, type WireTarget } from "./peer-client.ts";
 import { sha256 } from "./sha256.ts";
 
+/** The answer may take so many times as long as the handshake. For a node that has lost its disk the member first replaces each
+ *  of its replicas, and a question that is repeated begins that anew. */
+const answerTimes = 12;
+
 export interface JoinQuestion extends PeerAuthOptions {
   readonly world: World;
   /** A peer port of any member. */
   readonly address: { readonly host: string; readonly port: number };
   /** Plain data for msgpackr. */
   readonly request: unknown;
-  /** Default 10,000. */
+  /** Of the handshake; default 10,000. */
   readonly timeoutMs?: number;
 }
 
@@ -51,13 +55,17 @@ async function ask(
   const auth = new PeerAuth(credentials, () => world.now());
   const nobody = { levels: null, clusterId: "", from: 0, to: 0, bootId: "" } as const;
   const who = { purpose: "join", ...nobody } as const;
-  let isLate = false;
-  const timer = world.setTimer(timeoutMs, () => {
-    isLate = true;
-    wire.close();
-  });
+  let missedMs: number | undefined;
+  const closeAfter = (ms: number) =>
+    world.setTimer(ms, () => {
+      missedMs = ms;
+      wire.close();
+    });
+  let timer = closeAfter(timeoutMs);
   try {
     const handshake = await shakeHands(wire, who, { world, auth, target });
+    timer.cancel();
+    timer = closeAfter(answerTimes * timeoutMs);
     const body = encodeHead(request);
     const headers = handshake.headersFor(`join ${sha256(body)}`);
     const answer = await wire.ask("/peer/v1/join", headers, body);
@@ -65,8 +73,8 @@ async function ask(
     if (answer.status !== 200 || !read.ok) throw answeredFault(target, answer);
     return read.value;
   } catch (thrown) {
-    if (!isLate) throw thrown;
-    const detail = `Asked to join in vain: an answer is wanted within ${timeoutMs} ms`;
+    if (missedMs === undefined) throw thrown;
+    const detail = `Asked to join in vain: an answer is wanted within ${missedMs} ms`;
     throw new Fault("request_timed_out", detail, { cause: thrown, sideEffects: "unknown" });
   } finally {
     timer.cancel();

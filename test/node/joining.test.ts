@@ -165,6 +165,15 @@ describe("askMembers()", () => {
     expect(world.monotonic()).toBeLessThan(1_000);
   });
 
+  test("tells what a member said rather than that another one is gone", async () => {
+    const { joining, world } = setting(nobody);
+    const outcome = askMembers(joining, places, async ({ host }) => {
+      if (host === "a") throw new Fault("node_unreachable", "Gone");
+      return refuse("not_leader_or_follower", "No leader");
+    });
+    expect(await settle(world, outcome)).toMatchObject({ code: "not_leader_or_follower" });
+  });
+
   test("waits for a majority, but not for ever", async () => {
     const { joining, world } = setting(nobody);
     const outcome = askMembers(joining, places, async () => {

@@ -27,6 +27,7 @@ import type { PeerClient } from "../../src/transport/peer-client.ts";
 import type { Lane } from "../../src/transport/transport.ts";
 import { systemWorld } from "../../src/world.ts";
 import { until } from "../world/real-time.ts";
+import { StillWorld } from "../world/virtual-world.ts";
 import { newer, newest, older } from "../levels/programs.ts";
 import { chainedTls, tlsOf } from "./certificates.ts";
 import { addressed, connected, introduce, pattern } from "./conformance.ts";
@@ -432,6 +433,14 @@ describe("a node that asks to join", () => {
     expect(await asked(b.transport.address)).toBe("not_found");
     await b.transport.close();
     expect(await asked({ host: "127.0.0.1", port: 1 })).toBe("node_unreachable");
+  });
+
+  test("waits for a member that has many replicas to replace", async () => {
+    const still = new StillWorld();
+    const onJoin = () => still.run(60_000).then(() => "welcome");
+    const { address } = (await node(1, { onJoin })).transport;
+    const slow = { ...world, setTimer: still.setTimer.bind(still) };
+    expect(await askToJoin({ world: slow, address, request: {} })).toBe("welcome");
   });
 
   test("does not wait for ever", async () => {
