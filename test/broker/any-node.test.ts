@@ -424,5 +424,6 @@ test("a node that lags does not answer a change from the metadata that it has", 
     { partitions: 2 },
     [{ ok: true }],
   ]);
-  expect(current.controller.state.topic("moved")?.assignments).toMatchObject([[{ nodeId: 1 }]]);
+  const { assignments } = cluster.node(3).broker.controller.state.topic("moved")!;
+  expect(assignments).toMatchObject([[{ nodeId: 1 }]]);
 }, 30_000);
