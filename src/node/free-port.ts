@@ -5,11 +5,16 @@ import { createServer, type AddressInfo } from "node:net";
 import { kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
 import { mayMove } from "./known-kafka-port.ts";
 
-/** The port at which Kafka's clients will be served: the one asked for, any for 0, or the first free one from there on. */
-export async function nextFreePort(kafka: KafkaOptions): Promise<number> {
+/** The port at which Kafka's clients will be served: the one asked for, any for 0, or the first free one from there on
+ *  that is not among `others`. */
+export async function nextFreePort(
+  kafka: KafkaOptions,
+  others: readonly number[],
+): Promise<number> {
   const { host, port: first } = kafka.listen;
   if (first !== 0 && !kafka.isMovable) return first;
   for (let port = first; port < first + kafkaPortsTried; port += 1) {
+    if (others.includes(port)) continue;
     const free = await freePort(host, port).catch(() => null);
     if (free !== null) return free;
     // The start fails when it comes to bind it.

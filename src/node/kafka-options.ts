@@ -14,6 +14,8 @@ export interface KafkaOptions {
   /** Clients know the node by this port: it moves on from whoever has it, but never from another Kafka. Left out: false.
    *  */
   readonly isKnown?: boolean;
+  /** The cluster has been told this port, so no other is bound. Left out: false. */
+  readonly isTold?: boolean;
 }
 
 /** How many ports are tried, the first one among them. */

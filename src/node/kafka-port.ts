@@ -65,14 +65,20 @@ export async function openKafkaPort(
       const isFirst = port === listen.port;
       const isOver = port >= listen.port + kafkaPortsTried || (isFirst && !(await mayMove(kafka)));
       if (!isTaken || isOver) throw unbound(fault, kafka);
+      if (kafka.isTold === true) throw unbound(fault, kafka, { isOvertaken: true });
       if (isFirst) await tellTaken(listen, log);
     }
   }
 }
 
-function unbound(cause: unknown, { listen, isKnown = false }: KafkaOptions): Fault {
+/** `isOvertaken`: the port was free when the cluster was told of it, and a new start may choose another. */
+function unbound(
+  cause: unknown,
+  { listen, isKnown = false }: KafkaOptions,
+  { isOvertaken = false } = {},
+): Fault {
   const detail = `Cannot listen for Kafka's clients on ${listen.host}:${listen.port}`;
-  const members = { port: "kafka", listen, isKnown };
+  const members = { port: "kafka", listen, isKnown, isOvertaken };
   return new Fault("unknown_server_error", detail, { cause, members });
 }
 

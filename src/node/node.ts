@@ -64,7 +64,7 @@ import {
 import { writeMetadataCopy } from "./metadata-copy.ts";
 import { handOver } from "./handover.ts";
 import type { JobOptions } from "./jobs.ts";
-import { advertisedKafka, type KafkaOptions } from "./kafka-options.ts";
+import { advertisedKafka, kafkaPortsTried, type KafkaOptions } from "./kafka-options.ts";
 import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
@@ -178,8 +178,18 @@ export async function startNode(
 ): Promise<RunningNode | FolderHeld> {
   const { kafka = null, storage } = given;
   const known = kafka === null || !("dir" in storage) ? kafka : withKnownPort(storage.dir, kafka);
-  const options = await withPort({ ...given, kafka: known });
-  return await startOnce(options, lost);
+  // Members that start together on one machine find the same Kafka port free, and only one of them gets it.
+  const missed: number[] = [];
+  for (;;) {
+    const options = await withPort({ ...given, kafka: known }, missed);
+    try {
+      return await startOnce(options, missed.length === 0 ? lost : null);
+    } catch (fault) {
+      const isOvertaken = fault instanceof Fault && fault.members["isOvertaken"] === true;
+      if (!isOvertaken || missed.length === kafkaPortsTried) throw fault;
+      missed.push(options.kafka!.listen.port);
+    }
+  }
 }
 
 async function startOnce(
@@ -295,7 +305,7 @@ function isRenewable(
 }
 
 /** A member tells the others its URL before its door is open. */
-async function withPort(options: NodeOptions): Promise<NodeOptions> {
+async function withPort(options: NodeOptions, missed: readonly number[]): Promise<NodeOptions> {
   const { peer = null, http } = options;
   if (peer === null) return options;
   const kafka = options.kafka ?? null;
@@ -303,12 +313,15 @@ async function withPort(options: NodeOptions): Promise<NodeOptions> {
   const { freePort, nextFreePort } = await import("./free-port.ts");
   const port = http.port === 0 ? await freePort(http.host) : http.port;
   if (kafka === null) return { ...options, http: { ...http, port } };
-  const listen = { ...kafka.listen, port: await nextFreePort(kafka) };
+  const listen = {
+    ...kafka.listen,
+    port: await nextFreePort(kafka, [...missed, port, peer.listen.port]),
+  };
   if (kafka.isMovable && listen.port !== kafka.listen.port) {
     const { tellTaken } = await import("./kafka-port.ts");
     await tellTaken(kafka.listen, options.log ?? silentLog);
   }
-  return { ...options, http: { ...http, port }, kafka: { ...kafka, listen } };
+  return { ...options, http: { ...http, port }, kafka: { ...kafka, listen, isTold: true } };
 }
 
 async function networkOf(

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { serve } from "../../edge/serve.ts";
 import { kafkaPortTaken } from "../../src/cli/kafka-options.ts";
 import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import { sparePort } from "../world/spare-port.ts";
@@ -59,3 +60,29 @@ test("a node keeps the Kafka port that it found at its first start", async () =>
   expect(await portOfStart(dir, usual)).toBe(usual);
   rmSync(dir, { recursive: true });
 });
+
+test("a member whose Kafka port is taken during its start tells the cluster the one that it has", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "rivulet-port-"));
+  const [host, usual] = ["127.0.0.1", await sparePort()];
+  const other = createServer((socket) => socket.destroy());
+  const listen = { host, port: await sparePort(), loopback: true };
+  const unset = { advertisePeer: null, advertiseHttp: null, region: null, secret: null, tls: null };
+  const node = await startNode({
+    ...inMemory(),
+    storage: { dir },
+    peer: { listen, join: [], ...unset },
+    kafka: { listen: { host, port: usual }, advertise: null, isMovable: true },
+    // The HTTP port is bound after the Kafka port was chosen, and before that is bound.
+    async serve(options) {
+      if (!other.listening) await new Promise<void>((done) => other.listen(usual, host, done));
+      return await serve(options);
+    },
+  });
+  if ("heldBy" in node) throw new Error("The folder is held");
+  const told = node.broker.cluster.nodes().map(({ kafka }) => kafka);
+  await node.stop({ graceMs: 0 });
+  other.close();
+  rmSync(dir, { recursive: true });
+  expect(node.kafka).not.toBe(`${host}:${usual}`);
+  expect(told).toEqual([node.kafka]);
+}, 30_000);
