@@ -205,10 +205,16 @@ export class ClusterView {
     const leads = new Map<number, number>();
     for (const topic of topics)
       for (let partition = 0; partition < topic.partitions; partition += 1) {
-        const leader = this.#parts.logs.leaderOf(topic.logId(partition));
+        const leader = this.#reachedLeader(topic.logId(partition));
         if (leader !== null) leads.set(leader, (leads.get(leader) ?? 0) + 1);
       }
     return leads;
+  }
+
+  /** A node without a replica remembers the last leader until it hears of another, which it never does if none is elected. */
+  #reachedLeader(logId: string): number | null {
+    const leader = this.#parts.logs.leaderOf(logId);
+    return leader !== null && this.reaches(leader) ? leader : null;
   }
 
   #partition({ topic, partition }: Place, reports: PartitionReports): PartitionStatus {
@@ -216,7 +222,7 @@ export class ClusterView {
     const report = reports.get(logId);
     const bounds = report?.bounds ?? topic.bounds(partition);
     const status: LogStatus = {
-      leader: report?.leader ?? this.#parts.logs.leaderOf(logId),
+      leader: report?.leader ?? this.#reachedLeader(logId),
       term: report?.term ?? bounds.leaderEpoch,
       joint: report?.joint ?? false,
       members: report?.members ?? [],

@@ -56,6 +56,18 @@ describe("three nodes", () => {
     expect(holders).toEqual([2, 2, 2]);
   });
 
+  test("do not tell that a partition is led by a node that has died with its only replica", async () => {
+    const cluster = await clusterWith({ replicationFactor: 1 });
+    for (const nodeId of all) must(await cluster.until(cluster.append(nodeId, "t", ["a"])));
+    const dead = cluster.leaderOf("t")!;
+    dead.crash();
+    const { cluster: view } = cluster.living[0].broker;
+    await cluster.eventually("its silence", () => !view.reaches(dead.nodeId));
+    const { partitions, nodes } = must(await cluster.until(view.status()));
+    expect(partitions.map(({ leader }) => leader)).toEqual([null]);
+    expect(nodes.map(({ leads }) => leads)).toEqual([0, 0, 0]);
+  });
+
   test("go on without the leader: nothing acknowledged is lost, nothing is written twice", async () => {
     const cluster = await clusterWith();
     const leader = cluster.leaderOf("t")!;

@@ -90,8 +90,9 @@ export class AgreedClock {
     return this.#fault;
   }
 
-  /** How far the own clock is ahead of the agreed time, ms. */
+  /** How far the own clock is ahead of the agreed time, ms. 0 while a start has only its newest entry to compare with. */
   get aheadMs(): number {
+    if (this.#peers.size === 0 && this.#world.monotonic() < this.#greetedAt) return 0;
     return Math.round(this.#offset() - this.#agreed);
   }
 

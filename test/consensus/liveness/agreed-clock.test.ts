@@ -48,7 +48,10 @@ test("a member that boots with a wrong clock goes on from its newest entry until
   const [alone, member] = [start(), start()];
   awake += 500;
   expect([alone.now(), member.now()]).toEqual([birth + 500, birth + 500]);
+  // Every clock is ahead of the newest entry: that is nothing to show in a status.
+  expect(alone.aheadMs).toBe(0);
   for (const peer of [2, 3]) member.hear(peer, birth + 1_000);
+  expect(member.aheadMs).toBeGreaterThan(39 * day);
   expect(member.now()).toBe(birth + 1_000);
   awake += 10_000;
   expect([alone.now(), member.now()]).toEqual([world.now(), birth + 11_000]);
