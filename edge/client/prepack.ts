@@ -1,19 +1,16 @@
 // Makes what `rivulet/client`, `rivulet/streams` and `rivulet/test` are in the package that npm packs: dist/client.js,
 // dist/streams, and declarations of all exports.
 //
-// Promise: a checkout needs none of it: there Bun takes the sources, by the condition "bun" in package.json.
+// Promise: Bun needs none of it: it takes the sources, by the condition "bun" in package.json.
 // Why: Node and Deno run no TypeScript that lies in node_modules, and a strict compiler would check all of ours.
 
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { bundle, extras, writeTypes } from "./pack.ts";
+import { extras, writeTypes } from "./pack.ts";
 
 const dist = join(import.meta.dirname, "../../dist");
 rmSync(dist, { recursive: true, force: true });
-mkdirSync(dist);
-writeFileSync(join(dist, "client.js"), await bundle("readable"));
-for (const name of extras)
-  writeFileSync(join(dist, `client-${name}.js`), await bundle("readable", name));
+await import("./prepare.ts");
 // In pieces, so that SQLite and the registry's codecs are loaded only by who runs an app, or uses them.
 await Bun.build({
   entrypoints: [join(dist, "../src/streams/index.ts")],
