@@ -34,7 +34,7 @@ export const optionTable = {
     kind: "text",
     default: "./rivulet-data",
     unit: "DIR",
-    why: "The folder that holds everything the node keeps; made when it is not there",
+    why: "The folder that holds everything the node keeps; start makes it",
   },
   http: {
     flag: "http",
@@ -399,7 +399,7 @@ export const optionTable = {
     env: null,
     kind: "text",
     default: null,
-    unit: "",
+    unit: "ID",
     why: "Confirms which cluster is meant, instead of typing it",
   },
   plan: {

@@ -71,7 +71,11 @@ export function parseRecords(
   }: { readonly messageBytesMax: number; readonly step: Step; readonly form?: Form },
 ): RecordsInput | Promise<RecordsInput> {
   const parser = new RecordsParser(text, messageBytesMax, form);
-  const turn = (): RecordsInput | null => orRefusal(() => parser.body(), notTheBody);
+  const turn = (): RecordsInput | null =>
+    orRefusal(
+      () => parser.body(),
+      (fault) => notTheBody(fault, form === "commit" ? "" : `. ${ownJson}`),
+    );
   return turn() ?? restInSteps(turn, step);
 }
 
@@ -104,8 +108,8 @@ function orRefusal<T>(parse: () => T, refusalOf: (fault: JsonFault) => Refusal):
   }
 }
 
-function notTheBody({ message }: JsonFault): Refusal {
-  return invalidRecords(`The body is not the JSON that is wanted: ${message}`, [
+function notTheBody({ message }: JsonFault, advice: string): Refusal {
+  return invalidRecords(`The body is not the JSON that is wanted: ${message}${advice}`, [
     { code: "invalid_request", detail: message },
   ]);
 }

@@ -448,7 +448,7 @@ function factorFault(
     return null;
   const unit = `${machines === nodes.length ? "node" : "machine"}${machines === 1 ? "" : "s"}`;
   const within = rules.only === null ? "" : " within placement.only";
-  const detail = `Cannot create topic ${name}: the replication factor must be 1 to ${machines} (the cluster has ${machines} ${unit}${within}), got ${factor}`;
+  const detail = `Cannot create topic ${name}: the replication factor must be ${machines === 1 ? 1 : `1 to ${machines}`} (the cluster has ${machines} ${unit}${within}), got ${factor}`;
   return refuse("invalid_replication_factor", detail, { members: { nodes: machines } });
 }
 

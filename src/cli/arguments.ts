@@ -149,6 +149,7 @@ const kafkaFlags = new Map([
   ["max-messages", "max"],
   ["to-earliest", "to earliest"],
   ["to-latest", "to latest"],
+  ["config", "set"],
   ["add-config", "set"],
   ["delete-config", "reset"],
   ["token", "token-file"],
@@ -159,9 +160,12 @@ const kafkaFlags = new Map([
 function unknownFlag(command: Command, flag: string): Parsed {
   const shown = flag.startsWith("-") ? flag : `--${flag}`;
   const flags = command.options.map((name) => optionTable[name].flag);
-  const nearest = kafkaFlags.get(flag) ?? nearestName(flag, flags);
+  const ours = kafkaFlags.get(flag) ?? "";
+  const isTaken = flags.includes(ours.split(" ")[0]);
+  const nearest = isTaken ? ours : nearestName(flag, flags);
   const elsewhere = Object.values<Option>(optionTable).some((option) => option.flag === flag);
-  if (elsewhere) return wrong(`"rivulet ${command.name}" does not take ${shown}`, command.name);
+  if (elsewhere && !isTaken)
+    return wrong(`"rivulet ${command.name}" does not take ${shown}`, command.name);
   const hint = nearest === null ? "" : `. Did you mean --${nearest}?`;
   return wrong(`There is no option ${shown}${hint}`, command.name);
 }

@@ -2,7 +2,7 @@
 
 import type { Invocation } from "./commands.ts";
 import { Client, segment } from "./client.ts";
-import { Failure } from "./failure.ts";
+import { Failure, WrongUsage } from "./failure.ts";
 import { tableLines, timeText, waitingText } from "./format.ts";
 
 /** The members of answers that these commands print; there may be more. */
@@ -121,7 +121,7 @@ function partitionRows(partitions: readonly GroupPartition[]): readonly (readonl
 export async function resetGroup({ options, positionals, terminal }: Invocation): Promise<number> {
   const [name] = positionals;
   const { ofTopic: topic, to, partition, dryRun } = options;
-  if (topic === null || to === null) throw new Failure("Give --topic TOPIC and --to WHERE");
+  if (topic === null || to === null) throw new WrongUsage("Give --topic TOPIC and --to WHERE");
   const partitions = partition === null ? {} : { partitions: [partition] };
   const { json } = await new Client(options).ask(`/v1/groups/${segment(name)}/offsets`, {
     method: "PATCH",

@@ -42,7 +42,7 @@ export async function kafkaPortTaken(
       : "";
   return new Failure(
     `Port ${port} of ${host} is taken by ${owner}${why}.\n` +
-      `Another port for Kafka's clients: rivulet start --kafka ${host}:${port < 65_535 ? port + 1 : 0}`,
+      `Another port for Kafka's clients: the same command with --kafka ${host}:${port < 65_535 ? port + 1 : 0}`,
     { cause: fault },
   );
 }

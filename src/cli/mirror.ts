@@ -108,6 +108,9 @@ async function tellSwitched(call: Invocation, status: Status, count: number): Pr
   const left = status.topics.filter(({ state }) => state !== "owned").map(({ topic }) => topic);
   const lines = [
     `Took over ${plural(count, "topic")}. ${status.from[0]} mirrors this cluster now.`,
+    ...(count === 0
+      ? [`A switch runs at the new owner. To hand topics back: --url ${status.from[0]}`]
+      : []),
     ...(left.length > 0 ? [`Not taken over, and read-only here: ${left.join(", ")}`] : []),
   ];
   await tell(call, status, lines.join("\n"));

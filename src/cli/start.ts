@@ -207,8 +207,8 @@ async function startOrExplain(
     return node;
   } catch (fault) {
     throw (
-      (await peerPortTaken(peer, fault)) ??
       (await kafkaPortTaken(kafka, fault)) ??
+      (await peerPortTaken(peer, fault)) ??
       (await portTaken(address, fault)) ??
       fault
     );
@@ -228,7 +228,7 @@ async function tierOf({ options, terminal }: Invocation, log: Log) {
   };
 }
 
-/** The peer port is bound before the other one, and its fault says so by its cause. */
+/** The peer port's fault has the runtime's error as its cause. So has the Kafka port's: ask for that one first. */
 async function peerPortTaken(peer: PeerOptions | null, fault: unknown): Promise<Failure | null> {
   const cause = fault instanceof Fault ? fault.cause : null;
   const code = cause instanceof Error && "code" in cause ? cause.code : null;
@@ -267,8 +267,8 @@ async function portTaken(address: Address, fault: unknown): Promise<Failure | nu
   const next = port < 65_535 ? port + 1 : 0;
   return new Failure(
     `Port ${port} of ${host} is taken by ${owner}.\n` +
-      `Another port: rivulet start --http ${host}:${next}\n` +
-      `Any free one: rivulet start --http ${host}:0`,
+      `Another port: the same command with --http ${host}:${next}\n` +
+      `Any free one: the same command with --http ${host}:0`,
     { cause: fault },
   );
 }
@@ -350,11 +350,12 @@ function clusterLines(
   { broker, url, tls }: RunningNode,
   { listen }: PeerOptions,
 ): readonly string[] {
-  const { nodeId, clusterId } = broker.status();
+  const { nodeId, clusterId, reason } = broker.status();
   return [
     `  Node        ${nodeId} of cluster ${clusterId}`,
     `  Peers       ${listen.host}:${listen.port}`,
     ...(tls?.authority ? [] : [`  Add a node  rivulet cluster add --url ${url}`]),
+    ...(reason === null ? [] : [`  NOT SERVING ${reason}`]),
   ];
 }
 

@@ -219,7 +219,7 @@ export class MemberService {
   #soleHolder(nodeId: number): Refusal | null {
     const named = this.#soleNames(nodeId);
     if (named === null) return null;
-    const detail = `Cannot remove node ${nodeId}: it is down, and nobody else has ${named}. Start it again, or force its removal: their records are lost then`;
+    const detail = `Cannot remove node ${nodeId}: it is down, and nobody else has ${named}. Start it again, or force its removal (--force, or ?force=true): their records are lost then`;
     return refuse("policy_violation", detail, { members: { nodeId } });
   }
 

@@ -34,7 +34,8 @@ const twoRegions =
 /** Why no placement on today's nodes keeps the rules; null: one does. `factor` null: nobody chose one. */
 export function rulesFault(layout: Layout, factor: number | null): string | null {
   const { rules, regions } = layout;
-  if (layout.machines === 0) return `no node is within placement.only=${rules.only?.join(",")}`;
+  if (layout.machines === 0)
+    return `no node is within placement.only=${rules.only?.join(",")}; rivulet cluster status shows the regions`;
   const readers = typeof rules.readers === "string" ? [] : rules.readers;
   for (const [name, named] of Object.entries({ leader: rules.leader, readers })) {
     const absent = named.find((region) => !regions.has(region));

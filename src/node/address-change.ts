@@ -49,12 +49,19 @@ export interface Telling {
 /** Tells one peer after the other where this node is. Never rejects. */
 export async function announceAddress(telling: Telling): Promise<void> {
   const { world, log, network, news, key, peers, isOver } = telling;
+  let isSaid = false;
   for (let turn = 0; peers.length > 0; turn += 1) {
     await sleep(world, pauseMs);
     if (isOver()) return;
     const { nodeId, host, port } = peers[turn % peers.length];
     const answer = await network.join({ host, port }, news, key).catch((fault: unknown) => fault);
-    const taken = (answer as { readonly ok?: unknown } | null)?.ok === true;
+    const { ok, code, detail, message } = (answer ?? {}) as Partial<Record<string, unknown>>;
+    const taken = ok === true;
+    // Removed or replaced: nothing else tells the person who started it why it is not let in.
+    if (code === "policy_violation" && !isSaid) {
+      isSaid = true;
+      log.write("warn", "This node is not let in", { peer: nodeId, why: detail ?? message });
+    }
     const level = taken ? "info" : "debug";
     log.write(level, "Told a peer where this node is", { peer: nodeId, taken });
   }

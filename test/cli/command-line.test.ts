@@ -24,6 +24,7 @@ describe("a wrong command line ends with 2 and names the nearest word:", () => {
     ["start --json=maybe", "--json must be true or false"],
     ["--data x start", "The command comes first"],
     ["consume t --from-beginning", "Did you mean --from earliest?"],
+    ["topics create t --config retention.ms=1", "Did you mean --set?"],
     ["consume t -x", "There is no option -x"],
   ] as const)
     test(line, async () => {

@@ -176,7 +176,7 @@ export const ruleCases: readonly RuleCase[] = [
       ["ReplicaBehind", "2", "Node 2 runs, but is 90 seconds behind the leaders"],
       ["CertificateEnding", "n1", "A certificate of n1 ends within a week"],
       ["ClockWrong", "n1", "The clock of n1 is off by more than a minute"],
-      ["MaintenanceForgotten", "3", "Node 3 has been drained for hours"],
+      ["MaintenanceForgotten", "3", "Node 3 is still drained"],
     ],
   },
 ];

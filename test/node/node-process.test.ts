@@ -80,7 +80,7 @@ describe("rivulet start", () => {
     const { code, err } = await run("start", "--data", other, "--http", `127.0.0.1:${port}`);
     expect(code).toBe(1);
     expect(err).toContain("is taken by another Rivulet node");
-    expect(err).toContain(`rivulet start --http 127.0.0.1:${port + 1}`);
+    expect(err).toContain(`the same command with --http 127.0.0.1:${port + 1}`);
     await using second = await startNodeProcess({ data: other });
     expect(second.url).not.toBe(node.url);
   }, 20_000);

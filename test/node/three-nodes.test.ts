@@ -291,6 +291,9 @@ describe.concurrent("what must not join does not", () => {
     const taken = await start("taken", "--peer", first.peer);
     expect(taken.err).toContain("Peer port");
     expect(taken.code).toBe(1);
+    const kafkaTaken = await start("kafka-taken", ...peer, "--kafka", first.peer);
+    expect(kafkaTaken.err).toContain("Another port for Kafka's clients");
+    rmSync(cluster.folder("kafka-taken"), { recursive: true, force: true });
     rmSync(cluster.folder("taken"), { recursive: true, force: true });
     expect(readFileSync(join(first.data, "identity.json"), "utf8")).toContain('"formatVersion":2');
   }, 90_000);

@@ -65,7 +65,11 @@ export class CutOff {
     if (lost.length === 0 || 2 * lost.length < voters.length) return null;
     const sinceMs = Math.round(Math.min(...lost.map((region) => this.#lost.get(region)!)));
     const names = [...new Set(lost.map(String))].sort().join(" and ");
-    const detail = `Region ${map.own} has been cut off from ${names} for ${Math.round(sinceMs / 1_000)} s and reaches no majority. Ask in another region; Rivulet-Consistency: local reads what is here`;
+    // Silence does not tell a cut from a death, nor whether the other side goes on.
+    const detail =
+      `Region ${map.own} has not reached ${names} for ${Math.round(sinceMs / 1_000)} s, and too few replicas are left for a majority. ` +
+      "If the line is cut, ask in another region; if nodes are down (rivulet cluster status), start them. " +
+      "Rivulet-Consistency: local reads what is here";
     return refuse("region_cut_off", detail, {
       retryAfterMs: 1_000,
       members: { region: map.own, sinceMs },

@@ -314,7 +314,7 @@ export const rules: readonly Rule[] = [
     ...isSet("rivulet_peer_maintenance"),
     by: "node",
     forSeconds: 4 * hours,
-    summary: "Node {node} has been drained for hours",
+    summary: "Node {node} is still drained",
     meaning: "It leads nothing, and nobody is woken when it is down.",
     steps: [
       "If the work on it is done: `rivulet cluster undrain NODE`.",
