@@ -108,13 +108,7 @@ export class LogStarts {
       if (!this.#cutting && this.#waiters.length > 0) this.#answer({ ok: true });
       return;
     }
-    this.#cutting = true;
-    this.#cutOnce()
-      .then(
-        () => this.#answer({ ok: true }),
-        (error: unknown) => this.#answer(refusalOf(error)),
-      )
-      .finally(() => (this.#cutting = false));
+    void this.#cut();
   }
 
   /** The replica lost its tail or ended: the outcome of pending requests is not known. */
@@ -129,11 +123,20 @@ export class LogStarts {
     return logStart.index < this.#current.index || logStart.offset < this.#current.offset;
   }
 
-  async #cutOnce(): Promise<void> {
-    while (this.#behind()) {
-      const start = this.#current;
-      await this.#save();
-      await this.#journal.trim(this.#replica, start);
+  /** Nothing is awaited between the last look and the answer: a start that was applied there would be told, and not cut. */
+  async #cut(): Promise<void> {
+    this.#cutting = true;
+    try {
+      while (this.#behind()) {
+        const start = this.#current;
+        await this.#save();
+        await this.#journal.trim(this.#replica, start);
+      }
+      this.#answer({ ok: true });
+    } catch (thrown) {
+      this.#answer(refusalOf(thrown));
+    } finally {
+      this.#cutting = false;
     }
   }
 

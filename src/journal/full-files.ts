@@ -86,7 +86,8 @@ export class FullFiles {
     for (let indexes = rowsIn(log, file); indexes.length > 0; indexes = rowsIn(log, file)) {
       const { entries, damage } = await reading.rows(log, file.number, indexes);
       const rows = entries.map((entry): LogRow => ({ log: log.replica, row: movedRow(entry) }));
-      if (damage !== null) this.#lose(log, damage);
+      // A newer term may have put a whole entry in its place meanwhile.
+      if (damage !== null && log.liesIn(damage.firstIndex, file.number)) this.#lose(log, damage);
       await writer.note(rows);
     }
   }

@@ -284,6 +284,10 @@ class OpenJournal implements Journal {
     this.#compactor.died(log);
   }
 
+  sync(): Promise<void> {
+    return this.#writer.sync();
+  }
+
   read(request: ReadRequest): ReadResult | Promise<ReadResult> {
     return this.#reading.read(this.#log(request.replica), request);
   }

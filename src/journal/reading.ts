@@ -102,7 +102,7 @@ export class Reading {
     const { indexes, nextIndex } = wantedRows(log, index, request);
     const { entries, damage } = await this.rows(log, file, indexes);
     // The file was sealed and deleted meanwhile: the entry lies elsewhere now.
-    const gone = damage !== null && !liesIn(log, damage.firstIndex, file);
+    const gone = damage !== null && !log.liesIn(damage.firstIndex, file);
     return gone
       ? { entries, damage: null, nextIndex: damage.firstIndex }
       : { entries, damage, nextIndex };
@@ -288,9 +288,6 @@ function rangeAt(log: ReplicaLog, index: number): DamagedRange {
 }
 
 const placeAt = (log: ReplicaLog, index: number): Place => ({ index, offset: log.offsetAt(index) });
-
-const liesIn = ({ rows }: ReplicaLog, index: number, file: number): boolean =>
-  index >= rows.first && index < rows.end && rows.file(index) === file;
 
 function isBeyond(log: ReplicaLog, { from, endIndex }: { from: From; endIndex: number }): boolean {
   if ("offset" in from) return from.offset >= log.nextOffset;

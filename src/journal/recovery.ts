@@ -15,7 +15,7 @@ import { followCheckpoint } from "./checkpoint.ts";
 import { rowKinds } from "./control-rows.ts";
 import type { Disk, FoundFile } from "./disk.ts";
 import { frameFlags, isOtherFormat, type LogRow, type RowHead } from "./frame.ts";
-import { readLater, type FileReading } from "./frame-reader.ts";
+import { FrameReader, readLater, type FileReading } from "./frame-reader.ts";
 import { LogTable, nowhere } from "./log-table.ts";
 import { damagedEntry, noEntry } from "./replica-log.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
@@ -52,13 +52,18 @@ interface FlatFile extends FoundFile {
   readonly number: number;
 }
 
+interface PlacedFrame {
+  readonly frame: Frame;
+  readonly file: FlatFile;
+}
+
 class Recovery {
   readonly #disk: Disk;
   readonly #now: number;
   readonly #table = new LogTable();
   readonly #notes: string[] = [];
   /** Of the newest file: read, and not followed yet. */
-  #last: { readonly frame: Frame; readonly file: FlatFile } | null = null;
+  #last: PlacedFrame | null = null;
   #relaxed = false;
   /** The folder of segments is there, which is made after the first frame. */
   #wasUsed = false;
@@ -78,7 +83,7 @@ class Recovery {
     const nextFrame = newest === undefined ? null : await this.#followNewest(newest);
     if (spare === undefined || newest === undefined || nextFrame === null)
       return await this.#withoutNewest(files, spare);
-    const last = this.#last;
+    const last = this.#last && (await this.#checked(this.#last));
     // Rows that do not continue the checkpoint before them would be a bug at the next start.
     const again = last !== null && last.frame.damaged.length === 0 && !this.#table.gapped;
     const rows = again ? await this.#rowsAgain(last) : [];
@@ -191,7 +196,7 @@ class Recovery {
     return end;
   }
 
-  #follow({ frame, file }: { readonly frame: Frame; readonly file: FlatFile }): void {
+  #follow({ frame, file }: PlacedFrame): void {
     this.#followCheckpoint(frame);
     const lost = new Map(frame.damaged.map(({ head, detail }) => [head, detail]));
     for (const head of frame.heads) {
@@ -219,8 +224,14 @@ class Recovery {
       if (head.kind === rowKinds.checkpoint) followCheckpoint(this.#table, head);
   }
 
+  /** A scan passes over the batches of a frame that a torn one follows. Written again, a damaged one would get a sum that holds. */
+  async #checked({ frame, file }: PlacedFrame): Promise<PlacedFrame> {
+    const damaged = await this.#read(file.name, new FrameReader(file.bytes).damagedRows(frame));
+    return { frame: { ...frame, damaged }, file };
+  }
+
   /** The last frame's rows with their batches; its checkpoint, if it has one, is followed. */
-  async #rowsAgain({ frame, file }: { frame: Frame; file: FlatFile }): Promise<LogRow[]> {
+  async #rowsAgain({ frame, file }: PlacedFrame): Promise<LogRow[]> {
     this.#followCheckpoint(frame);
     const from = frame.position + frame.headsBytes;
     const bytes = await this.#disk.read(file.name, from, frame.bodyBytes);

@@ -329,6 +329,12 @@ export class ReplicaLog implements ReplicaState {
     this.generation++;
   }
 
+  /** Whether the log has an entry at `index`, and in the flat file of that number. */
+  liesIn(index: number, file: number): boolean {
+    const { rows } = this;
+    return index >= rows.first && index < rows.end && rows.file(index) === file;
+  }
+
   /** Where the entry at `index` begins, or would begin: one that segments do not have. */
   offsetAt(index: number): Offset {
     const { rows, nextOffset } = this;

@@ -140,6 +140,15 @@ export class Writer {
     return this.#trimmed.size === 0 ? Promise.resolve() : this.note([]);
   }
 
+  /** Resolves when all that was answered is on the platter. */
+  sync(): Promise<void> {
+    return this.#isRelaxed ? this.note([hardStateRow([])]) : Promise.resolve();
+  }
+
+  get #isRelaxed(): boolean {
+    return this.#parts.settings.durability === "os";
+  }
+
   /** Writes rows of the journal itself with the next flush; their batches are borrowed until it settles. They pass when
    *  entries must wait for the compactor, which relies on them. */
   note(rows: readonly LogRow[]): Promise<void> {
@@ -162,11 +171,11 @@ export class Writer {
   async close(): Promise<void> {
     try {
       while (this.#fault === null && this.#hasWrites()) await this.note([]);
+      if (this.#fault === null) await this.sync();
       const committed = liveOf(this.#committed);
-      if (this.#fault === null && committed.length > 0)
+      // Only a flush behind the synced one tells a start that nothing before is torn: else damage would pass for the end.
+      if (this.#fault === null && (committed.length > 0 || this.#isRelaxed))
         await this.note([hardStateRow(committed.map((log) => [log, log.hardState]))]);
-      if (this.#fault === null && this.#parts.settings.durability === "os")
-        await this.#parts.wal.sync(this.#parts.wal.active);
     } catch (error) {
       // The next start finds what a crash would have left.
       if (!(error instanceof Fault)) throw error;

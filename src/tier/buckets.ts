@@ -6,6 +6,7 @@
 
 import { crc32c } from "../bytes/crc32c.ts";
 import { Fault } from "../errors.ts";
+import type { Journal } from "../journal/journal.ts";
 import type { World } from "../world.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
 import { Claim, tokenBytes } from "./claim.ts";
@@ -20,6 +21,7 @@ const pagesMax = 10_000;
 
 export interface BucketsParts {
   readonly world: World;
+  readonly journal: Pick<Journal, "sync">;
   readonly stores: ReadonlyMap<string, ObjectStore>;
   readonly clusterId: () => string;
   readonly nodeId: number;
@@ -155,6 +157,8 @@ export class Buckets {
     for await (const key of this.#keys({ region, prefix })) {
       const object = parseKey(key);
       if (object === null || !isDead(object)) continue;
+      // A power cut must not bring back a manifest that names it.
+      await this.#parts.journal.sync();
       await this.#request({ action: "delete", region, key }, (store, signal) =>
         store.delete(key, signal),
       );

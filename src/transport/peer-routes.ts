@@ -277,7 +277,7 @@ export class PeerRoutes {
     if (session.opened.has(lane))
       return refuse("peer_authentication_failed", `Cannot open lane ${lane} twice in one session`);
     this.#told.delete(session.hello.from);
-    this.#believe(session.hello);
+    this.#believe(session);
     this.#endFormer(session.hello.from, lane);
     const inbound = this.#inboundLane(session, lane);
     session.opened.set(lane, { inbound, batches });
@@ -345,10 +345,12 @@ export class PeerRoutes {
   }
 
   /** A process that proved to be a node: the one before it is over. */
-  #believe({ from, bootId }: HelloRequest): void {
+  #believe(session: Session): void {
+    const { from, bootId } = session.hello;
     const former = this.#processes.get(from);
     if (former === bootId) return;
     this.#processes.set(from, bootId);
+    this.#forgetOvertaken(session, former);
     if (former !== undefined) {
       const replaced = this.#replaced.get(from) ?? new Set();
       replaced.add(former);
@@ -357,6 +359,18 @@ export class PeerRoutes {
       this.endFrom(from, refuse("replaced_process", `A newer process runs as node ${from}`));
     }
     this.#options.onProcess(from, bootId);
+  }
+
+  /** Earlier hellos of processes of that node that never got to a lane. One that came late would pass for the newer process,
+   *  and the living one would stay out for good. */
+  #forgetOvertaken(newer: Session, former: string | undefined): void {
+    const { from, bootId } = newer.hello;
+    for (const [id, session] of this.#sessions) {
+      if (session === newer) return;
+      const { hello } = session;
+      if (hello.from === from && hello.bootId !== bootId && hello.bootId !== former)
+        this.#sessions.delete(id);
+    }
   }
 
   /** Room for one more session: the oldest that led to nothing goes. */

@@ -186,6 +186,8 @@ export class ArrayJournal implements Journal {
 
   async noteLoss(): Promise<void> {}
 
+  async sync(): Promise<void> {}
+
   async drop(replica: LocalReplicaId): Promise<void> {
     this.#logs.delete(replica);
   }

@@ -4,7 +4,8 @@ import { expect, test } from "bun:test";
 import { encodeConfiguration, soleVoter } from "../../src/consensus/configuration.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { LogStarts } from "../../src/consensus/log-starts.ts";
-import { logIndex, offset, term } from "../../src/quantities.ts";
+import type { Journal } from "../../src/journal/journal.ts";
+import { localReplicaId, logIndex, offset, term } from "../../src/quantities.ts";
 import { ArrayJournal } from "./array-journal.ts";
 import { TestCluster } from "./cluster.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -56,4 +57,24 @@ test("an entry that was once taken for a change of members may be deleted", asyn
   expect(await cluster.world.until(replica.advanceLogStart(start))).toEqual({ ok: true });
   await again();
   expect(cluster.on(1).machine.said).toEqual(words);
+});
+
+test("a start that is applied while a cut ends is cut too before it is told", async () => {
+  for (let turns = 0; turns < 12; turns++) {
+    const world = new VirtualWorld(1);
+    const stored = { logStart: startAt(1, 0) };
+    const trim = (_: unknown, start: typeof stored.logStart) =>
+      Promise.resolve(void (stored.logStart = start));
+    const journal = { state: () => stored, trim } as unknown as Journal;
+    const starts = new LogStarts(journal, localReplicaId(1), {
+      save: () => Promise.resolve(),
+      committed: () => logIndex(9),
+    });
+    starts.applied(startAt(2, 10), logIndex(5));
+    starts.applyLogStart();
+    for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+    starts.applied(startAt(3, 20), logIndex(6));
+    expect(await world.until(starts.settled())).toEqual({ ok: true });
+    expect(stored.logStart).toEqual(startAt(3, 20));
+  }
 });

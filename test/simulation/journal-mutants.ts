@@ -11,6 +11,27 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/given-up-file.test.ts",
   },
   {
+    id: "an entry that replaced a damaged one is lost with it",
+    file: "src/journal/full-files.ts",
+    find: " && log.liesIn(damage.firstIndex, file.number)",
+    replace: "",
+    test: "test/journal/damage-alone.test.ts",
+  },
+  {
+    id: "under durability os damage after a clean stop passes for a torn end",
+    file: "src/journal/writer.ts",
+    find: " || this.#isRelaxed",
+    replace: "",
+    test: "test/journal/damage-alone.test.ts",
+  },
+  {
+    id: "a damaged batch is written again with a new sum",
+    file: "src/journal/recovery.ts",
+    find: " && (await this.#checked(this.#last))",
+    replace: "",
+    test: "test/journal/damage-alone.test.ts",
+  },
+  {
     id: "under durability os a state is deleted for one that is not synced",
     file: "src/journal/flush.ts",
     find: " || part?.last === true",
@@ -232,7 +253,7 @@ export const journalMutants: readonly Mutant[] = [
   {
     id: "the last frame is not written anew",
     file: "src/journal/recovery.ts",
-    find: "    const last = this.#last;\n",
+    find: "    const last = this.#last && (await this.#checked(this.#last));\n",
     replace: `    if (this.#last !== null) this.#follow(this.#last);
     return { table: this.#table, rows: [], files: await this.#locate(files), lastFrame: nextFrame - 1, nextFrame,
       nextFile: spare.number, spareReady: true, unsynced: this.#relaxed, notes: this.#notes };

@@ -113,6 +113,20 @@ test("deletion and retention free the bucket", () => {
   expect([site.offset("earliest"), site.keys]).toEqual([60, 0]);
 });
 
+test("durability os: a power cut brings back no manifest whose objects were deleted", () => {
+  using site = new TieredSite(1, 1);
+  site.fill(8);
+  site.untilEvicted();
+  const { configure } = site;
+  site.configure = (options) => ({ ...configure(options), durability: "os" });
+  site.restartAll();
+  site.run(3_000);
+  site.await(site.deleteBefore(site.broker, 16));
+  site.until("the objects are deleted", () => site.keys === 0);
+  site.restartAll();
+  expect(site.offset("earliest")).toBe(16);
+});
+
 test("old records on the disk do not take younger tiered ones along; retention by size does", () => {
   using site = new TieredSite(1, 1, { "retention.ms": "3600000" });
   site.await(site.write(site.broker, Math.floor(site.broker.controller.replica.clock())));

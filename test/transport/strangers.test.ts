@@ -21,6 +21,7 @@ import {
   createHttp2Transport,
   type Http2TransportOptions,
 } from "../../src/transport/http2-transport.ts";
+import { Http2Wire } from "../../src/transport/http2-wire.ts";
 import { PeerAuth } from "../../src/transport/peer-auth.ts";
 import { peerBindRefusal } from "../../src/transport/peer-security.ts";
 import type { PeerClient } from "../../src/transport/peer-client.ts";
@@ -163,6 +164,29 @@ describe("a node does not talk to", () => {
     b.transport.setPeers([addressed(a)]);
     await until(() => logged(b).includes("policy_violation"), "the refusal");
     expect(b.lines[0].fields["detail"]).toBe("Node 2 was removed");
+  });
+
+  test("a process whose lane arrives after that of its successor", async () => {
+    const a = await node(1);
+    const target = { ...a.transport.address, tls: null };
+    const wire = new Http2Wire(target, queueMicrotask);
+    const auth = new PeerAuth({}, Date.now);
+    const old = { levels: new Levels(), clusterId: "c", from: 2, to: 1, bootId: "old" };
+    const next = await node(2, { bootId: "new" });
+    a.transport.setPeers([addressed(next)]);
+    const hello = await shakeHands(
+      wire,
+      { ...old, purpose: "lanes" },
+      { world: systemWorld, auth, target },
+    );
+    next.transport.setPeers([addressed(a)]);
+    await connected([a, next]);
+    const events = { onAck: () => undefined, onEnd: () => undefined };
+    const late = await codeOf(wire.openLane("control", hello.headersFor("control"), events));
+    wire.close();
+    expect(late).toBe("peer_authentication_failed");
+    next.transport.send(1, "control", textPacket("from the new one"));
+    await until(() => a.told.packets.length === 1, "the packet");
   });
 
   test("a process that a newer one has replaced", async () => {
