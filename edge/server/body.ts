@@ -60,8 +60,10 @@ export async function takeTurn(
   size: { readonly bytes: number; readonly heldBytes?: number },
 ): Promise<Refusal | null> {
   context.turn = await services.turns.take(context.request.address, size);
+  // Without a step: nobody counts its body any more.
+  if (context.turn === null) return crowded;
   await services.steps.next(context.request.address);
-  return context.turn === null ? crowded : null;
+  return null;
 }
 
 const crowded = refuse("overloaded", "Too many large bodies wait to be read; nothing was applied", {

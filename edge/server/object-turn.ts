@@ -10,6 +10,7 @@ import { limits } from "../../src/limits.ts";
 import { takeTurn } from "./body.ts";
 import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
+import { stepBytesMin } from "./steps.ts";
 import { largeBytesMin } from "./turns.ts";
 
 /** Of a record, a header or a member of one. Less than they take, as a body takes more than its bytes. */
@@ -17,12 +18,12 @@ const objectBytes = 128;
 /** So many fill a lane. */
 const commasMax = limits.workedBytesMax / 2 / objectBytes;
 
-/** For a request that has a turn for this body. null: it has one for its objects too. */
+/** For a request that has a turn for this body, if that is large. null: it has one for its objects too. */
 export async function takeObjectTurn(
   { services, context }: RouteContext,
   body: Uint8Array,
 ): Promise<Refusal | null> {
-  const weight = commasIn(body) * objectBytes;
+  const weight = body.length < stepBytesMin ? 0 : commasIn(body) * objectBytes;
   if (weight <= body.length) return null;
   endTurn(context);
   // What is nearly all objects is slow to read too: it waits with the large ones, and holds up no ordinary batch.

@@ -18,7 +18,6 @@ import { Block, isBlank, linesPerStep } from "./ndjson-records.ts";
 import { parseRecord, parseRecords, type RecordInput } from "./record-json.ts";
 import { parseJsonBody, wrongMediaType, type RouteContext } from "./route-context.ts";
 import { takeObjectTurn, objectsIn, weighObjects } from "./object-turn.ts";
-import { stepBytesMin } from "./steps.ts";
 import { faultsOf } from "./validate.ts";
 
 export type TopicRecord = RecordInput & { readonly topic: string };
@@ -57,7 +56,7 @@ export async function readTransaction(
 async function readJson(call: RouteContext, hash: Hash | null): Promise<TransactionBody | Refusal> {
   const bytes = await call.body();
   if (!(bytes instanceof Uint8Array)) return bytes;
-  const crowded = bytes.length < stepBytesMin ? null : await takeObjectTurn(call, bytes);
+  const crowded = await takeObjectTurn(call, bytes);
   if (crowded !== null) return crowded;
   hash?.update(bytes);
   const text = decodeUtf8(asUtf8(bytes, call.context.headers[headerNames.contentType]));

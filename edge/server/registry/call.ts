@@ -14,6 +14,7 @@ import type { RegistryState } from "../../../src/registry/state.ts";
 import { contextOf, defaultContext, qualify } from "../../../src/registry/subject-names.ts";
 import { decodeUtf8 } from "../../../src/bytes/unicode.ts";
 import { parseInSteps, TooMuch } from "../json-values.ts";
+import { takeObjectTurn } from "../object-turn.ts";
 import { endTurn } from "../request-context.ts";
 import type { RouteContext } from "../route-context.ts";
 import type { Method } from "../route.ts";
@@ -115,18 +116,20 @@ export class RegistryCall {
         "Content-Type must be application/vnd.schemaregistry.v1+json or application/json",
       );
     const bytes = granted(await http.body());
-    // It may wait for the Worker: large writes must not wait with it, and what it holds is counted.
-    endTurn(http.context);
-    http.context.request.body?.keep(bytes.length);
     granted(http.services.security.ended(http.caller) ?? {});
     if (bytes.length === 0) fail("unprocessable", "The request needs a body");
     if (bytes.length > bodyBytesMax)
       fail("too_large", `A body may have ${bodyBytesMax} bytes, got ${bytes.length}`);
+    granted((await takeObjectTurn(http, bytes)) ?? {});
     try {
       return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
     } catch (thrown) {
       if (thrown instanceof TooMuch) fail("too_large", `The body is too large: ${thrown.message}`);
       return fail("bad_request", "The body is not JSON in UTF-8");
+    } finally {
+      // It may wait for the Worker: large writes must not wait with it, and what it holds is counted.
+      endTurn(http.context);
+      http.context.request.body?.keep(bytes.length);
     }
   }
 

@@ -11,7 +11,7 @@ import { TooMuch, valuesAtOnce, valuesInSteps, type ValuesWanted } from "../../j
 import { takeObjectTurn, weighObjects } from "../../object-turn.ts";
 import { endTurn } from "../../request-context.ts";
 import type { RouteContext } from "../../route-context.ts";
-import { ownStepBytesMin, stepBytesMin } from "../../steps.ts";
+import { ownStepBytesMin } from "../../steps.ts";
 
 /** Of what is not records' data: enough for limits.recordsPerRequestMax records with a few headers each. */
 const valuesMax = 250_000;
@@ -59,7 +59,7 @@ export async function recordsBody(http: RouteContext, raw: readonly string[]): P
   const bytes = await bytesOf(http);
   if (bytes.length === 0) return undefined;
   const { length } = bytes;
-  if (length >= stepBytesMin) granted((await takeObjectTurn(http, bytes)) ?? {});
+  granted((await takeObjectTurn(http, bytes)) ?? {});
   const wanted = wantedWith(raw);
   const body = await parseLong(http, bytes, wanted);
   weighObjects(http, { bytes: length, objects: wanted.values });
@@ -69,14 +69,18 @@ export async function recordsBody(http: RouteContext, raw: readonly string[]): P
 /** Any other body. undefined: there is none. */
 export async function smallBody(http: RouteContext): Promise<unknown> {
   const bytes = await bytesOf(http);
-  // What follows may wait for long, and large writes must not wait with it.
-  endTurn(http.context);
-  if (bytes.length > limits.adminBodyBytesMax) {
-    const detail = `This body may have ${limits.adminBodyBytesMax} bytes, got ${bytes.length}`;
+  const { length } = bytes;
+  if (length > limits.adminBodyBytesMax) {
+    const detail = `This body may have ${limits.adminBodyBytesMax} bytes, got ${length}`;
     throw new Fault("body_too_large", detail);
   }
-  http.context.request.body?.keep(bytes.length);
-  return bytes.length === 0 ? undefined : parseLong(http, bytes, wantedWith([]));
+  if (length === 0) return undefined;
+  granted((await takeObjectTurn(http, bytes)) ?? {});
+  const body = await parseLong(http, bytes, wantedWith([]));
+  // What follows may wait for long, and large writes must not wait with it.
+  endTurn(http.context);
+  http.context.request.body?.keep(length);
+  return body;
 }
 
 async function bytesOf(http: RouteContext): Promise<Uint8Array> {

@@ -12,6 +12,7 @@ import { topicOf } from "../../../../src/s2/names.ts";
 import type { S2 } from "../../../../src/s2/s2.ts";
 import type { Schema } from "../../../contract/json-schema.ts";
 import { parseInSteps, TooMuch } from "../../json-values.ts";
+import { takeObjectTurn } from "../../object-turn.ts";
 import type { RouteContext } from "../../route-context.ts";
 import { throttle } from "../../throttling.ts";
 import { clipped, faultsOf } from "../../validate.ts";
@@ -74,6 +75,7 @@ const valuesMax = 100_000;
 
 async function parsed({ http }: Call, bytes: Uint8Array): Promise<unknown> {
   if (bytes.length === 0) return null;
+  granted((await takeObjectTurn(http, bytes)) ?? {});
   try {
     return await parseInSteps(decodeUtf8(bytes) ?? "", valuesMax, () => http.step());
   } catch (thrown) {
