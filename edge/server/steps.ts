@@ -26,6 +26,9 @@ const pauseMsMax = 25;
  *  megabyte takes six steps, and waited for each of them behind every crowd. */
 const [littleMs, rememberedMs] = [50, 1_000];
 const lookAheadMax = 32;
+/** The first of the round lets so many steps go before it: a proxy has always had much, and its callers stood still for half a
+ *  second whenever a few other addresses began anew. */
+const passedMax = 6;
 /** One that must be woken first takes a tenth of a millisecond. */
 const partitionsPerStep = 64;
 
@@ -42,6 +45,8 @@ export class Steps {
   /** What steps have taken of late, by address and in all. */
   readonly #usedMs = new Map<string, number>();
   #allUsedMs = 0;
+  /** Steps in a row that went before the first of the round. */
+  #passed = 0;
 
   /** `defer` calls back in a later turn in which long work may be done (../http/precedence.ts). */
   constructor(world: World, defer = (work: () => void): void => world.defer(work)) {
@@ -99,14 +104,17 @@ export class Steps {
     } else {
       this.#patience = patienceTurns;
       this.#world.defer(this.#afterStep);
+      const [first] = this.#waiting.addresses();
       this.#address = this.#nextAddress();
+      this.#passed = this.#address === first ? 0 : this.#passed + 1;
       this.#waiting.takeOf(this.#address)?.();
     }
   };
 
   /** The first that has had little, else the first. */
   #nextAddress(): string {
-    const some = this.#waiting.addresses().take(lookAheadMax).toArray();
+    const count = this.#passed < passedMax ? lookAheadMax : 1;
+    const some = this.#waiting.addresses().take(count).toArray();
     return some.find((address) => this.#hadLittle(address)) ?? some[0];
   }
 

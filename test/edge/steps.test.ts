@@ -28,7 +28,7 @@ test("a step waits while others are busy, but not for ever", async () => {
   expect(await doneIn(1, ["a", "a"])).toBe(`${"|".repeat(9)}a0${"|".repeat(9)}a1`);
 });
 
-test("an address that has had little goes before those that have had much", async () => {
+test("an address that has had little goes before those that have had much, for six steps", async () => {
   let [now, done] = [0, ""];
   const steps = new Steps({ ...systemWorld, monotonic: () => now });
   const work = async (address: string, count: number, ms: number): Promise<void> => {
@@ -42,6 +42,9 @@ test("an address that has had little goes before those that have had much", asyn
   done = "";
   await Promise.all([work("a", 2, 10), work("b", 2, 10), work("c", 3, 1)]);
   expect(done).toBe("cccabab");
+  done = "";
+  await Promise.all([work("a", 2, 10), work("d", 14, 1)]);
+  expect(done).toBe("ddddddadddddddad");
 });
 
 test("a long step is followed by a pause", async () => {
