@@ -162,6 +162,8 @@ async function changeAcls(call: RouteContext, change: typeof addAcls): Promise<H
   if (!body.ok) return call.refuse(body);
   const { security } = call.services;
   const acls = body.value.acls.map(withDefaults);
+  const behind = await security.catchUp();
+  if (behind !== null) return call.refuse(behind);
   const before = acls.map((acl) => hasAcl(security, acl));
   const changed = await change(security, call.caller, acls);
   if (!changed.ok) return call.refuse(changed);

@@ -80,6 +80,8 @@ export const userRoutes: readonly Route[] = [
         name,
         services: { security },
       } = call;
+      const behind = await security.catchUp();
+      if (behind !== null) return call.refuse(behind);
       const remove = credentialsOfUser(security, name).map(({ mechanism }) => mechanism);
       if (remove.length === 0)
         return call.refuse(

@@ -51,6 +51,7 @@ export async function setWebhook(call: RouteContext): Promise<HttpAnswer> {
 }
 
 export async function deleteWebhook(call: RouteContext): Promise<HttpAnswer> {
+  granted((await call.services.security.catchUp()) ?? {});
   webhookOf(call);
   const { unheard } = granted(await call.services.security.change([webhooks.remove(call.name)]));
   return call.json(200, { unheard });

@@ -118,6 +118,8 @@ export async function addApiKey(
 
 /** Refuses resource_not_found. */
 export async function revokeApiKey(security: Security, by: Caller, id: string): Promise<Changed> {
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   const row = security.rows(keys).get(id);
   if (row === undefined) return unknownKey;
   const changed = await security.change([keys.remove(id)]);
@@ -131,6 +133,8 @@ export async function rotateApiKey(
   by: Caller,
   { id, graceMs }: { readonly id: string; readonly graceMs: number },
 ): Promise<MadeKey> {
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   const old = security.rows(keys).get(id);
   if (old === undefined) return unknownKey;
   const expiresAt = Math.min(old.expiresAt ?? Infinity, security.world.now() + graceMs);

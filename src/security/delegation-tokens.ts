@@ -107,6 +107,8 @@ export async function setTokenExpiry(
   { hmac, periodMs }: { readonly hmac: Uint8Array; readonly periodMs: number },
 ): Promise<{ readonly ok: true; readonly expiresAt: number } | Refusal> {
   if (originOf(security, caller) === null) return notAllowed;
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   const token = security.rows(tokens).get(idOf(hmac));
   if (token === undefined) return refuse("delegation_token_not_found", "No token has this HMAC");
   if (!isPartyTo(token, caller.principal))

@@ -65,6 +65,8 @@ export async function removeProvider(
   by: Caller,
   name: string,
 ): Promise<Changed> {
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   const row = security.rows(providers).get(name);
   if (row === undefined) return refuse("resource_not_found", "No OIDC provider has this name");
   const changed = await security.change([providers.remove(name)]);

@@ -67,7 +67,7 @@ export async function alterQuota(
   caller: Caller,
   change: QuotaChange,
 ): Promise<{ readonly ok: true; readonly quota: Quota } | Refusal> {
-  const refusal = refuseQuotaChange(change);
+  const refusal = refuseQuotaChange(change) ?? (await security.catchUp());
   if (refusal !== null) return refusal;
   const key = entityKey(change);
   const before = security.rows(quotaTable).get(key) ?? null;

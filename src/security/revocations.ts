@@ -29,6 +29,8 @@ export async function revokeSubject(
   by: Caller,
   who: Subject,
 ): Promise<(Changed & { readonly issuedUntil: number }) | Refusal> {
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   if (signingKeysOf(security, who.issuer).length === 0 && !security.rows(providers).has(who.issuer))
     return refuse("resource_not_found", "No signing key and no OIDC provider has this name");
   const [rows, key, now] = [security.rows(revocations), revocationKey(who), security.world.now()];

@@ -92,6 +92,7 @@ export function credentialsOfPassword(
 export async function alterUser(security: Security, caller: Caller, change: UserChange) {
   const { name, put, remove } = change;
   const changed =
+    (remove.length === 0 ? null : await security.catchUp()) ??
     refuseChange(security, change) ??
     (await security.change([
       ...remove.map((mechanism) => users.remove(keyOf(name, mechanism))),

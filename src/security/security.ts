@@ -119,6 +119,12 @@ export class Security {
     return sizeRefusal(changes) ?? (await this.#store.change(changes));
   }
 
+  /** Comes before a change that depends on rows(): a node that lags would call a key unknown, and leave it valid. null: rows()
+   *  has all that was committed before the call. */
+  catchUp(): Promise<Refusal | null> {
+    return this.#store.catchUp();
+  }
+
   /** Hears of each new epoch, until the answer is called. The listener must not throw. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);

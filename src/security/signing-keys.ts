@@ -68,6 +68,8 @@ export async function removeSigningKey(
   by: Caller,
   id: string,
 ): Promise<Changed> {
+  const behind = await security.catchUp();
+  if (behind !== null) return behind;
   const key = listSigningKeys(security).find((one) => one.id === id);
   if (key === undefined)
     return refuse("resource_not_found", "No signing key has this id: see rivulet keys list");

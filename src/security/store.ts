@@ -15,6 +15,8 @@ export interface SecurityStore {
   state(): SecurityState;
   /** Never rejects. */
   change(changes: readonly RowChange[]): Promise<Changed>;
+  /** null: state() has all that was committed before the call. Never rejects. */
+  catchUp(): Promise<Refusal | null>;
   /** The listener must not throw. */
   onChange(listener: () => void): void;
 }
@@ -29,12 +31,14 @@ export function memoryStore(): SecurityStore {
       if (refusal === null) for (const listener of listeners) listener();
       return Promise.resolve(refusal ?? { ok: true, unheard: [] });
     },
+    catchUp: () => Promise.resolve(null),
     onChange: (listener) => void listeners.push(listener),
   };
 }
 
 const verb = "security-epoch";
 const hearMs = 1_000;
+const catchUpMs = 5_000;
 
 interface Member {
   readonly controller: Controller;
@@ -50,6 +54,11 @@ export function clusterStore(member: Member): SecurityStore {
     async change(changes) {
       const applied = await controller.submit({ kind: "changeSecurity", changes });
       return applied.ok ? { ok: true, unheard: await unheard(member) } : applied;
+    },
+    async catchUp() {
+      if (controller.alone) return null;
+      const barrier = await controller.replica.readBarrier(catchUpMs);
+      return barrier.ok ? null : barrier;
     },
     onChange(listener) {
       controller.onChange(({ kind }) => {
