@@ -132,12 +132,8 @@ export async function checkOffsets(
     return idOf(strange) === undefined
       ? unknownTopic(call, strange)
       : refuse("topic_recreated", `The offsets are of an earlier topic ${strange}`);
-  const fault = await offsetFault(
-    call,
-    offsets.map(({ topic, partition, offset }) => ({ topic, partition, next: offset })),
-  );
-  if (fault !== null) return fault;
-  return Array.from(
+  // The ids are taken before the logs are asked: by then a name may be another topic's.
+  const topics = Array.from(
     Map.groupBy(offsets, ({ topic }) => topic),
     ([topic, ones]) => ({
       topic,
@@ -147,15 +143,23 @@ export async function checkOffsets(
       }),
     }),
   );
+  const wanted = offsets.map(({ topic, partition, offset: next }) => ({ topic, partition, next }));
+  return (await offsetFault(call, wanted)) ?? topics;
 }
 
 export async function handleMoveOffsets(call: RouteContext): Promise<HttpAnswer> {
   const body = await call.jsonBody("MoveOffsets");
   if (!body.ok) return call.refuse(body);
   const { topic, dryRun = false } = body.value;
+  const topicId = call.services.broker.topics.named(topic)?.topicId;
   const moves = await movesOf(call, body.value);
   if ("ok" in moves) return call.refuse(moves);
-  const offsets = moves.map(({ partition, new: offset }) => ({ topic, partition, offset }));
+  const offsets = moves.map(({ partition, new: offset }) => ({
+    topic,
+    topicId,
+    partition,
+    offset,
+  }));
   const refusal = dryRun || offsets.length === 0 ? null : await commit(call, offsets);
   return refusal === null ? call.json(200, { dryRun, items: moves }) : call.refuse(refusal);
 }
