@@ -152,10 +152,13 @@ export async function startBroker(
   const starting = { world, journal: needs.journal, nodeId, calls };
   const metadata = await openMetadata(starting, needs, access);
   const { listen, controller, assignments } = metadata;
-  const known = new KnownTopics(() => controller.state);
-  listen((change) => known.changed(change));
   // Coordinators are opened by the logs, to which they write markers.
   const markers = Promise.withResolvers<MarkerParts>();
+  const known = new KnownTopics(
+    controller,
+    markers.promise.then(({ sessions }) => sessions),
+  );
+  listen((change) => known.changed(change));
   const transactionMetrics = new TransactionMetrics();
   const recordMachine = (topic: string) =>
     recordMachineOf(topic, {

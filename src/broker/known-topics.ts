@@ -1,16 +1,23 @@
 // The cluster's topics as coordinators see them: from the metadata that this node has applied.
 
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
+import type { Controller } from "../cluster/controller.ts";
 import { regionOf } from "../cluster/regions.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
 import type { KnownTopic, Topics } from "../groups/turn.ts";
+import type { Sessions } from "./sessions.ts";
 
 export class KnownTopics implements Topics {
   readonly #cluster: () => ClusterState;
+  readonly #isAlone: () => boolean;
+  readonly #sessions: Promise<Sessions>;
   #version = 0;
 
-  constructor(cluster: () => ClusterState) {
-    this.#cluster = cluster;
+  /** `sessions` come later: they are made behind the logs, which open the coordinators. */
+  constructor(controller: Controller, sessions: Promise<Sessions>) {
+    this.#cluster = () => controller.state;
+    this.#isAlone = () => controller.alone;
+    this.#sessions = sessions;
   }
 
   get version(): number {
@@ -35,6 +42,23 @@ export class KnownTopics implements Topics {
 
   names(): Iterable<string> {
     return this.#cluster().names;
+  }
+
+  /** A question that has failed is asked again at the next look. */
+  catchUp(): () => boolean {
+    let isCaughtUp = this.#isAlone();
+    let isAsking = false;
+    const ask = async (): Promise<void> => {
+      isAsking = true;
+      isCaughtUp = (await (await this.#sessions).catchUp()).ok;
+      isAsking = false;
+    };
+    const look = (): boolean => {
+      if (!isCaughtUp && !isAsking) void ask();
+      return isCaughtUp;
+    };
+    look();
+    return look;
   }
 
   changed({ kind }: Change): void {

@@ -62,6 +62,7 @@ import {
   type Surroundings,
   type Topics,
 } from "./turn.ts";
+import { awaitsMetadata, findUnheard } from "./unheard-topics.ts";
 
 export function groupMachine(given: {
   readonly topics: Topics;
@@ -89,6 +90,7 @@ export function groupMachine(given: {
         searches: new Map(),
         heard: new Map(),
         usage: null,
+        unheard: null,
       };
       return { memory, deadlines: decided({ ...at, memory }, takeOver).deadlines };
     },
@@ -99,6 +101,7 @@ export function groupMachine(given: {
 
 /** Every member has a whole session to find this leader. */
 function takeOver(turn: Turn): void {
+  turn.memory.unheard = findUnheard(turn);
   turn.remind("sweep", "", "", turn.settings.sweepIntervalMs);
   for (const groupId of groupIds(turn.states)) {
     for (const memberId of shareState(turn.states, groupId)?.members.keys() ?? [])
@@ -139,7 +142,22 @@ const changes: ReadonlySet<GroupRequest["kind"]> = new Set([
   "deleteGroup",
 ]);
 
+/** These tell offsets of one topic from those of another of its name. */
+const ofOffsets: ReadonlySet<GroupRequest["kind"]> = new Set([
+  "commitOffsets",
+  "fetchOffsets",
+  "poll",
+]);
+
+const behindMetadata = refuse(
+  "coordinator_load_in_progress",
+  "The group's new coordinator waits for the cluster's metadata",
+  { retryAfterMs: 100 },
+);
+
 function decide(turn: Turn, request: GroupRequest, ticket: Ticket): void {
+  if (ofOffsets.has(request.kind) && awaitsMetadata(turn, request.groupId))
+    return turn.answer(ticket, behindMetadata);
   const refusal =
     nameFault(request) ??
     refuseForShare(turn, request) ??

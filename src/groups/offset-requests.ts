@@ -35,7 +35,7 @@ export function commitOffsets(turn: Turn, request: Commit): AnswerOf<"commitOffs
       ofTopic.topicId === noUuid ? (turn.topics.named(topic)?.topicId ?? noUuid) : ofTopic.topicId;
     const outcomes = partitions.map((committed) => {
       const one = { topic, topicId, committed };
-      const code = faultOf(turn, groupId, one);
+      const code = faultOf(turn, one);
       // Where a transaction has a say, the order of records decides.
       const mustWrite = transaction !== undefined || isPending(topic, committed.partition);
       if (code === null && (mustWrite || !isRepeated(turn, groupId, one)))
@@ -74,21 +74,16 @@ const presentOf = ({ states, time }: Turn, groupId: string) => ({
   time,
 });
 
-function faultOf(turn: Turn, groupId: string, one: Committed): Code | null {
-  if (!exists(turn, groupId, one)) return "unknown_topic_or_partition";
-  const isLarge = one.committed.metadata.length > turn.settings.offsetMetadataCharsMax;
-  return isLarge ? "offset_metadata_too_large" : null;
-}
-
-function exists({ topics, states }: Turn, groupId: string, one: Committed): boolean {
-  const { topic, topicId, committed } = one;
+function faultOf(
+  { topics, settings }: Turn,
+  { topic, topicId, committed }: Committed,
+): Code | null {
+  const { partition, metadata } = committed;
   const known = topics.named(topic);
   // An offset of a former topic of that name would take the place of all that this one has.
-  if (known !== null && known.topicId !== topicId) return false;
-  if (committed.partition >= 0 && committed.partition < (known?.partitions ?? 0)) return true;
-  // This node may not have heard of what the coordinator before it knew.
-  const stored = offsetsState(states, groupId)?.topics.get(topic);
-  return stored?.topicId === topicId && offsetOf(stored, committed.partition) !== null;
+  if (known?.topicId !== topicId || partition < 0 || partition >= known.partitions)
+    return "unknown_topic_or_partition";
+  return metadata.length > settings.offsetMetadataCharsMax ? "offset_metadata_too_large" : null;
 }
 
 interface Committed {

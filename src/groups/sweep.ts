@@ -14,6 +14,7 @@ import { groupIds, groupState, offsetsState } from "./group-state.ts";
 import { pendingOffsets } from "./pending-offsets.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { Turn } from "./turn.ts";
+import { awaitsMetadata } from "./unheard-topics.ts";
 
 const recordsMax = 1_000;
 
@@ -22,7 +23,7 @@ export function sweep(turn: Turn): void {
   // A tombstone would take along what a transaction is about to commit.
   const inUse = new Set(pendingOffsets(turn.states).map(({ key }) => key.group));
   for (const groupId of groupIds(turn.states)) {
-    if (inUse.has(groupId)) continue;
+    if (inUse.has(groupId) || awaitsMetadata(turn, groupId)) continue;
     records.push(...expired(turn, groupId));
     if (records.length >= recordsMax) break;
   }

@@ -13,6 +13,7 @@ import { applyRecords, groupState, type GroupState } from "./group-state.ts";
 import type { GroupRecord } from "./record-types.ts";
 import type { GroupAnswer, GroupRequest } from "./requests.ts";
 import type { GroupSettings } from "./settings.ts";
+import type { Unheard } from "./unheard-topics.ts";
 
 /** What the leader alone knows. */
 export interface GroupMemory {
@@ -29,6 +30,7 @@ export interface GroupMemory {
   readonly searches: Map<string, Search>;
   /** When a member's session began last, by the name of its deadline; monotonic, ms. */
   readonly heard: Map<string, number>;
+  unheard: Unheard | null;
 }
 
 export interface Groups {
@@ -56,6 +58,8 @@ export interface Topics {
   withId(topicId: string): KnownTopic | null;
   /** Internal ones too: a pattern finds them, as in Kafka. */
   names(): Iterable<string>;
+  /** Asks for the metadata. The function says whether all that was committed before this call is known by now. */
+  catchUp(): () => boolean;
 }
 
 /** With what a machine is made. */

@@ -7,6 +7,7 @@ import type { RequestOf } from "../../src/broker/groups.ts";
 // Loaded now: the broker loads it at its first use, for which virtual time does not wait.
 import "../../src/groups/machine.ts";
 import { noUuid } from "../../src/schema/field.ts";
+import { sleep } from "../../src/world.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -89,6 +90,24 @@ test("a coordinator that is cut off answers no change from its own states, thoug
   ] as const;
   expect(await cluster.until(Promise.all(asked))).toMatchObject([{ ok: false }, { ok: false }]);
 });
+
+test("a new coordinator that finds offsets of a deleted topic goes on once it has the metadata", async () => {
+  const cluster = await clusterWithTopic();
+  const { groups: first, topics } = cluster.broker(1);
+  must(await cluster.until(first.ask(commit("billing", 7), anywhere)));
+  must(await cluster.until(topics.delete("t")));
+  must(await cluster.until(topics.create({ name: "t" })));
+  const { nodeId } = must(await cluster.until(first.coordinatorOf("billing")));
+  cluster.network.isolate(nodeId);
+  const { groups } = cluster.broker((nodeId % 3) + 1);
+  const ask = () => cluster.until(groups.ask(fetch("billing"), anywhere));
+  let told = await ask();
+  for (let tries = 0; !told.ok && tries < 50; tries += 1) {
+    await cluster.until(sleep(cluster.world, 100));
+    told = await ask();
+  }
+  expect(must(told).topics).toEqual([]);
+}, 30_000);
 
 test("nobody but the node writes to its own topic, deletes it or gives it partitions", async () => {
   const cluster = await clusterWithTopic();

@@ -16,6 +16,8 @@ export const idOf = (name: string): string => {
 /** Topics that the test changes. */
 export class TrialTopics implements Topics {
   version = 1;
+  /** The node has not got all of the metadata. */
+  lags = false;
   readonly #topics = new Map<string, KnownTopic>();
 
   constructor(topics: Readonly<Record<string, number>>) {
@@ -36,6 +38,7 @@ export class TrialTopics implements Topics {
   withId = (topicId: string): KnownTopic | null =>
     [...this.#topics.values()].find((topic) => topic.topicId === topicId) ?? null;
   names = (): Iterable<string> => this.#topics.keys();
+  catchUp = () => (): boolean => !this.lags;
 }
 
 const client = { clientId: "test", clientHost: "/127.0.0.1" };

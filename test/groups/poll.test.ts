@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { noUuid } from "../../src/schema/field.ts";
 import type { OfTopic, PartitionOffset } from "../../src/groups/requests.ts";
-import { Club, idOf } from "./club.ts";
+import { Club, idOf, type TrialTopics } from "./club.ts";
 
 const topicId = idOf("orders");
 const both = [{ topicId, partitions: [0, 1] }];
@@ -44,15 +44,28 @@ describe("poll", () => {
     expect(club.now("poll", { memberId: "b", memberEpoch: 1 }).assignment).toHaveLength(1);
   });
 
-  test("commits at a new coordinator that has not heard of the topic yet", () => {
-    const club = new Club({ orders: 2 });
-    const { memberEpoch } = joins(club, "a");
-    club.now("poll", { memberId: "a", memberEpoch, done: done({ 1: 0 }) });
-    club.trial.moveLeader();
-    club.topics.delete("orders");
-    club.now("poll", { memberId: "a", memberEpoch, done: done({ 1: 7 }) });
-    club.topics.set("orders", 2);
-    expect(club.offsets()).toEqual({ 1: 7 });
+  test.each<[string, (topics: TrialTopics) => void]>([
+    ["no such topic", (topics) => topics.delete("orders")],
+    ["a former topic of that name", (topics) => topics.set("orders", 2, idOf("former"))],
+    ["fewer partitions", (topics) => topics.set("orders", 1)],
+  ])("a new coordinator that knows %s waits for the metadata, and drops no commit", (_, lag) => {
+    for (const stored of [[], done({ 1: 3 })]) {
+      const club = new Club({ orders: 2 });
+      const member = { memberId: "a", memberEpoch: joins(club, "a").memberEpoch };
+      club.now("poll", { ...member, done: stored });
+      lag(club.topics);
+      club.topics.lags = true;
+      club.trial.moveLeader();
+      const poll = { ...member, done: done({ 1: 7 }) };
+      expect(club.refused("poll", poll)).toBe("coordinator_load_in_progress");
+      expect(club.refused("fetchOffsets")).toBe("coordinator_load_in_progress");
+      expect(club.commit({ 0: 1 }).answer).toMatchObject({ code: "coordinator_load_in_progress" });
+      expect(club.offsets("another")).toEqual({});
+      club.topics.set("orders", 2);
+      club.topics.lags = false;
+      club.now("poll", poll);
+      expect(club.offsets()).toEqual({ 1: 7 });
+    }
   });
 
   test("takes no commit back, whichever request comes last", () => {

@@ -12,9 +12,9 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     id: "a coordinator that lags behind the metadata drops a poll's commit",
-    file: "src/groups/offset-requests.ts",
-    find: "return stored?.topicId === topicId && ",
-    replace: "return false && ",
+    file: "src/groups/machine.ts",
+    find: "turn.memory.unheard = findUnheard(turn);",
+    replace: "",
     test: "test/groups/poll.test.ts",
   },
 ];
