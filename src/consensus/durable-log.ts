@@ -112,7 +112,9 @@ export class DurableLog {
       context,
       replica,
       feed: this.feed,
-      unsettled: () => (this.#stale || this.#failure !== null ? this.settled() : null),
+      // Without a write to wait for, a failure that stands refuses the state's.
+      unsettled: () =>
+        this.writing && (this.#stale || this.#failure !== null) ? this.settled() : null,
       installs: () => (node()?.core.log.unstable.snapshot ?? null) !== null,
       freeze: () => this.feed.snapshot(this.starts.current),
       write: (part) => this.write({ replica, state: part }),

@@ -2,8 +2,13 @@
 
 import { expect, test } from "bun:test";
 import { encodeConfiguration, soleVoter } from "../../src/consensus/configuration.ts";
+import { DurableLog } from "../../src/consensus/durable-log.ts";
 import { raftIdOf } from "../../src/consensus/identity.ts";
 import { LogStarts } from "../../src/consensus/log-starts.ts";
+import type { ReplicaContext } from "../../src/consensus/replica-context.ts";
+import type { StateMachine } from "../../src/consensus/replica.ts";
+import { SnapshotSchedule } from "../../src/consensus/snapshot-schedule.ts";
+import { Fault } from "../../src/errors.ts";
 import type { Journal } from "../../src/journal/journal.ts";
 import { localReplicaId, logIndex, offset, term } from "../../src/quantities.ts";
 import { ArrayJournal } from "./array-journal.ts";
@@ -77,4 +82,24 @@ test("a start that is applied while a cut ends is cut too before it is told", as
     expect(await world.until(starts.settled())).toEqual({ ok: true });
     expect(stored.logStart).toEqual(startAt(3, 20));
   }
+});
+
+test("a state that is to be saved behind a refused write that no core hears of is refused too", async () => {
+  const world = new VirtualWorld(1);
+  const journal = new ArrayJournal(world);
+  const number = journal.createReplica({ logId: "topic/0", incarnation: 1 });
+  const log = new DurableLog({
+    context: { world, journal, schedule: new SnapshotSchedule() } as unknown as ReplicaContext,
+    number,
+    logId: "topic/0",
+    raftId: 1,
+    machine: {} as StateMachine,
+    initial: soleVoter(1),
+    node: () => null,
+    onIdle: () => undefined,
+  });
+  const full = new Fault("storage_full", "the disk is full");
+  journal.enqueue = () => Promise.reject(full);
+  await log.write({ replica: number, entries: [] }).catch(() => undefined);
+  expect(await log.states.save().catch((error: unknown) => error)).toBe(full);
 });
