@@ -32,8 +32,8 @@ export type Operation = readonly [
 
 /** Escapes make a body longer than its record. */
 const bodyBytesMax = 2 * registryLimits.recordBytesMax;
-/** Of a large body, in which a schema is one string. */
-const valuesMax = 20_000;
+/** Of a large body, in which a schema is one string and a reference four values. */
+const valuesMax = 5 * registryLimits.referenceUsesMax;
 const mediaTypes = /^(?:application\/(?:(?:vnd\.schemaregistry(?:\.v1)?\+)?json|octet-stream))?$/;
 
 export class RegistryCall {
