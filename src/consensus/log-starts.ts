@@ -9,6 +9,7 @@
 import { assert } from "../assert.ts";
 import { refusalOf, type Refusal } from "../errors.ts";
 import type { Journal, LogStart, ReplicaState } from "../journal/journal.ts";
+import { startsLater } from "../journal/replica-log.ts";
 import { logIndex, offset, type LogIndex, type LocalReplicaId } from "../quantities.ts";
 import { logStartDraft } from "./payload.ts";
 import type { EntryDraft, Replica } from "./replica.ts";
@@ -118,9 +119,9 @@ export class LogStarts {
 
   /** A start that a leader's snapshot told may lie beyond what is committed here so far: it waits for the entries. */
   #behind(): boolean {
-    const { logStart } = this.#stored;
     if (this.#current.index > this.#committed() + 1) return false;
-    return logStart.index < this.#current.index || logStart.offset < this.#current.offset;
+    // The journal's own rule: for a start that trim() passes over, #cut() would never end.
+    return startsLater(this.#current, this.#stored.logStart);
   }
 
   /** Nothing is awaited between the last look and the answer: a start that was applied there would be told, and not cut. */
