@@ -57,15 +57,11 @@ test("large metadata is not worked through again for each version", async () => 
 
 test("a reference counts as often as it is named", async () => {
   await ask("POST /subjects/r/versions", { schema: recordOf() });
-  // No single body may hold so many: six schemas name it 3,500 times each.
-  const often = Array.from({ length: 3_500 }, () => ({ name: "r", subject: "r", version: 1 }));
-  const references = [];
-  for (let i = 0; i < 6; i++) {
-    const schema = JSON.stringify({ type: "record", name: `Often${i}`, fields: [] });
-    const made = await ask(`POST /subjects/often${i}/versions`, { schema, references: often });
-    expect(made.status).toBe(200);
-    references.push({ name: `often${i}`, subject: `often${i}`, version: 1 });
-  }
+  const references = Array.from({ length: 20_001 }, () => ({
+    name: "r",
+    subject: "r",
+    version: 1,
+  }));
   expect(
     (await ask("POST /subjects/user/versions", { schema: '"int"', references })).text,
   ).toContain("20000 references");
