@@ -112,6 +112,13 @@ export class Machine {
     this.#store = this.#store.crash("power");
   }
 
+  /** Others leave so many bytes of its disk; Infinity: they leave it alone. */
+  leaveRoom(bytes: number): void {
+    this.#say(`has room for ${bytes} bytes`);
+    const { disk } = this.#store;
+    disk.capacityBytes = Math.min(disk.usedBytes + bytes, Number.MAX_SAFE_INTEGER);
+  }
+
   /** As a snapshot of its volume. */
   backUp(): void {
     const names = readdirSync(this.#dir, { withFileTypes: true }).filter((one) => one.isFile());

@@ -3,7 +3,7 @@
 //   clients work, folders are backed up --> a fault, under load --> the operator heals --> every promise is checked
 //
 // Promise: one seed, one course of events. Faults stay within the limits that docs/cluster.md names. Left to others: Raft's
-// own invariants, bad disks and clocks (../cluster).
+// own invariants, damaged disks and clocks (../cluster).
 
 import { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -26,6 +26,7 @@ const episodes = { ...anywhere, cutRegion, burnRegion };
 const named = {
   ...upkeep,
   breakRecovery,
+  fillDisk,
   changeRules: (scene: Scene, random: Stream) =>
     changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
 };
@@ -131,6 +132,16 @@ function cutLeader(scene: Scene, random: Stream): void {
   site.run(2_000 + 2 * someMs(random));
   clients.pauseMs = 200;
   if (random.chance(0.5)) kill(scene, random);
+}
+
+/** Topics are made, moved and deleted while writes of one node wait for room. */
+function fillDisk({ site, clients }: Scene, random: Stream): void {
+  const machine = random.pick(site.machines);
+  clients.pauseMs = random.pick([20, 60]);
+  machine.leaveRoom(random.below(random.pick([1, 2_000, 20_000])));
+  site.run(1_000 + 3 * someMs(random));
+  machine.leaveRoom(Infinity);
+  site.run(2_000);
 }
 
 function join(scene: Scene, random: Stream): void {
