@@ -159,8 +159,13 @@ describe("a follower that is behind", () => {
     await cluster.node(3).start();
     const { journal } = cluster.node(3);
     const { number } = cluster.on(3).replica;
+    // The entries follow its answer to the snapshot, which must not leave.
+    const enqueue = journal.enqueue.bind(journal);
+    journal.enqueue = (write) => {
+      if (write.reset !== undefined) cluster.network.isolate(3);
+      return enqueue(write);
+    };
     await cluster.eventually("the snapshot", () => journal.state(number).snapshotIndex > index);
-    cluster.network.isolate(3);
     const { lastIndex, snapshotIndex } = journal.state(number);
     expect(lastIndex).toBeLessThan(snapshotIndex);
     cluster.node(3).crash();

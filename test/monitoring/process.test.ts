@@ -7,6 +7,7 @@ import { withoutSecrets } from "../../src/monitoring/diagnostics.ts";
 import { startBroker } from "../../src/testing/index.ts";
 import { runLine } from "../cli/memory-terminal.ts";
 import { startNodeProcess, type NodeProcessOptions } from "../durability/node-process.ts";
+import { until } from "../node/cluster-processes.ts";
 import { sparePort } from "../world/spare-port.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -99,7 +100,7 @@ test("no planted secret and no record gets into a bundle", async () => {
   expect((await write(node.url, { authorization }, "planted-record")).status).toBe(200);
   // Somebody has pasted secrets where they do not belong.
   for (const text of [key, env.RIVULET_SECRET_DB]) await fetch(`${node.url}/v1/${text}`);
-  expect(node.output()).toContain(env.RIVULET_SECRET_DB);
+  await until("the secret in the log", async () => node.output().includes(env.RIVULET_SECRET_DB));
 
   const { out } = await runLine(`bundle --url ${node.url}`, { env: { RIVULET_TOKEN: key } });
   expect(out).not.toContain("planted");

@@ -192,8 +192,10 @@ test("a join that nobody answered is asked for again by the same request", async
     ids.add(requestId);
     throw new Fault("request_timed_out", "Nobody leads");
   });
-  expect(late).rejects.toThrow(`Cannot join within ${joinPatienceMs / 1_000} s: Nobody leads`);
-  await late.catch(() => undefined);
+  // Not expect().rejects: it runs an event loop of its own, in which each of the 200 turns may take half a second.
+  expect(await late.catch(String)).toContain(
+    `Cannot join within ${joinPatienceMs / 1_000} s: Nobody leads`,
+  );
   expect([readIdentity(dir), hasRequest()]).toEqual([null, true]);
   const { identity } = await start({ peer: true, join: true }, ({ requestId }) => {
     ids.add(requestId);

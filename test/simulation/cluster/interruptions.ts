@@ -16,7 +16,11 @@ export class Interruptions {
   constructor(journal: Journal) {
     const enqueue = journal.enqueue.bind(journal);
     journal.enqueue = (write) => {
-      if (this.#isOver) return new Promise(() => undefined);
+      if (this.#isOver) {
+        // As a queue holds them.
+        for (const { batch } of write.entries ?? []) batch?.retain();
+        return new Promise(() => undefined);
+      }
       if (this.onRefused !== null && holdsData(write.entries ?? [])) {
         this.onRefused();
         throw new Fault("overloaded", "Cannot queue records: the simulator says so");

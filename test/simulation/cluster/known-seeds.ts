@@ -34,4 +34,6 @@ export const knownSeeds: readonly number[] = [
   // A damaged voter was removed while the third was behind; then the leader found its own damage, and no copy was left.
   8300093,
   8300732,
+  // The simulator's own: a write that was never to reach the disk did not hold its batches.
+  21000014,
 ];
