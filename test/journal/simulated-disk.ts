@@ -142,7 +142,7 @@ export class SimulatedDisk implements Disk {
       if (this.#broken) throw fault("append", "storage_failed");
       const end = position + pieces.reduce((sum, piece) => sum + bytesOf(piece).length, 0);
       const isBounded = this.capacityBytes < Number.MAX_SAFE_INTEGER;
-      if (isBounded && this.#usedBytes() + end - position > this.capacityBytes)
+      if (isBounded && this.usedBytes() + end - position > this.capacityBytes)
         throw fault("append", "storage_full");
       await this.#disk.append(append);
       this.counters.appends++;
@@ -189,11 +189,11 @@ export class SimulatedDisk implements Disk {
 
   async space(): Promise<{ readonly freeBytes: number; readonly usedBytes: number }> {
     await this.#turn("space");
-    const usedBytes = this.#usedBytes();
+    const usedBytes = this.usedBytes();
     return { freeBytes: Math.max(0, this.capacityBytes - usedBytes), usedBytes };
   }
 
-  #usedBytes(): number {
+  usedBytes(): number {
     return this.#disk.usedBytes + this.otherBytes();
   }
 

@@ -116,7 +116,7 @@ export class Machine {
   leaveRoom(bytes: number): void {
     this.#say(`has room for ${bytes} bytes`);
     const { disk } = this.#store;
-    disk.capacityBytes = Math.min(disk.usedBytes + bytes, Number.MAX_SAFE_INTEGER);
+    disk.capacityBytes = Math.min(disk.usedBytes() + bytes, Number.MAX_SAFE_INTEGER);
   }
 
   /** As a snapshot of its volume. */
