@@ -187,10 +187,15 @@ export class DurableLog {
   async noteCommit(message: Message<Payload>): Promise<void> {
     const hardState = hardStateIn(message);
     if (hardState === null) return;
+    // It may wait behind other writes. A core that began before it has settled would write a lower index.
+    this.#writes += 1;
     try {
       await this.#enqueue({ replica: this.#parts.number, hardState });
     } catch {
       // A disk that fails is noticed by the next entries.
+    } finally {
+      this.#writes -= 1;
+      if (this.#writes === 0) this.#idle();
     }
   }
 

@@ -36,4 +36,6 @@ export const knownSeeds: readonly number[] = [
   8300732,
   // The simulator's own: a write that was never to reach the disk did not hold its batches.
   21000014,
+  // A core began while a former one's commit index waited behind another write.
+  21030077,
 ];
