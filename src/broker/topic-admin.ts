@@ -87,7 +87,7 @@ export class TopicAdmin {
 
   async delete(name: string): Promise<Refusal | { readonly ok: true }> {
     const { topics, settings } = this.#parts;
-    const topic = topics.byName(name) ?? (await this.#lookFor(name));
+    const topic = await this.#lookFor(name);
     // Not unknownTopic(): nobody who deletes a topic wants to hear how to create it.
     if (topic === null) {
       const detail = `Cannot delete topic ${JSON.stringify(name.slice(0, 300))}: there is none`;
@@ -113,7 +113,7 @@ export class TopicAdmin {
     changes: Readonly<Record<string, string | null>>,
     { validateOnly = false, ...by }: CheckOnly & ByMirror = {},
   ): Promise<TopicDescription | Refusal> {
-    const topic = this.#parts.topics.byName(name) ?? (await this.#lookFor(name));
+    const topic = await this.#lookFor(name);
     if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
     const checked = checkChanges(name, changes);
     if (!checked.ok) return checked;
@@ -145,7 +145,7 @@ export class TopicAdmin {
       ...by
     }: CheckOnly & ByMirror & { readonly replicas?: ReplicaPlaces } = {},
   ): Promise<TopicDescription | Refusal> {
-    const topic = this.#parts.topics.byName(name) ?? (await this.#lookFor(name));
+    const topic = await this.#lookFor(name);
     if (topic === null || "ok" in topic) return topic ?? unknownTopic(name);
     const first = topic.partitions;
     if (isInternalTopic(name)) return ownShape(name);
@@ -218,6 +218,8 @@ export class TopicAdmin {
   /** It may have been made through another node a moment ago. null: there is none. */
   async #lookFor(name: string): Promise<Topic | null | Refusal> {
     const { sessions, topics } = this.#parts;
+    const known = topics.byName(name);
+    if (known !== null) return known;
     const caughtUp = await sessions.catchUp();
     return caughtUp.ok ? topics.byName(name) : caughtUp;
   }
