@@ -1,4 +1,4 @@
-// bun test/regions/drill.ts
+// bun test/regions/drill.ts [--second-voter]
 //
 // Nine real nodes in three regions. eu, which leads, is cut off; then ap burns down, so that nobody has a majority; then eu comes
 // back. Three witnesses must tell that story: `rivulet status --watch`, a user of the SDK in each region, and the history
@@ -6,6 +6,7 @@
 //
 // Promise: prints each claim when it has come true; ends with 1 if one does not. Needs what net.sh needs.
 
+import { parseArgs } from "node:util";
 import type { WatchEvent } from "../../src/cli/watch-model.ts";
 import { seededRandom } from "../durability/seeded-random.ts";
 import { checkHistory } from "../nemesis/checker.ts";
@@ -14,9 +15,15 @@ import { readLog, Workload } from "../nemesis/workload.ts";
 import { regions, type Region } from "../simulation/distances.ts";
 import { createTopic, enterRegions, net, run, startNodes, until, User } from "./sites.ts";
 
+const { values: options } = parseArgs({
+  options: { "second-voter": { type: "boolean", default: false } },
+});
 enterRegions();
 const partitions = 3;
-const nodes = await startNodes(9);
+const nodes = await startNodes(9, [
+  "--config",
+  `replica.second.voter.enable=${options["second-voter"]}`,
+]);
 const urls = nodes.map(({ url }) => url);
 for (const topic of ["orders", "history"]) await createTopic(urls[0], topic, partitions);
 const watch = run<WatchEvent>(
