@@ -85,6 +85,7 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   /** Of the states as they were saved last. */
   #savedBytes = 0;
   #isCutting = false;
+  #willResume = false;
 
   constructor(parts: CoordinatorParts<T>) {
     this.#parts = parts;
@@ -254,12 +255,19 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
   #fail(refusal: Refusal): void {
     // The refusal speaks of one batch. Those who wait may have others that are committed, or will be.
     this.#drop({ ...refusal, sideEffects: "unknown" });
-    const resume = (): void => {
+    this.#resumeLater();
+  }
+
+  /** One timer however many batches fail: each try may end in another failure. */
+  #resumeLater(): void {
+    if (this.#willResume) return;
+    this.#willResume = true;
+    this.#parts.world.setTimer(resumeMs, () => {
+      this.#willResume = false;
       if (this.#partition === null || this.#memory !== null) return;
       this.#takeOver();
-      this.#parts.world.setTimer(resumeMs, resume);
-    };
-    this.#parts.world.setTimer(resumeMs, resume);
+      this.#resumeLater();
+    });
   }
 
   #drop(refusal: Refusal): void {
@@ -306,11 +314,12 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     }
   }
 
+  /** Ends with a batch that is refused. Taking over here would bring back the deadline that caused it: on a full disk for ever. */
   #expire(): void {
-    for (;;) {
-      const moment = this.#moment();
-      const name = "ok" in moment ? null : this.#deadlines.due();
-      if ("ok" in moment || name === null) return;
+    while (this.#memory !== null) {
+      const name = this.#deadlines.due();
+      if (name === null) return;
+      const moment = { ...this.#now(this.#partition!), memory: this.#memory };
       this.#take(this.#parts.machine.expire(name, moment));
     }
   }

@@ -123,6 +123,20 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/attacks.test.ts",
   },
   {
+    id: "transactions: a timeout that finds no room is tried again at once, for ever",
+    file: "src/coordinator/coordinator.ts",
+    find: "    while (this.#memory !== null) {",
+    replace: '    while (!("ok" in this.#moment())) {',
+    test: "test/transactions/attacks.test.ts",
+  },
+  {
+    id: "transactions: each timeout that finds no room leaves one more timer",
+    file: "src/coordinator/coordinator.ts",
+    find: "    if (this.#willResume) return;\n",
+    replace: "",
+    test: "test/transactions/attacks.test.ts",
+  },
+  {
     id: "transactions: a late heartbeat replaces a pending offset",
     file: "src/groups/consumer/done-offsets.ts",
     find: "offset >= pendingOffset(topic, partition)",

@@ -76,6 +76,37 @@ test("a commit that waits for its markers is not told that nothing happened when
   expect(await cluster.until(ended)).toMatchObject({ sideEffects: "unknown" });
 });
 
+test("a transaction that times out on a full disk is tried ten times a second, and aborted when there is room", async () => {
+  const { cluster, call, writer } = await started();
+  must(await writer.init(1_000));
+  must(await writer.send("aborted"));
+  const { store, journal, host } = cluster.node(1);
+  store.disk.capacityBytes = store.disk.usedBytes();
+  await cluster.until(cluster.append(1, topic, ["finds no room"], { partition: 1 }));
+  expect(journal.healthState).toBe("full");
+  let tries = 0;
+  for (const replica of host.led()) {
+    const admit = replica.admit.bind(replica);
+    replica.admit = (bytes) => {
+      // Thrown from within, for a loop that never yields lets no timeout end the test.
+      if (++tries > 100) throw new Error("The coordinator tries without a pause");
+      return admit(bytes);
+    };
+  }
+  await cluster.world.run(1_500);
+  for (let n = 0; n < 5; n++) {
+    expect(await writer.end("commit")).toMatchObject({ code: "storage_full" });
+    await cluster.world.run(7);
+  }
+  tries = 0;
+  await cluster.world.run(1_000);
+  expect(tries).toBe(10);
+  store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  await cluster.world.run(3_000);
+  const described = await call(({ transactions }) => transactions.describe("a"));
+  expect(described).toMatchObject({ status: "CompleteAbort" });
+});
+
 test("a partition that takes no marker does not stop atomic commits to others", async () => {
   const { call, topicId, fill } = await started();
   must(await call(({ atomic }) => atomic.commit(commitTo(0, 1, 2))));
