@@ -102,9 +102,10 @@ export class ControllerRoute {
     let sideEffects: Refusal["sideEffects"] = "none";
     for (;;) {
       const outcome = await this.#try(command, deadline, way);
-      if (!outcome.ok) this.#named = Number(outcome.members?.leader ?? 0);
-      if (outcome.ok || !mayTryAgain(outcome, command)) return outcome;
+      if (outcome.ok) return outcome;
+      this.#named = Number(outcome.members?.leader ?? 0);
       if (outcome.sideEffects !== "none") sideEffects = outcome.sideEffects;
+      if (!mayTryAgain(outcome, command)) return { ...outcome, sideEffects };
       if (deadline - world.monotonic() <= pause) return this.#inVain({ ...outcome, sideEffects });
       await sleep(this.#access.world, pause * (0.5 + world.random() / 2));
       pause = Math.min(pause * 2, pauseMs.max);

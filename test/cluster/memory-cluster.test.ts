@@ -104,6 +104,23 @@ test("a command whose first try may still commit is not refused as one that did 
   expect(refused).toMatchObject({ ok: false, sideEffects: "unknown" });
 });
 
+test("nor is one whose answer was lost, when the log refuses its second try", async () => {
+  const cluster = await MemoryCluster.of(3);
+  await cluster.members("1 2 3");
+  await cluster.submit(cluster.any, create("a", 1));
+  await cluster.agreed();
+  const leader = cluster.leading("controller")!;
+  const asker = cluster.living.find((node) => node !== leader)!;
+  cluster.network.clog(leader.nodeId, asker.nodeId);
+  const changes = { "retention.ms": "1000" };
+  const altering = asker.controller.submit({ kind: "alterConfigs", topicId: id(1), changes });
+  await cluster.eventually("the change", () => leader.state.topic("a")!.configs["retention.ms"]);
+  await cluster.submit(leader, { kind: "deleteTopic", topicId: id(1) });
+  leader.crash();
+  const refused = await cluster.world.until(altering);
+  expect(refused).toMatchObject({ code: "unknown_topic_or_partition", sideEffects: "unknown" });
+});
+
 test("a topic for which nobody chose a factor is raised as nodes join; its words are everywhere", async () => {
   const cluster = await MemoryCluster.of(1);
   const raised = `${await cluster.topic("raised")}/0`;
