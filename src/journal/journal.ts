@@ -297,7 +297,7 @@ export interface Journal {
   /** Writes down that the replica lacks what it once had, as others know: it is damaged, now and after every start.
    *  Settles when that is durable. */
   noteLoss(replica: LocalReplicaId, detail: string): Promise<void>;
-  /** Ends the replica: its rows are dead once durable. */
+  /** Ends the replica: its rows are dead once durable. On a full disk it waits for room. */
   drop(replica: LocalReplicaId): Promise<void>;
   /** Moves the log start forward (a committed log-start entry was applied). Never beyond the newest durable snapshot
    *  of a state machine (the caller snapshots first). The compactor frees what lies below. Counts at once; settles when it is

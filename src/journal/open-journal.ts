@@ -268,8 +268,12 @@ class OpenJournal implements Journal {
     const log = this.#log(replica);
     const { fault, stopped } = this.#writer;
     if (fault !== null && !stopped) return Promise.reject(fault);
-    return new Promise((resolve, reject) => {
+    return new Promise<void>((resolve, reject) => {
       this.#writer.push(queuedDrop(log, { resolve: () => resolve(), reject }));
+    }).catch((error: unknown) => {
+      // Its flush found no room. Nobody asks a second time, and the log's bytes would stay until the next start.
+      if (this.#writer.stopped) return this.drop(replica);
+      throw error;
     });
   }
 

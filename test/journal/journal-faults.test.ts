@@ -124,6 +124,20 @@ describe("no space left", () => {
     await one.journal.close();
   });
 
+  test("a drop whose own flush finds no room waits for some: nobody asks for it again", async () => {
+    const one = await rig();
+    const a = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
+    await write(one, a, [planAt(1)]);
+    one.store.disk.failNext("append", "storage_full");
+    const dropped = one.journal.drop(a).catch((fault: unknown) => fault);
+    while (one.journal.health().state !== "full") await settle();
+    one.world.advance(1_000);
+    expect(await dropped).toBeUndefined();
+    const again = await rig(one.store.crash("power"));
+    expect([...again.journal.replicas()]).toEqual([]);
+    await again.journal.close();
+  });
+
   test("a failed write ends the state that is being saved: its next part is refused, and a start finds no piece of it", async () => {
     const one = await rig();
     const a = one.journal.createReplica({ logId: "a/0", incarnation: 1 });
