@@ -40,6 +40,11 @@ const select = `SELECT ${spanColumns} FROM segment`;
 const insertSpan = insertInto("segment", spanColumns);
 const insertState = "REPLACE INTO state VALUES (?, ?, ?, ?, ?)";
 
+/** What retention deletes by stands twice: SQLite has no sums, but its integrity check compares an index with its table. It is
+ *  no migration, which an older release would refuse. */
+const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked
+  ON segment (file, span, first_idx, first_offset, max_timestamp, bytes)`;
+
 /** Bytes of the rest of a divided span, until enter() has measured it. */
 const unmeasured = -1;
 
@@ -64,6 +69,7 @@ export function openCatalogue(path: string): Catalogue {
 export function catalogueOf(db: Connection): Catalogue {
   db.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL");
   migrate(db, "catalogue");
+  db.exec(secondCopy);
   return new Catalogue(db);
 }
 

@@ -144,7 +144,17 @@ class RunReader {
   /** The block that holds the place. */
   first(place: BlockPlace): FoundBlock | Problem {
     const indexed = this.#find(place, "indexed");
-    return "problem" in indexed || !holds(indexed, place) ? this.#find(place, "scanned") : indexed;
+    const isRight = !("problem" in indexed) && this.#holds(indexed, place);
+    return isRight ? indexed : this.#find(place, "scanned");
+  }
+
+  #holds(block: StoredBlock, place: BlockPlace): boolean {
+    if ("offset" in place)
+      return block.firstOffset <= place.offset && place.offset < block.nextOffset;
+    if (block.firstIndex <= place.index) return place.index <= block.lastIndex;
+    if (!("timestamp" in place)) return false;
+    // The index has no sums, and retention deletes what this look-up passes over.
+    return (this.before(block.id)?.maxTimestamp ?? -1) < place.timestamp;
   }
 
   following({ id, lastIndex }: StoredBlock): FoundBlock | Problem {
@@ -183,13 +193,6 @@ class RunReader {
     if (found.span === this.#run.id && (whole || canSalvage)) return { ...found, whole };
     return { id, problem: `block ${id} fails its sum` };
   }
-}
-
-function holds(block: Block, place: BlockPlace): boolean {
-  if ("offset" in place)
-    return block.firstOffset <= place.offset && place.offset < block.nextOffset;
-  if ("timestamp" in place) return true;
-  return block.firstIndex <= place.index && place.index <= block.lastIndex;
 }
 
 /** Null where the file is damaged: these entries are not there. Throws Unreadable. */

@@ -1,4 +1,5 @@
-// One flipped bit anywhere in the catalogue, which has no sums: no segment is deleted in which something lives.
+// One flipped bit anywhere in the catalogue, which has no sums: no segment is deleted in which something lives, and retention
+// cuts where it would have.
 
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -7,6 +8,7 @@ import { join } from "node:path";
 import { openCatalogue } from "../../src/journal/catalogue.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
+import { SegmentReading } from "../../src/journal/segment-reading.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 
@@ -34,6 +36,15 @@ function openKeeper(path: string) {
   };
 }
 
+/** Where the log would start, by age and by size. */
+function cutsOf({ files, catalogue }: ReturnType<typeof openKeeper>) {
+  const reading = new SegmentReading(files, catalogue);
+  return [
+    reading.find(kept, { youngerThan: 1_000, fromIndex: 1 }),
+    reading.find(kept, { keptBytes: 15_000, fromIndex: 1, endIndex: 301 }),
+  ];
+}
+
 test(`${flips} flipped bits delete nothing that lives`, () => {
   const path = join(dir, "catalogue.db");
   const first = openKeeper(path);
@@ -54,28 +65,37 @@ test(`${flips} flipped bits delete nothing that lives`, () => {
     for (const _ of first.keeper.write({ files: [{ name: "wal", endNumber: 2 }], logs }));
   }
   const segments = first.files.list();
-  openSqlite(path, "rw").exec("PRAGMA wal_checkpoint(TRUNCATE)");
+  const cuts = cutsOf(first);
+  const db = openSqlite(path, "rw");
+  db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
   const whole = readFileSync(path);
   const bits = Array.from({ length: flips }, (_, i) =>
     Math.floor(whole.length * 8 * ((i * 0.618_033_988_7) % 1)),
   );
   // The tables' rows stand at the end of their pages.
   const used = [...whole.keys()].filter((at) => whole[at] === 9 || whole[at] === 3);
-  for (const bit of [...bits, ...used.flatMap((at) => [at * 8, at * 8 + 1])]) {
+  bits.push(...used.flatMap((at) => [at * 8, at * 8 + 1]));
+  const runsPage = Number(db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = 'segment'"));
+  const runsEnd = runsPage * Number(db.scalar("PRAGMA page_size"));
+  for (let at = runsEnd - 160; at < runsEnd; at++) bits.push(at * 8 + 6);
+  for (const bit of new Set(bits)) {
     const bytes = Buffer.from(whole);
     bytes[bit >> 3] ^= 1 << (bit & 7);
     // Each has a name of its own: SQLite's handles of one process share what they know of a file.
     const flipped = join(dir, `flipped-${bit}.db`);
     writeFileSync(flipped, bytes);
-    const { keeper, catalogue, files } = openKeeper(flipped);
+    const opened = openKeeper(flipped);
+    const { keeper, catalogue, files } = opened;
     const found = keeper.open([{ ...kept, firstIndex: 1, sealedIndex: 300, stateIndex: 0 }]);
     keeper.drop([{ log: 4, firstIndex: Infinity, stateIndex: 0 }]);
     keeper.remove(keeper.deadFiles());
-    expect({ bit, segments: files.list(), damage: found.damage }).toEqual({
+    expect({ bit, segments: files.list(), damage: found.damage, cuts: cutsOf(opened) }).toEqual({
       bit,
       segments,
       damage: [],
+      cuts,
     });
+    files.forget(segments);
     catalogue.close();
   }
 });

@@ -9,6 +9,7 @@ import { openCatalogue } from "../../src/journal/catalogue.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
+import { openSqlite } from "../../src/journal/sqlite.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 
 // Real files and Workers on a machine that others use too.
@@ -22,11 +23,11 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 const plain = ({ batch, ...rest }: LogEntry): object => ({ ...rest, hash: Bun.hash(batch!.bytes) });
 
-test(`${flips} flipped bits are found or harmless`, () => {
-  const all = entriesFrom(1, 300, 1_500);
-  const catalogue = openCatalogue(join(dir, "catalogue.db"));
+/** One segment in the folder, with these entries and those of another log. */
+function sealed(folder: string, all: readonly LogEntry[]) {
+  const files = new LibsqlFiles(join(folder, "segments"));
+  const catalogue = openCatalogue(join(folder, "catalogue.db"));
   const file = flatOf(flatFile([[...rowsOf(4, entriesFrom(1, 40, 900)), ...rowsOf(3, all)]]));
-  const files = new LibsqlFiles(join(dir, "segments"));
   const keeper = new SegmentKeeper({ files, catalogue, openFlat: () => file });
   keeper.open(
     [name, other].map((log) => ({ ...log, firstIndex: 1, sealedIndex: 0, stateIndex: 0 })),
@@ -36,20 +37,38 @@ test(`${flips} flipped bits are found or harmless`, () => {
     { ...other, firstIndex: 1, lastIndex: 40, states: [] },
   ];
   for (const _ of keeper.write({ files: [{ name: "wal", endNumber: 2 }], logs: ranges }));
-  const path = join(dir, "segments", "0000000001-0.db");
+  const path = join(folder, "segments", "0000000001-0.db");
   const whole = readFileSync(path);
+  const flipped = (at: number, bit: number): SegmentReading => {
+    writeFileSync(path, Uint8Array.from(whole).fill(whole[at] ^ (1 << bit), at, at + 1));
+    return new SegmentReading(new LibsqlFiles(join(folder, "segments")), catalogue);
+  };
+  return { path, whole, flipped };
+}
+
+test(`${flips} flipped bits are found or harmless`, () => {
+  const all = entriesFrom(1, 300, 1_500);
+  const { whole, flipped } = sealed(join(dir, "reads"), all);
   const lost: number[] = [];
   for (let flip = 1; flip <= flips; flip++) {
     const at = Math.floor(whole.length * ((flip * 0.618_033_988_7) % 1));
-    const bytes = Buffer.from(whole);
-    bytes[at] ^= 1 << (flip % 8);
-    writeFileSync(path, bytes);
-    lost.push(
-      readAround(new SegmentReading(new LibsqlFiles(join(dir, "segments")), catalogue), all, at),
-    );
+    lost.push(readAround(flipped(at, flip % 8), all, at));
   }
   // Most bits are a record's, and cost that one alone.
   expect(lost.filter((count) => count <= 1).length).toBeGreaterThan(0.9 * flips);
+});
+
+test("a flipped bit in the index of times lets retention pass no young record", () => {
+  const { path, flipped } = sealed(join(dir, "times"), entriesFrom(1, 300, 1_500));
+  const db = openSqlite(path, "immutable");
+  const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = 'block_by_offset'");
+  const end = Number(page) * Number(db.scalar("PRAGMA page_size"));
+  db.close();
+  // Its rows stand at the end of their page.
+  for (let at = end - 100; at < end; at++) {
+    const young = flipped(at, 2).find(name, { youngerThan: 1_100, fromIndex: 1 });
+    expect([at, young!.index <= 110]).toEqual([at, true]);
+  }
 });
 
 /** Reads all; returns how many entries were named as damage. */

@@ -260,4 +260,25 @@ export const journalMutants: readonly Mutant[] = [
     const last = this.#last;`,
     test: "test/journal/journal-faults.test.ts",
   },
+  {
+    id: "a drop that finds no room is given up",
+    file: "src/journal/open-journal.ts",
+    find: "if (this.#writer.stopped) return this.drop(replica);",
+    replace: "",
+    test: "test/journal/journal-faults.test.ts",
+  },
+  {
+    id: "a segment's index of times is believed",
+    file: "src/journal/stored-blocks.ts",
+    find: "(this.before(block.id)?.maxTimestamp ?? -1) < place.timestamp",
+    replace: "true",
+    test: "test/journal/segment-flips.test.ts",
+  },
+  {
+    id: "the catalogue's times and sizes stand only once",
+    file: "src/journal/catalogue.ts",
+    find: "db.exec(secondCopy);",
+    replace: "",
+    test: "test/journal/catalogue-flips.test.ts",
+  },
 ];
