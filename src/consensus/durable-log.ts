@@ -155,19 +155,12 @@ export class DurableLog {
   }
 
   /** Settles with the write. One that the journal refuses at once fails like one that failed later. */
-  async write(write: ReplicaWrite): Promise<void> {
+  write(write: ReplicaWrite): Promise<void> {
     // A start takes a replica that has rows and no configuration for a sole voter.
     const isFirst = this.#stored.configuration === null;
-    this.#writes += 1;
-    try {
-      await this.#enqueue(
-        isFirst ? { configuration: this.configurations.encoded(), ...write } : write,
-      );
-    } finally {
-      void write.copy?.close();
-      this.#writes -= 1;
-      if (this.#writes === 0) this.#idle();
-    }
+    return this.#enqueue(
+      isFirst ? { configuration: this.configurations.encoded(), ...write } : write,
+    );
   }
 
   /** What a MsgStorageAppend asks for. Throws Fault storage_damaged when the leader's entries do not fit this log. */
@@ -184,19 +177,11 @@ export class DurableLog {
   }
 
   /** A commit index for the journal to remember with its next row: a hint, which a restart finds again. */
-  async noteCommit(message: Message<Payload>): Promise<void> {
+  noteCommit(message: Message<Payload>): void {
     const hardState = hardStateIn(message);
     if (hardState === null) return;
-    // It may wait behind other writes. A core that began before it has settled would write a lower index.
-    this.#writes += 1;
-    try {
-      await this.#enqueue({ replica: this.#parts.number, hardState });
-    } catch {
-      // A disk that fails is noticed by the next entries.
-    } finally {
-      this.#writes -= 1;
-      if (this.#writes === 0) this.#idle();
-    }
+    // A disk that fails is noticed by the next entries.
+    this.#enqueue({ replica: this.#parts.number, hardState }).catch(() => undefined);
   }
 
   /** Runs committed entries on the state machine. Throws Fault storage_damaged for what it cannot apply. */
@@ -234,14 +219,21 @@ export class DurableLog {
     return this.#parts.node()?.core.log.unstable.entries.at(-1)?.data ?? null;
   }
 
+  /** A commit index alone counts as a write too: it may wait behind others, and a core that began before it has settled would
+   *  write a lower one. */
   async #enqueue(write: ReplicaWrite): Promise<void> {
-    if (this.#failure !== null) throw this.#failure.error;
-    this.#queuedCommit = write.hardState?.commit ?? this.#queuedCommit;
+    this.#writes += 1;
     try {
+      if (this.#failure !== null) throw this.#failure.error;
+      this.#queuedCommit = write.hardState?.commit ?? this.#queuedCommit;
       await this.#parts.context.journal.enqueue(write);
     } catch (error) {
       if (write.entries !== undefined || write.reset !== undefined) this.#failure = { error };
       throw error;
+    } finally {
+      void write.copy?.close();
+      this.#writes -= 1;
+      if (this.#writes === 0) this.#idle();
     }
   }
 

@@ -297,7 +297,7 @@ export class RaftDriver {
   /** Nothing is to be written but a commit index, if that: responses speak of earlier writes, and wait with the newest of
    *  those. Returns them when there is none. */
   #join(message: Message<Payload>): readonly Message<Payload>[] {
-    void this.#parts.log.noteCommit(message);
+    this.#parts.log.noteCommit(message);
     if (this.#resting === null) return message.responses;
     this.#resting.push(...message.responses);
     return nothing;
