@@ -152,6 +152,8 @@ export class StateStore {
     for (const part of parts) {
       if (part.last) await this.#settled();
       if (begun !== this.#begun) throw overtaken();
+      // A leader's state may have been on its way to the disk already, for a core that is gone.
+      if (index <= this.#storedIndex) throw overtaken();
       bytes += part.bytes.length;
       await this.#write({ ...part, index });
     }

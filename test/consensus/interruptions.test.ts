@@ -279,3 +279,38 @@ test("a page that was read for a follower is given back when its leader has been
   await cluster.world.run(100);
   expect(pages.released).toBe(pages.read);
 });
+
+test("a state that was being loaded to be saved does not replace a leader's whose core is gone", async () => {
+  const cluster = await three();
+  const [first, , third] = cluster.nodes;
+  await cluster.say(first, ["b"]);
+  await cluster.heard(["a", "b"]);
+  third.crash();
+  await cluster.say(first, ["c"]);
+  await cutAll(cluster, first);
+  const { replica } = cluster.on(1);
+  replica.propose(record(first, replica, "d"), replica.role.term);
+  cluster.network.isolate(3);
+  await third.start();
+  // The replay's page comes when the snapshot is being written, and the records behind it were refused.
+  const { journal } = third;
+  const [read, enqueue] = [journal.read.bind(journal), journal.enqueue.bind(journal)];
+  const refusal = Promise.withResolvers<void>();
+  journal.read = async (request) => (await Promise.all([read(request), refusal.promise]))[0];
+  journal.enqueue = (write) => {
+    third.diskMs.append = write.reset === undefined ? 0 : 500;
+    return enqueue(write);
+  };
+  const refused = refuseRecords(third);
+  void cluster.on(3).replica.states.save().catch(() => undefined);
+  cluster.network.heal();
+  await cluster.eventually("the refusal", () => refused.count > 0);
+  journal.enqueue = enqueue;
+  third.diskMs.append = 0;
+  refusal.resolve();
+  await cluster.heard(["a", "b", "c", "d"]);
+  third.crash();
+  await third.start();
+  await cluster.say(first, ["e"]);
+  await cluster.heard(["a", "b", "c", "d", "e"]);
+});

@@ -49,4 +49,11 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "false",
     test,
   },
+  {
+    id: "an own state is saved over a leader's newer one",
+    file: "src/consensus/state-store.ts",
+    find: "if (index <= this.#storedIndex) throw overtaken();",
+    replace: "",
+    test,
+  },
 ];
