@@ -125,7 +125,9 @@ function campaign<P>(core: Core<P>, kind: Campaign): void {
     message.priority = core.settings.priority;
     tellCommitted(core, message);
     if (kind === "transfer") message.context = transferContext;
-    core.sendAsIs(message);
+    // A vote for entries that a crash takes, with the term, would count in the next campaign for that term too.
+    if (!pre && core.log.unstable.entries.length > 0) core.messagesAfterAppend.push(message);
+    else core.sendAsIs(message);
   }
 }
 

@@ -131,3 +131,32 @@ test("a write that kept entries of a former term does not attest those that took
   expect(node.core.log.unstable.entries).toMatchObject(entries);
   expect(node.hasReady()).toBe(false);
 });
+
+test("a vote for entries that a crash took does not elect the shorter log", () => {
+  const { storage } = nodeOf(3);
+  const voter = new RawNode<string>({ id: 2, seed: 7, applied: 1 }, nodeOf(3, [1]).storage);
+  const started = () => new RawNode<string>({ id: 1, seed: 7, applied: 1 }, storage);
+  /** What node 2 grants of that which leaves before any write is done. */
+  const answers = (node: RawNode<string>): Message<string>[] => {
+    for (const message of node.ready().messages) if (message.to === 2) voter.step(message);
+    const responses = voter.ready().messages.flatMap(({ responses }) => responses);
+    return responses.filter(({ to, reject }) => to === 1 && !reject);
+  };
+  // Nodes 2 and 3 have entry 2, so it is committed. Node 1 is still writing it.
+  const before = started();
+  before.step(from(3, "MsgApp", { term: 1, index: 1, logTerm: 1, entries: [entry(2, 1)] }));
+  before.campaign();
+  before.campaign();
+  const [timely, late] = answers(before);
+  before.step(timely);
+  before.step({ ...timely, from: 3 });
+  expect(before.core.role).toBe("candidate");
+  const votes = answers(before);
+  const node = started();
+  node.campaign();
+  for (const message of [late, ...votes]) {
+    settle({ node, storage });
+    node.step(message);
+  }
+  expect(node.core.role).toBe("candidate");
+});

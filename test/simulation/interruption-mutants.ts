@@ -56,4 +56,11 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "",
     test,
   },
+  {
+    id: "asks for votes with entries that are not durable",
+    file: "raft/election.ts",
+    find: "!pre && core.log.unstable.entries.length > 0",
+    replace: "false",
+    test: "test/raft/former-terms.test.ts",
+  },
 ];
