@@ -144,12 +144,12 @@ export class Leaderships {
 
   /** Node id of the replica that shall lead and can; null: this one leads on. */
   #heir(replica: Replica): number | null {
-    const { controller, nodeId } = this.#parts;
+    const { controller, host, nodeId } = this.#parts;
     const place = placeOf(replica.logId);
     const topic = place === null ? null : controller.state.topicById(place.topicId);
     const first = topic?.assignments[place?.partition ?? 0]?.[0];
     if (first === undefined || first.nodeId === nodeId || !replica.ready) return null;
-    if (isInMaintenance(controller.state, first.nodeId)) return null;
+    if (isInMaintenance(controller.state, first.nodeId) || host.isFull(first.nodeId)) return null;
     const { members } = replica;
     if (members.joint || !includes(members.voters, first)) return null;
     return isCaughtUp(progressOf(replica.progress(), first)) ? first.nodeId : null;

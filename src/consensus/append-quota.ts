@@ -10,7 +10,7 @@ import type { Journal } from "../journal/journal.ts";
 import { limits } from "../limits.ts";
 
 const overloadedRetryMs = 100;
-const storageRetryMs = 5_000;
+export const storageRetryMs = 5_000;
 
 export class AppendQuota {
   readonly #journal: Journal;

@@ -169,6 +169,7 @@ export class DurableLog {
     const write: Draft<ReplicaWrite> = { replica: this.#parts.number };
     if (snapshot !== null) Object.assign(write, this.#install(snapshot));
     if (entries.length > 0) write.entries = this.#adopt(entries);
+    if (entries.length > 0 && this.#holdsUpCommit()) write.usesReserve = true;
     const hardState = hardStateIn(message);
     if (hardState !== null) write.hardState = hardState;
     const configuration = this.configurations.toWrite();
@@ -312,6 +313,15 @@ export class DurableLog {
     const adopted = entries.map(toLogEntry);
     this.#parts.context.schedule.wrote(this.#parts.number, adopted);
     return adopted;
+  }
+
+  /** The disk is full, and the leader cannot commit what it has just sent without a full one (liveness/full-disks.ts). */
+  #holdsUpCommit(): boolean {
+    const { journal, liveness, nodeId } = this.#parts.context;
+    if (journal.healthState !== "full") return false;
+    const { role, log } = this.#parts.node()!.core;
+    if (role === "leader" || log.committed === log.lastIndex()) return false;
+    return liveness?.fullDisks.block(this.configurations.state, nodeId) === true;
   }
 
   /** Where an entry that the core has just taken must begin. */

@@ -180,7 +180,8 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   admit(bytes: number): Refusal | null {
-    return this.#context.quota.admit(bytes);
+    const full = this.#context.liveness?.fullDisks.refusal(this.#log.configurations.state);
+    return full ?? this.#context.quota.admit(bytes);
   }
 
   leave(bytes: number): void {
@@ -258,11 +259,10 @@ export class HostedReplica implements Replica, LivenessListener {
 
   async advanceLogStart(start: LogStart): Promise<Done> {
     if (this.#ended !== null) return refusalOf(this.#ended);
-    const { starts } = this.#log;
-    const draft = starts.draft(start, this);
-    if (draft === null) return starts.settled();
+    const draft = this.#log.starts.draft(start, this);
+    if (draft === null) return this.#log.starts.settled();
     const proposed = this.propose(draft, this.#role.term);
-    return proposed.ok ? starts.waitFor(proposed.index) : proposed;
+    return proposed.ok ? this.#log.starts.waitFor(proposed.index) : proposed;
   }
 
   /** A message of a peer, decoded; its batches are held for this call's owner, which is the replica from now on. */

@@ -215,6 +215,8 @@ export interface ReplicaHost extends TripTimes {
   incarnationOf(logId: string): number | null;
   /** The open replica of a log. */
   replica(logId: string): Replica | null;
+  /** Another node says that its disk takes no records. */
+  isFull(nodeId: number): boolean;
   /** What heartbeats tell of the other nodes. Cost: one object each. */
   peers(): readonly PeerView[];
   /** Open replicas that lead. */

@@ -150,6 +150,8 @@ export interface ReplicaWrite {
   readonly copy?: IncomingCopy;
   /** Contiguous. entries[0].index <= last index replaces the tail: the cut is written in the same transaction. */
   readonly entries?: readonly LogEntry[];
+  /** Its records are taken below the free-space mark too: what would free the disk waits behind them. */
+  readonly usesReserve?: boolean;
   /** A changed term or vote makes the transaction FULL under any durability; a commit alone causes no row. */
   readonly hardState?: HardState;
   /** Raft configuration to remember in images. */

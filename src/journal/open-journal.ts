@@ -235,7 +235,7 @@ class OpenJournal implements Journal {
     const { entries = [], state } = write;
     if (state !== undefined && !followsState(log, state)) throw stateGivenUp(log, state);
     if (!holdsData(entries)) return;
-    const refusal = this.#refusal();
+    const refusal = write.usesReserve === true ? (fault ?? this.#compactor.stuck) : this.#refusal();
     if (refusal !== null) throw refusal;
     const bytes = entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0);
     const { queueBytesMax } = this.#settings;

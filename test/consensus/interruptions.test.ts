@@ -302,7 +302,10 @@ test("a state that was being loaded to be saved does not replace a leader's whos
     return enqueue(write);
   };
   const refused = refuseRecords(third);
-  void cluster.on(3).replica.states.save().catch(() => undefined);
+  void cluster
+    .on(3)
+    .replica.states.save()
+    .catch(() => undefined);
   cluster.network.heal();
   await cluster.eventually("the refusal", () => refused.count > 0);
   journal.enqueue = enqueue;

@@ -63,4 +63,25 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/raft/former-terms.test.ts",
   },
+  {
+    id: "a leader whose disk is full leads on",
+    file: "src/consensus/liveness/node-heartbeats.ts",
+    find: "this.#options.events.onFull();",
+    replace: "void state;",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
+    id: "a leader takes records for a majority that is full",
+    file: "src/consensus/liveness/full-disks.ts",
+    find: "if (!this.block(state)) return null;",
+    replace: "return null;",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
+    id: "full followers refuse what stands before a deletion",
+    file: "src/consensus/durable-log.ts",
+    find: "write.usesReserve = true;",
+    replace: "write.usesReserve = false;",
+    test: "test/broker/full-disks.test.ts",
+  },
 ];

@@ -14,6 +14,7 @@ import type { JournalHealth } from "../../journal/journal.ts";
 import type { InPacket, OutPacket } from "../../transport/transport.ts";
 import type { Timer, World } from "../../world.ts";
 import type { AgreedClock } from "./agreed-clock.ts";
+import { FullDisks } from "./full-disks.ts";
 import { decodeHeartbeat, encodeHeartbeat } from "./heartbeat.ts";
 import { LeaderTable, type Leadership } from "./leader-table.ts";
 import { decodeList, decodeDigest, encodeLists, encodeDigest } from "./leader-lists.ts";
@@ -38,6 +39,8 @@ export interface HeartbeatEvents {
   onReach(nodeId: number, reached: boolean): void;
   /** Whether this node may lead changed: null, or why not. */
   onFitness(reason: UnfitReason | null): void;
+  /** This node's disk is full; told with each heartbeat. */
+  onFull(): void;
 }
 
 export interface NodeHeartbeatsOptions {
@@ -58,6 +61,7 @@ const bootIdMax = 2 ** 48;
 export class NodeHeartbeats {
   /** Kept current by the host. */
   readonly leaders = new LeaderTable();
+  readonly fullDisks = new FullDisks();
   readonly #options: NodeHeartbeatsOptions;
   readonly #detector: FailureDetector;
   readonly #health = new NodeHealth();
@@ -209,13 +213,16 @@ export class NodeHeartbeats {
     );
     const { reason } = this.#health;
     if (reason !== before) this.#options.events.onFitness(reason);
+    if (state === "full") this.#options.events.onFull();
   }
 
   #sendBeat(nodeId: number, appendStalledMs: number): void {
+    const { state, oldestFlushMs } = this.#options.health();
     const heartbeat = this.#detector.beatFor(nodeId, {
       led: this.leaders.ledToward(nodeId),
       healthy: this.fit,
-      oldestFlushMs: this.#options.health().oldestFlushMs,
+      isFull: state === "full",
+      oldestFlushMs,
       appendStalledMs,
       time: this.#options.world.now(),
       ...this.#detector.timingFor(nodeId, this.#options.world.monotonic()),
@@ -235,6 +242,7 @@ export class NodeHeartbeats {
     const nowMs = this.#options.world.monotonic();
     const believed = this.leaders.believedOf(from);
     this.#perform(this.#detector.hear(from, heartbeat, { believed, nowMs }));
+    this.fullDisks.hear(from, heartbeat.isFull === true && this.live(from));
     if (heartbeat.time !== null && this.live(from)) this.#options.clock.hear(from, heartbeat.time);
   }
 
@@ -270,6 +278,7 @@ export class NodeHeartbeats {
     for (const node of silent) {
       this.#counters.silent += 1;
       this.#options.clock.forget(node);
+      this.fullDisks.hear(node, false);
       this.#lose(this.leaders.followedOf(node));
       events.onNode(node);
     }

@@ -5,6 +5,7 @@
 //   node heard or silent    --> replicas look whether time concerns them (quiescence.ts); where one that was missing makes a
 //                               quorum and no leader is known: paced --> campaigns
 //   this node unfit         --> every leadership is offered to a fit node, again each heartbeat, 256 a heartbeat; no campaigns
+//   this node's disk full   --> the same offers, to nodes with room; it campaigns, for only a leader can make room
 //
 // Promise: nothing here costs anything for a replica at rest; one timer while campaigns wait. Left to others: what a
 // replica's core does when it is told (hosted-replica.ts).
@@ -15,6 +16,7 @@ import type { PacketWay } from "../wire/packet-kinds.ts";
 import type { Timer, World } from "../../world.ts";
 import type { AgreedClock } from "./agreed-clock.ts";
 import { ElectionThrottle } from "./election-throttle.ts";
+import type { FullDisks } from "./full-disks.ts";
 import type { Leadership, LeaderTable } from "./leader-table.ts";
 import { heartbeatMs, type PeerView } from "./failure-detector.ts";
 import type { UnfitReason } from "./node-health.ts";
@@ -82,6 +84,7 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
         onNode: (node) => this.#onNode(node),
         onReach: options.onReach,
         onFitness: (reason) => this.#onFitness(reason),
+        onFull: () => this.#onFull(),
       },
     });
   }
@@ -89,6 +92,10 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
   /** Kept current by the replicas. */
   get leaders(): LeaderTable {
     return this.#watch.leaders;
+  }
+
+  get fullDisks(): FullDisks {
+    return this.#watch.fullDisks;
   }
 
   /** This node may lead and campaign. */
@@ -221,18 +228,28 @@ export class NodeLiveness<R extends LivenessListener> implements NodeTable {
     if (reason !== null) this.#offer();
   }
 
+  #onFull(): void {
+    if (this.fit) this.#offerTo((nodeId) => this.canLead(nodeId) && !this.fullDisks.has(nodeId));
+  }
+
   #offer(): void {
     this.#offers?.cancel();
     this.#offers = null;
     if (this.fit || this.#stopped) return;
+    if (this.#offerTo((nodeId) => this.canLead(nodeId)))
+      this.#offers = this.#options.world.setTimer(offerAgainMs, () => this.#offer());
+  }
+
+  /** False: nothing is led here. */
+  #offerTo(canLead: (nodeId: number) => boolean): boolean {
     let offered = 0;
     let leads = false;
     for (const replica of this.#options.all()) {
       if (offered === offersPerBeat) break;
-      const outcome = replica.handOver((nodeId) => this.#watch.canLead(nodeId));
+      const outcome = replica.handOver(canLead);
       if (outcome === "offered") offered += 1;
       leads ||= outcome !== "leads not";
     }
-    if (leads) this.#offers = this.#options.world.setTimer(offerAgainMs, () => this.#offer());
+    return leads;
   }
 }

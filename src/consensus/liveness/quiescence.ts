@@ -105,7 +105,8 @@ function lacks(
   return match < last || state !== "replicate";
 }
 
-function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => boolean): boolean {
+/** Of no voters, anybody is. */
+export function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => boolean): boolean {
   let count = 0;
   for (const id of voters) if (counts(id)) count += 1;
   return 2 * count > voters.length || voters.length === 0;

@@ -93,10 +93,10 @@ export const rules: readonly Rule[] = [
     forSeconds: 30,
     summary: "The disk of {instance} is full",
     meaning:
-      "The node takes no more records, and loses none. Writes go on where a majority of the replicas has room, but the other disks may be nearly as full.",
+      "The node takes no more records, and loses none. It hands its leaderships over. Writes go on where a majority of the replicas has room, but the other disks may be nearly as full.",
     steps: [
       "Grow the volume, or delete something else on it. Never delete a file in the data folder. The node notices room within seconds.",
-      "Or keep less: the console's list of topics shows the largest, and `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good.",
+      "Or keep less: the console's list of topics shows the largest, and `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good. A replica that has missed records since its disk filled follows only when it has room for those, or when all that it holds is deleted.",
       "`rivulet doctor` shows the room on the other nodes.",
     ],
   },

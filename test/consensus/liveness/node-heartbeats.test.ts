@@ -45,6 +45,7 @@ class Node {
           void this.changes.push(`${node} ${this.watch.live(node) ? "lives" : "silent"}`),
         onReach: (node, reached) => void this.reach.push(`${node} ${reached}`),
         onFitness: (reason) => void this.fitness.push(reason),
+        onFull: () => undefined,
       },
     });
   }
