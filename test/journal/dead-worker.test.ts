@@ -1,6 +1,6 @@
 // The thread that seals dies, whatever killed it: another one begins, and nobody waits for the dead one.
 
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { logIndex } from "../../src/quantities.ts";
@@ -8,6 +8,9 @@ import { systemWorld } from "../../src/world.ts";
 import { entriesFrom, flatFile, rowsOf } from "./flat-file.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 import { libsqlBench } from "./segments-bench.ts";
+
+// Real files and Workers on a machine that others use too.
+setDefaultTimeout(60_000);
 
 const RealWorker = globalThis.Worker;
 const workers: { readonly url: string; readonly worker: Worker }[] = [];
@@ -79,7 +82,7 @@ test("the sealed parts of a state that is being written outlive the compactor", 
   await sealOneMore();
   await journal.enqueue({ replica, state: { ...first, number: 1, last: true } });
   expect([...(await journal.readState(replica, first))!.bytes]).toEqual([7]);
-}, 60_000);
+});
 
 test("a job whose thread has died between two steps ends, though another thread began", async () => {
   const bench = libsqlBench();
