@@ -34,6 +34,8 @@ export interface MovingPartition {
   readonly adding: readonly number[];
   /** Who still takes part, and shall not. */
   readonly removing: readonly number[];
+  /** Who has told this; null: nobody leads or the voters are just changing, so `adding` may lack some. */
+  readonly leader: number | null;
 }
 
 type Done = { readonly ok: true } | Refusal;
@@ -108,6 +110,10 @@ export class Reassignments {
       return isSame(nodes, expected) ? done : { partition, nodes, expected };
     }
     const move = moves.find((one) => one.topic === topic.name && one.partition === partition);
+    if (move?.leader === null) {
+      const detail = `Cannot cancel the move of ${topic.name}-${partition}: no leader tells where its replicas were. Try again, or name the nodes`;
+      return refuse("not_leader_or_follower", detail);
+    }
     const before = move === undefined ? [] : formerNodes(move);
     const { state } = this.#parts.controller;
     const rules = rulesOf(state, topic.state.configs);
@@ -159,11 +165,14 @@ function moving(
     wanted,
     adding: wanted.filter((nodeId) => !taking.includes(nodeId)),
     removing: [...new Set(taking)].filter((nodeId) => !wanted.includes(nodeId)),
+    leader: report?.joint === false ? report.leader : null,
   };
 }
 
-function formerNodes({ wanted, adding, removing }: MovingPartition): readonly number[] {
-  return [...removing, ...wanted.filter((nodeId) => !adding.includes(nodeId))];
+/** The leader first, so that it stays. */
+function formerNodes({ wanted, adding, removing, leader }: MovingPartition): readonly number[] {
+  const nodes = [...removing, ...wanted.filter((nodeId) => !adding.includes(nodeId))];
+  return nodes.sort((a, b) => Number(b === leader) - Number(a === leader));
 }
 
 function isSame(a: readonly number[], b: readonly number[]): boolean {

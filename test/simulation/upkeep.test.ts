@@ -237,6 +237,28 @@ test("a move out of a forbidden region cannot be cancelled", () => {
   ]);
 }, 60_000);
 
+test("a cancelled move keeps the leader", () => {
+  using site = new Site(1);
+  const { cluster, voters, check } = formed(site, 4, [[2, 3, 1]]);
+  const move = (nodes: number[] | null) =>
+    site.await(cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+  site.network.cut(2, 4);
+  move([2, 1, 4]);
+  site.run(1_000);
+  expect([move(null), voters()]).toEqual([[{ ok: true }], ["231"]]);
+  check();
+}, 60_000);
+
+test("a move is not cancelled while no leader says where the replicas were", () => {
+  using site = new Site(1);
+  const { cluster, voters } = formed(site, 3, [[2]]);
+  const move = (nodes: number[] | null) =>
+    site.await(cluster.reassign([{ topic: "t", partition: 0, nodes }]));
+  site.machines[1].kill();
+  move([3]);
+  expect([move(null), voters()]).toMatchObject([[{ code: "not_leader_or_follower" }], ["3"]]);
+}, 60_000);
+
 test("a new disk at a member's address must be in that member's region", () => {
   using site = new Site(1);
   site.hasRegions = true;
