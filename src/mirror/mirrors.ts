@@ -115,8 +115,10 @@ export class Mirrors {
       clusterId: clusterIdOf(this.#parts),
       mirror: { name, topics, acls, from: back },
     });
-    // A topic that the source has deleted would wait for its release for ever.
-    return await this.#want(name, "switch", new Set(told.map(({ originId }) => originId)));
+    // A topic that the source has deleted, or that a third cluster owns, would wait for its release for ever.
+    const own = clusterIdOf(this.#parts);
+    const offered = told.filter(({ other }) => other === null || other.clusterId === own);
+    return await this.#want(name, "switch", new Set(offered.map(({ originId }) => originId)));
   }
 
   /** Takes the topics over as they are. The source hears of it, and of `back`, when it answers again. */

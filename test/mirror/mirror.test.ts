@@ -257,6 +257,14 @@ test("a switch waits for an open transaction, and a third cluster follows throug
     expect([await site.read(), await site.read(1)]).toEqual([["0 a", "1 b", "2 c"], ["0 late"]]);
 });
 
+test("a switch leaves out what the source only mirrors", async () => {
+  const { sites, world, b } = await mirrored();
+  const c = await sites.add("c");
+  await c.mirror(b, "n");
+  await world.run(3_000);
+  expect(await world.until(c.mirrors.switchOver("n", c.endpoint))).toMatchObject({ topics: [] });
+});
+
 test("a target that is behind catches up first, also when both clusters lose power", async () => {
   const { sites, world, a, b } = await mirrored();
   sites.lostVerb = "fetch";
