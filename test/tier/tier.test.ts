@@ -5,7 +5,11 @@ import { metricRows } from "../../edge/contract/metric-rows.ts";
 import { Machine } from "../simulation/controller/machine.ts";
 import { simulateTier } from "./simulation.ts";
 import { place, tiered, TieredSite } from "./tiered-site.ts";
-import { batchOf } from "../broker/batches.ts";
+import { visibleBatches } from "../../src/broker/fetch.ts";
+import { granted } from "../../src/errors.ts";
+import { batchOf, valuesIn } from "../broker/batches.ts";
+import { at, fetchOf } from "../broker/requests.ts";
+import { beginTransaction } from "../mirror/sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -31,7 +35,7 @@ test("records that have left the disk are read and found, right after a restart 
     { timestamp: 35 },
     { offset: 7 },
   ] as const;
-  expect(specs.map((at) => site.offset(at))).toEqual([0, 60, 59, 60, 33, 7]);
+  expect(specs.map((spec) => site.offset(spec))).toEqual([0, 60, 59, 60, 33, 7]);
   site.readAll();
   expect(
     Object.keys(site.broker.metrics()).filter((name) => !(`rivulet_${name}` in metricRows)),
@@ -60,6 +64,20 @@ test.each(["down", "silent"] as const)(
     site.readAll();
   },
 );
+
+test("aborted records stay hidden in the tier, after a restart too", () => {
+  using site = new TieredSite(1, 1);
+  for (const outcome of ["abort", "commit"] as const)
+    site.await(site.await(beginTransaction(site.broker, outcome))!.end(outcome));
+  site.fill(1);
+  site.untilEvicted();
+  site.restartAll();
+  const firstValues = [0, 2].map((offset) => {
+    const read = granted(site.await(site.broker.records.fetch(fetchOf("t", at(0, offset, 1))))!);
+    return visibleBatches(granted(read.partitions[0])).flatMap((batch) => valuesIn(batch));
+  });
+  expect(firstValues).toEqual([[], ["commit"]]);
+});
 
 test("a store that lies is not believed", () => {
   using site = evicted();
