@@ -526,6 +526,10 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   nodes(): readonly Omit<ClusterNode, "leads">[];
   /** Packets reach that node now, or it is this one. */
   reaches(nodeId: number): boolean;
+  /** It reaches no majority of the controller's voters: the nodes that seem down may be the cluster. */
+  isInMinority(): boolean;
+  /** Where to send a client while no leader is known among these voters. From a minority: to the other side. */
+  likelyLeader(voters: readonly number[]): number;
   /** Who leads a partition as far as this node knows; null: it does not know, or there is no such partition. Cost: two
    *  map look-ups. */
   leaderOf(topic: string, partition: number): PartitionLeader | null;
@@ -550,7 +554,7 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   /** Partitions whose replicas are on their way to other nodes. */
   reassignments(): Promise<readonly MovingPartition[]>;
   /** Moves replicas, or calls a move off; in the order asked for. Each settles once the cluster's metadata says so.
-   *  Refuses: invalid_replica_assignment, no_reassignment_in_progress, unknown_topic_or_partition. */
+   *  Refuses: invalid_replica_assignment, no_reassignment_in_progress, unknown_topic_or_partition, not_leader_or_follower. */
   reassign(
     wanted: readonly WantedReplicas[],
   ): Promise<readonly ({ readonly ok: true } | Refusal)[]>;

@@ -5,6 +5,7 @@
 
 import { addressText } from "../address.ts";
 import type { Controller } from "../cluster/controller.ts";
+import { idsOf } from "../cluster/layout.ts";
 import { preferLeader } from "../cluster/leaderships.ts";
 import { upgradeHere } from "../cluster/level-rise.ts";
 import { controllerLogId } from "../cluster/controller.ts";
@@ -89,9 +90,7 @@ export class ClusterView {
     const { topics, logs } = this.#parts;
     const log = topics.byName(name)?.log(partition);
     if (!log?.here || log.isLedHere) return null;
-    const ageMs = logs.regions.marks.ageMs([log.here.replica]);
-    // Without a first mark, the leader's word counts, who has sent the reader here.
-    return ageMs < Infinity && lags([log], ageMs) ? "lagging" : "serving";
+    return lags([log], logs.regions.marks.trustedAgeMs(log.here.replica)) ? "lagging" : "serving";
   }
 
   async status(of: ClusterQuery = {}): Promise<ClusterStatus | Refusal> {
@@ -135,6 +134,24 @@ export class ClusterView {
 
   reaches(nodeId: number): boolean {
     return this.#parts.reachable(nodeId);
+  }
+
+  isInMinority(): boolean {
+    return !this.#reachesMost(idsOf(this.#parts.controller.replica.members.voters));
+  }
+
+  likelyLeader(voters: readonly number[]): number {
+    const { controller, logs, nodeId, reachable } = this.#parts;
+    const { map } = logs.regions;
+    const isBeyondCut = !this.#reachesMost(voters) && this.isInMinority();
+    // Not one of another region: the readers of a region that is cut off stay at home.
+    const isNear = (one: number) => controller.state.nodes.has(one) && map.of(one) === map.own;
+    const beyond = voters.find((one) => isBeyondCut && !reachable(one) && isNear(one));
+    return beyond ?? voters.find(reachable) ?? nodeId;
+  }
+
+  #reachesMost(nodeIds: readonly number[]): boolean {
+    return 2 * nodeIds.filter(this.#parts.reachable).length > nodeIds.length;
   }
 
   /** What this node, as the controller's leader, tells of it; null: it does not lead. */

@@ -88,6 +88,8 @@ export function clusterVerbs(parts: BrokerParts): ClusterVerbs {
     ...maintenanceVerbs(parts),
     nodes: () => cluster.nodes(),
     reaches: (nodeId) => cluster.reaches(nodeId),
+    isInMinority: () => cluster.isInMinority(),
+    likelyLeader: (voters) => cluster.likelyLeader(voters),
     leaderOf: (topic, partition) => cluster.leaderOf(topic, partition),
     leaderIdOf: (topic, partition) => topics.byName(topic)?.leaderOf(partition) ?? null,
     freshReplicas: (topic, partition) => cluster.freshReplicas(topic, partition),

@@ -49,14 +49,18 @@ export class Addresses {
     return "gateway" in this.#ways;
   }
 
-  /** Every living node that speaks Kafka, the answering one always among them. */
+  /** Every living node that speaks Kafka, the answering one always among them. A minority names the silent ones too: clients
+   *  forget who is left out, and would never find their way back to the majority. */
   all(reachedAt: HostPort): readonly BrokerAddress[] {
     const ways = this.#ways;
     if ("gateway" in ways) return [{ nodeId: gatewayId, ...hostPort(ways.gateway), rack: null }];
     const own = hostPort(ways.advertise ?? reachedAt);
-    return this.#broker.cluster.nodes().flatMap(({ nodeId, state, kafka, region: rack }) => {
+    const { cluster } = this.#broker;
+    const isInMinority = cluster.isInMinority();
+    return cluster.nodes().flatMap(({ nodeId, state, kafka, region: rack }) => {
       if (nodeId === this.nodeId) return [{ nodeId, ...own, rack }];
-      const address = state === "down" || kafka === null ? null : parseAddress(kafka);
+      const address =
+        (state === "down" && !isInMinority) || kafka === null ? null : parseAddress(kafka);
       return address === null ? [] : [{ nodeId, ...hostPort(address), rack }];
     });
   }

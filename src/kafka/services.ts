@@ -104,7 +104,7 @@ export class Services {
       // A dead leader is not among the brokers, and Java's admin client would wait a minute for its address.
       ...(leader !== null && isUp(leader)
         ? { leader, leaderEpoch }
-        : { leader: replicas.find(isUp) ?? nodeId, leaderEpoch: -1 }),
+        : { leader: this.broker.cluster.likelyLeader(replicas), leaderEpoch: -1 }),
       replicas,
       readers: readers.filter(isUp),
       inSyncReplicas: replicas.filter(isUp),

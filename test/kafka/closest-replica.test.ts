@@ -114,3 +114,26 @@ test("a learner is named to the consumers of its region, and listed among the re
   });
   expect(partitionsIn(await client.ask(fetching("south/b", {}, 9)))[0].errorCode).toBe(1);
 }, 60_000);
+
+test.each([
+  { regions: ["eu/a", "eu/b", "eu/c"], staysHome: false },
+  { regions: ["eu", "us", "ap"], staysHome: true },
+])(
+  "an isolated node of $regions still names all brokers",
+  async ({ regions, staysHome }) => {
+    await using cluster = await startCluster({ regions });
+    await cluster.createTopic("orders");
+    const node = cluster.node(await cluster.leaderOf("orders", 0));
+    await using client = await WireClient.connect(node.kafka);
+    cluster.isolate(node.id);
+    const view = node.running!.broker.cluster;
+    const isAlone = () => view.nodes().filter(({ state }) => state === "up").length === 1;
+    while (!isAlone() || view.leaderIdOf("orders", 0) !== null) await Bun.sleep(20);
+    const body = { topics: [{ name: "orders" }] };
+    const { brokers, topics } = await client.ask({ name: "Metadata", version: 1, body });
+    expect(brokers).toHaveLength(3);
+    const [{ leaderId }] = (topics as { partitions: { leaderId: number }[] }[])[0].partitions;
+    expect(leaderId === node.id).toBe(staysHome);
+  },
+  30_000,
+);

@@ -34,16 +34,21 @@ interface Metadata {
 }
 
 test("Metadata names no leader that it has left out of the brokers", async () => {
-  await using cluster = await startCluster();
-  await cluster.createTopic("orders", { partitions: 6 });
-  for (let partition = 0; partition < 6; partition += 1)
+  // Of five, for a minority leaves nobody out.
+  await using cluster = await startCluster({ nodes: 5 });
+  const replicas = [
+    [2, 3, 1],
+    [3, 2, 4],
+  ];
+  await cluster.node(1).running!.broker.topics.create({ name: "orders", replicas });
+  for (const partition of replicas.keys())
     await cluster.node(1).send("orders", { partition, value: "wakes it" });
   await using client = await WireClient.connect(cluster.node(1).kafka);
   const asked = { name: "Metadata", version: 12, body: { topics: [{ name: "orders" }] } };
 
   // Both, so that no election ends the moment in which node 1 remembers a dead leader.
   await Promise.all([cluster.kill(2), cluster.kill(3)]);
-  for (let listed = [1, 2, 3]; listed.length > 1;) {
+  for (let listed = [1, 2, 3, 4, 5]; listed.length > 3;) {
     const { brokers, topics } = (await client.ask(asked)) as unknown as Metadata;
     listed = brokers.map(({ nodeId }) => nodeId);
     for (const { leaderId } of topics[0].partitions) expect(listed).toContain(leaderId);

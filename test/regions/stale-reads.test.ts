@@ -4,6 +4,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 // Loading it takes real time, in which virtual time would run on.
 import "../../src/transactions/machine.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
 import { at, openDoors } from "./doors.ts";
 
 setDefaultTimeout(60_000);
@@ -79,4 +80,14 @@ test("open tails leave a replica that is stuck, outlast a cut, and come back", a
   await expectAfter(12_000, "0,1,2,3,4");
   await write(1);
   await expectAfter(150, "0,1,2,3,4,5");
+});
+
+test("a deposed leader that never learns its age sends Kafka's consumers away", async () => {
+  const cluster = await BrokerCluster.of(3, { regions: ["eu/a", "eu/b", "eu/c"] });
+  const { topics, cluster: view } = cluster.broker(1);
+  await cluster.until(topics.create({ name: "t", replicas: [[1, 2, 3]] }));
+  cluster.network.isolate(1);
+  await cluster.eventually("it steps down", () => view.followerState("t", 0) === "serving");
+  await cluster.world.run(5_100);
+  expect(view.followerState("t", 0)).toBe("lagging");
 });

@@ -33,6 +33,13 @@ export const readingMutants: readonly Mutant[] = [
     replace: "count += 0",
   },
   {
+    ...marks,
+    id: "at home: a replica without a mark is trusted for ever",
+    test: "test/regions/stale-reads.test.ts",
+    find: "if (!this.#unknownSince.has(replica)) ",
+    replace: "",
+  },
+  {
     test,
     id: "at home: a replica's end passes for the log's",
     file: "edge/server/read-answer.ts",

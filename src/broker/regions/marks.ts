@@ -65,6 +65,8 @@ export class Marks {
   readonly #followers = new Map<number, Told>();
   /** Marks that newer ones have replaced, oldest first. */
   readonly #earlier = new WeakMap<Replica, readonly Mark[]>();
+  /** When trustedAgeMs() first found no age, monotonic ms. */
+  readonly #unknownSince = new WeakMap<Replica, number>();
   #timer: Timer | null = null;
   #isClosed = false;
 
@@ -85,6 +87,16 @@ export class Marks {
       oldest = Math.min(oldest, this.#completeAt(replica));
     }
     return Math.ceil(now - oldest);
+  }
+
+  /** For a reader whom the leader has sent here: until a first mark is reached, the age counts from the first such reader. A
+   *  replica that is cut off or stuck never reaches one. */
+  trustedAgeMs(replica: Replica): number {
+    const ageMs = this.ageMs([replica]);
+    if (ageMs < Infinity) return ageMs;
+    const now = this.#parts.world.monotonic();
+    if (!this.#unknownSince.has(replica)) this.#unknownSince.set(replica, now);
+    return now - this.#unknownSince.get(replica)!;
   }
 
   /** Begins to ask if the cluster has several regions: an age must be known before a region is cut off. Idempotent. */
