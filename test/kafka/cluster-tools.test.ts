@@ -165,3 +165,18 @@ test("a replication factor that was raised by moves holds for new partitions", a
   const partitions = partitionsIn(await client.ask(asked), "topics");
   expect(partitions.map(({ replicaNodes }) => replicaNodes.length)).toEqual([3, 3]);
 }, 30_000);
+
+test("DeleteTopics refuses a topic with both a name and an id, or with neither", async () => {
+  await using broker = await startBroker();
+  await broker.createTopic("orders");
+  await using client = await WireClient.connect(broker.kafka);
+  const topics = [
+    { name: "orders", topicId: "11111111-2222-4333-8444-555555555555" },
+    { name: null },
+  ];
+  const body = { topics, timeoutMs: 9_000 };
+  expect(await client.ask({ name: "DeleteTopics", version: 6, body })).toMatchObject({
+    responses: [{ errorCode: 42 }, { errorCode: 42 }],
+  });
+  expect((await broker.fetch("/v1/topics/orders")).status).toBe(200);
+});

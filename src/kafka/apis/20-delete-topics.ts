@@ -31,6 +31,13 @@ export const deleteTopics = api({
         : await call.budget.map(topicNames, (name) => ({ name, topicId: noUuid }));
     return {
       responses: await call.budget.each(asked, async ({ name: given, topicId }) => {
+        if ((given === null) === (topicId === noUuid))
+          return {
+            name: given,
+            topicId,
+            errorCode: errorCodes.invalidRequest,
+            errorMessage: "Give either the topic's name or its id",
+          };
         const name = given ?? call.services.topicName(topicId);
         if (name === null)
           return {
