@@ -64,7 +64,7 @@ export async function openRouteBehind(
   // Not "leader": one that was deposed during a long pause would answer with less than the bound promises.
   if (ageMs !== null && call.ageMsMax !== undefined)
     call.consistency = ageMs <= call.ageMsMax ? "local" : "linearizable";
-  const refusal = route.method === "GET" ? await reach(call) : null;
+  const refusal = readsLogs(route) ? await reach(call) : null;
   if (ageMs !== null && call.consistency === "local") setAgeHeader(context, ageMs);
   return refusal ?? call.lostTopic() ?? call;
 }
@@ -90,8 +90,12 @@ export async function followingConsistency(
 /** An age opens the logs and wakes their leaders, which a look at a topic or its configs must not. */
 function wantsAge({ route, topic, consistency, ageMsMax }: RouteContext): boolean {
   if (consistency !== "local" && ageMsMax === undefined) return false;
-  const readsLogs = route.action === "read" || route.readsOffsets === true;
-  return readsLogs && topic !== "" && route.method === "GET";
+  return readsLogs(route) && topic !== "";
+}
+
+/** Records or offsets. A topic's description must come also while one of its partitions has no leader. */
+function readsLogs({ method, action, readsOffsets }: Route): boolean {
+  return method === "GET" && (action === "read" || readsOffsets === true);
 }
 
 /** Topics, partitions and configs, not records. */

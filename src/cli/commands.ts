@@ -176,7 +176,7 @@ const rows: readonly Command[] = [
     positionals: ["TOPIC"],
     summary: "Show a topic's partitions and configs",
     about:
-      "Shows each partition's leader, first offset and end, and the configs that are not at their default.",
+      "Shows each partition's leader, replicas, first offset and end, and the configs that are not at their default.",
     options: ["url", "configFile", "json"],
     examples: [
       ["rivulet topics describe orders", "for a person"],

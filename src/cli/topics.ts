@@ -1,7 +1,7 @@
 // rivulet topics: list, create, describe, alter, delete.
 
 import type { Invocation } from "./commands.ts";
-import { plural } from "./format.ts";
+import { plural, tableLines } from "./format.ts";
 import { Client, isObject, segment } from "./client.ts";
 import { Failure } from "./failure.ts";
 import { nameValues } from "./name-value.ts";
@@ -17,6 +17,9 @@ interface Topic {
 interface Partition {
   readonly partition: number;
   readonly leader: number | null;
+  readonly replicas: readonly number[];
+  /** Empty when no leader has told: the offsets are then only what the node that was asked knows. */
+  readonly inSyncReplicas: readonly number[];
   readonly logStartOffset: number;
   readonly highWatermark: number;
 }
@@ -27,7 +30,11 @@ const pageSize = 1_000;
 export async function listTopics({ options, terminal }: Invocation): Promise<number> {
   const client = new Client(options);
   let count = 0;
-  for await (const topic of allTopics(client, options)) {
+  const query = {
+    ...(options.prefix !== null && { prefix: options.prefix }),
+    ...(options.internal && { internal: "true" }),
+  };
+  for await (const topic of allItems<Topic>(client, "/v1/topics", query)) {
     count++;
     const line = options.json
       ? JSON.stringify(topic)
@@ -42,18 +49,16 @@ export async function listTopics({ options, terminal }: Invocation): Promise<num
   return 0;
 }
 
-async function* allTopics(client: Client, options: Invocation["options"]): AsyncGenerator<Topic> {
-  let after: string | null = null;
-  do {
-    const query = new URLSearchParams({ limit: String(pageSize) });
-    if (after !== null) query.set("after", after);
-    if (options.prefix !== null) query.set("prefix", options.prefix);
-    if (options.internal) query.set("internal", "true");
-    const { json } = await client.ask(`/v1/topics?${query}`);
-    const page = json as { readonly items: readonly Topic[]; readonly next: string | null };
+/** Of every page of a list. */
+async function* allItems<T>(client: Client, path: string, filter = {}): AsyncGenerator<T> {
+  const query = new URLSearchParams({ ...filter, limit: String(pageSize) });
+  for (;;) {
+    const { json } = await client.ask(`${path}?${query}`);
+    const page = json as { readonly items: readonly T[]; readonly next: string | null };
     yield* page.items;
-    after = page.next;
-  } while (after !== null);
+    if (page.next === null) return;
+    query.set("after", page.next);
+  }
 }
 
 export async function createTopic({ options, positionals, terminal }: Invocation): Promise<number> {
@@ -84,8 +89,7 @@ export async function describeTopic({
   const path = `/v1/topics/${segment(positionals[0])}`;
   const topic = (await client.ask(path)).json as Topic;
   const configs = itemsOf((await client.ask(`${path}/configs`, { accept: [403] })).json);
-  const listed = (await client.ask(`${path}/partitions`)).json;
-  const partitions = itemsOf(listed) as unknown as readonly Partition[];
+  const partitions = await Array.fromAsync(allItems<Partition>(client, `${path}/partitions`));
   if (options.json) {
     await terminal.out(
       `${JSON.stringify({ ...topic, configList: configs, partitionList: partitions })}\n`,
@@ -108,16 +112,17 @@ function describe(
     ...configs
       .filter(({ source }) => source === "topic")
       .map((config) => `  ${String(config.name)} = ${String(config.value)}`),
-    "  partition  leader  first offset  end",
-    ...partitions.map((one) =>
-      [
-        `  ${String(one.partition).padEnd(9)}`,
-        String(one.leader).padEnd(6),
-        String(one.logStartOffset).padEnd(12),
-        String(one.highWatermark),
-      ].join("  "),
-    ),
+    ...tableLines([
+      ["partition", "leader", "replicas", "first offset", "end"],
+      ...partitions.map(partitionRow),
+    ]).map((line) => `  ${line}`),
   ].join("\n");
+}
+
+function partitionRow(one: Partition): readonly string[] {
+  const isTold = one.inSyncReplicas.length > 0;
+  const offsets = isTold ? [one.logStartOffset, one.highWatermark] : ["-", "-"];
+  return [one.partition, isTold ? one.leader : "NONE", one.replicas.join(","), ...offsets].map(String);
 }
 
 /** Items of a list answer. */

@@ -1,7 +1,7 @@
 // The commands against a real node in memory.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { startBroker, type TestBroker } from "../../src/testing/index.ts";
+import { startBroker, startCluster, type TestBroker } from "../../src/testing/index.ts";
 import { runArgs, runLine, type RunOptions } from "./memory-terminal.ts";
 
 let broker: TestBroker;
@@ -30,6 +30,24 @@ describe("topics", () => {
     expect((await run(`topics delete ${topic}`)).code).toBe(0);
     expect((await run(`topics describe ${topic}`)).err).toContain("unknown_topic_or_partition");
   });
+
+  test("are described with all their partitions, however many", async () => {
+    const topic = fresh();
+    await broker.createTopic(topic, { partitions: 1_001 });
+    expect((await run(`topics describe ${topic}`)).out).toMatch(/\n {2}1000 +1 +1 +0 +0$/m);
+  });
+
+  test("are described while a partition has no leader", async () => {
+    await using cluster = await startCluster();
+    await cluster.formed();
+    await cluster.createTopic("orders", { partitions: 3, replicationFactor: 1 });
+    await cluster.send("orders", { value: "paid", partition: 0 });
+    const lost = await cluster.leaderOf("orders", 2);
+    await cluster.kill(lost);
+    const { out } = await runLine(`topics describe orders --url ${cluster.url}`);
+    expect(out).toMatch(/ 0 +\d +\d +0 +1\n/);
+    expect(out).toMatch(new RegExp(` 2 +NONE +${lost} +- +-`));
+  }, 30_000);
 
   test("that are there already are refused", async () => {
     const topic = fresh();
