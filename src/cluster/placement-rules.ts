@@ -25,16 +25,22 @@ export function rulesOf(
   const [survive, leader, only, readers] = ["survive", "leader", "only", "readers"].map((name) =>
     effective(`placement.${name}`, configs, placementDefaults),
   );
+  const within = only === "all" ? null : only.split(",");
+  // The cluster's defaults give way to a topic's own placement.only.
+  const regions = (name: string, list: string): readonly string[] =>
+    list.split(",").filter(
+      (region) => name in configs || !("placement.only" in configs) || within?.includes(region) !== false,
+    );
   return {
     survive: survive as PlacementRules["survive"],
-    leader: leader === "auto" ? [] : leader.split(","),
-    only: only === "all" ? null : only.split(","),
+    leader: leader === "auto" ? [] : regions("placement.leader", leader),
+    only: within,
     readers:
       readers === "auto" || readers === "all"
         ? readers
         : readers === "none"
           ? []
-          : readers.split(","),
+          : regions("placement.readers", readers),
   };
 }
 

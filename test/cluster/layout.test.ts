@@ -87,6 +87,14 @@ test.each([
   expect(rulesFault(Layout.of(at(nodes), configsOf(rules)), factor)).toContain(why);
 });
 
+test("the cluster's defaults give way to a topic's own placement.only", () => {
+  const state = at("a b c");
+  do_(state, { kind: "alterPlacement", changes: configsOf("leader=b,a readers=c") });
+  const layout = Layout.of(state, configsOf("only=a"));
+  expect(layout.rules).toMatchObject({ leader: ["a"], readers: [] });
+  expect(rulesFault(layout, null)).toBeNull();
+});
+
 test("a topic that placement.only leaves short of replicas says so", () => {
   const state = withTopic(at("a b c"), { rules: "only=a" });
   expect(topicFault(state, state.topic("t")!, 3)).toContain("outside placement.only=a");
