@@ -44,6 +44,13 @@ export class Assignments {
     return this.#metadata.state.topicById(place.topicId)?.assignments[place.partition] ?? [];
   }
 
+  /** of(), where those are known to be the voters; none during a move, or after a recovery while lost nodes are still wanted. */
+  settled(logId: string): readonly ReplicaIdentity[] {
+    const { topicId = "", partition = 0 } = placeOf(logId) ?? {};
+    const move = this.#metadata.state.topicById(topicId)?.moves.get(partition);
+    return move?.settled === false ? [] : this.of(logId);
+  }
+
   /** of(), and the learners behind them. */
   withReaders(logId: string): readonly ReplicaIdentity[] {
     const place = placeOf(logId);

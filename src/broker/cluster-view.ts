@@ -106,6 +106,7 @@ export class ClusterView {
       this.#controllerGroup(isLocal),
       isLocal ? logs.reportsHere(logIds) : reportsAwake(logs, logIds),
     ]);
+    if (!isLocal) logs.noteLeaders(new Map([...reports].filter(([id]) => !logs.isFollowed(id))));
     const leads = this.#leads(all);
     return {
       clusterId: controller.state.clusterId ?? "",

@@ -136,7 +136,7 @@ export class PartitionLog {
     if (regions?.cutOff.isAnyLost !== true) return null;
     const voters = this.here?.replica.members.voters ?? [];
     return regions.cutOff.refusal(
-      voters.length > 0 ? voters : assignments.of(this.logId),
+      voters.length > 0 ? voters : assignments.settled(this.logId),
       this.finder.known() ?? 0,
     );
   }

@@ -130,8 +130,11 @@ export class PartitionLogs {
 
   /** Corrects leaderOf() by what the leaders tell. Wakes no idle log. */
   async learnLeaders(logIds: readonly string[]): Promise<void> {
-    if (this.#shutdown.isOver) return;
-    for (const [logId, { leader }] of await this.reports(logIds)) {
+    if (!this.#shutdown.isOver) this.noteLeaders(await this.reports(logIds));
+  }
+
+  noteLeaders(reports: PartitionReports): void {
+    for (const [logId, { leader }] of reports) {
       const [preferred] = this.#parts.assignments.of(logId);
       const believed = this.leaderOf(logId) ?? preferred?.nodeId;
       if (preferred !== undefined && believed !== leader)

@@ -1,6 +1,8 @@
 // What a read costs and tells in another region than the leader's, and in one that is cut off.
 
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { must } from "../broker/harness.ts";
 import { at, openDoors } from "./doors.ts";
 
 setDefaultTimeout(60_000);
@@ -163,6 +165,33 @@ test.each([
     expect((await ask(node, "POST /v1/topics/t/records", {}, body)).status).toBe(200);
   },
 );
+
+test("a region that has recovered is not cut off, also at a node without a replica", async () => {
+  const cluster = await BrokerCluster.of(4, { regions: ["eu", "us", "ap", "us"] });
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  for (const nodeId of [1, 3]) cluster.node(nodeId).crash();
+  await cluster.world.run(5_000);
+  const { cluster: admin, controller } = cluster.broker(2);
+  must(await cluster.until(admin.recover(controller.state.clusterId!)));
+  const survivors = [2, 4].map((nodeId) => cluster.node(nodeId));
+  for (const node of survivors) node.crash();
+  await cluster.until(Promise.all(survivors.map((node) => node.start())), 60_000);
+  await cluster.world.run(10_000);
+  must(await cluster.until(cluster.append(4, "t", ["b"])));
+  expect(await cluster.until(cluster.read(4, "t"))).toEqual(["a", "b"]);
+});
+
+test("a node without a replica counts the leaderships that it has just been told", async () => {
+  const { ask, cluster } = await openDoors();
+  must(await cluster.until(cluster.broker(1).cluster.transferLeadership({ topic: "t", partition: 0 }, 3)));
+  await cluster.world.run(1_000);
+  await ask(4, "GET /v1/cluster/partitions");
+  expect((await ask(4, "GET /v1/cluster")).json).toMatchObject({
+    nodes: [0, 0, 1, 0].map((leads) => ({ leads })),
+  });
+});
 
 test("a full block is the same at every node, and what crosses regions is compressed", async () => {
   const { ask, write, world, cluster, topicId } = await openDoors();
