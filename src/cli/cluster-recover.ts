@@ -76,10 +76,10 @@ function scopeOf({ nodes, controller, partitions }: Plan): string {
 
 function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly string[] {
   const head = ["", "best copy", "offsets up to", "last entry", "answered writes may be missing"];
-  const metadata = controller === null ? [] : [rowOf("nodes and topics", controller)];
+  const metadata = controller === null ? [] : [rowOf("nodes and topics", controller).with(2, "-")];
   const rows = partitions.map((one) => rowOf(`${one.topic}-${one.partition}`, one));
   return [
-    `Cluster ${clusterId}, as far as it is left: node ${nodes.join(" and ")}`,
+    `Cluster ${clusterId}, as far as it is left: node ${nodes.toSorted((a, b) => a - b).join(" and ")}`,
     "",
     ...tableLines([head, ...metadata, ...rows]),
   ];

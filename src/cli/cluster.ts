@@ -13,6 +13,7 @@ import {
   type GroupRow,
   type MemberRow,
   type NodeRow,
+  type PartitionRow,
   type PartitionsAnswer,
 } from "./cluster-answers.ts";
 import { limits } from "../limits.ts";
@@ -50,7 +51,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     `controller  ${groupText(controller)}`,
     `partitions  ${partitionsText(partitions)}`,
     ...partitions.items
-      .filter((one) => one.leader === null || one.members.some(isBehind))
+      .filter((one) => one.leader === null || one.members.some(isBehind) || isCopying(one))
       .slice(0, 20)
       .map((one) => `  ${partitionName(one)}: ${groupText(one)}`),
   ];
@@ -58,6 +59,10 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
 
 /** A learner is never counted as in sync. */
 const isBehind = ({ voter, inSync }: MemberRow): boolean => voter && !inSync;
+
+/** A node that is to vote does not yet. */
+const isCopying = ({ assigned, members }: PartitionRow): boolean =>
+  members.some(({ nodeId, voter }) => !voter && assigned.includes(nodeId));
 
 function regionLines(cluster: ClusterAnswer): readonly string[] {
   const regions = regionsOf(cluster);
@@ -138,10 +143,12 @@ export function groupText({ leader, term, members }: GroupRow): string {
 function partitionsText({ items, total }: PartitionsAnswer): string {
   const leaderless = items.filter(({ leader }) => leader === null).length;
   const behind = items.filter(({ members }) => members.some(isBehind)).length;
+  const copying = items.filter(isCopying).length;
   const looked = items.length < total ? ` (the first ${items.length} are looked at)` : "";
   const faults = [
     ...(leaderless > 0 ? [`${leaderless} without a leader`] : []),
     ...(behind > 0 ? [`${behind} with a replica that is behind`] : []),
+    ...(copying > 0 ? [`${copying} with a replica that is still to be copied`] : []),
   ];
   return `${total}${looked}${faults.length === 0 ? ", all led" : `; ${faults.join(", ")}`}`;
 }

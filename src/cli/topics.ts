@@ -85,9 +85,10 @@ export async function describeTopic({
   positionals,
   terminal,
 }: Invocation): Promise<number> {
-  const client = new Client(options);
   const path = `/v1/topics/${segment(positionals[0])}`;
-  const topic = (await client.ask(path)).json as Topic;
+  // Its session would make the next requests wait for the metadata's majority, which may be what is missing.
+  const topic = (await new Client(options).ask(path)).json as Topic;
+  const client = new Client(options);
   const configs = itemsOf((await client.ask(`${path}/configs`, { accept: [403] })).json);
   const partitions = await Array.fromAsync(allItems<Partition>(client, `${path}/partitions`));
   if (options.json) {
@@ -122,7 +123,9 @@ function describe(
 function partitionRow(one: Partition): readonly string[] {
   const isTold = one.inSyncReplicas.length > 0;
   const offsets = isTold ? [one.logStartOffset, one.highWatermark] : ["-", "-"];
-  return [one.partition, isTold ? one.leader : "NONE", one.replicas.join(","), ...offsets].map(String);
+  return [one.partition, isTold ? one.leader : "NONE", one.replicas.join(","), ...offsets].map(
+    String,
+  );
 }
 
 /** Items of a list answer. */

@@ -136,8 +136,10 @@ export class WatchModel {
     else this.#cutOff.delete(nodeId);
     for (const row of nodes)
       if (row.state === "up" && row.nodeId !== nodeId) this.#heardAt.set(row.nodeId, at);
-    if (this.nodes.size === 0 || !this.#cutOff.has(nodeId)) {
-      // A node that is cut off has not heard who came and went since.
+    const { leader } = controller;
+    const mayLag = leader !== null && leader !== nodeId && this.isInformed(leader);
+    if (this.nodes.size === 0 || !(mayLag || this.#cutOff.has(nodeId))) {
+      // A node that is cut off has not heard who came and went since; a follower hears it after its leader.
       this.partitions = partitions.total;
       this.#takeNodes(nodes, at);
       this.#takeRegions(regions, at);

@@ -161,7 +161,8 @@ function lastGapLine(groups: readonly WatchedLog[], clocks: Clocks): string {
   const same = gaps.filter(({ gap }) => last.at - gap.at < sameLossMs && gap.from === last.from);
   const longest = same.reduce((a, b) => (b.gap.ms > a.gap.ms ? b : a));
   const where = same.length === 1 ? longest.name : `${same.length} groups, ${longest.name} longest`;
-  return `last gap: ${gapText(longest.gap)} at ${clockText(clocks, last.at)}, when node ${last.from} no longer led (${where})`;
+  const why = last.from === last.to ? "was silent" : "no longer led";
+  return `last gap: ${gapText(longest.gap)} at ${clockText(clocks, last.at)}, when node ${last.from} ${why} (${where})`;
 }
 
 /** A gap shorter than two questions may as well be none; one in which the watcher itself stood still is shorter. */

@@ -57,7 +57,8 @@ function survivalFault(layout: Layout, size: number): string | null {
   const needs = "placement.survive=region needs";
   if (regions.size === 2)
     return `${needs} three regions, got ${[...regions.keys()].join(" and ")}. ${twoRegions}`;
-  if (!layout.spreads) return `${needs} three regions within placement.only, and --region on every node`;
+  if (!layout.spreads)
+    return `${needs} three regions within placement.only, and --region on every node`;
   return `${needs} fewer than half of the voters in each region, which ${size} voters on these machines cannot have`;
 }
 

@@ -28,9 +28,12 @@ export function rulesOf(
   const within = only === "all" ? null : only.split(",");
   // The cluster's defaults give way to a topic's own placement.only.
   const regions = (name: string, list: string): readonly string[] =>
-    list.split(",").filter(
-      (region) => name in configs || !("placement.only" in configs) || within?.includes(region) !== false,
-    );
+    list
+      .split(",")
+      .filter(
+        (region) =>
+          name in configs || !("placement.only" in configs) || within?.includes(region) !== false,
+      );
   return {
     survive: survive as PlacementRules["survive"],
     leader: leader === "auto" ? [] : regions("placement.leader", leader),

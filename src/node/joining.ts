@@ -26,6 +26,7 @@ const askMsMax = 5_000;
 const tellMs = 5_000;
 const untrustedHint =
   ". Its certificate must be valid for that host, and trusted: give --ca FILE (that node's tls/ca.pem) or --ca sha256:HEX";
+const secureHint = ". If it runs with --secure, join by an invitation: rivulet cluster invite";
 
 export interface PeerPlace {
   readonly host: string;
@@ -174,8 +175,11 @@ async function askForCluster(
     signal.throwIfAborted();
     return { ...(told as object | null), status: response.status };
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    const hint = cause instanceof RivuletError && isUntrusted(cause) ? untrustedHint : "";
+    // Bun adds advice for whoever wrote the fetch() call.
+    const [why] = (cause instanceof Error ? cause.message : String(cause)).split(
+      ". For more information",
+    );
+    const hint = cause instanceof RivuletError ? hintFor(url, cause) : "";
     throw new Fault("node_unreachable", `No answer from ${url} (${why})${hint}`, { cause });
   } finally {
     timer.cancel();
@@ -209,4 +213,10 @@ export function joinAdvice(fault: Fault): string {
         "\nIf its majority is lost for good: rivulet cluster recover --url URL, then this command again." +
         "\nIf the nodes in this folder's peers.json are gone: delete that file, and give --join URL."
     : "";
+}
+
+function hintFor(url: string, error: RivuletError): string {
+  if (isUntrusted(error)) return untrustedHint;
+  const { code } = Object(error.cause) as { readonly code?: unknown };
+  return code === "ECONNRESET" && url.startsWith("http:") ? secureHint : "";
 }

@@ -98,6 +98,14 @@ describe("cluster status", () => {
     expect(code).toBe(1);
   });
 
+  test("shows a replica that does not vote yet, and no reader", async () => {
+    const members = [1, 2].map((nodeId) => ({ nodeId, voter: nodeId === 1, inSync: nodeId === 1 }));
+    const row = { topic: "a", leader: 1, term: 7, members };
+    const items = [[1], [1, 2]].map((assigned, partition) => ({ ...row, partition, assigned }));
+    const { out } = await runLine(`cluster status --url ${openDoor({ items }).url}`);
+    expect(out).toContain("2; 1 with a replica that is still to be copied\n  a-1: led by node 1");
+  });
+
   test("of a node that is alone is well", async () => {
     await using broker = await startBroker();
     const { code, out } = await runLine(`cluster status --url ${broker.url}`);

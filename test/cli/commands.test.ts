@@ -47,6 +47,9 @@ describe("topics", () => {
     const { out } = await runLine(`topics describe orders --url ${cluster.url}`);
     expect(out).toMatch(/ 0 +\d +\d +0 +1\n/);
     expect(out).toMatch(new RegExp(` 2 +NONE +${lost} +- +-`));
+    // Nor has the metadata.
+    await cluster.kill(await cluster.leaderOf("orders", 1));
+    expect((await runLine(`topics describe orders --url ${cluster.url}`)).out).toMatch(/ 1 +NONE/);
   }, 30_000);
 
   test("that are there already are refused", async () => {

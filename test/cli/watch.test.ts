@@ -246,8 +246,11 @@ describe("a watcher", () => {
     cluster.pass(500);
     const { cluster: told, partitions } = cluster.told(1);
     const nodes = [...told.nodes.slice(0, 2), { ...told.nodes[2], nodeId: 4 }];
-    for (let i = 0; i < 2; i++)
+    for (let i = 0; i < 2; i++) {
       cluster.model.saw({ cluster: { ...told, nodes }, partitions, at: cluster.at });
+      // It has not heard of either yet.
+      cluster.answer(2);
+    }
     cluster.look();
     const clocks = { at: cluster.at, wallMs: 0 };
     expect(cluster.events.map((event) => eventLine(event, clocks).slice(14))).toEqual([

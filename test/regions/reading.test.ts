@@ -173,7 +173,7 @@ test("a region that has recovered is not cut off, also at a node without a repli
   await cluster.world.run(1_000);
   for (const nodeId of [1, 3]) cluster.node(nodeId).crash();
   await cluster.world.run(5_000);
-  const { cluster: admin, controller } = cluster.broker(2);
+  const { cluster: admin, controller } = cluster.node(2).broker;
   must(await cluster.until(admin.recover(controller.state.clusterId!)));
   const survivors = [2, 4].map((nodeId) => cluster.node(nodeId));
   for (const node of survivors) node.crash();
@@ -185,7 +185,11 @@ test("a region that has recovered is not cut off, also at a node without a repli
 
 test("a node without a replica counts the leaderships that it has just been told", async () => {
   const { ask, cluster } = await openDoors();
-  must(await cluster.until(cluster.broker(1).cluster.transferLeadership({ topic: "t", partition: 0 }, 3)));
+  must(
+    await cluster.until(
+      cluster.broker(1).cluster.transferLeadership({ topic: "t", partition: 0 }, 3),
+    ),
+  );
   await cluster.world.run(1_000);
   await ask(4, "GET /v1/cluster/partitions");
   expect((await ask(4, "GET /v1/cluster")).json).toMatchObject({
