@@ -165,7 +165,7 @@ export class Recovery {
     const found = await this.#survey();
     if ("ok" in found) return found;
     const { plan, told } = found;
-    if (plan.controller === null || !sameNumbers(plan.survivors, survivors))
+    if (!plan.controller?.best || !sameNumbers(plan.survivors, survivors))
       return changedMeanwhile("the cluster");
     const later = [...told.values()].map(({ recovery }) => recovery + 1);
     const orders = clusterOrders(plan, told, Math.max(...later, Math.floor(world.now())));
@@ -242,7 +242,8 @@ export class Recovery {
     }
     if (!isLed) partitions.push(...unheardOf(told, partitions, state));
     if (isLed && partitions.length === 0) return nothingLost(silent);
-    const best = bestOf(copiesOf(told, controllerLogId));
+    // A successor that was never filled would go on without topics and members.
+    const best = bestOf(copiesOf(told, controllerLogId).filter(({ lastIndex }) => lastIndex > 0));
     const own = { logId: controllerLogId, best };
     const clusterId = state.clusterId ?? "";
     const survivors = [...told.keys()];

@@ -10,8 +10,11 @@
 
 import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
+import type { Controller } from "../cluster/controller.ts";
 import { isAt } from "../cluster/member-service.ts";
-import { refuse, type Refusal } from "../errors.ts";
+import { registrationOf } from "../cluster/node-registry.ts";
+import { refreshMetadata } from "../cluster/refresh-metadata.ts";
+import { Fault, refuse, type Refusal } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
 import { sleep, type World } from "../world.ts";
@@ -44,6 +47,8 @@ export interface Telling {
   readonly peers: readonly Peer[];
   /** A leader is heard, or the node stops. */
   readonly isOver: () => boolean;
+  /** A peer says that another machine has taken this node's place. */
+  readonly onReplaced?: (peerId: number) => void;
 }
 
 /** Tells one peer after the other where this node is. Never rejects. */
@@ -57,6 +62,7 @@ export async function announceAddress(telling: Telling): Promise<void> {
     const answer = await network.join({ host, port }, news, key).catch((fault: unknown) => fault);
     const { ok, code, detail, message } = (answer ?? {}) as Partial<Record<string, unknown>>;
     const taken = ok === true;
+    if (isReplacement(answer)) telling.onReplaced?.(nodeId);
     // Removed or replaced: nothing else tells the person who started it why it is not let in.
     if (code === "policy_violation" && !isSaid) {
       isSaid = true;
@@ -65,6 +71,11 @@ export async function announceAddress(telling: Telling): Promise<void> {
     const level = taken ? "info" : "debug";
     log.write(level, "Told a peer where this node is", { peer: nodeId, taken });
   }
+}
+
+/** Only an answer counts, which comes after the peer's proof. Anybody at its address could cause a Fault. */
+function isReplacement(answer: unknown): boolean {
+  return !(answer instanceof Fault) && (answer as Refusal | null)?.members?.["replaced"] === true;
 }
 
 /** Whether a question on the peer port is such news, and not a wish to join. */
@@ -79,6 +90,17 @@ export function isAddressChange(request: unknown): request is AddressChange {
     Array.isArray(levels) &&
     texts.every((text) => typeof text === "string")
   );
+}
+
+/** Commits the news. By old metadata a machine that was replaced would take its name back. Never rejects. */
+export async function registerAddress(
+  controller: Controller,
+  news: AddressChange,
+): Promise<{ readonly ok: true } | Refusal> {
+  if (!(await refreshMetadata(controller)))
+    return refuse("not_leader_or_follower", "Cannot take the news: the metadata here may be old");
+  const fault = addressChangeFault(news, controller.state);
+  return fault ?? (await controller.submit(registrationOf(news.moved)));
 }
 
 /** Why the news is not for this cluster; null: it is. */
@@ -103,5 +125,7 @@ export function addressChangeFault(
     row.key !== null &&
     moved.key !== row.key &&
     !isAt(row, moved.peer);
-  return isReplaced ? refuse("policy_violation", `${what}: another machine has replaced it`) : null;
+  if (!isReplaced) return null;
+  const members = { replaced: true };
+  return refuse("policy_violation", `${what}: another machine has replaced it`, { members });
 }

@@ -30,7 +30,6 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { settingsOrFault } from "../cluster/broker-settings.ts";
-import { registrationOf } from "../cluster/node-registry.ts";
 import type { JoinRequest } from "../cluster/membership.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
@@ -47,6 +46,7 @@ import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
+import { registerAddress } from "./address-change.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
@@ -441,7 +441,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       decidesAlone: () => decidesAlone(broker.controller),
       leaderKnown: () => broker.controller.reachesLeader,
       join: (request) => broker.join(request as JoinRequest),
-      moved: ({ moved }) => broker.controller.submit(registrationOf(moved)),
+      moved: (news) => registerAddress(broker.controller, news),
       wanted: (logId, incarnation) => broker.wanted(logId, incarnation),
     });
     return broker;

@@ -3,11 +3,12 @@
 //   transport --packets--> calls (lane "call"), host (the other lanes)
 //   controller's nodes --> the transport's peers, and DIR/peers.json for the next start
 //
-// Promise: a node that was removed is soon not talked to, and one that learns that it was removed says so once, in
-// words, and is not ready any more. Left to others: what packets mean (host, calls), who is a member (cluster/).
+// Promise: a node that was removed is soon not talked to, and one whose metadata tells of its removal says so once, in
+// words, and is not ready any more; one that was given up while it was away stops when a member proves that. Left to others: what packets mean (host, calls), who is a member (cluster/).
 
 import type { NodeKey } from "../node-key.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
+import { Dismissal } from "../transport/dismissal.ts";
 import { MemberKeys } from "../transport/member-keys.ts";
 import type { Asker } from "../transport/peer-auth.ts";
 import type { RpcChannel } from "../transport/rpc-channel.ts";
@@ -104,7 +105,7 @@ export class PeerSide {
   founding: Founding | null = null;
   /** The latest incarnation of the metadata's replica here that a peer has spoken to in vain. */
   wantedIncarnation = 0;
-  /** Set once it is known that the cluster was recovered without this node. */
+  /** Set once it is known that the cluster has gone on without this node. */
   leftBehind: Fault | null = null;
   readonly #identity: Identity;
   readonly #ended = Promise.withResolvers<Ending>();
@@ -169,7 +170,10 @@ export class PeerSide {
           : tls.checkInvitation(this.#owner.state(), secret),
       admit: (other) => this.#admit(other),
       onRefused: (peerId, why) => this.#onRefused(peerId, why),
-      onStranger: (from, cluster, asker) => this.#onStranger(from, cluster, asker),
+      onStranger: (from, cluster, asker) => {
+        this.#onStranger(from, cluster, asker);
+        return this.#isGivenUp(from, cluster, asker);
+      },
     });
     this.calls = createCalls({ world, transport: this.transport, nodeId, log });
     const part: Omit<SurvivingNodeParts, "dir"> = {
@@ -270,6 +274,24 @@ export class PeerSide {
     const why = new Fault("wrong_cluster", detail, { members: { recovery } });
     this.leftBehind = why;
     this.end({ why, next: "renew" });
+  }
+
+  /** The caller is from before a recovery, and nobody will call it: it was removed or replaced since, or is not known at all. */
+  #isGivenUp(from: number, cluster: string, { key }: Asker): boolean {
+    const isEarlier =
+      (recoveryIn(cluster, this.#identity) ?? Infinity) < (this.#identity.recovery ?? 0);
+    // Until then the metadata here may be older than a survivor.
+    if (!isEarlier || this.#peers === null || this.survivor?.isRecovering === true) return false;
+    const member = this.#peers.peers.find(({ nodeId }) => nodeId === from);
+    return member === undefined || (member.key ?? key) !== key;
+  }
+
+  /** With others like it, this node may be a majority by what it knows, and would acknowledge writes that the cluster never sees. */
+  #dismissedBy(peerId: number): void {
+    if (this.#owner?.state().removedNodes.has(this.#nodeId) === true) return;
+    const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). To join anew, start with an empty data folder and --join`;
+    this.leftBehind ??= new Fault("policy_violation", detail);
+    this.refuseFolder(new Fault("policy_violation", detail));
   }
 
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
@@ -416,6 +438,10 @@ export class PeerSide {
       key: this.#key,
       peers,
       isOver: () => this.#closed || this.#removed || isHeard(),
+      // Only one that has refused this node's key is known to be of the same recovery.
+      onReplaced: (peerId) => {
+        if (this.#telling.has(peerId)) this.#dismissedBy(peerId);
+      },
     });
   }
 
@@ -431,10 +457,11 @@ export class PeerSide {
     const peers = all.filter(({ nodeId }) => nodeId !== this.#nodeId);
     const known = JSON.stringify(peers);
     // Before its own row is there the state is behind the others that this node was told of.
-    if (known === this.#known || !state.nodes.has(this.#nodeId)) return;
-    this.#known = known;
+    if (!state.nodes.has(this.#nodeId)) return;
+    // Also when they are the same: a controller that begins anew sets those of another node.
     this.transport.setPeers(peers);
-    if (this.#dir !== null) writePeers(this.#dir, peers);
+    if (this.#dir !== null && known !== this.#known) writePeers(this.#dir, peers);
+    this.#known = known;
   }
 
   async close(): Promise<void> {
@@ -466,6 +493,7 @@ export class PeerSide {
   }
 
   #onRefused(peerId: number, why: Fault): void {
+    if (why instanceof Dismissal) this.#dismissedBy(peerId);
     if (why.members.removed === true) this.#wasRemoved();
     this.#refusals.set(peerId, why);
     if (why.members.key === "other" && why.members.nodeId === this.#nodeId)

@@ -68,10 +68,10 @@ export interface PeerSelf {
   readonly checkInvitation: (secret: string) => Refusal | null;
   /** Why that node may not connect; null: it may. */
   readonly admit: (nodeId: number) => Refusal | null;
-  /** A peer refuses this node for a reason that lasts; what it says is not proven. */
+  /** A peer refuses this node for a reason that lasts; what it says is not proven, unless it is a Dismissal. */
   readonly onRefused: (peerId: number, why: Fault) => void;
-  /** A node of another cluster takes this one for one of its own. */
-  readonly onStranger: (from: number, clusterId: string, asker: Asker) => void;
+  /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
+  readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number) => void;
 }

@@ -4,8 +4,11 @@ import type { Refusal } from "../errors.ts";
 import { Fault, refuse } from "../errors.ts";
 import { misfitBetween } from "../levels.ts";
 import type { World } from "../world.ts";
+import { Dismissal } from "./dismissal.ts";
 import {
   decodeHelloAnswer,
+  decodeProof,
+  dismissalOf,
   encodeHello,
   encodeProof,
   type HelloAnswer,
@@ -43,7 +46,7 @@ export async function shakeHands(
   const signed = { [proofHeader]: encodeProof(auth.prove("hello", asked)) };
   const answered = await wire.ask("/peer/v1/hello", signed, asked);
   const read = answered.status === 200 ? decodeHelloAnswer(answered.body) : null;
-  if (read === null) throw answeredFault(target, answered);
+  if (read === null) throw checked(answeredFault(target, answered), { auth, asked, to: who.to });
   const { answer, said, proof } = read;
   const transcript = transcriptOf(asked, said);
   const shown = { label: "callee", transcript, proof, certificate: answer.certificate };
@@ -61,6 +64,18 @@ export async function shakeHands(
       [proofHeader]: encodeProof(auth.prove(`caller ${label}`, transcript)),
     }),
   };
+}
+
+/** The refusal of a hello; a Dismissal if the member that was asked has signed one. */
+function checked(
+  fault: Fault,
+  { auth, asked, to }: { readonly auth: PeerAuth; readonly asked: Uint8Array; readonly to: number },
+): Fault {
+  const { dismissal, ...members } = fault.members;
+  if (typeof dismissal !== "string") return fault;
+  const signed = { transcript: dismissalOf(asked), proof: decodeProof(dismissal) };
+  const isProven = auth.checkMember(to, { label: "callee", ...signed, certificate: "" }) === null;
+  return isProven ? new Dismissal(fault.code, fault.message, { members }) : fault;
 }
 
 /** Why the one who answers is not the one who was asked for, or null. */

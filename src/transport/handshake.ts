@@ -105,6 +105,10 @@ export function transcriptOf(request: Uint8Array, answer: Uint8Array): Uint8Arra
   return hash.digest();
 }
 
+/** What a callee signs to tell the caller of that hello that it was given up (dismissal.ts). No answer has these bytes. */
+export const dismissalOf = (request: Uint8Array): Uint8Array =>
+  transcriptOf(request, Buffer.from("dismissed"));
+
 const packLevels = ({ range, committed }: LevelsTold): readonly unknown[] =>
   committed === null ? range : [...range, committed.level, committed.version];
 

@@ -48,10 +48,10 @@ export interface Http2TransportOptions extends PeerAuthOptions {
   readonly onJoin?: (request: unknown, asker: Asker) => Promise<unknown>;
   /** Why a node of the cluster may not connect, e.g. because it was removed; null: it may. Default: every node may. */
   readonly admit?: (nodeId: number) => Refusal | null;
-  /** A peer refuses this node for a reason that lasts, e.g. because it was removed: what the peer said, unproven. */
+  /** A peer refuses this node for a reason that lasts, e.g. because it was removed: unproven, unless it is a Dismissal. */
   readonly onRefused?: (peerId: number, why: Fault) => void;
-  /** A node of another cluster takes this one for one of its own. */
-  readonly onStranger?: (from: number, clusterId: string, asker: Asker) => void;
+  /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
+  readonly onStranger?: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that setPeers() did not name has the secret or a certificate, and calls itself a member. */
   readonly onUnknown?: (from: number) => void;
   readonly timings?: Partial<Timings>;
@@ -113,7 +113,7 @@ class Http2Transport implements Transport {
       controlAckMs: timings.stallMs / 10,
       authority: options.invitations === undefined ? null : (tls?.ca ?? null),
       admit: options.admit ?? (() => null),
-      onStranger: options.onStranger ?? (() => undefined),
+      onStranger: options.onStranger ?? (() => false),
       onUnknown: options.onUnknown ?? (() => undefined),
       onJoin: options.onJoin ?? null,
       onPacket: (packet) => this.#received(packet),

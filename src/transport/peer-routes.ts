@@ -13,7 +13,9 @@ import { unpackFromPeer } from "./message-pack.ts";
 import {
   decodeHello,
   decodeProof,
+  dismissalOf,
   encodeHelloAnswer,
+  encodeProof,
   encodeProven,
   type HelloAnswer,
   type HelloRequest,
@@ -48,8 +50,8 @@ export interface PeerRoutesOptions {
   readonly controlAckMs: number;
   /** Whether a node may connect; null: yes. */
   readonly admit: (nodeId: number) => Refusal | null;
-  /** A node of another cluster takes this one for one of its own. */
-  readonly onStranger: (from: number, clusterId: string, asker: Asker) => void;
+  /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
+  readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number) => void;
   /** Answers one who may join, or has a member's key; null: this node does not take such questions. */
@@ -154,10 +156,12 @@ export class PeerRoutes {
       return problem(refuse("invalid_request", "Cannot read hello: it is not of this version"));
     const refused = this.#strange(hello);
     if (refused !== null) {
-      if (refused.code === "wrong_cluster")
-        this.#tellStranger(hello, shownIn(request, { hello, transcript: bytes }, "hello"));
+      const isGivenUp =
+        refused.code === "wrong_cluster"
+          ? this.#tellStranger(hello, shownIn(request, { hello, transcript: bytes }, "hello"))
+          : refused.members?.["removed"] === true;
       this.#logRefused(hello.from, refused);
-      return problem(refused);
+      return problem(isGivenUp ? this.#dismissal(refused, bytes) : refused);
     }
     const { world, clusterId, nodeId, bootId, levels, auth } = this.#options;
     const answer: HelloAnswer = {
@@ -182,9 +186,14 @@ export class PeerRoutes {
   }
 
   /** The news can stop this node, so it comes with what the caller has proven. */
-  #tellStranger({ from, to, clusterId }: HelloRequest, shown: Shown): void {
+  #tellStranger({ from, to, clusterId }: HelloRequest, shown: Shown): boolean {
     const { nodeId, auth, onStranger } = this.#options;
-    if (to === nodeId) onStranger(from, clusterId, auth.askerOf(shown));
+    return to === nodeId && onStranger(from, clusterId, auth.askerOf(shown));
+  }
+
+  #dismissal(refused: Refusal, hello: Uint8Array): Refusal {
+    const dismissal = encodeProof(this.#options.auth.prove("callee", dismissalOf(hello)));
+    return { ...refused, members: { ...refused.members, dismissal } };
   }
 
   /** Why this node has nothing to say to the caller, or null. */

@@ -46,6 +46,17 @@ export class ClusterProcesses implements AsyncDisposable {
     member.process = await this.#run(member, args);
   }
 
+  /** Starts a node again that is to stop by itself, before it is ready or after. Resolves with what it said. */
+  async lastWords(member: ClusterMember): Promise<string> {
+    try {
+      await this.restart(member);
+    } catch (failure) {
+      return String(failure);
+    }
+    await member.process.exited;
+    return member.process.output();
+  }
+
   #run(
     { data, url, peer }: Omit<ClusterMember, "process">,
     args: readonly string[],

@@ -67,6 +67,32 @@ test.concurrent(
 );
 
 test.concurrent(
+  "lost nodes that were removed or replaced after a recovery stop when they return together",
+  async () => {
+    await using cluster = await threeNodes();
+    const [left, ...lost] = cluster.members;
+    const at = ["--url", left.url];
+    expect(await write(left.url, "before")).toBe(200);
+    await Promise.all(lost.map(({ process }) => process.killHard()));
+    await until("the plan", async () => (await fetch(`${left.url}/v1/cluster/recovery`)).ok);
+    const { clusterId } = await json(`${left.url}/v1/cluster/recovery`);
+    const accept = ["--accept-loss", "--cluster-id", clusterId];
+    expect(await run("cluster", "recover", ...at, ...accept)).toMatchObject({ code: 0 });
+    await cluster.add("--replace", "2");
+    expect(await run("cluster", "remove", "3", "--force", ...at)).toMatchObject({ code: 0 });
+
+    // For some seconds a removed node is still called.
+    await until("its last call", async () => {
+      const metrics = await (await fetch(`${left.url}/metrics`)).text();
+      return /^rivulet_peers(\{.*\})? 1$/m.test(metrics);
+    });
+    for (const why of await Promise.all(lost.map((one) => cluster.lastWords(one))))
+      expect(why).toContain("was removed from its cluster, or replaced (node 1 says so)");
+  },
+  180_000,
+);
+
+test.concurrent(
   "the first of two nodes does not start with older metadata than the other has, and says how to go on",
   async () => {
     await using cluster = new ClusterProcesses();

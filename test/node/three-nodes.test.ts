@@ -211,16 +211,20 @@ describe.concurrent("three nodes", () => {
       return items[0].members.filter(({ voter }) => voter).length === 3;
     });
     await allHave([first, second, added], ["kept"]);
-    const again = await startNodeProcess({
-      data: lost.data,
-      args: ["--peer", lost.peer],
-      until: "/livez",
-    });
-    lost.process = again;
-    await until("the removed one to say so", async () => {
-      const { reason } = await json(`${again.url}/readyz`);
-      return reason?.includes(`node ${nodeId} was removed from its cluster`) === true;
-    });
+    expect(await cluster.lastWords(lost)).toContain(`Node ${nodeId} was removed from its cluster`);
+  }, 90_000);
+
+  test("stop a machine that returns after another has replaced it", async () => {
+    await using cluster = await threeNodes();
+    const [first, , lost] = cluster.members;
+    await lost.process.killHard();
+    const row = async () => {
+      const { nodes } = await json(`${first.url}/v1/cluster`);
+      return nodes.find((node) => (node as { http?: string }).http === lost.url)!;
+    };
+    await until("it to be down", async () => (await row()).state === "down");
+    await cluster.add("--replace", String((await row()).nodeId));
+    expect(await cluster.lastWords(lost)).toContain("or replaced");
   }, 90_000);
 });
 

@@ -293,4 +293,25 @@ export const nodeMutants: readonly Mutant[] = [
     replace: "void nodeId;",
     test: "test/simulation/controller.test.ts",
   },
+  {
+    id: "returned: a node that was given up serves on",
+    file: "src/node/peer-side.ts",
+    find: "if (why instanceof Dismissal) this.#dismissedBy(peerId);",
+    replace: "void Dismissal;",
+    test: recovery,
+  },
+  {
+    id: "returned: a recovery goes on with empty metadata",
+    file: "src/cluster/recovery.ts",
+    find: ".filter(({ lastIndex }) => lastIndex > 0)",
+    replace: "",
+    test: recovery,
+  },
+  {
+    id: "returned: a replaced machine takes its name back by old metadata",
+    file: "src/node/address-change.ts",
+    find: "!(await refreshMetadata(controller))",
+    replace: "!refreshMetadata",
+    test: "test/simulation/upkeep.test.ts",
+  },
 ];

@@ -476,3 +476,60 @@ test("a folder that was copied with its notice comes back, though its node canno
   expect(site.waitFor(() => node(2).broker?.controller.hasCaughtUp === true, 20_000)).toBe(true);
   check();
 }, 60_000);
+
+test.each([
+  ["the cluster", [1, 2, 3], 3],
+  ["a partition", [1, 4, 5], 5],
+])(
+  "nodes that were removed for a recovery of %s acknowledge nothing when they return together",
+  (what, replicas, nodes) => {
+    using site = new Site(1);
+    const { node, write, lose, recover, check } = formed(site, nodes, replicas);
+    const lost = replicas.slice(1).map(node);
+    site.await(write(1));
+    site.run(1_000);
+    lose(replicas.slice(1));
+    if (what === "the cluster") site.await(recover(1));
+    site.run(8_000);
+    for (const { nodeId } of lost)
+      site.await(node(1).broker!.cluster.removeNode(nodeId, { force: true }));
+    site.run(6_000);
+    if (what === "a partition") site.await(recover(1));
+    site.run(8_000);
+    for (const machine of lost) machine.start();
+    site.run(8_000);
+    for (const { broker, nodeId } of lost) if (broker !== null) site.await(write(nodeId));
+    const failures = lost.map(({ failure }) => failure?.message);
+    for (const machine of lost) machine.kill();
+    site.machines = site.machines.filter((one) => !lost.includes(one));
+    check();
+    for (const failure of failures) expect(failure).toContain("was removed from its cluster");
+  },
+  60_000,
+);
+
+const isEmpty = ({ broker }: Machine) => broker?.controller.replica.lastIndex === 0;
+
+test("survivors whose metadata was never filled do not go on without it", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 6, [2, 6, 1]);
+  site.await(write(2));
+  site.run(1_000);
+  lose([3, 4, 5]);
+  site.await(recover(1));
+  node(1).kill();
+  site.run(8_000);
+  node(1).start();
+  // Node 1 has the metadata, and dies when both others have dropped their old copies.
+  const successors = [2, 6].map(node);
+  site.time.runUntil(() => {
+    for (const { nodeId } of successors.filter(isEmpty)) site.network.cut(1, nodeId);
+    return successors.every(isEmpty);
+  }, 30_000);
+  lose([1]);
+  expect(successors.every(isEmpty)).toBe(true);
+  const outcome = site.await(recover(2));
+  site.run(10_000);
+  expect(outcome).toMatchObject({ detail: expect.stringContaining("no survivor has") });
+  check();
+}, 60_000);

@@ -9,6 +9,7 @@ import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { batchOf } from "../broker/batches.ts";
 import { Stream } from "../world/random.ts";
+import { ProcessWorld } from "../world/virtual-time.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
 import { Ledger, type Receipt } from "./controller/ledger.ts";
 import { heal } from "./controller/operator.ts";
@@ -450,4 +451,57 @@ test("a node is needed while another one is refilled", () => {
   expect(site.await(cluster.maintenance(2))).toMatchObject({ neededBy: 1 });
   demand(site, "it is refilled", () => controller.state.unsettled === 0);
   expect(site.await(cluster.maintenance(2))).toMatchObject({ neededBy: 0 });
+}, 60_000);
+
+test("a machine that was replaced does not get its name back by a member that has missed that", () => {
+  using site = new Site(1);
+  const [first, second] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  const { controller } = first.broker!;
+  const machine = (key: string, port: number) => ({
+    version: "0.1.0",
+    levels: controller.levels.range,
+    key,
+    peer: { host: "memory", port },
+  });
+  const [former, successor] = [machine("former", 40), machine("successor", 41)];
+  site.await(controller.submit({ kind: "joinNode", requestId: "a request", ...former }));
+  site.run(1_000);
+  const { nodeId, controllerIncarnation: incarnation } = controller.state.nodes.get(4)!;
+  site.network.isolate(second.nodeId);
+  site.await(controller.submit({ kind: "registerNode", nodeId, ...successor }));
+  site.await(controller.submit({ kind: "replaceControllerReplica", nodeId, incarnation }));
+  site.run(5_000);
+
+  const world = new ProcessWorld(site.time, new Stream(1, "former"));
+  const moved = { nodeId, clusterId: controller.state.clusterId, ...former };
+  const answer = site.network
+    .forProcess(40, world, null)
+    .join({ host: "memory", port: second.port }, { moved, incarnation }, null);
+  site.run(500);
+  site.network.heal();
+  const outcome = site.await(answer);
+  expect(controller.state.nodes.get(nodeId)).toMatchObject({ key: "successor" });
+  expect(outcome).toMatchObject({ members: { replaced: true } });
+}, 60_000);
+
+test("a node that takes its metadata anew keeps a peer which the member that it asks does not know", () => {
+  using site = new Site(1);
+  const [first, second, third] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  site.await(first.broker!.controller.replica.transferLeadership(third.nodeId));
+  site.run(1_000);
+  first.leaveRoom(0);
+  const fourth = site.add();
+  fourth.kill();
+  fourth.pointAtOthers([third]);
+  fourth.start();
+  demand(site, "it joins", () => fourth.broker !== null);
+  expect(first.broker!.controller.state.nodes.size).toBe(3);
+  [second, third].find(({ nodeId }) => nodeId === 2)!.broker!.controller.replaceDamaged();
+  site.run(1_000);
+  first.leaveRoom(Infinity);
+  site.run(15_000);
+  const links = site.network.at(2)!.links();
+  expect(links.map(({ nodeId }) => nodeId).sort((a, b) => a - b)).toEqual([1, 3, 4]);
 }, 60_000);

@@ -3,10 +3,12 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { connect as connectSocket } from "node:net";
 import { connect } from "node:http2";
-import { refuse } from "../../src/errors.ts";
+import { refuse, type Fault } from "../../src/errors.ts";
 import { Levels, type Program } from "../../src/levels.ts";
 import { limits } from "../../src/limits.ts";
+import { newNodeKey } from "../../src/node-key.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
+import { Dismissal } from "../../src/transport/dismissal.ts";
 import { shakeHands } from "../../src/transport/handshake-client.ts";
 import {
   decodeHelloAnswer,
@@ -50,6 +52,7 @@ async function node(
 }
 
 const secret = "a secret of the cluster";
+const removesAll = () => refuse("policy_violation", "Removed", { members: { removed: true } });
 
 /** Of a node whose cluster works in the program's newest level. */
 function levelsOf(program: Program): Levels {
@@ -164,6 +167,18 @@ describe("a node does not talk to", () => {
     b.transport.setPeers([addressed(a)]);
     await until(() => logged(b).includes("policy_violation"), "the refusal");
     expect(b.lines[0].fields["detail"]).toBe("Node 2 was removed");
+  });
+
+  test.each([
+    ["the member's key", true],
+    ["another key", false],
+  ])("a node that was removed, which believes that by %s: %p", async (_, isProven) => {
+    const [key, refusals] = [newNodeKey(), [] as Fault[]];
+    const a = await node(1, { key: isProven ? key : newNodeKey(), admit: removesAll });
+    const b = await node(2, { key: newNodeKey(), onRefused: (_, why) => void refusals.push(why) });
+    b.transport.setPeers([{ ...addressed(a), key: key.publicKey }]);
+    await until(() => refusals.length > 0, "the refusal");
+    expect(refusals[0] instanceof Dismissal).toBe(isProven);
   });
 
   test("a process whose lane arrives after that of its successor", async () => {

@@ -3,6 +3,7 @@
 
 import { Fault } from "../../../src/errors.ts";
 import type { PeerNetwork, PeerSelf } from "../../../src/node/peering.ts";
+import { Dismissal } from "../../../src/transport/dismissal.ts";
 import { MemoryNetwork } from "../../../src/transport/memory-network.ts";
 import type { Peer } from "../../../src/transport/transport.ts";
 import type { ProcessWorld } from "../../world/virtual-time.ts";
@@ -46,12 +47,16 @@ export class Network extends MemoryNetwork {
     if (!super.canConnect(from, to)) return false;
     // A start that was killed at once still gets as far as its transport.
     if (![from, to].every((nodeId) => this.#listeners.get(nodeId)!.world.alive)) return false;
-    const { clusterId } = this.#listeners.get(from)!.self.identity;
+    const caller = this.#listeners.get(from)!;
+    const { clusterId } = caller.self.identity;
     const { self, world, port } = this.#listeners.get(to)!;
-    if (this.#listeners.get(from)!.peers.some((peer) => peer.nodeId === to && peer.port !== port))
-      return false;
-    if (clusterId === self.identity.clusterId) return self.admit(from) === null;
-    world.act(() => self.onStranger(from, clusterId, proven));
+    if (caller.peers.some((peer) => peer.nodeId === to && peer.port !== port)) return false;
+    const isStranger = clusterId !== self.identity.clusterId;
+    if (!isStranger && self.admit(from) === null) return true;
+    world.act(() => {
+      if (isStranger && !self.onStranger(from, clusterId, proven)) return;
+      caller.world.act(() => caller.self.onRefused(to, new Dismissal("policy_violation", "Gone")));
+    });
     return false;
   }
 
