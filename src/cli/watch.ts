@@ -51,6 +51,8 @@ class Watcher {
   readonly #access: Omit<Target, "url">;
   /** Who is asked, by URL; and which node answered there last. */
   readonly #asked = new Map<string, number | null>();
+  /** The first URL's node is not asked a second time at the address that it tells. */
+  #firstOwn: string | null = null;
   #over = false;
 
   constructor({ url, token, fetch }: Target, terminal: Terminal, world: World) {
@@ -62,6 +64,7 @@ class Watcher {
 
   async begin(): Promise<void> {
     await this.#askOne(this.#client(this.#first, patience.leaders));
+    this.#firstOwn = this.model.nodes.get(this.#asked.get(this.#first) ?? 0)?.row.http ?? null;
     this.#ask(this.#first);
     void this.#askLags();
   }
@@ -73,10 +76,13 @@ class Watcher {
   look(): void {
     this.model.look(this.#world.monotonic());
     if (isLocalKey(this.#access.token)) return;
-    for (const { row } of this.model.nodes.values()) {
-      const known = [...this.#asked.values()].includes(row.nodeId);
-      if (row.http !== null && !known && !this.#asked.has(row.http)) this.#ask(row.http);
-    }
+    for (const url of this.#urls())
+      if (url !== this.#firstOwn && !this.#asked.has(url)) this.#ask(url);
+  }
+
+  /** Of the members now. */
+  #urls(): readonly string[] {
+    return [...this.model.nodes.values()].flatMap(({ row }) => row.http ?? []);
   }
 
   clocks(): Clocks {
@@ -94,11 +100,14 @@ class Watcher {
   }
 
   async #askOn(client: ClusterClient): Promise<void> {
-    while (!this.#over) {
+    const { url } = client;
+    // What answers at a member's former address is a machine that was replaced or removed.
+    while (!this.#over && (url === this.#first || this.#urls().includes(url))) {
       // A node that does not answer is silent: the model sees that by itself.
       await this.#askOne(client).catch(() => undefined);
       await this.#terminal.pause(lookMs);
     }
+    this.#asked.delete(url);
   }
 
   async #askOne(client: ClusterClient): Promise<void> {

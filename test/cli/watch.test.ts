@@ -295,6 +295,35 @@ describe("rivulet status --watch", () => {
     expect(printed).not.toContain("\x1b");
   });
 
+  test("follows a node to its new address", async () => {
+    const made = new MadeUp();
+    const asks = [0, 0, 0];
+    // Node 2 moves from the second door to the third, once it has been asked.
+    const doors: readonly Bun.Server<undefined>[] = [1, 2, 2].map((nodeId, at) =>
+      Bun.serve({
+        hostname: "127.0.0.1",
+        port: 0,
+        fetch({ url }) {
+          asks[at] += 1;
+          const { cluster, partitions } = made.told(nodeId);
+          const urls = [0, asks[1] < 10 ? 1 : 2].map((door) => doors[door].url.origin);
+          const nodes = urls.map((http, i) => ({ ...cluster.nodes[i], http }));
+          return Response.json(url.includes("partitions") ? partitions : { ...cluster, nodes });
+        },
+      }),
+    );
+    try {
+      await runLine(`status --watch --url ${doors[0].url.origin}`, {
+        screen: { columns: 100, rows: 30 },
+        onPause: pause,
+        closed: () => asks[2] > 0 || asks[1] > 200,
+      });
+      expect(asks[2]).toBeGreaterThan(0);
+    } finally {
+      await Promise.all(doors.map((door) => door.stop(true)));
+    }
+  });
+
   test("fails when nobody is there", async () => {
     const { code, err } = await runLine("status --watch --url http://127.0.0.1:1");
     expect(err).toContain("No answer from http://127.0.0.1:1");
