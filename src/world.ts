@@ -21,6 +21,8 @@ export interface World {
   uptime(): number;
   /** CPU time that the process has used, in all its threads, ms. A simulated world has none. */
   readonly cpuMs?: () => number;
+  /** Above 0 while callers make memory short (node/memory-watch.ts): long work rests so many times as long as it has run. */
+  readonly memoryShortage?: () => number;
   /** A number in [0, 1). Not for secrets. */
   random(): number;
   /** Fresh random bytes, owned by the caller; cryptographic in the real world. */
@@ -72,6 +74,7 @@ export function withWallClock(world: World, now: () => number): World {
     monotonic: world.monotonic.bind(world),
     uptime: world.uptime.bind(world),
     ...(world.cpuMs && { cpuMs: world.cpuMs }),
+    ...(world.memoryShortage && { memoryShortage: world.memoryShortage }),
     random: world.random.bind(world),
     randomBytes: world.randomBytes.bind(world),
     setTimer: world.setTimer.bind(world),

@@ -45,6 +45,7 @@ import { answerOptions, refusedAtGate } from "./gate.ts";
 import { GroupCommits } from "./group-commits.ts";
 import { groupRoutes } from "./groups.ts";
 import { groupConfigRoutes } from "./group-configs.ts";
+import { LargeReads } from "./large-reads.ts";
 import { leaseRoutes } from "./leases.ts";
 import { subscriptionRoutes } from "./subscriptions.ts";
 import { DoorMetrics } from "./metrics.ts";
@@ -154,6 +155,7 @@ export const routes: readonly Route[] = [
 export function createDoor({ broker, slabs, world, options = {} }: DoorParts): Door {
   const closing = new AbortController();
   const precedence = new Precedence(world);
+  const pageTurns = new Turns(limits.pagedBytesMax);
   const services: Services = {
     broker,
     security: options.security ?? new Security({ world }),
@@ -165,7 +167,8 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     deadlines: new Deadlines(world),
     heads: new ResponseHeaders(broker, world),
     turns: new Turns(limits.workedBytesMax),
-    pageTurns: new Turns(limits.pagedBytesMax),
+    pageTurns,
+    largeReads: new LargeReads(world, pageTurns),
     pageBudget: new TurnBudget(precedence.defer),
     encoders: new Encoders(),
     codecs: new RecordCodecs(world),

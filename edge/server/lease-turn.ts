@@ -4,7 +4,9 @@
 
 import { bytesOfLeased, type Leased, type LeaseRequest } from "../../src/broker/shares.ts";
 import type { Refusal } from "../../src/errors.ts";
+import type { Read } from "./large-reads.ts";
 import { left } from "./page.ts";
+import { endTurn } from "./request-context.ts";
 import type { RouteContext } from "./route-context.ts";
 import { stepBytesMin } from "./steps.ts";
 
@@ -15,6 +17,13 @@ export async function leaseInTurn(
 ): Promise<Leased | Refusal> {
   const { services, context } = call;
   const shares = await services.broker.shares();
+  const likelyBytes = services.largeReads.likelyBytes(readOf(call, request));
+  if (likelyBytes > 0) {
+    const found = await leaseAfterWait(call, request, { bytes: likelyBytes });
+    if (!found.ok || found.records.length > 0) return found;
+    // It may want to wait for records.
+    endTurn(context);
+  }
   const leased = await shares.lease(request);
   const bytes = leased.ok ? bytesOfLeased(leased.records) : 0;
   if (!leased.ok || bytes <= stepBytesMin) return leased;
@@ -31,14 +40,18 @@ export async function leaseInTurn(
 async function leaseAfterWait(
   call: RouteContext,
   request: LeaseRequest,
-  { bytes, handedBack }: { readonly bytes: number; readonly handedBack: Promise<unknown> },
+  { bytes, handedBack }: { readonly bytes: number; readonly handedBack?: Promise<unknown> },
 ): Promise<Leased | Refusal> {
   const { services, context } = call;
-  const { address, signal } = context.request;
   await handedBack;
-  context.turn = await services.pageTurns.take(address, { bytes, heldBytes: 0 }, signal);
+  context.turn = await services.largeReads.wait(readOf(call, request), bytes);
   if (context.turn === null) return left;
   const leased = await (await services.broker.shares()).lease({ ...request, waitMs: 0 });
   await call.step();
   return leased;
 }
+
+const readOf = ({ context }: RouteContext, { topics }: LeaseRequest): Read => ({
+  request: context.request,
+  source: topics.join(),
+});

@@ -49,7 +49,7 @@ export interface PageRoom {
 
 export interface PageRequest extends PageRoom {
   /** Whose work it is. A large page takes a turn, which it keeps. */
-  readonly context: Pick<RequestContext, "request" | "turn" | "caller">;
+  readonly context: Pick<RequestContext, "request" | "path" | "turn" | "caller">;
   readonly view: TopicView;
   /** In order of partition. */
   readonly positions: readonly Position[];
@@ -204,8 +204,16 @@ export async function fetchInTurn(
   context: PageRequest["context"],
   fetch: Fetch,
 ): Promise<FetchResponse | Refusal> {
-  const { steps, pageTurns } = services;
+  const { steps, pageTurns, largeReads } = services;
   const { address } = context.request;
+  const likelyBytes = largeReads.likelyBytes({ request: context.request, source: context.path });
+  if (likelyBytes > 0) {
+    const found = await fetchAfterWait(services, context, { fetch, bytes: likelyBytes });
+    if ("ok" in found || storedBytes(found) > 0) return found;
+    // It may want to wait for records.
+    found.release();
+    endTurn(context);
+  }
   const fetched = await fetch(false);
   const bytes = "ok" in fetched ? 0 : storedBytes(fetched);
   if ("ok" in fetched || bytes <= stepBytesMin) return fetched;
@@ -239,13 +247,13 @@ export async function readInTurn<T>(
 }
 
 async function fetchAfterWait(
-  { steps, pageTurns }: Services,
+  { steps, largeReads }: Services,
   context: PageRequest["context"],
   { fetch, bytes }: { readonly fetch: Fetch; readonly bytes: number },
 ): Promise<FetchResponse | Refusal> {
   const { request } = context;
   endTurn(context);
-  context.turn = await pageTurns.take(request.address, { bytes, heldBytes: 0 }, request.signal);
+  context.turn = await largeReads.wait({ request, source: context.path }, bytes);
   if (context.turn === null) return left;
   const fetched = await fetch(true);
   await steps.next(request.address);

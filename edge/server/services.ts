@@ -17,6 +17,7 @@ import type { DoorTls } from "./joining.ts";
 import type { DoorMetrics } from "./metrics.ts";
 import type { Route } from "./route.ts";
 import type { GroupCommits } from "./group-commits.ts";
+import type { LargeReads } from "./large-reads.ts";
 import type { LiveFeeds } from "./live-feed.ts";
 import type { LiveStats } from "./live-stats.ts";
 import type { Steps } from "./steps.ts";
@@ -106,6 +107,7 @@ export interface Services {
   readonly turns: Turns;
   /** For large pages, until they are on their way to their reader. */
   readonly pageTurns: Turns;
+  readonly largeReads: LargeReads;
   /** Of pages too short for a turn of their own: one write can wake a thousand long polls. */
   readonly pageBudget: TurnBudget;
   readonly encoders: Encoders;

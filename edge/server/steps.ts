@@ -5,7 +5,8 @@
 //
 // Why a step waits until nobody else had anything to do: a short write takes five turns (its body, its way to the disk and
 // back, its answer), and with a step in each of them it took 25 ms where it takes 5. After a long step there is a pause
-// too: the loop is idle while a write is at the disk, and its answer would wait for the next long step.
+// too: the loop is idle while a write is at the disk, and its answer would wait for the next long step. While memory is
+// short all steps are followed by rests: they make 300 MB of garbage a second, and the collector never ended.
 //
 // Promise: at most one step a turn of the event loop, and behind `patienceTurns` busy ones it is done all the same; addresses
 // take turns, those that have had little first, and at one of them steps are done in the order in which they were asked for. Cost: some 10 us a step; whoever
@@ -22,6 +23,8 @@ const patienceTurns = 8;
 const longStepMs = 12;
 const pauseMsMin = 5;
 const pauseMsMax = 25;
+/** Shorter rests are put together; nobody waits for a longer one. */
+const [restMsMin, restMsMax] = [2, 50];
 /** An address whose steps took less than `littleMs` of the last `rememberedMs` of all steps goes before the others: half a
  *  megabyte takes six steps, and waited for each of them behind every crowd. */
 const [littleMs, rememberedMs] = [50, 1_000];
@@ -47,6 +50,8 @@ export class Steps {
   #allUsedMs = 0;
   /** Steps in a row that went before the first of the round. */
   #passed = 0;
+  /** Of rests that were too short to be taken. */
+  #owedMs = 0;
 
   /** `defer` calls back in a later turn in which long work may be done (../http/precedence.ts). */
   constructor(world: World, defer = (work: () => void): void => world.defer(work)) {
@@ -139,10 +144,18 @@ export class Steps {
   readonly #afterStep = (): void => {
     const tookMs = this.#world.monotonic() - this.#lookedAt;
     this.#count(tookMs);
+    const pauseMs = this.#pauseMsAfter(tookMs);
     if (this.#waiting.isEmpty) this.#isRunning = false;
-    else if (tookMs < longStepMs) this.#go();
-    else this.#world.setTimer(Math.min(Math.max(tookMs / 4, pauseMsMin), pauseMsMax), this.#go);
+    else if (pauseMs === 0) this.#go();
+    else this.#world.setTimer(pauseMs, this.#go);
   };
+
+  #pauseMsAfter(tookMs: number): number {
+    const restMs = this.#owedMs + tookMs * (this.#world.memoryShortage?.() ?? 0);
+    this.#owedMs = restMs < restMsMin ? restMs : 0;
+    if (restMs >= restMsMin) return Math.min(restMs, restMsMax);
+    return tookMs < longStepMs ? 0 : Math.min(Math.max(tookMs / 4, pauseMsMin), pauseMsMax);
+  }
 }
 
 /** Work on fewer bytes is no long work. */

@@ -62,8 +62,9 @@ export async function start(call: Invocation): Promise<number> {
   const { reload, ...secured } = await tlsOf(call, { isSecure, peer, log });
   warnOfOpenPorts(protection, secured.peer, log);
   const wish = stopWish(systemWorld, log, reload);
-  const context: StartContext = { address, kafka, settings, log, auth, monitoring, ...secured };
-  using _ = watchMemory(systemWorld);
+  using memory = watchMemory(systemWorld);
+  const world = { ...systemWorld, memoryShortage: memory.shortage };
+  const context = { world, address, kafka, settings, log, auth, monitoring, ...secured };
   let lost: Fault | null = null;
   for (;;) {
     const end = await runOnce(call, { ...context, lost }, wish);
@@ -154,7 +155,7 @@ function warnOfOpenPorts(protection: Protection, peer: PeerOptions | null, log: 
   systemWorld.setTimer(3_600_000, () => warnOfOpenPorts(protection, peer, log));
 }
 
-interface StartContext extends Pick<NodeOptions, "auth" | "tls" | "clusterTls" | "monitoring"> {
+interface StartContext extends Pick<NodeOptions, "world" | "auth" | "tls" | "clusterTls" | "monitoring"> {
   readonly peer: PeerOptions | null;
   readonly address: Address;
   readonly kafka: KafkaOptions | null;

@@ -97,7 +97,8 @@ class OpenJournal implements Journal {
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
-    const cache = new TailCache(slabs, settings.cacheBytesMax);
+    const cacheBytesMax = () => settings.cacheBytesMax / (world.memoryShortage?.() ? 4 : 1);
+    const cache = new TailCache(slabs, cacheBytesMax);
     const wal = new Wal({ world, disk, durability: settings.durability }, recovered);
     const onDamage = (log: ReplicaLog, range: DamagedRange) => this.#onDamage(log, range);
     this.#world = world;

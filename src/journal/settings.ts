@@ -5,7 +5,7 @@ import { limits } from "../limits.ts";
 export interface JournalSettings {
   /** "full": every flush is synced. "os": only votes, terms, drops, log starts, saved states and marks are. */
   readonly durability: "full" | "os";
-  /** Budget of slabs and cached entries, bytes. */
+  /** Budget of slabs and cached entries, bytes; a quarter of it while memory is short. */
   readonly cacheBytesMax: number;
   /** Bytes in the queue and under way before enqueue() refuses. */
   readonly queueBytesMax: number;

@@ -122,7 +122,7 @@ interface Generation {
 
 export class TailCache {
   readonly #slabs: SlabPool;
-  readonly #bytesMax: number;
+  readonly #bytesMax: () => number;
   /** Oldest first. */
   #generations: Generation[] = [];
   #head = 0;
@@ -131,7 +131,7 @@ export class TailCache {
   hits = 0;
   misses = 0;
 
-  constructor(slabs: SlabPool, bytesMax: number) {
+  constructor(slabs: SlabPool, bytesMax: () => number) {
     this.#slabs = slabs;
     this.#bytesMax = bytesMax;
   }
@@ -159,7 +159,7 @@ export class TailCache {
   }
 
   #overBudget(): boolean {
-    return this.#slabs.bytesInUse + this.#entries * entryOverheadBytes > this.#bytesMax;
+    return this.#slabs.bytesInUse + this.#entries * entryOverheadBytes > this.#bytesMax();
   }
 
   /** The wanted entries when the first of them is cached; null: ask the disk. */

@@ -1,14 +1,16 @@
-// Has the garbage collected before it fills the machine.
+// Has the garbage collected before it fills the machine, and tells when callers make memory short.
 //
 // Why: JavaScriptCore counts what lies outside its heap too late, and an idle Worker never collects. The usual work is the
 // collector's own (../launcher/collector.ts).
 //
 // Why stages: collections that this thread waits for were the p99 of every other caller, so they are the last resort.
-// Promise: nothing runs unless the process has grown by a stage's `growthBytes` since that last ran, and at most one stage in a
-// turn of the event loop. Elsewhere than on Bun nothing is done.
+// Before it comes a shortage: the journal's cache shrinks and long work rests, so that the collector keeps up by itself.
+// Promise: a process that is large by its own needs, and cuts nobody off, is never short. Nothing runs unless the process has grown by
+// a stage's `growthBytes` since that last ran, and at most one stage in a turn of the event loop. Elsewhere than on Bun nothing is done.
 
 import process from "node:process";
 import { collectInWorkers } from "../journal/worker-port.ts";
+import { countDropped } from "../sockets/crowd.ts";
 import type { Timer, World } from "../world.ts";
 
 const busyBytes = 250e6;
@@ -16,13 +18,20 @@ const busyBytes = 250e6;
 const stages = [
   // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
   { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
-  // What was allocated since the last collection: a millisecond, after the wait for a collection that is under way.
-  { part: "young", aboveBytes: 420e6, growthBytes: 8e6, restMs: 0 },
-  // 30 to 100 ms in which this thread does nothing else.
-  { part: "all", aboveBytes: 440e6, growthBytes: 40e6, restMs: 0 },
+  // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
+  { part: "all", aboveBytes: 480e6, growthBytes: 40e6, restMs: 1_000 },
   // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes.
   { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000 },
 ] as const;
+
+/** While callers are cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and emptied again and
+ *  again is garbage too. */
+const shortages = [
+  { shortage: 1, aboveBytes: 370e6, forMs: 30_000 },
+  { shortage: 3, aboveBytes: 420e6, forMs: 0 },
+] as const;
+/** So long after one was cut off. */
+const crowdedMs = 30_000;
 
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */
 const lookMs = (bytes: number): number =>
@@ -31,30 +40,35 @@ const lookMs = (bytes: number): number =>
 export interface Memory {
   /** Resident bytes of the process. */
   bytes(): number;
+  /** Callers that were cut off so far. */
+  dropped(): number;
   collect(part: (typeof stages)[number]["part"]): void;
 }
 
-const jsc = () => process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc");
-
 const ownMemory: Memory = {
   bytes: () => process.memoryUsage.rss(),
+  dropped: countDropped,
   collect(part) {
-    if (part === "young") jsc().edenGC();
-    else {
-      collectInWorkers();
-      Bun.gc(part === "all");
-    }
+    collectInWorkers();
+    Bun.gc(part === "all");
   },
 };
 
+export interface MemoryWatch extends Disposable {
+  /** For World. */
+  readonly shortage: () => number;
+}
+
 /** Watches until it is disposed of. */
-export function watchMemory(world: World, memory: Memory = ownMemory): Disposable {
+export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWatch {
+  const shortage = new Shortage();
   let timer: Timer | null = null;
   /** For each stage: the bytes after it last ran, or what they have fallen to since. */
   const floors = stages.map(() => 0);
   const ranAt = stages.map(() => world.monotonic());
   const look = (): void => {
     let bytes = memory.bytes();
+    shortage.note({ bytes, dropped: memory.dropped(), now: world.monotonic() });
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
       ({ aboveBytes, growthBytes, restMs }, i) =>
@@ -69,5 +83,21 @@ export function watchMemory(world: World, memory: Memory = ownMemory): Disposabl
     timer = world.setTimer(lookMs(bytes), look);
   };
   if ("Bun" in globalThis) look();
-  return { [Symbol.dispose]: () => timer?.cancel() };
+  return { shortage: () => shortage.level, [Symbol.dispose]: () => timer?.cancel() };
+}
+
+class Shortage {
+  level = 0;
+  #dropped = 0;
+  /** Monotonic ms. */
+  #crowdedUntil = -Infinity;
+  readonly #until = shortages.map(() => -Infinity);
+
+  note({ bytes, dropped, now }: { bytes: number; dropped: number; now: number }): void {
+    if (dropped > this.#dropped) this.#crowdedUntil = now + crowdedMs;
+    this.#dropped = dropped;
+    for (const [i, { aboveBytes, forMs }] of shortages.entries())
+      if (bytes > aboveBytes && now < this.#crowdedUntil) this.#until[i] = now + forMs;
+    this.level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
+  }
 }

@@ -27,6 +27,11 @@ interface Group {
 /** Addresses that are remembered as crowding. */
 const crowdingMax = 1_024;
 
+let droppedCount = 0;
+
+/** How many have had to make room, in all crowds of this process. */
+export const countDropped = (): number => droppedCount;
+
 export class Crowd {
   readonly #max: number;
   readonly #byAddress = new Map<string, Group>();
@@ -86,6 +91,7 @@ export class Crowd {
       this.leave(quietest);
       if (this.#crowding.size >= crowdingMax) this.#crowding.clear();
       this.#crowding.add(quietest.address);
+      droppedCount += 1;
       quietest.drop();
       return true;
     }

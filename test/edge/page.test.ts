@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { HttpRequest } from "../../edge/http/message.ts";
+import { LargeReads } from "../../edge/server/large-reads.ts";
 import { fetchInTurn } from "../../edge/server/page.ts";
 import { endTurn } from "../../edge/server/request-context.ts";
 import type { Services } from "../../edge/server/services.ts";
@@ -7,19 +8,31 @@ import { Steps } from "../../edge/server/steps.ts";
 import { Turns } from "../../edge/server/turns.ts";
 import { anonymous } from "../../src/authorize.ts";
 import type { FetchResponse } from "../../src/broker/broker.ts";
+import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
+function servicesOf(shortage: number): Services {
+  const world = Object.assign(new StillWorld(), { memoryShortage: () => shortage });
+  const pageTurns = new Turns(200_000);
+  const largeReads = new LargeReads(world, pageTurns);
+  return { steps: new Steps(world), pageTurns, largeReads } as Services;
+}
+
+function contextOf(path: string, signal = new AbortController().signal) {
+  return { request: { address: "a", signal } as HttpRequest, path, turn: null, caller: anonymous };
+}
+
+function pageOf(bytes: number): FetchResponse {
+  const partitions = [{ ok: true, batches: [new Uint8Array(bytes)] }];
+  return { partitions, release() {} } as unknown as FetchResponse;
+}
+
 test("a reader of a large page does not wait for all who have left at its address", async () => {
-  const services = { steps: new Steps(new StillWorld()), pageTurns: new Turns(200_000) };
-  const large = { partitions: [{ ok: true, batches: [new Uint8Array(100_000)] }], release() {} };
+  const services = servicesOf(0);
   const served: string[] = [];
   const read = async (name: string, signal: AbortSignal): Promise<void> => {
-    const context = {
-      request: { address: "a", signal } as HttpRequest,
-      turn: null,
-      caller: anonymous,
-    };
-    await fetchInTurn(services as Services, context, async () => large as unknown as FetchResponse);
+    const context = contextOf("/a", signal);
+    await fetchInTurn(services, context, async () => pageOf(100_000));
     served.push(name);
     endTurn(context);
   };
@@ -31,4 +44,25 @@ test("a reader of a large page does not wait for all who have left at its addres
   await Promise.all([...left, read("here", new AbortController().signal)]);
   expect(served).toHaveLength(21);
   expect(served.indexOf("here")).toBeLessThan(4);
+});
+
+test("while memory is short, a read like one that waits is not fetched before its turn", async () => {
+  const services = servicesOf(1);
+  const fetches: string[] = [];
+  const read = async (name: string, { path, bytes }: { path: string; bytes: number }) => {
+    const context = contextOf(path);
+    await fetchInTurn(services, context, async (again) => {
+      fetches.push(again ? `${name} in turn` : name);
+      return pageOf(bytes);
+    });
+    endTurn(context);
+  };
+  const turn = services.pageTurns.now(100_000)!;
+  const reads = [read("first", { path: "/a", bytes: 100_000 })];
+  await nextTurn(systemWorld);
+  reads.push(read("like", { path: "/a", bytes: 100_000 }), read("empty", { path: "/a", bytes: 0 }));
+  await read("other", { path: "/b", bytes: 1 });
+  turn.end();
+  await Promise.all(reads);
+  expect(fetches.join(", ")).toBe("first, other, first in turn, like in turn, empty in turn, empty");
 });

@@ -51,6 +51,19 @@ test("a long step is followed by a pause", async () => {
   expect((await doneIn(20, ["a", "a"])).replaceAll("|", "")).toBe("a0 pause a1");
 });
 
+test("while memory is short, steps rest for a multiple of their time", async () => {
+  let now = 0;
+  const rests: number[] = [];
+  const steps = new Steps({
+    ...systemWorld,
+    monotonic: () => now,
+    memoryShortage: () => 3,
+    setTimer: (ms, fn) => (rests.push(ms), systemWorld.setTimer(0, fn)),
+  });
+  await Promise.all([0.5, 0.5, 4, 100, 0].map((ms) => steps.next("a").then(() => (now += ms))));
+  expect(rests).toEqual([3, 12, 50]);
+});
+
 test("many partitions are asked a few in each step, without a wait for answers, which come in order", async () => {
   const steps = new Steps(systemWorld);
   const all = Array.from({ length: 150 }, (_, i) => i);

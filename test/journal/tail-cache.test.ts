@@ -10,7 +10,7 @@ import { entryOf } from "./entries.ts";
 /** A log whose entries up to `lastIndex` were flushed one by one, with no room in the cache. */
 function flushed(tail: TailEntries, lastIndex: number) {
   const slabs = createSlabPool();
-  const cache = new TailCache(slabs, 0);
+  const cache = new TailCache(slabs, () => 0);
   const log = { tail, lastIndex: 0 };
   for (let index = 1; index <= lastIndex; index += 1) {
     tail.push(entryOf(slabs, { index, term: 1, baseOffset: index - 1 }));

@@ -9,30 +9,30 @@ test("the thread waits for a collection only when the process has grown too far"
   const times = new Set<number>();
   const watch = watchMemory(world, {
     bytes: () => bytes,
+    dropped: () => 0,
     collect(part) {
       collected.push(`${part} at ${bytes / 1e6}`);
       times.add(world.monotonic());
       if (part === "all") bytes = 330e6;
     },
   });
-  for (const next of [250, 260, 262, 270, 300, 421, 430, 441, 350, 200, 251, 251]) {
+  for (const next of [250, 260, 262, 270, 300, 421, 430, 481, 530, 350, 200, 251, 251]) {
     bytes = next * 1e6;
     world.advance(500);
   }
   expect(collected).toEqual([
     "beside at 260",
     "beside at 300",
-    "young at 421",
     "beside at 421",
-    "young at 430",
-    "all at 441",
+    "all at 481",
+    "beside at 530",
     "beside at 251",
   ]);
   expect(times.size).toBe(collected.length);
   watch[Symbol.dispose]();
   bytes = 900e6;
   world.advance(5_000);
-  expect(collected).toHaveLength(7);
+  expect(collected).toHaveLength(6);
 });
 
 test("what grows slowly is collected whole, once a minute at the most", () => {
@@ -42,6 +42,7 @@ test("what grows slowly is collected whole, once a minute at the most", () => {
   let second = 0;
   using _ = watchMemory(world, {
     bytes: () => bytes,
+    dropped: () => 0,
     collect: (part) => void (part === "all" && seconds.push(second)),
   });
   for (second = 1; second <= 300; second += 1) {
@@ -49,4 +50,20 @@ test("what grows slowly is collected whole, once a minute at the most", () => {
     world.advance(1_000);
   }
   expect(seconds).toEqual([60, 120]);
+});
+
+test("memory is short only while callers are cut off, and stays so for a while", () => {
+  const world = new StillWorld();
+  let [bytes, dropped] = [900e6, 0];
+  using watch = watchMemory(world, { bytes: () => bytes, dropped: () => dropped, collect() {} });
+  const after = (ms: number): number => (world.advance(ms), watch.shortage());
+  expect(after(1_000)).toBe(0);
+  [bytes, dropped] = [300e6, 1];
+  expect(after(1_000)).toBe(0);
+  bytes = 430e6;
+  expect(after(1_000)).toBe(3);
+  bytes = 300e6;
+  expect([after(1_000), after(30_000)]).toEqual([1, 0]);
+  bytes = 900e6;
+  expect(after(1_000)).toBe(0);
 });
