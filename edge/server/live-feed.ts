@@ -6,7 +6,7 @@
 //                       a slow subscriber: goes on here when it has room, or reads the log when 7 is kept no more
 //
 // Invariant: a subscriber behind chunk n was sent every record that it wants below that chunk's id, and none above. So
-// whoever reads the log by itself may join wherever it meets the feed. Places move and chunks go out without an await
+// whoever reads the log by itself may join wherever it meets the feed. Places move and chunks get their numbers without an await
 // between. Left to others: what the log says (tail-reader.ts), the connection (tail-connection.ts).
 
 import { encodeUtf8 } from "../../src/bytes/unicode.ts";
@@ -35,6 +35,9 @@ export interface Chunk extends Events {
 
 /** Feeds that read on at the end of a turn. Each filter has a feed: with 3,000 of them on a topic a write waited for seconds. */
 const feedsPerTurn = 8;
+
+/** Bytes that a feed sends in one go, to all subscribers together. Chunks of 64 KB for 3,000 held the thread for 700 ms. */
+const sentBytesMax = 2 * 1_048_576;
 
 /** Bytes of chunks kept for subscribers that are a little behind, of all feeds. */
 const chunkBytesKept = 4 * 1_048_576;
@@ -154,6 +157,8 @@ export class LiveFeed {
   #logStarts = Infinity;
   /** While a watch reads on for it (key-watch.ts): ends that. */
   #endSleep: (() => void) | null = null;
+  /** Since it last let others have their turn. */
+  #sentBytes = 0;
   #isWoken = false;
   #isRunning = false;
   #isOver = false;
@@ -219,6 +224,7 @@ export class LiveFeed {
   async #run(): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;
+    this.#sentBytes = 0;
     try {
       while (this.#isWoken && !this.#isOver) {
         this.#isWoken = false;
@@ -253,7 +259,9 @@ export class LiveFeed {
       return !this.#isOver;
     }
     if ("over" in taken) return this.#finish(taken);
-    this.#publish(taken);
+    this.#sentBytes += taken.bytes.length * this.#subscribers.size;
+    if (this.#sentBytes <= sentBytesMax) this.#publish(taken);
+    else await this.#publishInSteps(taken);
     // Few bytes of events may have been much work.
     if (typeof this.#subject.as !== "string") await this.#services.steps.next(this.#address);
     return true;
@@ -286,12 +294,27 @@ export class LiveFeed {
   }
 
   #publish(events: Events): void {
+    const chunk = this.#append(events);
+    this.#flow();
+    this.#services.feeds.keep(chunk);
+  }
+
+  /** Those whose turn has not come yet are a little behind, as slow ones are. */
+  async #publishInSteps(events: Events): Promise<void> {
+    const { steps, feeds } = this.#services;
+    const chunk = this.#append(events);
+    await steps.map(this.#address, this.#subscribers, (subscriber) => subscriber.flow());
+    feeds.keep(chunk);
+    await steps.next(this.#address);
+    this.#sentBytes = 0;
+  }
+
+  #append(events: Events): Chunk {
     const chunk = { ...events, feed: this, number: ++this.newest };
     this.#hasPassed = false;
     this.#awaitSign(tailTimes.commentMs);
     this.chunks.set(chunk.number, chunk);
-    this.#flow();
-    this.#services.feeds.keep(chunk);
+    return chunk;
   }
 
   #flow(): void {

@@ -155,7 +155,10 @@ function warnOfOpenPorts(protection: Protection, peer: PeerOptions | null, log: 
   systemWorld.setTimer(3_600_000, () => warnOfOpenPorts(protection, peer, log));
 }
 
-interface StartContext extends Pick<NodeOptions, "world" | "auth" | "tls" | "clusterTls" | "monitoring"> {
+interface StartContext extends Pick<
+  NodeOptions,
+  "world" | "auth" | "tls" | "clusterTls" | "monitoring"
+> {
   readonly peer: PeerOptions | null;
   readonly address: Address;
   readonly kafka: KafkaOptions | null;

@@ -244,3 +244,24 @@ test("tails with a filter each take turns: none of the loop's is long, and all g
   await watching;
   expect(most).toBeLessThan(count / 2);
 });
+
+test("a feed with much for many lets others have their turns", async () => {
+  const tails: EventReader[] = [];
+  for (let i = 0; i < 40; i++) tails.push(await tail("?partition=0"));
+  await write(0, "first");
+  for (const one of tails) await one.record();
+  const records = Array.from({ length: 12 }, () => ({ value: "v".repeat(20_000) }));
+  let [most, isOver] = [0, false];
+  const watch = (before: number): void => {
+    most = Math.max(most, fetches - before);
+    if (!isOver) setImmediate(watch, fetches);
+  };
+  watch(fetches);
+  await node.ask("POST /v1/topics/t/partitions/0/records", { records });
+  for (const one of tails)
+    for (let offset = 1; offset <= records.length; offset++)
+      expect((await one.record()).json["offset"]).toBe(offset);
+  isOver = true;
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(most).toBe(1);
+});

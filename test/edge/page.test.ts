@@ -64,5 +64,7 @@ test("while memory is short, a read like one that waits is not fetched before it
   await read("other", { path: "/b", bytes: 1 });
   turn.end();
   await Promise.all(reads);
-  expect(fetches.join(", ")).toBe("first, other, first in turn, like in turn, empty in turn, empty");
+  expect(fetches.join(", ")).toBe(
+    "first, other, first in turn, like in turn, empty in turn, empty",
+  );
 });
