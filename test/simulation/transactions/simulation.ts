@@ -28,7 +28,7 @@ const compacting = {
   "log.cleaner.max.compaction.lag.ms": "100",
 };
 
-/** Runs one seed; every sixth has regions with second voters anyway. Throws with the seed in the message when something does not hold. */
+/** Runs one seed; every fifth has full disks, every sixth regions with second voters anyway. Throws with the seed in the message when something does not hold. */
 export async function simulateTransactions(seed: number, { secondVoter = seed % 6 === 2 } = {}) {
   try {
     const settings = {
@@ -91,7 +91,7 @@ class Simulation {
 
   /** One fault and its end. */
   async #fault(): Promise<void> {
-    const { network, nodes } = this.#cluster;
+    const { network, nodes, world } = this.#cluster;
     const [victim, other] = [this.#pick(nodes), this.#pick(nodes)];
     const during = async (begin: () => void, end = (): void => network.heal()): Promise<void> => {
       begin();
@@ -99,6 +99,12 @@ class Simulation {
       end();
     };
     const link = [victim.nodeId, other.nodeId] as const;
+    const { disk } = victim.store;
+    const fillDisk = (): Promise<void> =>
+      during(
+        () => (disk.capacityBytes = disk.usedBytes() + world.below(2_000)),
+        () => (disk.capacityBytes = Number.MAX_SAFE_INTEGER),
+      );
     await this.#pick([
       () => this.#killAtRecord(victim),
       () => this.#killAtRecord(victim),
@@ -113,6 +119,7 @@ class Simulation {
         ),
       () => this.#moveLeaders(victim),
       () => this.#cutLogs(victim),
+      ...(world.seed % 5 === 0 ? [fillDisk, fillDisk, fillDisk] : []),
     ])();
   }
 
