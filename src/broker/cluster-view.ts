@@ -27,7 +27,7 @@ import type {
 import { membersOf } from "../partition/report.ts";
 import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
-import { lags } from "./regions/regions.ts";
+import { lags, seekLeader } from "./regions/regions.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
 import { reportsAwake, type Topic, type Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
@@ -90,6 +90,8 @@ export class ClusterView {
     const { topics, logs } = this.#parts;
     const log = topics.byName(name)?.log(partition);
     if (!log?.here || log.isLedHere) return null;
+    // No look, but a read: it is served or refused here, so nothing else would begin an election.
+    seekLeader(log);
     return lags([log], logs.regions.marks.trustedAgeMs(log.here.replica)) ? "lagging" : "serving";
   }
 

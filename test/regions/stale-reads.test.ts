@@ -91,3 +91,17 @@ test("a deposed leader that never learns its age sends Kafka's consumers away", 
   await cluster.world.run(5_100);
   expect(view.followerState("t", 0)).toBe("lagging");
 });
+
+test("a Kafka consumer of a replica's region brings about the election after a restart of all", async () => {
+  const cluster = await BrokerCluster.of(3, { regions: ["eu/a", "eu/b", "eu/c"] });
+  await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] }));
+  await cluster.world.run(1_000);
+  for (const node of cluster.nodes) node.crash();
+  await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
+  const { records, cluster: view } = cluster.broker(1);
+  // As a fetch does that names a followed partition too.
+  await cluster.until(Promise.resolve(records.currentBounds("t", [0], "local")));
+  expect(view.followerState("t", 0)).toBe("serving");
+  await cluster.world.run(5_100);
+  expect(view.leaderIdOf("t", 0)).toBe(1);
+});

@@ -40,6 +40,13 @@ export const readingMutants: readonly Mutant[] = [
     replace: "",
   },
   {
+    id: "at home: Kafka's consumers wake no log",
+    file: "src/broker/cluster-view.ts",
+    test: "test/regions/stale-reads.test.ts",
+    find: "seekLeader(log);",
+    replace: "",
+  },
+  {
     test,
     id: "at home: a replica's end passes for the log's",
     file: "edge/server/read-answer.ts",

@@ -38,6 +38,11 @@ export function lags(logs: readonly PartitionLog[], ageMs: number): boolean {
   return ageMs > limits.followerAgeMsMax && logs.every(({ cutOff }) => cutOff === null);
 }
 
+/** An idle log has no leader after a restart, and so no marks, and its replicas may not know what is committed. */
+export function seekLeader({ here, finder }: PartitionLog): void {
+  if (here?.replica.role.leaderId === 0) void finder.find(askMs);
+}
+
 export class Regions {
   readonly map: RegionMap;
   readonly cutOff: CutOff;
@@ -108,9 +113,7 @@ export class Regions {
 
   async #ageHere(logs: readonly PartitionLog[]): Promise<number> {
     await Promise.all(logs.flatMap((log) => log.open() ?? []));
-    // An idle log has no leader after a restart, and so no marks.
-    for (const { here, finder } of logs)
-      if (here?.replica.role.leaderId === 0) void finder.find(askMs);
+    logs.forEach(seekLeader);
     return this.marks.ageMs(logs.flatMap(({ here }) => here?.replica ?? []));
   }
 }
