@@ -5,6 +5,7 @@ import type {
   ConfigEntry,
   NewTopic,
   OffsetSpec,
+  PartitionDescription,
   SeenOffset,
   TopicDescription,
 } from "../../src/broker/broker.ts";
@@ -328,9 +329,16 @@ async function listPartitions(call: RouteContext<typeof listFields>): Promise<Ht
     return call.refuse(refuse("invalid_request", "after must be the `next` of the page before"));
   }
   const rest = found.slice(Number(after) + 1);
-  const items = rest.slice(0, limit);
+  const items = rest.slice(0, limit).map((one) => asSeenBy(call, one));
   const next = rest.length > limit ? String(items.at(-1)!.partition) : null;
   return call.json(200, { items, next });
+}
+
+/** A description waits for no leader. Where none has told, the caller's session may know more than this node. */
+function asSeenBy({ session }: RouteContext, known: PartitionDescription): PartitionDescription {
+  if (known.inSyncReplicas.length > 0) return known;
+  const seen = session?.offsets?.get(known.partition) ?? 0;
+  return { ...known, highWatermark: Math.max(known.highWatermark, seen) };
 }
 
 async function listOffsets(call: RouteContext<typeof offsetsFields>): Promise<HttpAnswer> {

@@ -105,3 +105,17 @@ test("a Kafka consumer of a replica's region brings about the election after a r
   await cluster.world.run(5_100);
   expect(view.leaderIdOf("t", 0)).toBe(1);
 });
+
+test("a partition whose leader does not tell ends where the session has seen it end", async () => {
+  const { ask, write, cluster, world } = await openDoors();
+  await cluster.until(
+    cluster.broker(1).cluster.transferLeadership({ topic: "t", partition: 0 }, 3),
+  );
+  await world.run(1_000);
+  await ask(4, "GET /v1/topics/t/records");
+  const session = { "rivulet-session": (await write(3)).headers.get("rivulet-session")! };
+  cluster.network.isolate(3);
+  expect((await ask(4, "GET /v1/topics/t/partitions", session)).json).toMatchObject({
+    items: [{ inSyncReplicas: [], highWatermark: 3 }],
+  });
+});
