@@ -10,7 +10,7 @@ import { placeOf, type LogPlace } from "./initial-members.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Controller } from "./controller.ts";
 import { least } from "./layout.ts";
-import { isCaughtUp, progressOf } from "./reconfiguration-step.ts";
+import { canTakeOver, isCaughtUp, progressOf } from "./reconfiguration-step.ts";
 import { distance } from "./regions.ts";
 import { includes } from "./topic-state.ts";
 
@@ -41,14 +41,14 @@ export async function preferLeader(
   await controller.submit({ kind: "assignReplicas", topicId: place.topicId, changes });
 }
 
-/** The other voters of a log that is led here which are heard and not in maintenance. Not those that are leaving: they would hand
- *  the leadership back before the move could end. */
+/** The other voters of a log that is led here which are heard and not in maintenance. Not those that are leaving or whose disks
+ *  are full: they would hand the leadership back. */
 export function deputiesOf(replica: Replica, state: ClusterState): readonly MemberProgress[] {
   const place = placeOf(replica.logId);
   const move = place && state.topicById(place.topicId)?.moves.get(place.partition);
   return replica
     .progress()
-    .filter(({ identity }) => !includes(move?.removing ?? [], identity))
+    .filter(({ identity, full }) => !full && !includes(move?.removing ?? [], identity))
     .filter(
       ({ voter, active, identity: { nodeId } }) =>
         voter && active && nodeId !== replica.identity.nodeId && !isInMaintenance(state, nodeId),
@@ -144,14 +144,14 @@ export class Leaderships {
 
   /** Node id of the replica that shall lead and can; null: this one leads on. */
   #heir(replica: Replica): number | null {
-    const { controller, host, nodeId } = this.#parts;
+    const { controller, nodeId } = this.#parts;
     const place = placeOf(replica.logId);
     const topic = place === null ? null : controller.state.topicById(place.topicId);
     const first = topic?.assignments[place?.partition ?? 0]?.[0];
     if (first === undefined || first.nodeId === nodeId || !replica.ready) return null;
-    if (isInMaintenance(controller.state, first.nodeId) || host.isFull(first.nodeId)) return null;
+    if (isInMaintenance(controller.state, first.nodeId)) return null;
     const { members } = replica;
     if (members.joint || !includes(members.voters, first)) return null;
-    return isCaughtUp(progressOf(replica.progress(), first)) ? first.nodeId : null;
+    return canTakeOver(progressOf(replica.progress(), first)) ? first.nodeId : null;
   }
 }

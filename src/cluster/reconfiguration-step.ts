@@ -176,10 +176,14 @@ function handOver(view: ReconfigurationView, wanted: Replicas): ReconfigurationS
   return { kind: "change", target: { voters: [self, ...target.voters], learners } };
 }
 
-/** Node id of the first one that is caught up; null: none is. */
+/** Node id of the first one that can take over; null: none can. */
 function heirOf(replicas: Replicas, { progress, floor }: ReconfigurationView): number | null {
-  const heir = replicas.find((replica) => isCaughtUp(progressOf(progress, replica), floor));
+  const heir = replicas.find((replica) => canTakeOver(progressOf(progress, replica), floor));
   return heir?.nodeId ?? null;
+}
+
+export function canTakeOver(progress: MemberProgress | null, floor = 0): boolean {
+  return progress?.full === false && isCaughtUp(progress, floor);
 }
 
 export function isCaughtUp(progress: MemberProgress | null, floor = 0): boolean {

@@ -207,10 +207,6 @@ export class Host implements ReplicaHost {
     return this.#context.liveness?.live(nodeId) ?? false;
   }
 
-  isFull(nodeId: number): boolean {
-    return this.#context.liveness?.fullDisks.has(nodeId) ?? false;
-  }
-
   peers(): ReturnType<ReplicaHost["peers"]> {
     return this.#context.liveness?.peers() ?? [];
   }

@@ -68,6 +68,8 @@ export interface MemberProgress {
   readonly follows: boolean;
   /** It has lost what it had acknowledged: it should be replaced by a fresh incarnation. */
   readonly damaged: boolean;
+  /** Its node, another one, says that its disk takes no records: given the leadership, it would hand it back. */
+  readonly full: boolean;
 }
 
 /** A replica that does not lead any more, or should take no part: to be replaced by a fresh incarnation. */
@@ -215,8 +217,6 @@ export interface ReplicaHost extends TripTimes {
   incarnationOf(logId: string): number | null;
   /** The open replica of a log. */
   replica(logId: string): Replica | null;
-  /** Another node says that its disk takes no records. */
-  isFull(nodeId: number): boolean;
   /** What heartbeats tell of the other nodes. Cost: one object each. */
   peers(): readonly PeerView[];
   /** Open replicas that lead. */

@@ -56,7 +56,9 @@ function successor(replica: Replica, given: ReadonlyMap<number, number>): number
   const fit = replica
     .progress()
     .filter(({ identity, voter, active }) => voter && active && identity.nodeId !== own);
-  const count = ({ identity }: MemberProgress): number => given.get(identity.nodeId) ?? 0;
+  // A full one would hand it back.
+  const count = ({ identity, full }: MemberProgress): number =>
+    full ? Number.MAX_SAFE_INTEGER : (given.get(identity.nodeId) ?? 0);
   fit.sort((a, b) => b.matchIndex - a.matchIndex || count(a) - count(b));
   return fit.length === 0 ? null : fit[0].identity.nodeId;
 }

@@ -2,20 +2,19 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 
+import { handOver } from "../../src/node/handover.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
 setDefaultTimeout(60_000);
 
-/** A topic on all nodes that holds "a". */
-async function written(count: number) {
+/** A topic that holds "a". */
+async function written(count: number, replicationFactor = count) {
   const cluster = await BrokerCluster.of(count);
   cluster.journal.freeBytesMin = 1_000_000;
   for (const node of cluster.nodes) node.crash();
   await cluster.until(Promise.all(cluster.nodes.map((node) => node.start())));
-  must(
-    await cluster.until(cluster.broker(1).topics.create({ name: "t", replicationFactor: count })),
-  );
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicationFactor })));
   must(await cluster.until(cluster.append(1, "t", ["a"])));
   const leader = cluster.leaderOf("t")!;
   return { cluster, leader, followers: cluster.nodes.filter((node) => node !== leader) };
@@ -58,3 +57,44 @@ test.each([2, 3])(
     expect(refused).toMatchObject({ code: "storage_full", sideEffects: "none" });
   },
 );
+
+test.each([2, 3])(
+  "the leader of %d replicas is moved away though the next one's disk is full, and far",
+  async (count) => {
+    const { cluster, leader } = await written(count + 1, count);
+    cluster.network.roundTripMs = 100;
+    const { controller, topics } = leader.broker;
+    const { topicId } = topics.named("t")!;
+    const expected = controller.state.topicById(topicId)!.assignments[0].map((one) => one.nodeId);
+    const staying = expected.filter((nodeId) => nodeId !== leader.nodeId);
+    const coming = cluster.nodes.find(({ nodeId }) => !expected.includes(nodeId))!;
+    await fill(cluster, [cluster.node(staying[0])]);
+    const changes = [{ partition: 0, nodes: [...staying, coming.nodeId], expected }];
+    must(await cluster.until(controller.submit({ kind: "assignReplicas", topicId, changes })));
+    await cluster.world.run(15_000);
+    expect(controller.state.unsettled).toBe(0);
+    expect(await cluster.until(cluster.read(coming.nodeId, "t"))).toEqual(["a"]);
+  },
+);
+
+test("leaderships do not swing between a node in maintenance and a full one", async () => {
+  const { cluster } = await written(3);
+  await fill(cluster, [cluster.node(2)]);
+  must(await cluster.until(cluster.broker(3).cluster.setMaintenance(1, "restart")));
+  const { host } = cluster.node(3);
+  const roles = () => host.logIds().map((logId) => host.replica(logId)!.role);
+  await cluster.world.run(10_000);
+  const before = roles();
+  expect(before.map(({ leaderId }) => leaderId)).toEqual([3, 3]);
+  await cluster.world.run(20_000);
+  expect(roles()).toEqual(before);
+});
+
+test("a node that stops does not get its leaderships back from a full one", async () => {
+  const { cluster, leader, followers } = await written(3);
+  await fill(cluster, [followers[0]]);
+  await cluster.world.run(1_000);
+  await cluster.until(handOver(leader.host, cluster.world, 5_000));
+  await cluster.world.run(1_000);
+  expect(Array.from(leader.host.led(), ({ logId }) => logId)).toEqual([]);
+});

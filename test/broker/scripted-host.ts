@@ -120,7 +120,6 @@ class ScriptedReplica implements Replica {
 
 export class ScriptedHost implements ReplicaHost {
   readonly peers = () => [];
-  readonly isFull = () => false;
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;
   readonly replicas = new Map<string, ScriptedReplica>();

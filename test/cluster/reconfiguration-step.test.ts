@@ -36,6 +36,7 @@ function viewOf(of: {
     active: !includes(all(of.silent ?? ""), identity),
     follows: !includes(all(of.mute ?? ""), identity),
     damaged: false,
+    full: false,
   }));
   return {
     self: one(of.self ?? of.voters),
@@ -223,6 +224,7 @@ class Group {
       active: true,
       follows: true,
       damaged: false,
+      full: false,
     }));
     const members = { voters, learners, joint: false };
     return { self, members, progress, target, oneANode, floor: 1 };

@@ -71,6 +71,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/broker/full-disks.test.ts",
   },
   {
+    id: "a leadership is given to a node whose disk is full",
+    file: "src/consensus/membership.ts",
+    find: "this.#liveness?.fullDisks.has(nodeOf(id)) ?? false",
+    replace: "false",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
     id: "a leader takes records for a majority that is full",
     file: "src/consensus/liveness/full-disks.ts",
     find: "if (!this.block(state)) return null;",

@@ -350,7 +350,6 @@ function watch(
     remove: (logId) => host.remove(logId),
     close: () => host.close(),
     peers: () => [],
-    isFull: () => false,
     bootIdOf: (nodeId) => host.bootIdOf(nodeId),
     tripMs: () => null,
     tripBetween: () => null,
