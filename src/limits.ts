@@ -55,6 +55,8 @@ export const limits = {
   heldBytesMax: 48 * MiB,
   /** Large bodies that are read, checked and written at once: each takes about five times its size. */
   workedBytesMax: 32 * MiB,
+  /** While memory is very short: what waits for HTTP's callers, and as much of bodies that wait to be read. */
+  shortBytesMax: 24 * MiB,
   /** Records that are made into pages at once, as they are stored: each takes about as much. */
   pagedBytesMax: 8 * MiB,
   /** Stored bytes that one filtered read looks through before it answers with a cursor. */
@@ -140,6 +142,10 @@ export const limits = {
 assert(
   limits.messageBytesMax <= limits.requestBodyBytesMax,
   "One message must fit into one request",
+);
+assert(
+  Math.max(limits.requestBodyBytesMax, limits.responseBytesMax) < limits.shortBytesMax,
+  "One body or answer must leave room for others",
 );
 assert(limits.entryBytesMax <= limits.flushBytesMax, "One entry must fit into one flush");
 assert(

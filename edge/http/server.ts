@@ -11,7 +11,7 @@
 import type { World } from "../../src/world.ts";
 import { DateText } from "./answer-head.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
-import { Crowd } from "../../src/sockets/crowd.ts";
+import { Crowd, lessWhenShort } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
@@ -50,7 +50,7 @@ export class HttpServer {
       onKafkaClient: options.onKafkaClient,
       speakHttp2: options.speakHttp2,
       crowd: table.crowd,
-      held: new Crowd(heldBytesMax),
+      held: new Crowd(lessWhenShort(world, heldBytesMax)),
       now: () => world.monotonic(),
       defer,
       budget: new TurnBudget(defer),

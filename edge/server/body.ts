@@ -15,6 +15,7 @@ import type { Deadline } from "./deadlines.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
 import { endTurn, type RequestContext } from "./request-context.ts";
+import { largeBytesMin } from "./turns.ts";
 
 const empty = new Uint8Array(0);
 
@@ -51,7 +52,7 @@ function inTurn(
 }
 
 const stepOf = (services: Services, context: RequestContext) => () =>
-  services.steps.next(context.request.address);
+  services.steps.next(context.stepsOf);
 
 /** For a request that has none. null: it has its turn, and a step. */
 export async function takeTurn(
@@ -59,10 +60,13 @@ export async function takeTurn(
   context: RequestContext,
   size: { readonly bytes: number; readonly heldBytes?: number },
 ): Promise<Refusal | null> {
-  context.turn = await services.turns.take(context.request.address, size);
+  const { address } = context.request;
+  context.turn = await services.turns.take(address, size);
+  // An ordinary batch does not pay for the large bodies and reads of others behind its proxy.
+  context.stepsOf = size.bytes < largeBytesMin ? `${address} small` : address;
   // Without a step: nobody counts its body any more.
   if (context.turn === null) return crowded;
-  await services.steps.next(context.request.address);
+  await services.steps.next(context.stepsOf);
   return null;
 }
 

@@ -71,7 +71,7 @@ import { ksqlPath } from "./ksql/path.ts";
 import { sqlRoutes } from "./sql/routes.ts";
 import { statsRoutes } from "./stats.ts";
 import { Steps } from "./steps.ts";
-import { Turns } from "./turns.ts";
+import { largeBytesMin, Turns } from "./turns.ts";
 import { topicRoutes } from "./topics.ts";
 import { beginSpan, endSpan } from "./traces.ts";
 import { transactionRoutes } from "./transactions.ts";
@@ -155,7 +155,7 @@ export const routes: readonly Route[] = [
 export function createDoor({ broker, slabs, world, options = {} }: DoorParts): Door {
   const closing = new AbortController();
   const precedence = new Precedence(world);
-  const pageTurns = new Turns(limits.pagedBytesMax);
+  const pageTurns = new Turns(limits.pagedBytesMax, { spareBytes: largeBytesMin });
   const services: Services = {
     broker,
     security: options.security ?? new Security({ world }),
@@ -166,7 +166,7 @@ export function createDoor({ broker, slabs, world, options = {} }: DoorParts): D
     metrics: new DoorMetrics(),
     deadlines: new Deadlines(world),
     heads: new ResponseHeaders(broker, world),
-    turns: new Turns(limits.workedBytesMax),
+    turns: new Turns(limits.workedBytesMax, { world, spareBytes: largeBytesMin }),
     pageTurns,
     largeReads: new LargeReads(world, pageTurns),
     pageBudget: new TurnBudget(precedence.defer),

@@ -1,44 +1,82 @@
 // Reads that wait for a turn (turns.ts), by their address and what they read: the next of that kind is likely to be large too.
 //
 // Why: a read is known to be large only when it was fetched, and is thrown away if it must wait. From the disk each has a copy of
-// its own, so 200 callers made 800 MB of garbage in a second. Only while memory is short: the guess may be wrong.
+// its own, so 200 callers made 800 MB of garbage in a second. The guess may be wrong, so it is made only while memory is short.
 
+import { Semaphore } from "../../src/semaphore.ts";
 import type { World } from "../../src/world.ts";
-import type { HttpRequest } from "../http/message.ts";
 import type { Turn, Turns } from "./turns.ts";
 
 export interface Read {
-  readonly request: Pick<HttpRequest, "address" | "signal">;
-  /** A path, or names of topics. */
+  readonly address: string;
+  /** A path, or topics. */
   readonly source: string;
 }
+
+interface Kind {
+  readonly looks: Semaphore;
+  /** Those that look or wait. */
+  count: number;
+  waiting: number;
+  /** Of the last that came to wait. */
+  bytes: number;
+}
+
+/** Of one kind at once: a crowd has all come before the first has found how large it is. */
+const looksMax = 8;
 
 export class LargeReads {
   readonly #world: World;
   readonly #turns: Turns;
-  /** `bytes`: of the one that came last. */
-  readonly #waiting = new Map<string, { count: number; bytes: number }>();
+  readonly #kinds = new Map<string, Kind>();
 
   constructor(world: World, turns: Turns) {
     this.#world = world;
     this.#turns = turns;
   }
 
-  /** For how many bytes it had better wait before it fetches; 0: it need not. */
-  likelyBytes(read: Read): number {
-    return this.#world.memoryShortage?.() ? (this.#waiting.get(kindOf(read))?.bytes ?? 0) : 0;
+  /** A read should look() first. */
+  get isSparing(): boolean {
+    return (this.#world.memoryShortage?.() ?? 0) > 0;
+  }
+
+  /** What `fetch` brings, once only a few of its kind are under way. It must not wait for records. */
+  few<T>(read: Read, fetch: () => Promise<T>): Promise<T> {
+    return this.#among(read, ({ looks }) => looks.run(fetch));
+  }
+
+  /** The same; or for how many bytes it had better wait(). */
+  look<T extends object>(read: Read, fetch: () => Promise<T>): Promise<T | number> {
+    return this.#among(read, (kind) =>
+      kind.looks.run(async () => (kind.waiting > 0 ? kind.bytes : await fetch())),
+    );
   }
 
   /** A turn for a read that holds nothing meanwhile; null: its caller has left. */
-  async wait(read: Read, bytes: number): Promise<Turn | null> {
-    const { address, signal } = read.request;
-    const kind = kindOf(read);
-    const alike = this.#waiting.get(kind) ?? { count: 0, bytes };
-    this.#waiting.set(kind, Object.assign(alike, { count: alike.count + 1, bytes }));
-    const turn = await this.#turns.take(address, { bytes, heldBytes: 0 }, signal);
-    if (--alike.count === 0) this.#waiting.delete(kind);
-    return turn;
+  wait(read: Read, bytes: number, signal: AbortSignal): Promise<Turn | null> {
+    return this.#among(read, async (kind) => {
+      kind.waiting += 1;
+      kind.bytes = bytes;
+      const turn = await this.#turns.take(read.address, { bytes, heldBytes: 0 }, signal);
+      kind.waiting -= 1;
+      return turn;
+    });
+  }
+
+  async #among<T>({ address, source }: Read, work: (kind: Kind) => Promise<T>): Promise<T> {
+    const name = `${address} ${source}`;
+    const kind = this.#kinds.get(name) ?? {
+      looks: new Semaphore(looksMax),
+      count: 0,
+      waiting: 0,
+      bytes: 0,
+    };
+    this.#kinds.set(name, kind);
+    kind.count += 1;
+    try {
+      return await work(kind);
+    } finally {
+      if (--kind.count === 0) this.#kinds.delete(name);
+    }
   }
 }
-
-const kindOf = ({ request, source }: Read): string => `${request.address} ${source}`;

@@ -17,18 +17,32 @@ export async function leaseInTurn(
 ): Promise<Leased | Refusal> {
   const { services, context } = call;
   const shares = await services.broker.shares();
-  const likelyBytes = services.largeReads.likelyBytes(readOf(call, request));
-  if (likelyBytes > 0) {
-    const found = await leaseAfterWait(call, request, { bytes: likelyBytes });
-    if (!found.ok || found.records.length > 0) return found;
-    // It may want to wait for records.
+  if (services.largeReads.isSparing) {
+    const found = await services.largeReads
+      .look(readOf(call, request), () => shares.lease({ ...request, waitMs: 0 }))
+      .then((first) =>
+        typeof first === "number"
+          ? leaseAfterWait(call, request, { bytes: first })
+          : keepInTurn(call, request, first),
+      );
+    if (!found.ok || found.records.length > 0 || request.waitMs === 0) return found;
     endTurn(context);
   }
-  const leased = await shares.lease(request);
+  return keepInTurn(call, request, await shares.lease(request));
+}
+
+/** What was leased, if that is small or may wait for its turn. */
+async function keepInTurn(
+  call: RouteContext,
+  request: LeaseRequest,
+  leased: Leased | Refusal,
+): Promise<Leased | Refusal> {
+  const { services, context } = call;
   const bytes = leased.ok ? bytesOfLeased(leased.records) : 0;
   if (!leased.ok || bytes <= stepBytesMin) return leased;
   context.turn = await services.pageTurns.take(context.request.address, { bytes });
   if (context.turn !== null) return await call.step().then(() => leased);
+  const shares = await services.broker.shares();
   const settlements = leased.records.map(({ lease }) => ({ lease, type: "return" }) as const);
   // No await: this function would keep the records alive.
   return leaseAfterWait(call, request, {
@@ -44,7 +58,11 @@ async function leaseAfterWait(
 ): Promise<Leased | Refusal> {
   const { services, context } = call;
   await handedBack;
-  context.turn = await services.largeReads.wait(readOf(call, request), bytes);
+  context.turn = await services.largeReads.wait(
+    readOf(call, request),
+    bytes,
+    context.request.signal,
+  );
   if (context.turn === null) return left;
   const leased = await (await services.broker.shares()).lease({ ...request, waitMs: 0 });
   await call.step();
@@ -52,6 +70,6 @@ async function leaseAfterWait(
 }
 
 const readOf = ({ context }: RouteContext, { topics }: LeaseRequest): Read => ({
-  request: context.request,
+  address: context.request.address,
   source: topics.join(),
 });

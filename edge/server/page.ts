@@ -21,6 +21,7 @@ import type { RecordCursor } from "../../src/records/record-iterator.ts";
 import { costs } from "../http/turn-budget.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
+import type { Read } from "./large-reads.ts";
 import { RecordReader } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
@@ -195,31 +196,54 @@ export async function withFetched<T>(
   }
 }
 
-/** `again`: it holds a turn, and must not wait for records. */
+/** `again`: it holds a turn or others wait for it, so it must not wait for records. */
 type Fetch = (again: boolean) => Promise<FetchResponse | Refusal>;
 
 /** What `fetch` brings, once it may be read: what is large has its turn first, which the request keeps. */
-export async function fetchInTurn(
+export function fetchInTurn(
   services: Services,
   context: PageRequest["context"],
   fetch: Fetch,
 ): Promise<FetchResponse | Refusal> {
-  const { steps, pageTurns, largeReads } = services;
+  if (services.largeReads.isSparing) return fetchSparingly(services, context, fetch);
+  return keepInTurn(services, context, { fetch, first: fetch(false) });
+}
+
+async function fetchSparingly(
+  services: Services,
+  context: PageRequest["context"],
+  fetch: Fetch,
+): Promise<FetchResponse | Refusal> {
+  const found = await services.largeReads
+    .look(readOf(context), () => fetch(true))
+    .then((first) =>
+      typeof first === "number"
+        ? fetchAfterWait(services, context, { fetch, bytes: first })
+        : keepInTurn(services, context, { fetch, first }),
+    );
+  if ("ok" in found || storedBytes(found) > 0) return found;
+  // It may want to wait for records.
+  found.release();
+  endTurn(context);
+  return keepInTurn(services, context, { fetch, first: fetch(false) });
+}
+
+type Fetched = FetchResponse | Refusal;
+
+/** What was fetched first, if that is small or has a turn at once. */
+async function keepInTurn(
+  services: Services,
+  context: PageRequest["context"],
+  { fetch, first }: { readonly fetch: Fetch; readonly first: Fetched | Promise<Fetched> },
+): Promise<FetchResponse | Refusal> {
+  const { steps, pageTurns } = services;
   const { address } = context.request;
-  const likelyBytes = largeReads.likelyBytes({ request: context.request, source: context.path });
-  if (likelyBytes > 0) {
-    const found = await fetchAfterWait(services, context, { fetch, bytes: likelyBytes });
-    if ("ok" in found || storedBytes(found) > 0) return found;
-    // It may want to wait for records.
-    found.release();
-    endTurn(context);
-  }
-  const fetched = await fetch(false);
+  const fetched = await first;
   const bytes = "ok" in fetched ? 0 : storedBytes(fetched);
   if ("ok" in fetched || bytes <= stepBytesMin) return fetched;
   // A request has one turn at a time: an earlier one that was overwritten would never be given back.
   endTurn(context);
-  context.turn = pageTurns.now(bytes);
+  context.turn = pageTurns.now(address, bytes);
   if (context.turn !== null) {
     await steps.next(address);
     return fetched;
@@ -253,12 +277,17 @@ async function fetchAfterWait(
 ): Promise<FetchResponse | Refusal> {
   const { request } = context;
   endTurn(context);
-  context.turn = await largeReads.wait({ request, source: context.path }, bytes);
+  context.turn = await largeReads.wait(readOf(context), bytes, request.signal);
   if (context.turn === null) return left;
   const fetched = await fetch(true);
   await steps.next(request.address);
   return fetched;
 }
+
+const readOf = ({ request: { address }, path }: PageRequest["context"]): Read => ({
+  address,
+  source: path,
+});
 
 export const left = refuse("overloaded", "The caller left before its turn came");
 

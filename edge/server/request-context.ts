@@ -26,6 +26,8 @@ export interface RequestContext {
   caller: Caller;
   /** Of its large body, or of a large page; ends with the answer. */
   turn: Turn | null;
+  /** Under which name its steps wait and are counted (steps.ts). */
+  stepsOf: string;
   /** null: it is not traced. */
   span: Span | null;
 }
@@ -78,6 +80,7 @@ export function openRequest(services: Services, request: HttpRequest): RequestCo
     ownHeaders: {},
     caller: anonymous,
     turn: null,
+    stepsOf: request.address,
     span: null,
   };
 }

@@ -254,7 +254,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
 
   /** Long work goes on when others have had their turn (steps.ts). */
   step(): Promise<void> {
-    return this.services.steps.next(this.context.request.address);
+    return this.services.steps.next(this.context.stepsOf);
   }
 
   /** As items.map(), in steps where it takes long. */
@@ -262,7 +262,7 @@ export class RouteContext<Q extends Fields = Fields, H extends Fields = Fields> 
     items: Iterable<Item>,
     make: (item: Item, index: number) => Made,
   ): Promise<Made[]> {
-    return this.services.steps.map(this.context.request.address, items, make);
+    return this.services.steps.map(this.context.stepsOf, items, make);
   }
 
   /** The body within the limits of size and time. */

@@ -174,7 +174,12 @@ export class TailConnection implements Subscriber, Member {
       this.#hasBegun = this.#isWoken = true;
       return await this.#services.steps.next(this.address);
     }
-    const found = await reader.look(apart, this.address);
+    // A step only begins the read: 3,000 tails that had fallen behind had 3 GB waiting at the disk, also after they had left.
+    const read = { address: this.address, source: this.#subject.topicId };
+    const found = await this.#services.largeReads.few(read, async () =>
+      this.#isOver ? null : await reader.look(apart, this.address),
+    );
+    if (found === null) return;
     if (!this.#line.hasRoom()) {
       // Another tail of the line came first.
       if (!("ok" in found.fetched)) found.fetched.release();

@@ -2,13 +2,15 @@
 // times its size while it is read, checked and written, and small requests must not wait for that.
 //
 // Those of over `largeBytesMin` share one half of the room and the others the other half, so that a few of 16 MB hold up
-// nobody who has half a megabyte.
+// nobody who has half a megabyte. An address of which nobody waits has a little spare room beside them: one reader of a large
+// record waited for a second behind the crowds of five others.
 //
-// Promise: addresses take turns, and each has its own in the order in which they came; together they have at most `bytesMax`, and
-// as much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
+// Promise: addresses take turns, and each has its own in the order in which they came; together they have at most `bytesMax` and the
+// spare room. As much again may wait: beyond it the address that has most in the queue is refused. Cost of one that need not wait: a number.
 
-import { Crowd, type Member } from "../../src/sockets/crowd.ts";
+import { Crowd, isVeryShort, lessWhenShort, type Member } from "../../src/sockets/crowd.ts";
 import { Rounds } from "../../src/sockets/rounds.ts";
+import type { World } from "../../src/world.ts";
 
 interface Waiter extends Member {
   readonly bytes: number;
@@ -25,19 +27,32 @@ export interface Size {
   readonly heldBytes?: number;
 }
 
+interface TurnsOptions {
+  /** Given: while its memory is very short less may wait, and only a quarter of the room is given out. */
+  readonly world?: World;
+  readonly spareBytes?: number;
+}
+
 export class Turns {
   readonly #small: Lane;
   readonly #large: Lane;
+  readonly #spare: Lane;
+  readonly #spareBytes: number;
 
-  constructor(bytesMax: number) {
-    const waiting = new Crowd(bytesMax);
-    this.#small = new Lane(bytesMax / 2, waiting);
-    this.#large = new Lane(bytesMax / 2, waiting);
+  constructor(bytesMax: number, { world, spareBytes = 0 }: TurnsOptions = {}) {
+    const waiting = new Crowd(world ? lessWhenShort(world, bytesMax) : bytesMax);
+    const isShort = (): boolean => world !== undefined && isVeryShort(world);
+    this.#spareBytes = spareBytes;
+    this.#spare = new Lane(spareBytes, waiting, () => false);
+    this.#small = new Lane(bytesMax / 2, waiting, isShort);
+    this.#large = new Lane(bytesMax / 2, waiting, isShort);
   }
 
   /** A turn without waiting; null: there is no room, or others wait for it. */
-  now(bytes: number): Turn | null {
-    return this.#laneOf(bytes).now(bytes);
+  now(address: string, bytes: number): Turn | null {
+    const lane = this.#laneOf(bytes);
+    const maySpare = bytes < this.#spareBytes && !lane.isAwaitedBy(address);
+    return lane.now(bytes) ?? (maySpare ? this.#spare.now(bytes) : null);
   }
 
   /** Others wait for a turn of this size. */
@@ -49,7 +64,7 @@ export class Turns {
    *  answer. All of those share one place in the round, so that they do not hold up their address; beyond `leftMax` they are
    *  refused, for nearly all of a crowd that does this are gone. */
   async take(address: string, size: Size, left?: AbortSignal): Promise<Turn | null> {
-    return this.now(size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, left);
+    return this.now(address, size.bytes) ?? this.#laneOf(size.bytes).wait(address, size, left);
   }
 
   #laneOf(bytes: number): Lane {
@@ -74,9 +89,11 @@ class Lane {
   readonly #bytesMax: number;
   readonly #queue = new Rounds<Waiter>();
   readonly #crowd: Crowd;
+  readonly #isShort: () => boolean;
   #free: number;
 
-  constructor(bytesMax: number, waiting: Crowd) {
+  constructor(bytesMax: number, waiting: Crowd, isShort: () => boolean) {
+    this.#isShort = isShort;
     this.#bytesMax = bytesMax;
     this.#free = bytesMax;
     this.#crowd = waiting;
@@ -86,9 +103,13 @@ class Lane {
     return !this.#queue.isEmpty;
   }
 
+  isAwaitedBy(address: string): boolean {
+    return this.#queue.countOf(address) > 0;
+  }
+
   now(wanted: number): Turn | null {
     const bytes = Math.min(wanted, this.#bytesMax);
-    return this.#queue.isEmpty && bytes <= this.#free ? this.#begin(bytes) : null;
+    return this.#queue.isEmpty && this.#fits(bytes) ? this.#begin(bytes) : null;
   }
 
   wait(
@@ -128,6 +149,11 @@ class Lane {
     });
   }
 
+  #fits(bytes: number): boolean {
+    const taken = this.#bytesMax - this.#free;
+    return taken === 0 || taken + bytes <= this.#bytesMax / (this.#isShort() ? 4 : 1);
+  }
+
   #begin(bytes: number): Turn {
     this.#free -= bytes;
     let taken: number | null = bytes;
@@ -145,7 +171,7 @@ class Lane {
     for (;;) {
       // One that is large is not passed over for ever by those that would fit.
       const { next } = this.#queue;
-      if (next === undefined || next.bytes > this.#free) return;
+      if (next === undefined || !this.#fits(next.bytes)) return;
       this.#queue.take();
       this.#crowd.leave(next);
       next.go();

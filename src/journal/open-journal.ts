@@ -112,7 +112,7 @@ class OpenJournal implements Journal {
     // The last frame is written again, under its own number.
     this.#found = recovered.lastFrame;
     this.#space = new SpaceWatch({ world, disk, freeBytesMin: settings.freeBytesMin });
-    this.#reading = new Reading({ disk, wal, segments, cache, onDamage });
+    this.#reading = new Reading({ world, disk, wal, segments, cache, onDamage });
     this.#writer = new Writer({
       world,
       wal,

@@ -10,13 +10,14 @@
 import { Fault } from "../errors.ts";
 import type { FoundTimestamp, LogStart, ReadRequest, ReadResult, StatePart } from "./journal.ts";
 import { logIndex, offset, type LogIndex } from "../quantities.ts";
+import { sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
 import { readLater, type FileReading } from "./frame-reader.ts";
 import type { DamagedRange, ReplicaLog } from "./replica-log.ts";
 import type { Place, SegmentRead, Segments, Wanted } from "./segments.ts";
-import { Semaphore } from "./semaphore.ts";
+import { Semaphore } from "../semaphore.ts";
 import { heldResult, type TailCache } from "./tail-cache.ts";
 import type { Wal } from "./wal.ts";
 
@@ -24,6 +25,8 @@ const nothing: ReadResult = heldResult([]);
 /** Under way at once, of flat files and of segments each. A read brings a whole entry however little was asked for: without a
  *  bound, 200 readers had 200 MB arrive in one turn of the event loop. */
 const coldReadsMax = 8;
+/** While memory is short, the place of a read stays empty for a while: each is garbage, and together they made 1 GB a second. */
+const restBytesPerMs = 65_536;
 
 type From = SegmentRead["from"];
 type Bounds = Pick<SegmentRead, "endIndex" | "maxBytes" | "dataOnly">;
@@ -34,6 +37,7 @@ interface Page extends EntriesRead {
 }
 
 interface ReadingParts {
+  readonly world: World;
   readonly disk: Disk;
   readonly wal: Wal;
   readonly segments: Segments;
@@ -62,7 +66,24 @@ export class Reading {
   /** Readers of old data do not hold up followers, who mostly read flat files. */
   #coldInTurn(log: ReplicaLog, request: ReadRequest): Promise<ReadResult> {
     const reads = flatIndex(log, request.from) === null ? this.#sealedReads : this.#flatReads;
-    return reads.run(() => (log.dropped ? Promise.reject(gone(log)) : this.#cold(log, request)));
+    return new Promise((resolve) => {
+      void reads.run(() => {
+        const read = log.dropped ? Promise.reject(gone(log)) : this.#cold(log, request);
+        resolve(read);
+        return read.then(
+          (result) => this.#restAfter(result),
+          () => undefined,
+        );
+      });
+    });
+  }
+
+  #restAfter({ entries }: ReadResult): Promise<void> | undefined {
+    const { world } = this.#parts;
+    const shortage = world.memoryShortage?.() ?? 0;
+    if (shortage === 0) return undefined;
+    const bytes = entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0);
+    return bytes < restBytesPerMs ? undefined : sleep(world, (shortage * bytes) / restBytesPerMs);
   }
 
   async #cold(log: ReplicaLog, request: ReadRequest): Promise<ReadResult> {

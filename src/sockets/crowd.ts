@@ -10,6 +10,9 @@
 // does not suffer for them, for a proxy's callers have one address. Cost: O(1); O(addresses and members of one) when there
 // is too much.
 
+import { limits } from "../limits.ts";
+import type { World } from "../world.ts";
+
 /** One that takes something. */
 export interface Member {
   /** Whose it is; the same as long as it takes anything. */
@@ -32,15 +35,22 @@ let droppedCount = 0;
 /** How many have had to make room, in all crowds of this process. */
 export const countDropped = (): number => droppedCount;
 
+export const isVeryShort = (world: World): boolean => (world.memoryShortage?.() ?? 0) > 1;
+
+/** The `max` of a crowd that holds bytes. */
+export const lessWhenShort = (world: World, bytesMax: number) => (): number =>
+  isVeryShort(world) ? Math.min(bytesMax, limits.shortBytesMax) : bytesMax;
+
 export class Crowd {
-  readonly #max: number;
+  readonly #max: () => number;
   readonly #byAddress = new Map<string, Group>();
   /** Addresses that have made room since half of it was free. */
   readonly #crowding = new Set<string>();
   #taken = 0;
 
-  constructor(max: number) {
-    this.#max = max;
+  /** A `max` that sinks has room made when the next one takes something. */
+  constructor(max: number | (() => number)) {
+    this.#max = typeof max === "number" ? () => max : max;
   }
 
   get taken(): number {
@@ -61,7 +71,7 @@ export class Crowd {
     group.members.set(member, amount);
     group.amount += more;
     this.#taken += more;
-    while (this.#taken > this.#max) if (!this.#makeRoom(member)) return;
+    while (this.#taken > this.#max()) if (!this.#makeRoom(member)) return;
   }
 
   /** It takes nothing any more. Idempotent. */
@@ -72,7 +82,7 @@ export class Crowd {
     group.members.delete(member);
     group.amount -= amount;
     this.#taken -= amount;
-    if (this.#crowding.size > 0 && this.#taken < this.#max / 2) this.#crowding.clear();
+    if (this.#crowding.size > 0 && this.#taken < this.#max() / 2) this.#crowding.clear();
     if (group.members.size === 0) this.#byAddress.delete(member.address);
   }
 

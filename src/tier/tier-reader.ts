@@ -4,7 +4,7 @@
 // Left to others: checksums and timeouts (buckets.ts), cutting a block to what was asked for (partition/reader.ts).
 
 import { Fault } from "../errors.ts";
-import { Semaphore } from "../journal/semaphore.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { Buckets } from "./buckets.ts";
 import type { Manifest, TieredBlock, TierObject } from "../partition/tier-manifest.ts";
 import { decodeIndex, type IndexedBlock } from "./object-format.ts";

@@ -10,8 +10,11 @@ const open: EventReader[] = [];
 /** What the door asks of the broker. */
 let questions = 0;
 let fetches = 0;
+/** Set: fetches wait for it. */
+let slowDisk: Promise<void> | null = null;
 
 beforeEach(async () => {
+  slowDisk = null;
   node = await openDoor({}, (broker) =>
     overriding(broker, {
       topics: {
@@ -24,7 +27,9 @@ beforeEach(async () => {
         fetch(request) {
           questions++;
           fetches++;
-          return broker.records.fetch(request);
+          return (
+            slowDisk?.then(() => broker.records.fetch(request)) ?? broker.records.fetch(request)
+          );
         },
       },
     }),
@@ -264,4 +269,22 @@ test("a feed with much for many lets others have their turns", async () => {
   isOver = true;
   await new Promise((resolve) => setImmediate(resolve));
   expect(most).toBe(1);
+});
+
+test("of many that are behind only a few read at once, and none that has left", async () => {
+  await write(0, "v");
+  const disk = Promise.withResolvers<void>();
+  slowDisk = disk.promise;
+  const before = fetches;
+  const tails: EventReader[] = [];
+  for (let i = 0; i < 30; i++) tails.push(await tail("?from=earliest"));
+  for (const one of tails) await one.next();
+  const record = tails.at(-1)!.record();
+  for (const one of tails.slice(0, -1)) void one.next();
+  for (let turn = 0; turn < 400; turn++) await new Promise((resolve) => setImmediate(resolve));
+  expect(fetches - before).toBe(8);
+  for (const one of tails.slice(0, -1)) await one.cancel();
+  disk.resolve();
+  expect((await record).json["value"]).toBe("v");
+  expect(fetches - before).toBeLessThan(15);
 });

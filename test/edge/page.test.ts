@@ -52,19 +52,33 @@ test("while memory is short, a read like one that waits is not fetched before it
   const read = async (name: string, { path, bytes }: { path: string; bytes: number }) => {
     const context = contextOf(path);
     await fetchInTurn(services, context, async (again) => {
-      fetches.push(again ? `${name} in turn` : name);
+      fetches.push(again ? name : `${name} with a wait`);
       return pageOf(bytes);
     });
     endTurn(context);
   };
-  const turn = services.pageTurns.now(100_000)!;
+  const turn = services.pageTurns.now("b", 100_000)!;
   const reads = [read("first", { path: "/a", bytes: 100_000 })];
   await nextTurn(systemWorld);
   reads.push(read("like", { path: "/a", bytes: 100_000 }), read("empty", { path: "/a", bytes: 0 }));
   await read("other", { path: "/b", bytes: 1 });
   turn.end();
   await Promise.all(reads);
-  expect(fetches.join(", ")).toBe(
-    "first, other, first in turn, like in turn, empty in turn, empty",
-  );
+  expect(fetches.join(", ")).toBe("first, other, first, like, empty, empty with a wait");
+});
+
+test("while memory is short, of a crowd that comes at once only a few are fetched twice", async () => {
+  const services = servicesOf(1);
+  let fetches = 0;
+  const reads = Array.from({ length: 100 }, async () => {
+    const context = contextOf("/a");
+    await fetchInTurn(services, context, async () => {
+      fetches += 1;
+      await nextTurn(systemWorld);
+      return pageOf(100_000);
+    });
+    endTurn(context);
+  });
+  await Promise.all(reads);
+  expect(fetches).toBeLessThan(125);
 });

@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { Turns } from "../../edge/server/turns.ts";
+import { limits } from "../../src/limits.ts";
+import { systemWorld } from "../../src/world.ts";
 
 /** What has settled by now. */
 async function state<T>(promise: Promise<T>): Promise<T | "waits"> {
@@ -46,22 +48,47 @@ test("one large body passes a crowd that waits at another address", async () => 
 
 test("a turn that weighs less than was thought lets the next one in, and weighs nothing after its end", async () => {
   const turns = new Turns(200);
-  const first = turns.now(100)!;
+  const first = turns.now("a", 100)!;
   const second = turns.take("a", { bytes: 60 });
   expect(turns.isAwaited(1)).toBe(true);
   first.weigh!(40);
   (await second)!.end();
   first.end();
   first.weigh!(40);
-  expect(turns.now(100)).not.toBeNull();
+  expect(turns.now("a", 100)).not.toBeNull();
 });
 
 test("of a crowd that has left only a few still wait", async () => {
   const turns = new Turns(200);
-  const first = turns.now(100)!;
+  const first = turns.now("a", 100)!;
   const gone = new AbortController();
   const all = Array.from({ length: 50 }, () => turns.take("a", { bytes: 1 }, gone.signal));
   gone.abort();
   first.end();
   expect((await Promise.all(all)).filter((turn) => turn !== null)).toHaveLength(32);
+});
+
+test("an address of which nobody waits has the spare room, which takes nothing from those who wait", async () => {
+  const turns = new Turns(200, { spareBytes: 50 });
+  const first = turns.now("a", 100)!;
+  const second = turns.take("a", { bytes: 100 });
+  expect([turns.now("a", 30), turns.now("b", 50)]).toEqual([null, null]);
+  expect(turns.now("b", 30)).not.toBeNull();
+  expect(turns.now("c", 30)).toBeNull();
+  first.end();
+  expect(await second).not.toBeNull();
+});
+
+test("while memory is very short fewer have a turn at once, and less may wait", async () => {
+  let shortage = 3;
+  const world = { ...systemWorld, memoryShortage: () => shortage };
+  const turns = new Turns(limits.workedBytesMax, { world });
+  const size = { bytes: 5e6, heldBytes: 10e6 };
+  expect(turns.now("a", size.bytes)).not.toBeNull();
+  expect(turns.now("a", size.bytes)).toBeNull();
+  const [first, second] = [1, 2, 3].map(() => turns.take("a", size));
+  expect(await first).toBeNull();
+  shortage = 1;
+  void turns.take("a", size);
+  expect(await state(second)).toBe("waits");
 });

@@ -5,7 +5,7 @@ import { createMemoryStore } from "../../src/journal/memory-store.ts";
 import type { Store } from "../../src/journal/store.ts";
 import { entryKinds, type Journal } from "../../src/journal/journal.ts";
 import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantities.ts";
-import { systemWorld } from "../../src/world.ts";
+import { nextTurn, systemWorld, type World } from "../../src/world.ts";
 import { contentOf, entryOf, releaseAll, type EntryPlan } from "./entries.ts";
 
 interface Bench {
@@ -157,4 +157,26 @@ describe("openJournal()", () => {
     const refused = await open(store).catch((error: unknown) => error);
     expect(refused).toMatchObject({ code: "storage_failed" });
   });
+});
+
+test("while memory is short the cache shrinks, and reads from the disk rest by their size", async () => {
+  let shortage = 0;
+  const rests: number[] = [];
+  const world: World = {
+    ...systemWorld,
+    memoryShortage: () => shortage,
+    setTimer: (ms, fn) => (rests.push(Math.round(ms)), systemWorld.setTimer(ms, fn)),
+  };
+  const bench = await open(createMemoryStore(), { world, cacheBytesMax: 1_000_000 });
+  const replica = bench.journal.createReplica({ logId: "a", incarnation: 1 });
+  for (const plan of plans(1, 3, { bytes: 200_000 })) await append(bench, replica, [plan]);
+  expect(bench.slabs.bytesInUse).toBe(600_000);
+  shortage = 3;
+  await append(bench, replica, plans(4, 1));
+  expect(bench.slabs.bytesInUse).toBeLessThan(300_000);
+  rests.length = 0;
+  await bytesOf(bench.journal, replica, 1);
+  await nextTurn(systemWorld);
+  expect(rests).toContain(9);
+  await bench.journal.close();
 });

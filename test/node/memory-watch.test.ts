@@ -16,7 +16,7 @@ test("the thread waits for a collection only when the process has grown too far"
       if (part === "all") bytes = 330e6;
     },
   });
-  for (const next of [250, 260, 262, 270, 300, 421, 430, 481, 530, 350, 200, 251, 251]) {
+  for (const next of [250, 260, 262, 270, 300, 421, 430, 486, 350, 200, 251, 251]) {
     bytes = next * 1e6;
     world.advance(500);
   }
@@ -24,15 +24,14 @@ test("the thread waits for a collection only when the process has grown too far"
     "beside at 260",
     "beside at 300",
     "beside at 421",
-    "all at 481",
-    "beside at 530",
+    "all at 486",
     "beside at 251",
   ]);
   expect(times.size).toBe(collected.length);
   watch[Symbol.dispose]();
   bytes = 900e6;
   world.advance(5_000);
-  expect(collected).toHaveLength(6);
+  expect(collected).toHaveLength(5);
 });
 
 test("what grows slowly is collected whole, once a minute at the most", () => {
@@ -63,7 +62,19 @@ test("memory is short only while callers are cut off, and stays so for a while",
   bytes = 430e6;
   expect(after(1_000)).toBe(3);
   bytes = 300e6;
-  expect([after(1_000), after(30_000)]).toEqual([1, 0]);
+  expect([after(1_000), after(5_000), after(30_000)]).toEqual([3, 1, 0]);
   bytes = 900e6;
   expect(after(1_000)).toBe(0);
+});
+
+test("full collections that free little leave the thread time between them", () => {
+  const world = new StillWorld();
+  let [bytes, count] = [600e6, 0];
+  using _ = watchMemory(world, {
+    bytes: () => (bytes += 50e6),
+    dropped: () => 0,
+    collect: (part) => void (part === "all" && (count += 1)),
+  });
+  for (let ms = 0; ms < 2_000; ms += 10) world.advance(10);
+  expect(count).toBe(5);
 });

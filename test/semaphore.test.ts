@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Semaphore } from "../../src/journal/semaphore.ts";
+import { Semaphore } from "../src/semaphore.ts";
 
 test("tasks beyond the bound begin in order, when others have ended or failed", async () => {
   const semaphore = new Semaphore(2);
