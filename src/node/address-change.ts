@@ -14,7 +14,7 @@ import type { Controller } from "../cluster/controller.ts";
 import { isAt } from "../cluster/member-service.ts";
 import { registrationOf } from "../cluster/node-registry.ts";
 import { refreshMetadata } from "../cluster/refresh-metadata.ts";
-import { Fault, refuse, type Refusal } from "../errors.ts";
+import { refuse, type Refusal } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { Peer } from "../transport/transport.ts";
 import { sleep, type World } from "../world.ts";
@@ -32,6 +32,8 @@ export interface AddressChange {
   readonly searches?: boolean;
   /** Of the controller's replica with which its folder joined. */
   readonly incarnation?: number;
+  /** Of its process, so that no signed answer serves twice. */
+  readonly bootId?: string;
 }
 
 /** Between two questions, ms: the first leaves time to an ordinary start. */
@@ -47,8 +49,8 @@ export interface Telling {
   readonly peers: readonly Peer[];
   /** A leader is heard, or the node stops. */
   readonly isOver: () => boolean;
-  /** A peer says that another machine has taken this node's place. */
-  readonly onReplaced?: (peerId: number) => void;
+  /** What came back from that peer's address; anybody may have said it. */
+  readonly onAnswer?: (peerId: number, answer: unknown) => void;
 }
 
 /** Tells one peer after the other where this node is. Never rejects. */
@@ -62,7 +64,7 @@ export async function announceAddress(telling: Telling): Promise<void> {
     const answer = await network.join({ host, port }, news, key).catch((fault: unknown) => fault);
     const { ok, code, detail, message } = (answer ?? {}) as Partial<Record<string, unknown>>;
     const taken = ok === true;
-    if (isReplacement(answer)) telling.onReplaced?.(nodeId);
+    telling.onAnswer?.(nodeId, answer);
     // Removed or replaced: nothing else tells the person who started it why it is not let in.
     if (code === "policy_violation" && !isSaid) {
       isSaid = true;
@@ -71,11 +73,6 @@ export async function announceAddress(telling: Telling): Promise<void> {
     const level = taken ? "info" : "debug";
     log.write(level, "Told a peer where this node is", { peer: nodeId, taken });
   }
-}
-
-/** Only an answer counts, which comes after the peer's proof. Anybody at its address could cause a Fault. */
-function isReplacement(answer: unknown): boolean {
-  return !(answer instanceof Fault) && (answer as Refusal | null)?.members?.["replaced"] === true;
 }
 
 /** Whether a question on the peer port is such news, and not a wish to join. */
@@ -101,6 +98,18 @@ export async function registerAddress(
     return refuse("not_leader_or_follower", "Cannot take the news: the metadata here may be old");
   const fault = addressChangeFault(news, controller.state);
   return fault ?? (await controller.submit(registrationOf(news.moved)));
+}
+
+/** The refusal of a machine that was replaced; null: it was not, or the metadata here may be old. Never rejects. */
+export async function replacementOf(
+  controller: Controller,
+  news: AddressChange,
+): Promise<Refusal | null> {
+  const look = (): Refusal | null => {
+    const fault = addressChangeFault(news, controller.state);
+    return fault?.members?.["replaced"] === true ? fault : null;
+  };
+  return look() !== null && (await refreshMetadata(controller)) ? look() : null;
 }
 
 /** Why the news is not for this cluster; null: it is. */

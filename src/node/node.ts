@@ -46,7 +46,7 @@ import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
-import { registerAddress } from "./address-change.ts";
+import { registerAddress, replacementOf } from "./address-change.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
@@ -442,6 +442,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
       leaderKnown: () => broker.controller.reachesLeader,
       join: (request) => broker.join(request as JoinRequest),
       moved: (news) => registerAddress(broker.controller, news),
+      replacement: (news) => replacementOf(broker.controller, news),
       wanted: (logId, incarnation) => broker.wanted(logId, incarnation),
     });
     return broker;
@@ -547,9 +548,7 @@ function tellClock(fault: string | null, log: Log): void {
   else log.write("warn", "The clock is wrong: nothing expires by it", { detail: fault });
 }
 
-function clusterIdOf(broker: LocalBroker): string {
-  return broker.status().clusterId;
-}
+const clusterIdOf = (broker: LocalBroker): string => broker.status().clusterId;
 
 function endsOf(ends: Ends): Pick<RunningNode, "stop" | "kill"> {
   let stopped: Promise<void> | null = null;

@@ -37,7 +37,7 @@ import type { Log } from "./logs.ts";
 import { PeerEventRouter } from "./peer-event-router.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
-import { readRefusal, writeRefusal } from "./refused-folder.ts";
+import { forgottenMember, readRefusal, writeRefusal } from "./refused-folder.ts";
 import { SurvivingNode, type SurvivingNodeParts } from "./survivor.ts";
 
 export interface PeerSideNeeds {
@@ -86,6 +86,7 @@ export interface Owner {
   join(request: unknown): Promise<unknown>;
   /** A member says where it is reached now. */
   moved(news: AddressChange): Promise<{ readonly ok: true } | Refusal>;
+  replacement(news: AddressChange): Promise<Refusal | null>;
   wanted(logId: string, incarnation: number): void;
 }
 
@@ -95,6 +96,9 @@ export interface Ending {
   /** renew: its replicas are out of date for good, and it begins anew (membership.ts). */
   readonly next: "stop" | "restart" | "renew";
 }
+
+/** Loaded late, for node:crypto. */
+type Signing = typeof import("./replaced-machine.ts");
 
 export class PeerSide {
   readonly transport: Transport;
@@ -116,6 +120,7 @@ export class PeerSide {
   readonly #network: PeerNetwork;
   readonly #news: AddressChange;
   readonly #key: NodeKey | null;
+  readonly #signing: Signing;
   readonly #members = new MemberKeys();
   /** Peers that are being told this node's key. */
   readonly #telling = new Set<number>();
@@ -138,27 +143,30 @@ export class PeerSide {
 
   static async create(needs: PeerSideNeeds): Promise<PeerSide> {
     const { createCalls } = await import("../transport/rpc-channel.ts");
-    return new PeerSide(needs, createCalls);
+    return new PeerSide(needs, createCalls, await import("./replaced-machine.ts"));
   }
 
   private constructor(
     { world, log, identity, levels, network, key, tls, news, dir }: PeerSideNeeds,
     createCalls: typeof import("../transport/rpc-channel.ts").createCalls,
+    signing: Signing,
   ) {
     const { nodeId, clusterId } = identity;
     if (clusterId === null || !isMember(identity)) throw new Error("A member has a cluster id");
     this.#identity = identity;
     this.#world = world;
     this.#network = network;
-    this.#news = { ...news, incarnation: identity.controllerIncarnation };
+    const bootId = Buffer.from(world.randomBytes(16)).toString("hex");
+    this.#news = { ...news, incarnation: identity.controllerIncarnation, bootId };
     this.#key = key;
+    this.#signing = signing;
     this.#tls = tls;
     this.#log = log;
     this.#nodeId = nodeId;
     this.#dir = dir;
     this.transport = network.transport({
       identity: { ...identity, clusterId: nameOfCluster(identity) },
-      bootId: Buffer.from(world.randomBytes(16)).toString("hex"),
+      bootId,
       levels,
       key,
       members: this.#members,
@@ -288,7 +296,8 @@ export class PeerSide {
 
   /** With others like it, this node may be a majority by what it knows, and would acknowledge writes that the cluster never sees. */
   #dismissedBy(peerId: number): void {
-    if (this.#owner?.state().removedNodes.has(this.#nodeId) === true) return;
+    // A removed node is still called for some seconds, and its word counts no more.
+    if (this.#admit(this.#nodeId) !== null || this.#admit(peerId) !== null) return;
     const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). To join anew, start with an empty data folder and --join`;
     this.leftBehind ??= new Fault("policy_violation", detail);
     this.refuseFolder(new Fault("policy_violation", detail));
@@ -301,11 +310,8 @@ export class PeerSide {
       this.#host?.recollection?.onUnknown(from);
     this.#senders.add(from);
     if (!this.#hasForgotten(from)) return;
-    const knows = this.#knowsNobody ? "knows of no other node" : "does not know it";
-    const detail =
-      `Node ${from} is a member of this cluster, and this folder ${knows}. Did it come back from an older copy? ` +
-      "Move it aside: the others lack what was written to it since this start. Then start with an empty folder and --join URL";
-    this.refuseFolder(new Fault("policy_violation", detail));
+    const isRecovered = (this.#identity.recovery ?? 0) > 0;
+    this.refuseFolder(forgottenMember(from, { knowsNobody: this.#knowsNobody, isRecovered }));
   }
 
   /** A removed node keeps its certificate of --secure, and must not be able to stop a member with it. */
@@ -438,9 +444,10 @@ export class PeerSide {
       key: this.#key,
       peers,
       isOver: () => this.#closed || this.#removed || isHeard(),
-      // Only one that has refused this node's key is known to be of the same recovery.
-      onReplaced: (peerId) => {
-        if (this.#telling.has(peerId)) this.#dismissedBy(peerId);
+      onAnswer: (peerId, answer) => {
+        const subject = { news: this.#news, cluster: nameOfCluster(this.#identity) };
+        const peer = this.#members.peers.find(({ nodeId }) => nodeId === peerId);
+        if (this.#signing.provesReplacement(answer, subject, peer?.key)) this.#dismissedBy(peerId);
       },
     });
   }
@@ -511,6 +518,11 @@ export class PeerSide {
 
   /** A member may ask by its key; everybody else needs what lets a node join. */
   async #onJoin(request: unknown, asker: Asker): Promise<unknown> {
+    if (isAddressChange(request) && request.searches !== true) {
+      const replaced = await this.#owner?.replacement(request);
+      const subject = { news: request, cluster: nameOfCluster(this.#identity) };
+      if (replaced) return this.#signing.signReplacement(replaced, subject, this.#key);
+    }
     const member = this.#memberOf(asker);
     const { certify } = (request ?? {}) as { readonly certify?: CertificateRequest };
     if (certify !== undefined)

@@ -26,3 +26,18 @@ export function readRefusal(dir: string): Fault | null {
 export function forgetRefusal(dir: string): void {
   rmSync(refusalFile(dir), { force: true });
 }
+
+/** A node calls that the folder does not know. After a recovery it may be a survivor that had no metadata to offer. */
+export function forgottenMember(
+  nodeId: number,
+  { knowsNobody, isRecovered }: { readonly knowsNobody: boolean; readonly isRecovered: boolean },
+): Fault {
+  const knows = knowsNobody ? "knows of no other node" : "does not know it";
+  const older =
+    `Node ${nodeId} is a member of this cluster, and this folder ${knows}. Did it come back from an older copy? ` +
+    "Move it aside: the others lack what was written to it since this start. Then start with an empty folder and --join URL";
+  const recovered =
+    `. But if it is no copy, and cluster recover went on with its metadata, keep this folder: stop node ${nodeId}, delete refused.txt here, ` +
+    `and start this node again. Then move the folder of node ${nodeId} aside, and let it join anew`;
+  return new Fault("policy_violation", isRecovered ? older + recovered : older);
+}

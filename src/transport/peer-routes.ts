@@ -54,7 +54,7 @@ export interface PeerRoutesOptions {
   readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
   readonly onUnknown: (from: number) => void;
-  /** Answers one who may join, or has a member's key; null: this node does not take such questions. */
+  /** Answers one who may join, has a member's key, or only a certificate (see `unproven`); null: this node does not take such questions. */
   readonly onJoin: ((request: unknown, asker: Asker) => Promise<unknown>) | null;
   readonly onPacket: (packet: InPacket) => void;
   /** A node's process proved who it is. */
@@ -224,13 +224,14 @@ export class PeerRoutes {
         refuse("invalid_request", "Cannot join: a hello that says so is wanted first"),
       );
     // The proof covers the question: who changes it on its way does not get it answered.
-    const asker = auth.askerOf(shownIn(request, session, `caller join ${sha256(bytes)}`));
+    const shown = shownIn(request, session, `caller join ${sha256(bytes)}`);
+    const asker = auth.askerOf(shown);
     this.#sessions.delete(headerOf(request, sessionHeader));
     if (asker.unproven !== null && auth.members.ownerOf(asker.key) === null) {
       this.#logRefused(0, asker.unproven);
-      return problem(asker.unproven);
-    }
-    request.trust();
+      // A machine that was replaced has only its certificate of --secure left, and must hear that.
+      if (auth.check(shown) !== null) return problem(asker.unproven);
+    } else request.trust();
     const asked = unpackFromPeer(bytes);
     if (!asked.ok) return problem(refuse("invalid_request", "Cannot join: MessagePack is wanted"));
     return onJoin(asked.value, asker).then(

@@ -314,4 +314,11 @@ export const nodeMutants: readonly Mutant[] = [
     replace: "!refreshMetadata",
     test: "test/simulation/upkeep.test.ts",
   },
+  {
+    id: "returned: a member is called replaced by old metadata",
+    file: "src/node/address-change.ts",
+    find: "(await refreshMetadata(controller)) ? look()",
+    replace: "refreshMetadata ? look()",
+    test: "test/simulation/upkeep.test.ts",
+  },
 ];

@@ -1,9 +1,11 @@
 // `cluster recover` with whole nodes in virtual time: it gives up only what lies on lost nodes alone.
 
 import { expect, spyOn, test } from "bun:test";
+import { join } from "node:path";
 
 import { silentLog } from "../../src/node/logs.ts";
 import { writeOrder } from "../../src/node/recovering.ts";
+import { forgetRefusal } from "../../src/node/refused-folder.ts";
 import { SurvivingNode } from "../../src/node/survivor.ts";
 import { Stream } from "../world/random.ts";
 import { ProcessWorld } from "../world/virtual-time.ts";
@@ -531,5 +533,36 @@ test("survivors whose metadata was never filled do not go on without it", () => 
   const outcome = site.await(recover(2));
   site.run(10_000);
   expect(outcome).toMatchObject({ detail: expect.stringContaining("no survivor has") });
+  check();
+}, 60_000);
+
+test("a node that was recovered with metadata older than a survivor says how to go on", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 3, [1]);
+  site.await(write(1));
+  site.await(node(1).broker!.controller.replica.transferLeadership(3));
+  site.run(1_000);
+  site.network.cut(3, 1);
+  site.network.cut(1, 3);
+  const late = site.add();
+  late.kill();
+  late.pointAtOthers([node(3)]);
+  late.start();
+  demand(site, "it joins", () => late.broker !== null);
+  site.run(5_000);
+  late.broker!.controller.replaceDamaged();
+  site.time.runUntil(() => isEmpty(late), 30_000);
+  lose([2, 3]);
+  expect(site.await(recover(1))).toMatchObject({ survivors: [1, 4] });
+  site.run(20_000);
+  expect(node(1).failure?.message).toContain("keep this folder: stop node 4, delete refused.txt");
+
+  late.replaceFolder(null);
+  forgetRefusal(join(site.dir, "1"));
+  node(1).start();
+  site.run(10_000);
+  expect(site.await(write(1))).toHaveProperty("offset");
+  late.pointAtOthers([node(1)]);
+  late.start();
   check();
 }, 60_000);

@@ -485,6 +485,32 @@ test("a machine that was replaced does not get its name back by a member that ha
   expect(outcome).toMatchObject({ members: { replaced: true } });
 }, 60_000);
 
+test("a node with a new key and address is not called replaced by a member that has missed both", () => {
+  using site = new Site(1);
+  const [first, second] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  const { controller } = first.broker!;
+  const program = { version: "0.1.0", levels: controller.levels.range };
+  const before = { ...program, key: "lost", peer: { host: "memory", port: 40 } };
+  const after = { ...program, key: "new", peer: { host: "memory", port: 41 } };
+  site.await(controller.submit({ kind: "joinNode", requestId: "a request", ...before }));
+  const { nodeId, controllerIncarnation: incarnation } = controller.state.nodes.get(4)!;
+  site.await(controller.submit({ kind: "replaceControllerReplica", nodeId, incarnation }));
+  site.run(1_000);
+  site.network.isolate(second.nodeId);
+  site.await(controller.submit({ kind: "registerNode", nodeId, ...after }));
+  site.run(5_000);
+
+  const world = new ProcessWorld(site.time, new Stream(1, "moved"));
+  const moved = { nodeId, clusterId: controller.state.clusterId, ...after };
+  const answer = site.network
+    .forProcess(41, world, null)
+    .join({ host: "memory", port: second.port }, { moved, incarnation }, null);
+  site.run(500);
+  site.network.heal();
+  expect(site.await(answer)).toMatchObject({ ok: true });
+}, 60_000);
+
 test("a node that takes its metadata anew keeps a peer which the member that it asks does not know", () => {
   using site = new Site(1);
   const [first, second, third] = [site.add(), site.add(), site.add()];

@@ -1,19 +1,22 @@
 import { expect, test } from "bun:test";
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createServer } from "node:tls";
 import { parseAddress } from "../../src/address.ts";
-import { refusalOf } from "../../src/errors.ts";
+import { refusalOf, refuse } from "../../src/errors.ts";
 import { lockFolder } from "../../src/journal/folder-lock.ts";
 import { thisProgram } from "../../src/levels.ts";
 import { newNodeKey } from "../../src/node-key.ts";
+import { readIdentity } from "../../src/node/data-folder.ts";
+import { readRefusal } from "../../src/node/refused-folder.ts";
 import { parseInvitation } from "../../src/tls/invitation.ts";
 import { newKeyPair } from "../../src/tls/x509.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import { systemWorld as world } from "../../src/world.ts";
-import { until } from "../node/cluster-processes.ts";
+import { ClusterProcesses, until } from "../node/cluster-processes.ts";
 import { chainedTls, forgedTls, tlsOf } from "../transport/certificates.ts";
+import { startNode } from "../transport/http2-nodes.ts";
 import { onDeno, SecureMember } from "./secure-cluster.ts";
 
 test("a refused key opens nothing, and a join cannot carry another command", async () => {
@@ -45,6 +48,50 @@ test("a refused key opens nothing, and a join cannot carry another command", asy
     certificate: "peer_authentication_failed",
     nodes: 2,
   });
+}, 180_000);
+
+/** Starts the node, which node 1 is to dismiss. */
+async function stops(node: SecureMember): Promise<void> {
+  await node.start("--peer PEER", { until: "/livez" }).catch(() => undefined);
+  await until("its refusal", async () => existsSync(node.file("refused.txt")), 60_000);
+  expect(readFileSync(node.file("refused.txt"), "utf8")).toContain("(node 1 says so)");
+}
+
+test("--secure: a machine that was replaced stops when it returns, and so does one that was removed", async () => {
+  await using a = new SecureMember();
+  await using former = new SecureMember();
+  await using successor = new SecureMember();
+  await a.start("--secure --peer PEER");
+  const env = { RIVULET_INVITE: await a.cli("cluster invite") };
+  await former.start("--peer PEER", { env });
+  await former.process.killHard();
+  await until("its silence", async () => (await a.cli("cluster status --json")).includes('"down"'));
+  await successor.start("--peer PEER --replace 2", { env });
+  await successor.process.killHard();
+  await stops(former);
+  await a.cli("cluster remove 2 --force");
+  await stops(successor);
+}, 180_000);
+
+test("who sits at a dead member's address cannot stop a node by calling it replaced", async () => {
+  await using cluster = new ClusterProcesses();
+  await cluster.add();
+  const dead = await cluster.add();
+  await dead.process.killHard();
+  const [{ data }] = cluster.members;
+  const members = { key: "other", nodeId: 1, replaced: true };
+  const lie = refuse("peer_authentication_failed", "You were replaced", { members });
+  let asked = 0;
+  const { transport } = await startNode(2, {
+    clusterId: readIdentity(data)!.clusterId!,
+    listen: parseAddress(dead.peer)!,
+    key: newNodeKey(),
+    admit: () => lie,
+    onJoin: () => ((asked += 1), Promise.resolve(lie)),
+  });
+  await using _ = { [Symbol.asyncDispose]: () => transport.close() };
+  await until("a second question", async () => asked > 1 || readRefusal(data) !== null);
+  expect(readRefusal(data)).toBeNull();
 }, 180_000);
 
 test("Deno, which believes any certificate on a resumed session, refuses --client-ca", async () => {
