@@ -122,7 +122,21 @@ export const readRoutes: readonly Route[] = [
   }),
 ];
 
+/** A node may hear only while it reads that the topic was deleted and made again. An offset may be one of the former topic. */
 function handleRead(call: ReadCall): Answering {
+  const { topics, cluster } = call.services.broker;
+  const former = topics.named(call.topic)?.topicId;
+  const answering = readNearest(call);
+  if (!(answering instanceof Promise) || call.topicId !== "" || call.query.offset !== undefined)
+    return answering;
+  return answering.then(async (answer) => {
+    if (answer.status !== 404 || !(await cluster.catchUp()).ok) return answer;
+    const isAnother = (topics.named(call.topic)?.topicId ?? former) !== former;
+    return isAnother ? await readNearest(call) : answer;
+  });
+}
+
+function readNearest(call: ReadCall): Answering {
   const { from = "earliest", offset, cursor, last, timestamp, before } = call.query;
   const isFromStart =
     from === "earliest" && (offset ?? cursor ?? last ?? timestamp ?? before) === undefined;

@@ -119,3 +119,24 @@ test("a partition whose leader does not tell ends where the session has seen it 
     items: [{ inSyncReplicas: [], highWatermark: 3 }],
   });
 });
+
+test.each([
+  ["", 200],
+  ["?from=latest", 200],
+  ["?offset=0", 404],
+])(
+  "a node that hears late of a topic's second life answers a read%s with %d",
+  async (query, status) => {
+    const { ask, write, cluster } = await openDoors();
+    await write(1);
+    cluster.node(3).diskMs.append = 1_500;
+    await ask(1, "DELETE /v1/topics/t");
+    await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 4]] }));
+    await write(2);
+    cluster.node(3).diskMs.append = 1;
+    const line = `GET /v1/topics/t/partitions/0/records${query}`;
+    const { json, status: answered } = await ask(3, line, at("linearizable"));
+    expect(answered).toBe(status);
+    if (status === 200) expect(json["partitions"]).toMatchObject([{ highWatermark: 2 }]);
+  },
+);
