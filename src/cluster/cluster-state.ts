@@ -471,7 +471,8 @@ export class ClusterState {
       const stranger = [...nodes, ...readers].find((nodeId) => !this.nodes.has(nodeId));
       if (stranger !== undefined) return placedOnRemoved(before.name, stranger);
     }
-    const changed = reassign(before, command, () => this.#nextIncarnation++);
+    const fresh = (): number => this.#nextIncarnation++;
+    const changed = reassign(before, command, { fresh, level: this.#level.level });
     return changed.ok ? this.#replace(before, changed.topic) : changed;
   }
 

@@ -263,7 +263,10 @@ export class Quarantine {
       await this.#adopt(candidate, configuration);
       if (candidate.stored === null) await this.#reportGrowth(candidate.logId, configuration);
     }
-    for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
+    // Those that are leaving too, or a cancelled move would take them back.
+    const place = placeOf(candidate.logId)!;
+    for (const replica of ahead.map(replicaOf))
+      await this.#submit({ kind: "replaceReplica", ...place, replica, lost: true });
     this.#held.delete(candidate.logId);
   }
 
@@ -296,19 +299,14 @@ export class Quarantine {
   }
 
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
-    const { host, journal } = this.#parts;
+    const { controller, host, journal } = this.#parts;
     if (stored?.damage.length === 0) {
       const why = "it may have forgotten votes. Did its folder come back from an older copy?";
       await journal.noteLoss(stored.replica, why);
       // It is open if the warning came late.
       host.replica(logId)?.lookForDamage();
     }
-    await this.#replace(logId, replicaOf(own.raftId));
-  }
-
-  async #replace(logId: string, replica: ReplicaIdentity): Promise<void> {
-    const { controller } = this.#parts;
-    const place = placeOf(logId)!;
+    const [place, replica] = [placeOf(logId)!, replicaOf(own.raftId)];
     const assigned = replicasOf(controller.state.topicById(place.topicId), place.partition);
     if (!includes(assigned, replica)) return;
     await this.#submit({ kind: "replaceReplica", ...place, replica });

@@ -146,4 +146,18 @@ export const upkeepMutants: readonly Mutant[] = [
     replace: "false",
     test: whole,
   },
+  {
+    id: "a cancelled move gives up the replica that was to leave",
+    file: "src/cluster/topic-state.ts",
+    find: "level >= takenBackSince",
+    replace: "false",
+    test: "test/simulation/upkeep.test.ts",
+  },
+  {
+    id: "a cancelled move takes back a replica whose disk was lost",
+    file: "src/cluster/topic-state.ts",
+    find: "? leavingAlone(changed, partition) :",
+    replace: "? (changed.moves.get(partition)?.removing ?? []) :",
+    test: "test/cluster/moved-replicas.test.ts",
+  },
 ];

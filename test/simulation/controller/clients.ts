@@ -137,7 +137,13 @@ export class Clients {
     this.#ledger.sturdy.delete(logIdOf(place));
     const nodes = this.#someNodes(broker);
     this.#say(broker, `moves ${topic}-${partition} to ${nodes.join()}`);
-    await broker.cluster.reassign([{ topic, partition, nodes }]);
+    const move = (to: readonly number[] | null) =>
+      broker.cluster.reassign([{ topic, partition, nodes: to }]);
+    await move(nodes);
+    if (!this.#random.chance(0.3)) return;
+    await new Promise<void>((wake) => this.#site.time.after(this.#random.below(50), wake));
+    this.#say(broker, `cancels the move of ${topic}-${partition}`);
+    await move(null);
   }
 
   async #growOrDelete(broker: LocalBroker, { topic }: Place): Promise<void> {
