@@ -16,6 +16,8 @@ export interface ServeOptions {
   readonly door: Pick<Door, "answer" | "close"> & Partial<Pick<Door, "precedence">>;
   /** Clock of its timeouts; the system's unless given. */
   readonly world?: World;
+  /** Left out: limits.heldBytesMax. */
+  readonly heldBytesMax?: () => number;
   /** Address to bind; 127.0.0.1 unless the operator decided otherwise. */
   readonly host: string;
   /** 0: any free port. */
@@ -50,6 +52,7 @@ export async function serve({
   onKafkaClient,
   http2 = false,
   world = systemWorld,
+  heldBytesMax,
   connectionsMax = doorConnectionsMax().http,
 }: ServeOptions): Promise<Served> {
   const direct: Door["answer"] = (request) => door.answer(request);
@@ -63,7 +66,7 @@ export async function serve({
     listen: await bind({ hostname: host, port, allowHalfOpen: true, tls, http2 }, world),
     world,
     connectionsMax,
-    heldBytesMax: limits.heldBytesMax,
+    heldBytesMax: heldBytesMax ?? limits.heldBytesMax,
     answer,
     deferDear: door.precedence?.defer,
     onKafkaClient,

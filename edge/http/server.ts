@@ -11,7 +11,7 @@
 import type { World } from "../../src/world.ts";
 import { DateText } from "./answer-head.ts";
 import { ConnectionTable } from "../../src/sockets/connection-table.ts";
-import { Crowd, lessWhenShort } from "../../src/sockets/crowd.ts";
+import { Crowd } from "../../src/sockets/crowd.ts";
 import type { Listen, Sockets } from "../../src/sockets/listen.ts";
 import { Connection, type ConnectionParts } from "./connection.ts";
 import type { Answering, HttpRequest } from "./message.ts";
@@ -24,7 +24,7 @@ export interface HttpServerOptions {
   readonly world: World;
   readonly connectionsMax: number;
   /** Bytes that wait for callers, of all of them. */
-  readonly heldBytesMax: number;
+  readonly heldBytesMax: number | (() => number);
   /** Never throws, never rejects. */
   readonly answer: (request: HttpRequest) => Answering;
   /** Calls back in a later turn in which long work may be done (precedence.ts); left out: in the next. */
@@ -50,7 +50,7 @@ export class HttpServer {
       onKafkaClient: options.onKafkaClient,
       speakHttp2: options.speakHttp2,
       crowd: table.crowd,
-      held: new Crowd(lessWhenShort(world, heldBytesMax)),
+      held: new Crowd(heldBytesMax),
       now: () => world.monotonic(),
       defer,
       budget: new TurnBudget(defer),

@@ -36,6 +36,7 @@ import { rotate } from "./rotation.ts";
 import type { RouteContext } from "./route-context.ts";
 import type { Services } from "./services.ts";
 import { stepBytesMin } from "./steps.ts";
+import { largeBytesMin } from "./turns.ts";
 import { decodeAhead } from "./decode-ahead.ts";
 
 /** What a page may hold, and how. */
@@ -245,7 +246,8 @@ async function keepInTurn(
   endTurn(context);
   context.turn = pageTurns.now(address, bytes);
   if (context.turn !== null) {
-    await steps.next(address);
+    // As for an ordinary batch (body.ts).
+    await steps.next(bytes < largeBytesMin ? `${address} page` : address);
     return fetched;
   }
   // Hundreds of callers who ask for large records had 400 MB waiting.
