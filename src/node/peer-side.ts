@@ -4,7 +4,8 @@
 //   controller's nodes --> the transport's peers, and DIR/peers.json for the next start
 //
 // Promise: a node that was removed is soon not talked to, and one whose metadata tells of its removal says so once, in
-// words, and is not ready any more; one that was given up while it was away stops when a member proves that. Left to others: what packets mean (host, calls), who is a member (cluster/).
+// words, and is not ready any more; one that was given up while it was away stops when a member proves that.
+// Left to others: what packets mean (host, calls), who is a member (cluster/).
 
 import type { NodeKey } from "../node-key.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
@@ -299,8 +300,9 @@ export class PeerSide {
     // A removed node is still called for some seconds, and its word counts no more.
     if (this.#admit(this.#nodeId) !== null || this.#admit(peerId) !== null) return;
     const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). To join anew, start with an empty data folder and --join`;
-    this.leftBehind ??= new Fault("policy_violation", detail);
-    this.refuseFolder(new Fault("policy_violation", detail));
+    const why = new Fault("policy_violation", detail);
+    this.leftBehind ??= why;
+    this.refuseFolder(why);
   }
 
   /** A node that decides alone has taken in whoever can speak to it, unless its folder is older than that node. It would
@@ -491,8 +493,7 @@ export class PeerSide {
     this.#world.defer(() => void this.transport.close());
   }
 
-  /** By the cluster's own metadata, or by the word of a peer that may have been forged: so it is said, and not acted
-   *  on. */
+  /** By this node's own metadata only: it stops looking for the others, and a peer's unsigned word may be forged. */
   #wasRemoved(): void {
     if (this.#removed) return;
     this.#removed = true;
@@ -501,7 +502,6 @@ export class PeerSide {
 
   #onRefused(peerId: number, why: Fault): void {
     if (why instanceof Dismissal) this.#dismissedBy(peerId);
-    if (why.members.removed === true) this.#wasRemoved();
     this.#refusals.set(peerId, why);
     if (why.members.key === "other" && why.members.nodeId === this.#nodeId)
       void this.#tellKey(peerId);

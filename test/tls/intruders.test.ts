@@ -73,13 +73,13 @@ test("--secure: a machine that was replaced stops when it returns, and so does o
   await stops(successor);
 }, 180_000);
 
-test("who sits at a dead member's address cannot stop a node by calling it replaced", async () => {
+test("who sits at a dead member's address cannot stop a node by calling it replaced or removed", async () => {
   await using cluster = new ClusterProcesses();
   await cluster.add();
   const dead = await cluster.add();
   await dead.process.killHard();
-  const [{ data }] = cluster.members;
-  const members = { key: "other", nodeId: 1, replaced: true };
+  const [{ data, process: first }] = cluster.members;
+  const members = { key: "other", nodeId: 1, replaced: true, removed: true };
   const lie = refuse("peer_authentication_failed", "You were replaced", { members });
   let asked = 0;
   const { transport } = await startNode(2, {
@@ -90,7 +90,9 @@ test("who sits at a dead member's address cannot stop a node by calling it repla
     onJoin: () => ((asked += 1), Promise.resolve(lie)),
   });
   await using _ = { [Symbol.asyncDispose]: () => transport.close() };
-  await until("a second question", async () => asked > 1 || readRefusal(data) !== null);
+  const believes = () => first.output().includes("was removed from its cluster");
+  await until("a second question", async () => asked > 1 || believes());
+  expect(believes()).toBe(false);
   expect(readRefusal(data)).toBeNull();
 }, 180_000);
 
