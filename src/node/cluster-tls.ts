@@ -11,10 +11,10 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import { Fault, refusalOf, refuse, type Refusal } from "../errors.ts";
-import { fingerprintOf, hasNames, pairFault, validityOf } from "../tls/certificate.ts";
+import { fingerprintOf, hasNames, nodeSubject, pairFault, validityOf } from "../tls/certificate.ts";
 import { invitationRefusal } from "../tls/invitation.ts";
 import type { CertificateRequest } from "../tls/x509.ts";
-import type { PeerTls } from "../transport/peer-auth.ts";
+import { trustedLeaf, type PeerTls } from "../transport/peer-auth.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { Timer, World } from "../world.ts";
 import { authorityFile, readOrNull, writeSecret, writeWhole } from "./data-folder.ts";
@@ -104,6 +104,11 @@ export class ClusterTls implements PeerTls {
   /** null: the secret of that invitation lets a node join. */
   checkInvitation(state: ClusterState, secret: string): Refusal | null {
     return invitationRefusal(state, secret, this.#needs.world.now());
+  }
+
+  isIssuedTo(nodeId: number, certificate: string): boolean {
+    const leaf = trustedLeaf(certificate, this.ca, this.#needs.world.now());
+    return typeof leaf !== "string" && leaf.subject === nodeSubject(nodeId);
   }
 
   /** For a member that has proven who it is. */

@@ -172,7 +172,7 @@ export class PeerSide {
       key,
       members: this.#members,
       onJoin: (request, asker) => this.#onJoin(request, asker),
-      onUnknown: (from) => this.#onUnknown(from),
+      onUnknown: (from, certificate) => this.#onUnknown(from, certificate),
       checkInvitation: (secret) =>
         this.#owner === null || tls === undefined
           ? starting
@@ -316,8 +316,9 @@ export class PeerSide {
     this.refuseFolder(forgottenMember(from, { knowsNobody: this.#knowsNobody, isRecovered }));
   }
 
-  /** A removed node keeps its certificate of --secure, and must not be able to stop a member with it. */
-  #onUnknown(from: number): void {
+  /** A replaced or removed machine keeps its certificate of --secure, perhaps ca.key too, and must not stop a member with it. */
+  #onUnknown(from: number, certificate: string): void {
+    if (this.#tls?.isIssuedTo(from, certificate) === false) return;
     if (this.#tls === undefined || this.#owner?.state().removedNodes.size === 0)
       this.#onSender(from);
   }

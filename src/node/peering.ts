@@ -73,7 +73,7 @@ export interface PeerSelf {
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
   readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
-  readonly onUnknown: (from: number) => void;
+  readonly onUnknown: (from: number, certificate: string) => void;
 }
 
 /** Nodes in processes of their own. Throws Fault invalid_config for a peer port that must not be opened so, or

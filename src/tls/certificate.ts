@@ -9,6 +9,9 @@ export function fingerprintOf(pem: string): string {
   return `sha256:${createHash("sha256").update(new X509Certificate(pem).raw).digest("hex")}`;
 }
 
+/** Of the certificate that the cluster's authority issues to that node. */
+export const nodeSubject = (nodeId: number): string => `CN=Rivulet node ${nodeId}`;
+
 /** Ms since the Unix epoch. */
 export function validityOf(pem: string): { readonly from: number; readonly to: number } {
   const { validFrom, validTo } = new X509Certificate(pem);

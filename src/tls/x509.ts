@@ -7,6 +7,7 @@ import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { isIP } from "node:net";
+import { nodeSubject } from "./certificate.ts";
 
 /** PEM texts. */
 export interface Authority {
@@ -64,7 +65,7 @@ export async function issue(
 ): Promise<string> {
   const issuer = new x509.X509Certificate(authority.cert);
   const cert = await x509.X509CertificateGenerator.create({
-    subject: `CN=Rivulet node ${nodeId}`,
+    subject: nodeSubject(nodeId),
     issuer: issuer.subjectName,
     publicKey: new x509.PublicKey(publicKey),
     ...validity(now, 90),

@@ -53,7 +53,7 @@ export interface Http2TransportOptions extends PeerAuthOptions {
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
   readonly onStranger?: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that setPeers() did not name has the secret or a certificate, and calls itself a member. */
-  readonly onUnknown?: (from: number) => void;
+  readonly onUnknown?: (from: number, certificate: string) => void;
   readonly timings?: Partial<Timings>;
   /** auto: HTTP/1.1 where HTTP/2 does not get through. */
   readonly protocol?: Protocol;

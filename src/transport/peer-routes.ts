@@ -53,7 +53,7 @@ export interface PeerRoutesOptions {
   /** A node of another cluster takes this one for one of its own. True: it was a member, and is given up. */
   readonly onStranger: (from: number, clusterId: string, asker: Asker) => boolean;
   /** A node that is not known here has the secret or a certificate, and calls itself a member. */
-  readonly onUnknown: (from: number) => void;
+  readonly onUnknown: (from: number, certificate: string) => void;
   /** Answers one who may join, has a member's key, or only a certificate (see `unproven`); null: this node does not take such questions. */
   readonly onJoin: ((request: unknown, asker: Asker) => Promise<unknown>) | null;
   readonly onPacket: (packet: InPacket) => void;
@@ -336,11 +336,11 @@ export class PeerRoutes {
   /** The proof of a session's hello is checked before anything is done in its name. */
   #unproven(request: PeerRequest, session: Session, label: string): Refusal | null {
     const { auth, onUnknown } = this.#options;
-    const { from } = session.hello;
+    const { from, certificate } = session.hello;
     const refused = auth.checkMember(from, shownIn(request, session, `caller ${label}`));
     if (refused === null) request.trust();
     // Not logged: a node that has just joined often calls before the news of it arrives.
-    else if (refused.members?.["key"] === "unknown") onUnknown(from);
+    else if (refused.members?.["key"] === "unknown") onUnknown(from, certificate);
     else this.#logRefused(from, refused);
     return refused;
   }

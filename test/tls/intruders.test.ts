@@ -11,7 +11,7 @@ import { newNodeKey } from "../../src/node-key.ts";
 import { readIdentity } from "../../src/node/data-folder.ts";
 import { readRefusal } from "../../src/node/refused-folder.ts";
 import { parseInvitation } from "../../src/tls/invitation.ts";
-import { newKeyPair } from "../../src/tls/x509.ts";
+import { issue, newKeyPair } from "../../src/tls/x509.ts";
 import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import { systemWorld as world } from "../../src/world.ts";
 import { ClusterProcesses, until } from "../node/cluster-processes.ts";
@@ -71,6 +71,31 @@ test("--secure: a machine that was replaced stops when it returns, and so does o
   await stops(former);
   await a.cli("cluster remove 2 --force");
   await stops(successor);
+}, 180_000);
+
+test("--secure: a caller counts as a forgotten member only under the id in its certificate", async () => {
+  await using a = new SecureMember();
+  await a.start("--secure --peer PEER");
+  const [ca, caKey] = ["pem", "key"].map((end) => readFileSync(a.file(`tls/ca.${end}`), "utf8"));
+  const callAsNine = async (nodeId: number): Promise<void> => {
+    const { publicKey, privateKey: key } = newKeyPair();
+    const request = { nodeId, publicKey, names: ["127.0.0.1"] };
+    const cert = await issue({ cert: ca, key: caKey }, request, world.now());
+    const refused = Promise.withResolvers<unknown>();
+    const { transport } = await startNode(9, {
+      tls: { cert, key, ca },
+      clusterId: readIdentity(a.data)!.clusterId!,
+      onRefused: refused.resolve,
+    });
+    transport.setPeers([{ nodeId: 1, ...parseAddress(a.at.peer)! }]);
+    await Promise.race([refused.promise, a.process.exited]);
+    await transport.close();
+  };
+  // As a machine would that was node 2 until it was replaced.
+  await callAsNine(2);
+  expect(readRefusal(a.data)).toBeNull();
+  await callAsNine(9);
+  expect(readRefusal(a.data)?.message).toContain("Node 9 is a member of this cluster");
 }, 180_000);
 
 test("who sits at a dead member's address cannot stop a node by calling it replaced or removed", async () => {
