@@ -94,7 +94,8 @@ export const systemWorld: World = {
   random: () => Math.random(),
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   setTimer(delayMs, fn) {
-    const handle = setTimeout(fn, delayMs);
+    // A deadline may have passed already, and the runtime warns of a negative delay.
+    const handle = setTimeout(fn, Math.max(0, delayMs));
     if (typeof handle === "object" && "unref" in handle) handle.unref();
     return { cancel: () => clearTimeout(handle) };
   },
