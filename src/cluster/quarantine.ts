@@ -55,6 +55,8 @@ interface Candidate {
   readonly stored: ReplicaState | null;
   /** Assigned or leaving, on other members. */
   readonly others: readonly ReplicaIdentity[];
+  /** Wanted voters and readers. */
+  readonly assigned: readonly ReplicaIdentity[];
   /** The log's voters; null: they are being changed. */
   readonly settled: readonly ReplicaIdentity[] | null;
 }
@@ -215,7 +217,7 @@ export class Quarantine {
     return new Map(await Promise.all(answers));
   }
 
-  #verdict({ logId, own, others, settled }: Candidate, answers: Answers): Verdict {
+  #verdict({ logId, own, others, assigned, settled }: Candidate, answers: Answers): Verdict {
     // A recovery that has left this node alone with the metadata has accepted the loss.
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
     const copies = others
@@ -223,7 +225,7 @@ export class Quarantine {
       .filter(({ isDamaged }) => isWarned || !isDamaged);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
     const isComplete = !isSilent || copies.some(({ leads }) => leads);
-    const found = verdictOn(own, copies);
+    const found = verdictOn(own, copies, assigned.map(raftIdOf));
     const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
     if (isWarned) {
       if (settled !== null && settled.length >= 3) return { kind: "replace" };
@@ -334,7 +336,8 @@ export class Quarantine {
     const empty = { raftId, lastTerm: 0, lastIndex: 0, configuration };
     const own = stored === null ? empty : copyOf(stored, nodeId);
     const settled = move?.settled === false ? null : assignments[partition];
-    return { logId, own, stored, others, settled };
+    const assigned = replicasOf(state.topicById(topicId), partition);
+    return { logId, own, stored, others, assigned, settled };
   }
 
   #storedOf(logId: string): ReplicaState | null {

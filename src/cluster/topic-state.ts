@@ -111,7 +111,8 @@ export function reassign(
   return { ok: true, topic: { ...topic, assignments, moves: inOrder(moves) } };
 }
 
-/** Those that are leaving and have no successor on their node, as a damaged or lost one has. */
+/** Those that are leaving and have no successor on their node, as a lost one has. One that was damaged or restored while it
+ *  was leaving has none: it is replaced once it is back (reconciler.ts, replica-verdict.ts). */
 function leavingAlone(topic: TopicState, partition: number): Assignment {
   const removing = topic.moves.get(partition)?.removing ?? [];
   const all = [...replicasOf(topic, partition), ...removing];

@@ -160,4 +160,18 @@ export const upkeepMutants: readonly Mutant[] = [
     replace: "? (changed.moves.get(partition)?.removing ?? []) :",
     test: "test/cluster/moved-replicas.test.ts",
   },
+  {
+    id: "a restored learner keeps the name under which it has voted",
+    file: "src/cluster/replica-verdict.ts",
+    find: "!hasVoted && assigned.length <= 2",
+    replace: "!hasVoted",
+    test: "test/broker/taken-back.test.ts",
+  },
+  {
+    id: "a restored replica that was taken back waits to be removed",
+    file: "src/cluster/replica-verdict.ts",
+    find: "state.learners.some(isSelf)",
+    replace: "false",
+    test: "test/broker/taken-back.test.ts",
+  },
 ];

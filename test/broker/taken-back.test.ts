@@ -1,0 +1,73 @@
+// A move is cancelled just too late: the replica that is taken back has left the voters, and returns as a learner.
+
+import { expect, test } from "bun:test";
+
+import { BrokerCluster } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+async function formed(replicas: number[]) {
+  const cluster = await BrokerCluster.of(5);
+  await cluster.world.run(1_000);
+  const { topics, controller } = cluster.node(1).broker;
+  const node = cluster.node(4);
+  const copy = node.store.copy();
+  must(await cluster.until(topics.create({ name: "t", replicas: [replicas] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  const { topicId } = topics.named("t")!;
+  const move = (nodes: number[]) => {
+    const expected = controller.state.topic("t")!.assignments[0].map(({ nodeId }) => nodeId);
+    const changes = [{ partition: 0, nodes, expected }];
+    return cluster.until(controller.submit({ kind: "assignReplicas", topicId, changes }));
+  };
+  const log = () => cluster.node(1).host.replica(`${topicId}/0`)!;
+  /** Node 4 dies when it has left the voters, before the controller hears of that. */
+  const cancelLate = async (away: number[], back: number[]) => {
+    const replica = log();
+    const confirm = replica.confirmMembers.bind(replica);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const hasLeft = () => !replica.members.voters.some(({ nodeId }) => nodeId === 4);
+    replica.confirmMembers = () => (hasLeft() ? promise.then(confirm) : confirm());
+    must(await move(away));
+    await cluster.eventually("its leave", () => hasLeft() && !replica.members.joint);
+    node.crash();
+    must(await move(back));
+    resolve();
+    await cluster.world.run(1_000);
+  };
+  const settled = () =>
+    cluster.eventually("the end of the move", () => controller.state.unsettled === 0, 40_000);
+  return { cluster, node, copy, move, cancelLate, settled, log };
+}
+
+test("a replica that was taken back is not kept closed for good in a folder from before the topic", async () => {
+  const { cluster, node, copy, cancelLate, settled } = await formed([1, 2, 4]);
+  await cancelLate([1, 2, 3], [1, 2, 4]);
+  node.store = copy;
+  await cluster.until(node.start());
+  await settled();
+  expect(await cluster.until(cluster.read(4, "t", { consistency: "local" }))).toEqual(["a"]);
+}, 60_000);
+
+test("a replica that was taken back and is lost with a restore does not elect a voter that missed the move", async () => {
+  const { cluster, node, copy, move, cancelLate, settled, log } = await formed([1, 5, 2]);
+  must(await move([1, 5, 4]));
+  await settled();
+  await cluster.world.run(1_000);
+  cluster.node(5).crash();
+  await cancelLate([1, 5, 3], [1, 5, 4]);
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  node.store = copy;
+  node.diskMs.append = 50;
+  await cluster.until(node.start());
+  await cluster.eventually(
+    "its replica",
+    () => node.host.incarnationOf(log().logId) !== null,
+    20_000,
+  );
+  for (const id of [1, 2, 3]) cluster.node(id).crash();
+  await cluster.until(cluster.node(5).start());
+  await cluster.world.run(3_000);
+  expect(await cluster.until(cluster.append(5, "t", ["c"], { timeoutMs: 10_000 }))).toMatchObject({
+    ok: false,
+  });
+}, 60_000);
