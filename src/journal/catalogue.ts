@@ -40,10 +40,13 @@ const select = `SELECT ${spanColumns} FROM segment`;
 const insertSpan = insertInto("segment", spanColumns);
 const insertState = "REPLACE INTO state VALUES (?, ?, ?, ?, ?)";
 
+const checkedColumns = "file, span, first_idx, first_offset, max_timestamp, bytes";
 /** What retention deletes by stands twice: SQLite has no sums, but its integrity check compares an index with its table. It is
  *  no migration, which an older release would refuse. */
-const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked
-  ON segment (file, span, first_idx, first_offset, max_timestamp, bytes)`;
+const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked ON segment (${checkedColumns})`;
+/** Runs from an index on that are what their second copy says: a bit may also flip after the start. */
+const checkedFrom = `log = ? AND last_idx >= ? AND EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_checked
+  WHERE ${`${checkedColumns}, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")}) ORDER BY last_idx`;
 
 /** Bytes of the rest of a divided span, until enter() has measured it. */
 const unmeasured = -1;
@@ -108,6 +111,15 @@ export class Catalogue {
   /** All runs from the index on. */
   spans(log: number, index: number): PlacedSpan[] {
     return this.#spans("log = ? AND last_idx >= ? ORDER BY last_idx", [log, index]);
+  }
+
+  /** As spanAt() and spans(), for who deletes by the answer: a run with a flipped bit is left out. */
+  checkedSpanAt(log: number, index: number): PlacedSpan | null {
+    return this.#span(checkedFrom, [log, index]);
+  }
+
+  checkedSpans(log: number, index: number): PlacedSpan[] {
+    return this.#spans(checkedFrom, [log, index]);
   }
 
   /** Ranges from first to last (inclusive) that no run has. Behind the last run the offsets are those of its end. */

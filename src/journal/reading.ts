@@ -216,7 +216,7 @@ export class Reading {
     const fromIndex = log.logStart.index;
     const found = await this.#find(
       log,
-      () => ({ youngerThan: timestampMin, fromIndex }),
+      () => ({ youngerThan: timestampMin, fromIndex, endIndex: log.sealedIndex + 1 }),
       (index) => log.rows.takesOffsets(index) && log.rows.maxTimestamp(index) >= timestampMin,
     );
     const young = found ?? placeAt(log, log.rows.end);

@@ -75,10 +75,10 @@ export class SegmentReading {
 
   find(name: LogName, wanted: Wanted): Place | null {
     const { fromIndex: index } = wanted;
-    if ("keptBytes" in wanted) return firstKept(this.#catalogue.spans(name.log, index), wanted);
-    const timestamp = "timestamp" in wanted ? wanted.timestamp : wanted.youngerThan;
+    if ("keptBytes" in wanted) return firstKept(this.#catalogue.checkedSpans(name.log, index), wanted);
+    if ("youngerThan" in wanted) return this.#young(name, wanted);
+    const { timestamp } = wanted;
     for (const item of this.#blocks(name, { index, timestamp })) {
-      if ("youngerThan" in wanted) return firstYoung(item, timestamp);
       const found = firstSince(item, { index, timestamp });
       if (found !== null) return found.index < wanted.endIndex ? found : null;
     }
@@ -87,6 +87,22 @@ export class SegmentReading {
 
   spans(log: number): PlacedSpan[] {
     return this.#catalogue.spans(log, 0);
+  }
+
+  /** Retention deletes what this passes over, so it believes no index: only runs whose two copies agree, and blocks whose sums
+   *  hold. Cost: the old blocks of the first young run are read. */
+  #young(name: LogName, wanted: Extract<Wanted, { youngerThan: number }>): Place | null {
+    const { youngerThan, endIndex } = wanted;
+    for (let [index, offset] = [wanted.fromIndex, 0]; index < endIndex; ) {
+      const run = this.#catalogue.checkedSpanAt(name.log, index);
+      if (run === null || run.firstIndex > index || run.lastIndex < index)
+        return { index: this.#hole(name, { index }, index).firstIndex, offset };
+      if (run.maxTimestamp >= youngerThan)
+        for (const item of blocksOf(this.#files, { ...run, logId: name.logId }, { index }))
+          if (isDamage(item) || item.maxTimestamp >= youngerThan) return firstYoung(item, youngerThan);
+      [index, offset] = [run.lastIndex + 1, run.nextOffset];
+    }
+    return null;
   }
 
   /** Blocks of the log from the place on, run after run, and damage where one is missing. Ends with the sealed log. */
@@ -131,10 +147,12 @@ function isMissing(run: PlacedSpan, place: BlockPlace): boolean {
 /** The first run without which less than wanted would be left. */
 function firstKept(
   runs: readonly SizedRun[],
-  { keptBytes, endIndex }: Extract<Wanted, { keptBytes: number }>,
+  { keptBytes, fromIndex, endIndex }: Extract<Wanted, { keptBytes: number }>,
 ): Place | null {
   const found = runs.filter((run) => run.firstIndex < endIndex);
   let surplus = found.reduce((sum, run) => sum + run.bytes, -keptBytes);
+  // Nothing goes then, not even a first run that is not among these.
+  if (surplus < 0) return { index: fromIndex, offset: 0 };
   for (const run of found) {
     surplus -= run.bytes;
     if (surplus < 0) return { index: run.firstIndex, offset: run.firstOffset };

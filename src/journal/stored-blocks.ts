@@ -153,7 +153,7 @@ class RunReader {
       return block.firstOffset <= place.offset && place.offset < block.nextOffset;
     if (block.firstIndex <= place.index) return place.index <= block.lastIndex;
     if (!("timestamp" in place)) return false;
-    // The index has no sums, and retention deletes what this look-up passes over.
+    // The index has no sums, and a reader would miss what this look-up passes over.
     return (this.before(block.id)?.maxTimestamp ?? -1) < place.timestamp;
   }
 

@@ -5,7 +5,8 @@ import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openCatalogue } from "../../src/journal/catalogue.ts";
+import { Fault } from "../../src/errors.ts";
+import { Catalogue, openCatalogue } from "../../src/journal/catalogue.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { SegmentReading } from "../../src/journal/segment-reading.ts";
@@ -40,12 +41,13 @@ function openKeeper(path: string) {
 function cutsOf({ files, catalogue }: ReturnType<typeof openKeeper>) {
   const reading = new SegmentReading(files, catalogue);
   return [
-    reading.find(kept, { youngerThan: 1_000, fromIndex: 1 }),
+    reading.find(kept, { youngerThan: 1_000, fromIndex: 1, endIndex: 301 }),
     reading.find(kept, { keptBytes: 15_000, fromIndex: 1, endIndex: 301 }),
   ];
 }
 
-test(`${flips} flipped bits delete nothing that lives`, () => {
+/** Three runs of the log that is kept, and the bytes of their catalogue. */
+function sealed() {
   const path = join(dir, "catalogue.db");
   const first = openKeeper(path);
   const living = [kept, gone].map((log) => ({
@@ -69,6 +71,56 @@ test(`${flips} flipped bits delete nothing that lives`, () => {
   const db = openSqlite(path, "rw");
   db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
   const whole = readFileSync(path);
+  return { segments, cuts, db, whole };
+}
+
+const { segments, cuts, db, whole } = sealed();
+
+test("a bit that flips while the node runs does not move a cut forward", () => {
+  const files = new LibsqlFiles(join(dir, "segments"));
+  const wanted = [
+    { youngerThan: 1_000, fromIndex: 1, endIndex: 301 },
+    { youngerThan: 2_900, fromIndex: 1, endIndex: 301 },
+    { keptBytes: 15_000, fromIndex: 1, endIndex: 301 },
+    { keptBytes: 25_000, fromIndex: 1, endIndex: 301 },
+  ];
+  const placesOf = (bytes: Uint8Array, name: string) => {
+    writeFileSync(join(dir, name), bytes);
+    const catalogue = new Catalogue(openSqlite(join(dir, name), "immutable"));
+    const places = wanted.map((one) => {
+      try {
+        return new SegmentReading(files, catalogue).find(kept, one);
+      } catch (error) {
+        if (!(error instanceof Fault)) throw error;
+        return { index: 1, offset: 0 };
+      }
+    });
+    catalogue.close();
+    rmSync(join(dir, name));
+    return places;
+  };
+  const right = placesOf(whole, "running.db");
+  const moved: string[] = [];
+  for (const [table, count] of [
+    ["segment", 160],
+    ["sqlite_autoindex_segment_1", 40],
+  ] as const) {
+    const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = ?", [table]);
+    const end = Number(page) * Number(db.scalar("PRAGMA page_size"));
+    // The low bits alone: text that is no UTF-8 ends the process in libSQL, and the next start makes the catalogue anew.
+    for (let bit = (end - count) * 8; bit < end * 8; bit++) {
+      if (bit % 8 > 3) continue;
+      const bytes = Buffer.from(whole);
+      bytes[bit >> 3] ^= 1 << (bit & 7);
+      for (const [i, place] of placesOf(bytes, `running-${bit}.db`).entries())
+        if (place === null || place.index > right[i]!.index || place.offset > right[i]!.offset)
+          moved.push(`${table}, bit ${bit}, cut ${i}`);
+    }
+  }
+  expect(moved).toEqual([]);
+});
+
+test(`${flips} flipped bits delete nothing that lives`, () => {
   const bits = Array.from({ length: flips }, (_, i) =>
     Math.floor(whole.length * 8 * ((i * 0.618_033_988_7) % 1)),
   );

@@ -10,7 +10,7 @@ import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
-import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
+import { entriesFrom, flatFile, flatOf, oneEntry, rowsOf } from "./flat-file.ts";
 
 // Real files and Workers on a machine that others use too.
 setDefaultTimeout(30_000);
@@ -58,17 +58,47 @@ test(`${flips} flipped bits are found or harmless`, () => {
   expect(lost.filter((count) => count <= 1).length).toBeGreaterThan(0.9 * flips);
 });
 
-test("a flipped bit in the index of times lets retention pass no young record", () => {
-  const { path, flipped } = sealed(join(dir, "times"), entriesFrom(1, 300, 1_500));
+/** The last bytes of the first page of a table or an index: there its rows stand. */
+function rowBytesOf(path: string, table: string, count: number): number[] {
   const db = openSqlite(path, "immutable");
-  const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = 'block_by_offset'");
+  const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = ?", [table]);
   const end = Number(page) * Number(db.scalar("PRAGMA page_size"));
   db.close();
-  // Its rows stand at the end of their page.
-  for (let at = end - 100; at < end; at++) {
-    const young = flipped(at, 2).find(name, { youngerThan: 1_100, fromIndex: 1 });
-    expect([at, young!.index <= 110]).toEqual([at, true]);
+  return Array.from({ length: count }, (_, i) => end - count + i);
+}
+
+const whole300 = { fromIndex: 1, endIndex: 301 };
+
+test("a flipped bit in the index of times does not mislead a search by time", () => {
+  const { path, flipped } = sealed(join(dir, "times"), entriesFrom(1, 300, 1_500));
+  for (const at of rowBytesOf(path, "block_by_offset", 100)) {
+    const found = flipped(at, 2).find(name, { timestamp: 1_100, ...whole300 });
+    expect([at, found!.index <= 110]).toEqual([at, true]);
   }
+});
+
+/** Entries 50 and 250 are young among old ones. */
+const outOfOrder = (): LogEntry[] =>
+  entriesFrom(1, 300, 1_500).map((entry) =>
+    entry.index % 200 === 50
+      ? oneEntry({ index: entry.index, bytes: 1_500, maxTimestamp: 0x4a4b })
+      : entry,
+  );
+
+test("a flipped bit in a block's time, or in its index, lets retention pass no young record", () => {
+  const { whole, flipped } = sealed(join(dir, "unordered"), outOfOrder());
+  const times = [...whole.keys()].filter((at) => whole[at] === 0x4a && whole[at + 1] === 0x4b);
+  expect(times.length).toBeGreaterThanOrEqual(4);
+  const passed = times.filter(
+    (at) => flipped(at, 6).find(name, { youngerThan: 10_000, ...whole300 })!.index > 50,
+  );
+  expect(passed).toEqual([]);
+});
+
+test("a young record below the log's start does not hold retention up", () => {
+  const { flipped } = sealed(join(dir, "deleted"), outOfOrder());
+  const wanted = { youngerThan: 10_000, fromIndex: 295, endIndex: 301 };
+  expect(flipped(99, 0).find(name, wanted)).toBeNull();
 });
 
 /** Reads all; returns how many entries were named as damage. */

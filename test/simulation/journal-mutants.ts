@@ -281,4 +281,18 @@ export const journalMutants: readonly Mutant[] = [
     replace: "",
     test: "test/journal/catalogue-flips.test.ts",
   },
+  {
+    id: "retention by age believes the catalogue",
+    file: "src/journal/segment-reading.ts",
+    find: "checkedSpanAt(name.log, index)",
+    replace: "spanAt(name.log, index)",
+    test: "test/journal/catalogue-flips.test.ts",
+  },
+  {
+    id: "retention by age believes a segment's times",
+    file: "src/journal/segment-reading.ts",
+    find: "logId: name.logId }, { index }))",
+    replace: "logId: name.logId }, { index, timestamp: youngerThan }))",
+    test: "test/journal/segment-flips.test.ts",
+  },
 ];
