@@ -41,9 +41,10 @@ const insertSpan = insertInto("segment", spanColumns);
 const insertState = "REPLACE INTO state VALUES (?, ?, ?, ?, ?)";
 
 const checkedColumns = "file, span, first_idx, first_offset, max_timestamp, bytes";
-/** What retention deletes by stands twice: SQLite has no sums, but its integrity check compares an index with its table. It is
+/** What retention deletes by, and the ids of logs, stand twice: SQLite has no sums, but its integrity check compares an index with its table. It is
  *  no migration, which an older release would refuse. */
-const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked ON segment (${checkedColumns})`;
+const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked ON segment (${checkedColumns});
+  CREATE INDEX IF NOT EXISTS log_checked ON log (log_id)`;
 /** Runs from an index on that are what their second copy says: a bit may also flip after the start. */
 const checkedFrom = `log = ? AND last_idx >= ? AND EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_checked
   WHERE ${`${checkedColumns}, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")}) ORDER BY last_idx`;
@@ -59,7 +60,8 @@ const living = (value: string): string =>
 export function openCatalogue(path: string): Catalogue {
   try {
     const db = openSqlite(path, "rw");
-    if (db.scalar("PRAGMA integrity_check(1)") === "ok") return catalogueOf(db);
+    if (hasKnownSchema(db) && db.scalar("PRAGMA integrity_check(1)") === "ok")
+      return catalogueOf(db);
     db.close();
   } catch (error) {
     if (!(error instanceof Fault) || error.code === "storage_full") throw error;
@@ -67,6 +69,17 @@ export function openCatalogue(path: string): Catalogue {
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
   return catalogueOf(openSqlite(path, "rw"));
 }
+
+/** A flipped bit in a column's name passes the integrity check, and would fail every job. */
+function hasKnownSchema(db: Connection): boolean {
+  const model = openSqlite(":memory:", "rw");
+  catalogueOf(model);
+  const known = statementsOf(model);
+  model.close();
+  return statementsOf(db).every((statement) => known.includes(statement));
+}
+
+const statementsOf = (db: Connection) => db.all("SELECT hex(sql) FROM sqlite_schema").flat();
 
 /** A WAL, so that readers never wait. */
 export function catalogueOf(db: Connection): Catalogue {

@@ -132,6 +132,18 @@ const insert = {
   head: insertInto("head", "merges, spans, blocks, parts, sum"),
 } as const;
 
+/** One flipped bit makes text of any column, and text that is no UTF-8 ends the process in libSQL: so none is selected. */
+const asNumbers = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS NUMERIC)");
+const asBytes = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS BLOB)");
+const select = {
+  block: `SELECT ${asNumbers(`span, ${runColumns}, sum`)}, ${asBytes("entries, batches")} FROM block WHERE id = ?`,
+  part: `SELECT ${asNumbers("last, sum")}, ${asBytes("bytes")} FROM state WHERE span = ? AND idx = ? AND part = ?`,
+  parts: `SELECT ${asNumbers("part")} FROM state WHERE span = ? AND idx = ?`,
+  states: `SELECT ${asNumbers("span, idx")}, sum(octet_length(bytes)) FROM state GROUP BY span, idx`,
+  spans: `SELECT ${asNumbers("id, log")}, ${asBytes("log_id")}, ${asNumbers(spanNumberColumns)} FROM span ORDER BY id`,
+  head: `SELECT ${asNumbers("merges, spans, blocks, parts, sum")} FROM head`,
+} as const;
+
 const findBlock = {
   index: "block_by_index WHERE span = ? AND last_idx >= ? ORDER BY last_idx LIMIT 1",
   offset: "block_by_offset WHERE span = ? AND next_offset > ? ORDER BY next_offset, id LIMIT 1",
@@ -207,19 +219,17 @@ export function sqlReader(db: Queries, name: string): SegmentReader {
     },
     next: (id) => firstId("WHERE id > ? ORDER BY id LIMIT 1", [id]),
     block(id) {
-      const sql = `SELECT span, ${runColumns}, sum, entries, batches FROM block WHERE id = ?`;
-      const row = db.get(sql, [id]);
+      const row = db.get(select.block, [id]);
       return row === undefined ? null : storedBlock(id, row);
     },
     part(span, index, part) {
-      const sql = "SELECT last, sum, bytes FROM state WHERE span = ? AND idx = ? AND part = ?";
-      const row = db.get(sql, [span, index, part]);
+      const row = db.get(select.part, [span, index, part]);
       if (row === undefined) return null;
       const [last, sum, bytes] = row;
       return { span, index, part, last: last === 1, sum: Number(sum), bytes: bytesOf(bytes) };
     },
     *parts(span, index) {
-      const numbers = db.all("SELECT part FROM state WHERE span = ? AND idx = ?", [span, index]);
+      const numbers = db.all(select.parts, [span, index]);
       for (const [number] of numbers) {
         const part = this.part(span, index, Number(number));
         if (part !== null) yield part;
@@ -236,13 +246,13 @@ function lookUp(place: BlockPlace): [sql: string, ...values: number[]] {
 
 function readHead(db: Queries, name: string): SegmentHead {
   checkVersion(db, "segment");
-  const row = db.get("SELECT merges, spans, blocks, parts, sum FROM head");
+  const row = db.get(select.head);
   if (row === undefined) throw damagedSegment(name, "it has no head");
   const [merges, spanCount, blocks, parts, sum] = row.map(Number);
-  const spans = db.all(`SELECT ${spanColumns} FROM span ORDER BY id`).map(spanOf);
+  const spans = db.all(select.spans).map(spanOf);
   if (spans.length !== spanCount || headSum([merges, spanCount, blocks, parts], spans) !== sum)
     throw damagedSegment(name, "its spans are not what its head says");
-  const sizes = db.all("SELECT span, idx, sum(octet_length(bytes)) FROM state GROUP BY span, idx");
+  const sizes = db.all(select.states);
   const states = sizes.map((found) => {
     const [span, index, bytes] = found.map(Number);
     return { span, index, bytes };
@@ -268,7 +278,11 @@ export function spanOfColumns(row: SqlRow): Omit<Span, "logId"> {
   return { id, log, ...runOfColumns(row.slice(3)), lastTerm, bytes };
 }
 
-const spanOf = (row: SqlRow): Span => ({ ...spanOfColumns(row), logId: String(row[2]) });
+const decoder = new TextDecoder();
+const spanOf = (row: SqlRow): Span => ({
+  ...spanOfColumns(row),
+  logId: decoder.decode(bytesOf(row[2])),
+});
 
 /** No bytes for what is none (a flipped bit in a row's header): the sum tells. */
 const bytesOf = (value: SqlValue | undefined): Uint8Array =>

@@ -75,7 +75,8 @@ export class SegmentReading {
 
   find(name: LogName, wanted: Wanted): Place | null {
     const { fromIndex: index } = wanted;
-    if ("keptBytes" in wanted) return firstKept(this.#catalogue.checkedSpans(name.log, index), wanted);
+    if ("keptBytes" in wanted)
+      return firstKept(this.#catalogue.checkedSpans(name.log, index), wanted);
     if ("youngerThan" in wanted) return this.#young(name, wanted);
     const { timestamp } = wanted;
     for (const item of this.#blocks(name, { index, timestamp })) {
@@ -93,13 +94,14 @@ export class SegmentReading {
    *  hold. Cost: the old blocks of the first young run are read. */
   #young(name: LogName, wanted: Extract<Wanted, { youngerThan: number }>): Place | null {
     const { youngerThan, endIndex } = wanted;
-    for (let [index, offset] = [wanted.fromIndex, 0]; index < endIndex; ) {
+    for (let [index, offset] = [wanted.fromIndex, 0]; index < endIndex;) {
       const run = this.#catalogue.checkedSpanAt(name.log, index);
       if (run === null || run.firstIndex > index || run.lastIndex < index)
         return { index: this.#hole(name, { index }, index).firstIndex, offset };
       if (run.maxTimestamp >= youngerThan)
         for (const item of blocksOf(this.#files, { ...run, logId: name.logId }, { index }))
-          if (isDamage(item) || item.maxTimestamp >= youngerThan) return firstYoung(item, youngerThan);
+          if (isDamage(item) || item.maxTimestamp >= youngerThan)
+            return firstYoung(item, youngerThan);
       [index, offset] = [run.lastIndex + 1, run.nextOffset];
     }
     return null;

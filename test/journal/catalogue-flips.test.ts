@@ -120,6 +120,20 @@ test("a bit that flips while the node runs does not move a cut forward", () => {
   expect(moved).toEqual([]);
 });
 
+test.each([
+  ["a log's id", kept.logId, 7],
+  ["the name of a column", "living_rows", 0],
+])("a start finds a flipped bit in %s", (_, text, bit) => {
+  const bytes = Buffer.from(whole);
+  bytes[bytes.indexOf(text)] ^= 1 << bit;
+  const path = join(dir, `text-${bit}.db`);
+  writeFileSync(path, bytes);
+  const { keeper, catalogue } = openKeeper(path);
+  keeper.open([{ ...kept, firstIndex: 1, sealedIndex: 300, stateIndex: 0 }]);
+  expect([catalogue.logId(kept.log), catalogue.deadFiles()]).toEqual([kept.logId, []]);
+  catalogue.close();
+});
+
 test(`${flips} flipped bits delete nothing that lives`, () => {
   const bits = Array.from({ length: flips }, (_, i) =>
     Math.floor(whole.length * 8 * ((i * 0.618_033_988_7) % 1)),

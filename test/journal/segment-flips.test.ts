@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LogEntry } from "../../src/journal/journal.ts";
 import { openCatalogue } from "../../src/journal/catalogue.ts";
+import { wholeHead } from "../../src/journal/segment-file.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
@@ -99,6 +100,27 @@ test("a young record below the log's start does not hold retention up", () => {
   const { flipped } = sealed(join(dir, "deleted"), outOfOrder());
   const wanted = { youngerThan: 10_000, fromIndex: 295, endIndex: 301 };
   expect(flipped(99, 0).find(name, wanted)).toBeNull();
+});
+
+test("a bit that makes text of no UTF-8 is damage, and does not end the process", () => {
+  const folder = join(dir, "text");
+  const { whole, flipped } = sealed(folder, entriesFrom(1, 300));
+  flipped(whole.indexOf(name.logId), 7);
+  expect(wholeHead(new LibsqlFiles(join(folder, "segments")), "0000000001-0")).toBeNull();
+});
+
+test("a part of a state whose type has flipped to text is read", () => {
+  const folder = join(dir, "part");
+  const part = { span: 1, index: 7, part: 0, last: true, bytes: new Uint8Array(20).fill(0xff) };
+  const writer = new LibsqlFiles(folder).create("one");
+  writer.part(part, 5);
+  writer.finish({ merges: 0, spans: [] });
+  const bytes = readFileSync(join(folder, "one.db"));
+  // The last of the row's header: before the index and the sum, for 0 and 1 take no room.
+  const type = bytes.indexOf(part.bytes) - 3;
+  expect(bytes[type]++).toBe(12 + 2 * part.bytes.length);
+  writeFileSync(join(folder, "one.db"), bytes);
+  expect(new LibsqlFiles(folder).open("one")!.part(1, 7, 0)).toEqual({ ...part, sum: 5 });
 });
 
 /** Reads all; returns how many entries were named as damage. */

@@ -282,6 +282,13 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/catalogue-flips.test.ts",
   },
   {
+    id: "a flipped bit in the catalogue's schema is not looked for",
+    file: "src/journal/catalogue.ts",
+    find: "known.includes(statement)",
+    replace: "true",
+    test: "test/journal/catalogue-flips.test.ts",
+  },
+  {
     id: "retention by age believes the catalogue",
     file: "src/journal/segment-reading.ts",
     find: "checkedSpanAt(name.log, index)",
