@@ -116,15 +116,20 @@ export class Steps {
     }
   };
 
-  /** The first that has had little, else the first. */
+  /** Of those that have had little the one with least, else the first. */
   #nextAddress(): string {
     const count = this.#passed < passedMax ? lookAheadMax : 1;
     const some = this.#waiting.addresses().take(count).toArray();
-    return some.find((address) => this.#hadLittle(address)) ?? some[0];
+    const least = some.reduce((a, b) => (this.#usedMsOf(b) < this.#usedMsOf(a) ? b : a), some[0]);
+    return this.#hadLittle(least) ? least : some[0];
+  }
+
+  #usedMsOf(address: string): number {
+    return this.#usedMs.get(address) ?? 0;
   }
 
   #hadLittle(address: string): boolean {
-    return (this.#usedMs.get(address) ?? 0) < littleMs;
+    return this.#usedMsOf(address) < littleMs;
   }
 
   /** Only who has had much waits for small writes: a new tail would run behind their records, and never join its feed. */
@@ -134,7 +139,7 @@ export class Steps {
   }
 
   #count(tookMs: number): void {
-    this.#usedMs.set(this.#address, (this.#usedMs.get(this.#address) ?? 0) + tookMs);
+    this.#usedMs.set(this.#address, this.#usedMsOf(this.#address) + tookMs);
     this.#allUsedMs += tookMs;
     if (this.#allUsedMs < rememberedMs) return;
     this.#usedMs.clear();

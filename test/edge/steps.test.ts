@@ -45,6 +45,9 @@ test("an address that has had little goes before those that have had much, for s
   done = "";
   await Promise.all([work("a", 2, 10), work("d", 14, 1)]);
   expect(done).toBe("ddddddadddddddad");
+  done = "";
+  await Promise.all([work("e", 3, 10), work("f", 3, 1)]);
+  expect(done).toBe("efffee");
 });
 
 test("a long step is followed by a pause", async () => {
