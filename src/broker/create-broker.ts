@@ -12,7 +12,7 @@
 //
 // Partitions open on first use, so that a start costs the same with one of them and with thousands.
 
-import { placeOf } from "../cluster/initial-members.ts";
+import { isGone, placeOf } from "../cluster/initial-members.ts";
 import { settingsOrFault, type BrokerSettings } from "../cluster/broker-settings.ts";
 import type { Change } from "../cluster/cluster-state.ts";
 import type { NodeInfo } from "../cluster/commands.ts";
@@ -207,6 +207,7 @@ async function openMetadata(
     serveCopies(starting, host);
   }
   const { listen, controller } = await openController({ ...starting, host, access, options });
+  host.ignoreCandidates((logId, candidate) => isGone(controller.state, logId, candidate));
   const isRecovering = () => access?.survivor?.isRecovering === true;
   const guarded = { ...starting, host, controller, isRecovering };
   const quarantine = access && (await Quarantine.open(guarded));

@@ -40,7 +40,7 @@ import { damageOf, lostTail } from "./replica-faults.ts";
 import { Recollection } from "./recollection.ts";
 import { nothingCounted, type ReplicaContext, type Scheduled } from "./replica-context.ts";
 import type { InPacket, Lane } from "../transport/transport.ts";
-import type { InitialMembers, DamagedReplica, Replica } from "./replica.ts";
+import type { HasLeft, InitialMembers, DamagedReplica, Replica } from "./replica.ts";
 import type { ReplicaHost, StateMachine } from "./replica.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { NodeLiveness } from "./liveness/node-liveness.ts";
@@ -109,6 +109,7 @@ export class Host implements ReplicaHost {
   #closing: Promise<void> | null = null;
   readonly #slabs: SlabPool | null;
   readonly #onWanted: (logId: string, incarnation: number) => void;
+  #hasLeft: HasLeft = () => false;
   readonly #early = new PendingVoteRequests();
   readonly #damage: DamageReports;
   /** When the owner was last told of a log that is wanted here. */
@@ -175,6 +176,10 @@ export class Host implements ReplicaHost {
       this.#numbers.set(state.logId, state.replica);
       if (state.lastIndex > state.snapshotIndex) this.#context.schedule.recovered(state.replica);
     }
+  }
+
+  ignoreCandidates(hasLeft: HasLeft): void {
+    this.#hasLeft = hasLeft;
   }
 
   create(logId: string, machine: StateMachine, initialMembers?: InitialMembers): Replica {
@@ -268,6 +273,7 @@ export class Host implements ReplicaHost {
     if (!decoded.ok) return void (this.#counters.packetsRefused += 1);
     if ("source" in decoded) return this.#context.relays.take(decoded);
     const { logId, message } = decoded;
+    if (asksForVote(message) && this.#hasLeft(logId, replicaOf(message.from))) return;
     const replica = this.#addressee(logId, message.to);
     const early = replica === null || (asksForVote(message) && this.#waits(replica));
     if (!early) {

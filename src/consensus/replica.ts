@@ -231,6 +231,9 @@ export interface ReplicaHost extends TripTimes {
   /** Hears of each replica here, and of each member of a log that is led here, when it is found to be damaged, until
    *  the answer is called; of those found before, at once. */
   onDamage(listener: (damaged: DamagedReplica) => void): () => void;
+  /** From now on candidates that have left their log for good get no answer. One that missed its removal still counts on its
+   *  former voters, and one of those that was restored empty would elect it. */
+  ignoreCandidates(hasLeft: HasLeft): void;
   /** Ends the replica; its rows die. Waiters hear unknown_topic_or_partition through onLost. */
   remove(logId: string): Promise<void>;
   /** remove(), and an empty replica in its place that waits to be told who the voters are. A crash leaves one of the
@@ -245,3 +248,6 @@ export interface ReplicaHost extends TripTimes {
   onDown(nodeId: number): void;
   close(): Promise<void>;
 }
+
+/** Whether that replica of the log is gone for good. False where that is not known. */
+export type HasLeft = (logId: string, replica: ReplicaIdentity) => boolean;

@@ -119,6 +119,7 @@ class ScriptedReplica implements Replica {
 }
 
 export class ScriptedHost implements ReplicaHost {
+  readonly ignoreCandidates = (): void => undefined;
   readonly peers = () => [];
   readonly levels = new Levels();
   readonly logs: Map<string, LogEntry[]>;

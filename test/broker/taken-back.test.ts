@@ -49,13 +49,34 @@ test("a replica that was taken back is not kept closed for good in a folder from
 }, 60_000);
 
 test("a replica that was taken back and is lost with a restore does not elect a voter that missed the move", async () => {
-  const { cluster, node, copy, move, cancelLate, settled, log } = await formed([1, 5, 2]);
+  const scene = await formed([1, 5, 2]);
+  await loseFifth(scene);
+  await scene.cancelLate([1, 5, 3], [1, 5, 4]);
+  await expectNoElection(scene);
+}, 60_000);
+
+test("one of two voters that is restored empty does not elect a voter that missed its own removal", async () => {
+  const scene = await formed([1, 5]);
+  await loseFifth(scene);
+  must(await scene.move([1, 4]));
+  await scene.settled();
+  await expectNoElection(scene);
+}, 60_000);
+
+type Scene = Awaited<ReturnType<typeof formed>>;
+
+/** It dies as one of the voters 1, 5 and 4. */
+async function loseFifth({ cluster, move, settled }: Scene): Promise<void> {
   must(await move([1, 5, 4]));
   await settled();
   await cluster.world.run(1_000);
   cluster.node(5).crash();
-  await cancelLate([1, 5, 3], [1, 5, 4]);
+}
+
+/** Node 4 is restored, and before it is filled again only it and node 5 run. */
+async function expectNoElection({ cluster, node, copy, log }: Scene): Promise<void> {
   must(await cluster.until(cluster.append(1, "t", ["b"])));
+  node.crash();
   node.store = copy;
   node.diskMs.append = 50;
   await cluster.until(node.start());
@@ -70,4 +91,4 @@ test("a replica that was taken back and is lost with a restore does not elect a 
   expect(await cluster.until(cluster.append(5, "t", ["c"], { timeoutMs: 10_000 }))).toMatchObject({
     ok: false,
   });
-}, 60_000);
+}

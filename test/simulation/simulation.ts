@@ -343,6 +343,7 @@ function watch(
     unfit: null,
     clock: host.clock,
     onDamage: (listener) => host.onDamage(listener),
+    ignoreCandidates: (hasLeft) => host.ignoreCandidates(hasLeft),
     onPacket: (packet) => host.onPacket(packet),
     onUp: (node) => host.onUp(node),
     onBroken: (node, lane) => host.onBroken(node, lane),

@@ -174,4 +174,11 @@ export const upkeepMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/broker/taken-back.test.ts",
   },
+  {
+    id: "a candidate that has left its log for good is answered",
+    file: "src/consensus/host.ts",
+    find: "this.#hasLeft(logId, replicaOf(message.from))",
+    replace: "false",
+    test: "test/broker/taken-back.test.ts",
+  },
 ];
