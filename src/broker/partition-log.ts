@@ -421,6 +421,8 @@ export class PartitionLog {
     const isBehind = read?.ok === true && read.bounds.highWatermark < this.#shownEnd;
     if (isBehind) read.release();
     if (!read || isBehind) return await this.#fetchLed(from);
+    // The neighbour may have left meanwhile, and readers stop at the end that they are told.
+    if (read.ok && !this.neighbour?.bounds) this.#heard(read.bounds);
     const isBeyond = read.ok && from.offset > read.bounds.logEndOffset;
     return (isBeyond ? await this.#refuseBeyond(from) : null) ?? read;
   }

@@ -67,4 +67,11 @@ export const readingMutants: readonly Mutant[] = [
     find: "isUnconfirmed: isUncommitted(one)",
     replace: "isUnconfirmed: false",
   },
+  {
+    id: "at home: a read forgets the end that its replica told",
+    file: "src/broker/partition-log.ts",
+    find: "read.ok && !this.neighbour?.bounds",
+    replace: "false",
+    test: "test/regions/stale-reads.test.ts",
+  },
 ];
