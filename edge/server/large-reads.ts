@@ -24,6 +24,8 @@ interface Kind {
 
 /** Of one kind at once: a crowd has all come before the first has found how large it is. */
 const looksMax = 8;
+/** A read may wait ten seconds for a lost leader, or for cold storage, and all tails behind a proxy have one address. */
+const holdUpMsMax = 250;
 
 export class LargeReads {
   readonly #world: World;
@@ -40,12 +42,20 @@ export class LargeReads {
     return (this.#world.memoryShortage?.() ?? 0) > 0;
   }
 
-  /** What `fetch` brings, once only a few of its kind are under way. It must not wait for records. */
+  /** What `fetch` brings, once only a few of its kind are under way. It must not wait for records. One that takes long
+   *  counts no more, unless memory is short. */
   few<T>(read: Read, fetch: () => Promise<T>): Promise<T> {
-    return this.#among(read, ({ looks }) => looks.run(fetch));
+    return new Promise((resolve) => {
+      const begin = (): Promise<void> => {
+        const fetching = fetch();
+        resolve(fetching);
+        return this.#whileCounted(fetching);
+      };
+      void this.#among(read, ({ looks }) => looks.run(begin));
+    });
   }
 
-  /** The same; or for how many bytes it had better wait(). */
+  /** As few() while memory is short; or for how many bytes it had better wait(). */
   look<T extends object>(read: Read, fetch: () => Promise<T>): Promise<T | number> {
     return this.#among(read, (kind) =>
       kind.looks.run(async () => (kind.waiting > 0 ? kind.bytes : await fetch())),
@@ -60,6 +70,19 @@ export class LargeReads {
       const turn = await this.#turns.take(read.address, { bytes, heldBytes: 0 }, signal);
       kind.waiting -= 1;
       return turn;
+    });
+  }
+
+  #whileCounted(fetching: Promise<unknown>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#world.setTimer(holdUpMsMax, () => {
+        if (!this.isSparing) resolve();
+      });
+      const end = (): void => {
+        timer.cancel();
+        resolve();
+      };
+      fetching.then(end, end);
     });
   }
 

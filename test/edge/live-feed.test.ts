@@ -288,3 +288,22 @@ test("of many that are behind only a few read at once, and none that has left", 
   expect((await record).json["value"]).toBe("v");
   expect(fetches - before).toBeLessThan(15);
 });
+
+test("reads that wait for a lost leader do not hold up the other tails of their address", async () => {
+  await write(0, "v");
+  const leader = Promise.withResolvers<void>();
+  slowDisk = leader.promise;
+  const before = fetches;
+  for (let i = 0; i < 8; i++) {
+    const stuck = await tail("?partition=1");
+    await stuck.next();
+    void stuck.next();
+  }
+  for (let turn = 0; turn < 400; turn++) await new Promise((resolve) => setImmediate(resolve));
+  expect(fetches - before).toBe(8);
+  slowDisk = null;
+  const other = await tail("?partition=0&from=earliest");
+  node.world.advance(1_000);
+  expect((await other.record()).json["value"]).toBe("v");
+  leader.resolve();
+});
