@@ -91,7 +91,7 @@ export class SegmentReading {
   }
 
   /** Retention deletes what this passes over, so it believes no index: only runs whose two copies agree, and blocks whose sums
-   *  hold. Cost: the old blocks of the first young run are read. */
+   *  hold. Cost: the old blocks of the first young run are read (2 ms a MB), and 13 us for each run before it. */
   #young(name: LogName, wanted: Extract<Wanted, { youngerThan: number }>): Place | null {
     const { youngerThan, endIndex } = wanted;
     for (let [index, offset] = [wanted.fromIndex, 0]; index < endIndex;) {
@@ -116,7 +116,8 @@ export class SegmentReading {
         place = { index: run.firstIndex };
       }
       yield* blocksOf(this.#files, { ...run, logId: name.logId }, place);
-      place = { index: run.lastIndex + 1 };
+      // With its time, or a search would read all the rest of the log.
+      place = { ...("timestamp" in from ? from : {}), index: run.lastIndex + 1 };
     }
   }
 

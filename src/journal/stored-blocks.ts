@@ -145,7 +145,10 @@ class RunReader {
   first(place: BlockPlace): FoundBlock | Problem {
     const indexed = this.#find(place, "indexed");
     const isRight = !("problem" in indexed) && this.#holds(indexed, place);
-    return isRight ? indexed : this.#find(place, "scanned");
+    const found = isRight ? indexed : this.#find(place, "scanned");
+    // No damage: the run's records of that time may all lie before the place.
+    if (found.id === null && "timestamp" in place) return this.first({ index: place.index });
+    return found;
   }
 
   #holds(block: StoredBlock, place: BlockPlace): boolean {

@@ -1,7 +1,7 @@
 // One flipped bit anywhere in the catalogue, which has no sums: no segment is deleted in which something lives, and retention
 // cuts where it would have.
 
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -75,6 +75,19 @@ function sealed() {
 }
 
 const { segments, cuts, db, whole } = sealed();
+
+test("a search by time opens no segment that is too old", () => {
+  const files = new LibsqlFiles(join(dir, "segments"));
+  const catalogue = new Catalogue(db);
+  // As if the first run had a young record before the place.
+  db.exec("BEGIN; UPDATE segment SET max_timestamp = 2500 WHERE last_idx = 100");
+  const open = spyOn(files, "open");
+  const wanted = { timestamp: 2_500, fromIndex: 50, endIndex: 301 };
+  const found = new SegmentReading(files, catalogue).find(kept, wanted);
+  db.rollBack();
+  expect(found).toEqual({ index: 250, offset: 249 });
+  expect(open.mock.calls.flat()).toEqual([segments[0], segments[2]]);
+});
 
 test("a bit that flips while the node runs does not move a cut forward", () => {
   const files = new LibsqlFiles(join(dir, "segments"));

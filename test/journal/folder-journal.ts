@@ -45,7 +45,7 @@ export async function until(holds: () => boolean): Promise<void> {
 export class FolderJournal {
   readonly dir: string;
   readonly #settings: FolderSettings;
-  readonly #slabs = createSlabPool();
+  readonly slabs = createSlabPool();
   journal!: Journal;
 
   /** `dir`: an empty folder; left out: a temporary one. */
@@ -58,12 +58,12 @@ export class FolderJournal {
   }
 
   async open(): Promise<Journal> {
-    const store = folderStore({ dir: this.dir, slabs: this.#slabs });
+    const store = folderStore({ dir: this.dir, slabs: this.slabs });
     const tests = { cacheBytesMax: 0, freeBytesMin: 0 };
     this.journal = await openJournal({
       world,
       store,
-      slabs: this.#slabs,
+      slabs: this.slabs,
       ...tests,
       ...this.#settings,
     });
@@ -108,7 +108,7 @@ export class FolderJournal {
   }): LogEntry {
     const { index, baseOffset, value, timestamp } = of;
     const records: NewRecord[] = [{ key: null, value, headers: [], timestamp }];
-    const batch = this.#slabs.allocate(batchBytes(records));
+    const batch = this.slabs.allocate(batchBytes(records));
     buildBatch(batch.bytes, records);
     stampBatch(batch.bytes, 0, { baseOffset, leaderEpoch: 1 });
     return {

@@ -1,4 +1,5 @@
-// When a request to delete records is answered: once the log start outlives a crash, whoever asked for it.
+// When a request to delete records is answered: once the log start outlives a crash, whoever asked for it. And that what
+// it deleted misleads no search.
 
 import { expect, test } from "bun:test";
 
@@ -6,6 +7,8 @@ import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { createReplicaHost } from "../../src/consensus/host.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { createPartition } from "../../src/partition/partition.ts";
+import { systemWorld } from "../../src/world.ts";
+import { FolderJournal } from "../journal/folder-journal.ts";
 import { SimulatedStore } from "../journal/simulated-store.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { batchOf } from "./batches.ts";
@@ -31,3 +34,20 @@ test("a second request to delete the same records is answered no sooner than the
   await world.run(100);
   expect(answered).toEqual(["first true", "second true"]);
 });
+
+test("a search by time goes on behind a segment whose only young record was deleted", async () => {
+  await using rig = new FolderJournal({ fileRowsMax: 100 });
+  const journal = await rig.open();
+  const host = createReplicaHost({ world: systemWorld, journal, nodeId: 1 });
+  const partition = createPartition({ host, journal, slabs: rig.slabs, logId: "topic/0" });
+  for (let i = 0; i < 250; i++) {
+    const timestamp = i === 0 || i === 240 ? 9_000 : 1_000;
+    const batch = batchOf({ values: ["x".repeat(4_000)], timestamp }, rig.slabs);
+    await partition.append({ batch, acks: "all" });
+  }
+  await rig.sealed();
+  await partition.deleteRecords(30);
+  const found = await partition.findRecord({ timestamp: 5_000 });
+  await host.close();
+  expect(found).toEqual({ offset: 240, timestamp: 9_000 });
+}, 30_000);

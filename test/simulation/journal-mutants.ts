@@ -289,6 +289,13 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/catalogue-flips.test.ts",
   },
   {
+    id: "a run whose young records were deleted counts as damaged",
+    file: "src/journal/stored-blocks.ts",
+    find: 'found.id === null && "timestamp" in place',
+    replace: "false",
+    test: "test/partition/log-start.test.ts",
+  },
+  {
     id: "retention by age believes the catalogue",
     file: "src/journal/segment-reading.ts",
     find: "checkedSpanAt(name.log, index)",
