@@ -19,7 +19,8 @@ const stages = [
   // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
   { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
-  { part: "all", aboveBytes: 485e6, growthBytes: 30e6, restMs: 400 },
+  // One step of a dear body may add 40 MB before the next look.
+  { part: "all", aboveBytes: 450e6, growthBytes: 25e6, restMs: 400 },
   // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes.
   { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000 },
 ] as const;
@@ -27,8 +28,8 @@ const stages = [
 /** While callers are cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and emptied again and
  *  again is garbage too. */
 const shortages = [
-  { shortage: 1, aboveBytes: 370e6, forMs: 30_000 },
-  { shortage: 3, aboveBytes: 410e6, forMs: 3_000 },
+  { shortage: 1, aboveBytes: 345e6, forMs: 30_000 },
+  { shortage: 3, aboveBytes: 390e6, forMs: 3_000 },
 ] as const;
 /** So long after one was cut off. */
 const crowdedMs = 30_000;
