@@ -43,6 +43,7 @@ export const lessWhenShort = (world: World, bytesMax: number) => (): number =>
 
 export class Crowd {
   readonly #max: () => number;
+  readonly #usualMax: number;
   readonly #byAddress = new Map<string, Group>();
   /** Addresses that have made room since half of it was free. */
   readonly #crowding = new Set<string>();
@@ -51,6 +52,7 @@ export class Crowd {
   /** A `max` that sinks has room made when the next one takes something. */
   constructor(max: number | (() => number)) {
     this.#max = typeof max === "number" ? () => max : max;
+    this.#usualMax = this.#max();
   }
 
   get taken(): number {
@@ -101,7 +103,8 @@ export class Crowd {
       this.leave(quietest);
       if (this.#crowding.size >= crowdingMax) this.#crowding.clear();
       this.#crowding.add(quietest.address);
-      droppedCount += 1;
+      // Else a shortage would keep itself alive by those whom it cuts off.
+      if (this.#max() >= this.#usualMax) droppedCount += 1;
       quietest.drop();
       return true;
     }
