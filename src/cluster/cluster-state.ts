@@ -471,8 +471,7 @@ export class ClusterState {
       const stranger = [...nodes, ...readers].find((nodeId) => !this.nodes.has(nodeId));
       if (stranger !== undefined) return placedOnRemoved(before.name, stranger);
     }
-    const fresh = (): number => this.#nextIncarnation++;
-    const changed = reassign(before, command, { fresh, level: this.#level.level });
+    const changed = reassign(before, command, () => this.#nextIncarnation++);
     return changed.ok ? this.#replace(before, changed.topic) : changed;
   }
 

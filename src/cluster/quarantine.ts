@@ -55,8 +55,6 @@ interface Candidate {
   readonly stored: ReplicaState | null;
   /** Assigned or leaving, on other members. */
   readonly others: readonly ReplicaIdentity[];
-  /** Wanted voters and readers. */
-  readonly assigned: readonly ReplicaIdentity[];
   /** The log's voters; null: they are being changed. */
   readonly settled: readonly ReplicaIdentity[] | null;
 }
@@ -217,7 +215,7 @@ export class Quarantine {
     return new Map(await Promise.all(answers));
   }
 
-  #verdict({ logId, own, others, assigned, settled }: Candidate, answers: Answers): Verdict {
+  #verdict({ logId, own, others, settled }: Candidate, answers: Answers): Verdict {
     // A recovery that has left this node alone with the metadata has accepted the loss.
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
     const copies = others
@@ -225,7 +223,7 @@ export class Quarantine {
       .filter(({ isDamaged }) => isWarned || !isDamaged);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
     const isComplete = !isSilent || copies.some(({ leads }) => leads);
-    const found = verdictOn(own, copies, assigned.map(raftIdOf));
+    const found = verdictOn(own, copies);
     const verdict: Verdict = found.kind === "abandon" && isSilent ? { kind: "wait" } : found;
     if (isWarned) {
       if (settled !== null && settled.length >= 3) return { kind: "replace" };
@@ -265,10 +263,7 @@ export class Quarantine {
       await this.#adopt(candidate, configuration);
       if (candidate.stored === null) await this.#reportGrowth(candidate.logId, configuration);
     }
-    // Those that are leaving too, or a cancelled move would take them back.
-    const place = placeOf(candidate.logId)!;
-    for (const replica of ahead.map(replicaOf))
-      await this.#submit({ kind: "replaceReplica", ...place, replica, lost: true });
+    for (const raftId of ahead) await this.#replace(candidate.logId, replicaOf(raftId));
     this.#held.delete(candidate.logId);
   }
 
@@ -301,14 +296,19 @@ export class Quarantine {
   }
 
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
-    const { controller, host, journal } = this.#parts;
+    const { host, journal } = this.#parts;
     if (stored?.damage.length === 0) {
       const why = "it may have forgotten votes. Did its folder come back from an older copy?";
       await journal.noteLoss(stored.replica, why);
       // It is open if the warning came late.
       host.replica(logId)?.lookForDamage();
     }
-    const [place, replica] = [placeOf(logId)!, replicaOf(own.raftId)];
+    await this.#replace(logId, replicaOf(own.raftId));
+  }
+
+  async #replace(logId: string, replica: ReplicaIdentity): Promise<void> {
+    const { controller } = this.#parts;
+    const place = placeOf(logId)!;
     const assigned = replicasOf(controller.state.topicById(place.topicId), place.partition);
     if (!includes(assigned, replica)) return;
     await this.#submit({ kind: "replaceReplica", ...place, replica });
@@ -336,8 +336,7 @@ export class Quarantine {
     const empty = { raftId, lastTerm: 0, lastIndex: 0, configuration };
     const own = stored === null ? empty : copyOf(stored, nodeId);
     const settled = move?.settled === false ? null : assignments[partition];
-    const assigned = replicasOf(state.topicById(topicId), partition);
-    return { logId, own, stored, others, assigned, settled };
+    return { logId, own, stored, others, settled };
   }
 
   #storedOf(logId: string): ReplicaState | null {

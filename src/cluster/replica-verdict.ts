@@ -30,12 +30,8 @@ export type Verdict =
       readonly ahead?: readonly number[];
     };
 
-/** `own`: of a replica that is not on the disk, the empty log that it would begin with. `assigned`: raft ids. */
-export function verdictOn(
-  own: LogCopy,
-  others: readonly LogCopy[],
-  assigned: readonly number[],
-): Verdict {
+/** `own`: of a replica that is not on the disk, the empty log that it would begin with. */
+export function verdictOn(own: LogCopy, others: readonly LogCopy[]): Verdict {
   const ahead = others.filter((other) => compareEnds(other, own) > 0).sort(compareEnds);
   const longest = ahead.at(-1);
   if (longest === undefined) return { kind: "admit" };
@@ -45,13 +41,7 @@ export function verdictOn(
   const { state } = configuration;
   const isSelf = (id: number): boolean => id === own.raftId;
   const hasVoted = votersOf(own.configuration.state).some(isSelf);
-  if (!votersOf(state).some(isSelf)) {
-    if (!assigned.some(isSelf)) return { kind: "wait" };
-    // One of two may be needed at any moment.
-    if (!hasVoted && assigned.length <= 2) return { kind: "admit" };
-    // A cancelled move may have taken it back. Then a voter that missed the move still counts on its vote.
-    return { kind: state.learners.some(isSelf) ? "replace" : "wait" };
-  }
+  if (!votersOf(state).some(isSelf)) return { kind: hasVoted ? "wait" : "admit" };
   if (isQuorum(state, (id) => !isSelf(id))) return { kind: "replace" };
   if (isQuorum(state, isSelf)) return { kind: "admit", ahead: ahead.map(({ raftId }) => raftId) };
   const complete = ahead.filter((copy) => compareEnds(copy, longest) === 0);

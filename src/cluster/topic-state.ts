@@ -7,8 +7,8 @@
 //   removing  out of the assignment, but maybe still in the log's configuration: their data stays
 //   (gone)    the leader has told that the configuration holds them no more: their data may die
 //
-// Promise: pure; a TopicState is replaced, never changed. An identity that is gone never comes back into an assignment: its
-// node gets a fresh incarnation. One that is still `removing` has its data, and is taken back when its move is cancelled.
+// Promise: pure; a TopicState is replaced, never changed. An identity never comes back into an assignment: a node that
+// leaves and returns gets a fresh incarnation. The exception is a sole voter whose move was cancelled before it left.
 // Left to others: which nodes to choose (placement.ts), changing configurations (reconciler.ts).
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
@@ -80,14 +80,11 @@ export function replicasOf(topic: TopicState | null, partition: number): Assignm
 type Changed = { readonly ok: true; readonly topic: TopicState } | Refusal;
 type Fresh = () => number;
 
-/** Below this level of the cluster a node whose replica was to leave gets a fresh one, as older programs have it. */
-const takenBackSince = 3;
-
-/** The topic after the command. `fresh` gives the next incarnation; `level` is the cluster's. */
+/** The topic after the command; null where nothing changes. `fresh` gives the next incarnation. */
 export function reassign(
   topic: TopicState,
   command: Command & { kind: "assignReplicas" },
-  { fresh, level }: { readonly fresh: Fresh; readonly level: number },
+  fresh: Fresh,
 ): Changed {
   for (const change of command.changes) {
     const fault = reassignFault(topic, change);
@@ -100,23 +97,12 @@ export function reassign(
     const before = replicasOf(changed, partition);
     const on = (nodeId: number): ReplicaIdentity =>
       before.find((replica) => replica.nodeId === nodeId) ?? { nodeId, incarnation: fresh() };
-    const leaving = level >= takenBackSince ? leavingAlone(changed, partition) : [];
-    const voters = nodes.map(
-      (nodeId) => leaving.find((one) => one.nodeId === nodeId) ?? on(nodeId),
-    );
+    const voters = nodes.map(on);
     const kept = readersOf(changed, partition).filter((reader) => !includes(voters, reader));
     moves.set(partition, moved(changed, partition, { voters, readers: readers?.map(on) ?? kept }));
     assignments[partition] = voters;
   }
   return { ok: true, topic: { ...topic, assignments, moves: inOrder(moves) } };
-}
-
-/** Those that are leaving and have no successor on their node, as a lost one has. One that was damaged or restored while it
- *  was leaving has none: it is replaced once it is back (reconciler.ts, replica-verdict.ts). */
-function leavingAlone(topic: TopicState, partition: number): Assignment {
-  const removing = topic.moves.get(partition)?.removing ?? [];
-  const all = [...replicasOf(topic, partition), ...removing];
-  return removing.filter((replica) => !all.some((one) => succeeds(one, replica)));
 }
 
 /** null: there is nothing to replace (any more). */
@@ -150,7 +136,7 @@ function replaceLeaving(
   const move = topic.moves.get(partition);
   if (move === undefined || !includes(move.removing, replica)) return null;
   const marked = harmed(move, replica.nodeId);
-  if (!includes(leavingAlone(topic, partition), replica))
+  if ([...replicasOf(topic, partition), ...move.removing].some((one) => succeeds(one, replica)))
     return sameSet(marked.unharmed, move.unharmed) ? null : withMove(topic, partition, marked);
   const removing = [...move.removing, { nodeId: replica.nodeId, incarnation: fresh() }];
   return withMove(topic, partition, { ...marked, removing });
@@ -246,7 +232,7 @@ function moved(
   return {
     initial: move?.initial ?? before,
     unharmed: move?.unharmed ?? before,
-    removing: [...(move?.removing ?? []).filter((one) => !includes(voters, one)), ...dropped],
+    removing: [...(move?.removing ?? []), ...dropped],
     revision: (move?.revision ?? 0) + 1,
     // Another order alone moves nothing.
     settled:

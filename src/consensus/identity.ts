@@ -2,7 +2,7 @@
 //
 //   raft id = node id + (incarnation - 1) * 2^20        the first incarnation's raft id is the node id itself
 //
-// A replica whose data was deleted and that is added again on the same node is another participant, with another raft id: a vote
+// A replica that was removed and is added again on the same node is another participant, with another raft id: a vote
 // or an acknowledgement of the former one never counts for it (the bug that this prevents: RethinkDB 2.2.3, a removed
 // and re-added node voted twice). Incarnations beyond the first come from the controller's counter, so none is used
 // twice in a log. Promise: replicaOf(raftIdOf(x)) equals x; ids stay below 2^53.

@@ -1,8 +1,7 @@
 import { expect, test } from "bun:test";
 import { initialMembersOf, isGone } from "../../src/cluster/initial-members.ts";
-import { ClusterState } from "../../src/cluster/cluster-state.ts";
+import type { ClusterState } from "../../src/cluster/cluster-state.ts";
 import type { Assignment, Command } from "../../src/cluster/commands.ts";
-import { firstLevel } from "../../src/levels.ts";
 import { clusterOf, do_, id } from "./states.ts";
 
 const create = (assignment: Assignment): Command => ({
@@ -92,20 +91,4 @@ test("another order alone moves nothing", () => {
   do_(state, { kind: "assignReplicas", topicId: id(1), changes });
   expect(state.topic("a")?.assignments[0]).toEqual([two[1], two[0]]);
   expect(state.unsettled).toBe(0);
-});
-
-test.each([
-  ["is taken back", [], 1],
-  ["is not, if its disk was lost", [two[1]], 5],
-] as const)("from level 3 a replica whose move is cancelled %s", (_, lost, incarnation) => {
-  const state = ClusterState.of({
-    ...moved().data(),
-    level: { ...firstLevel, level: 3, held: false },
-  });
-  for (const replica of lost)
-    do_(state, { kind: "replaceReplica", topicId: id(1), partition: 0, replica, lost: true });
-  const changes = [{ partition: 0, nodes: [1, 2], expected: [1, 3] }];
-  do_(state, { kind: "assignReplicas", topicId: id(1), changes });
-  expect(state.topic("a")?.assignments[0]).toEqual([two[0], { nodeId: 2, incarnation }]);
-  expect(state.topic("a")?.moves.get(0)?.removing).toEqual([...lost, three]);
 });

@@ -4,8 +4,8 @@ import { expect, spyOn, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 
 import { idsOf } from "../../src/cluster/layout.ts";
-import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { LoadReports } from "../../src/cluster/load-reports.ts";
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
 import { refuse } from "../../src/errors.ts";
 import { batchOf } from "../broker/batches.ts";
 import { Stream } from "../world/random.ts";
@@ -249,25 +249,6 @@ test("a cancelled move keeps the leader", () => {
   expect([move(null), voters()]).toEqual([[{ ok: true }], ["231"]]);
   check();
 }, 60_000);
-
-test.each([0, 150, 1_000])(
-  "a move that is cancelled after %d ms leaves three voters at all times",
-  (ms) => {
-    using site = new Site(1);
-    const { cluster, check, write, voters } = formed(site, 4, [[1, 2, 3]]);
-    for (let i = 0; i < 3; i += 1) write(0, 300_000);
-    using changes = spyOn(HostedReplica.prototype, "changeMembers");
-    const move = (nodes: number[]) =>
-      site.await(cluster.reassign([{ topic: "t", partition: 0, nodes }]));
-    move([1, 2, 4]);
-    site.run(ms);
-    move([1, 2, 3]);
-    check();
-    const counts = changes.mock.calls.map(([target]) => target.voters.length);
-    expect([[...new Set(counts)], voters()]).toEqual([[3], ["123"]]);
-  },
-  60_000,
-);
 
 test("a move is not cancelled while no leader says where the replicas were", () => {
   using site = new Site(1);

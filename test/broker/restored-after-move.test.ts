@@ -1,4 +1,5 @@
-// A move is cancelled just too late: the replica that is taken back has left the voters, and returns as a learner.
+// A folder comes back from before a move. Where the move was cancelled, the node must not get its former identity back: the
+// quarantine would admit that one empty, under the name with which it has voted.
 
 import { expect, test } from "bun:test";
 
@@ -39,7 +40,7 @@ async function formed(replicas: number[]) {
   return { cluster, node, copy, move, cancelLate, settled, log };
 }
 
-test("a replica that was taken back is not kept closed for good in a folder from before the topic", async () => {
+test("a replica whose move was cancelled is not kept closed for good in a folder from before the topic", async () => {
   const { cluster, node, copy, cancelLate, settled } = await formed([1, 2, 4]);
   await cancelLate([1, 2, 3], [1, 2, 4]);
   node.store = copy;
@@ -48,7 +49,7 @@ test("a replica that was taken back is not kept closed for good in a folder from
   expect(await cluster.until(cluster.read(4, "t", { consistency: "local" }))).toEqual(["a"]);
 }, 60_000);
 
-test("a replica that was taken back and is lost with a restore does not elect a voter that missed the move", async () => {
+test("a replica whose move was cancelled and that is lost with a restore does not elect a voter that missed the move", async () => {
   const scene = await formed([1, 5, 2]);
   await loseFifth(scene);
   await scene.cancelLate([1, 5, 3], [1, 5, 4]);
