@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Crowd, type Member } from "../../src/sockets/crowd.ts";
+import { countDropped, Crowd, type Member } from "../../src/sockets/crowd.ts";
 
 function setup(max: number) {
   const dropped: string[] = [];
@@ -55,4 +55,17 @@ test("who takes next to nothing stays, whatever its neighbours at the same addre
   crowd.take(member("other", "o1"), 30);
   crowd.take(member("proxy", "h4"), 95);
   expect([dropped, crowd.taken]).toEqual([["h1", "h2", "h3", "o1"], 96]);
+});
+
+test("those that a lowered maximum cuts off are no sign of a crowd", () => {
+  let max = 2;
+  const crowd = new Crowd(() => max);
+  const countedOf = (members: number): number => {
+    const before = countDropped();
+    for (let i = 0; i < members; i += 1) crowd.take({ address: "a", drop: () => undefined });
+    return countDropped() - before;
+  };
+  expect(countedOf(3)).toBe(1);
+  max = 1;
+  expect([countedOf(3), crowd.taken]).toEqual([0, 1]);
 });
