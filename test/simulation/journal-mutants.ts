@@ -293,7 +293,7 @@ export const journalMutants: readonly Mutant[] = [
     file: "src/journal/stored-blocks.ts",
     find: 'found.id === null && "timestamp" in place',
     replace: "false",
-    test: "test/partition/log-start.test.ts",
+    test: "test/journal/catalogue-flips.test.ts",
   },
   {
     id: "retention by age believes the catalogue",
