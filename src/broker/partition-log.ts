@@ -391,8 +391,7 @@ export class PartitionLog {
         : here.fetch(from);
     const voting = from.consistency === "linearizable" ? this.#boundsAsVoter(requestMs) : null;
     if (voting !== null) return voting.then((bounds) => this.#fetchVoted(from, bounds));
-    const isHere = from.offset < readEnd(here.bounds(), from.isolation);
-    return isHere ? this.#fetchCopy(from) : this.#fetchLed(from);
+    return holds(here, from) ? this.#fetchCopy(from) : this.#fetchLed(from);
   }
 
   /** The leader may move while the barrier is waited for. */
@@ -448,7 +447,8 @@ export class PartitionLog {
     if ("ok" in bounds) return bounds;
     const here = from.compacted === true && !this.has(bounds.highWatermark) ? null : this.here;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
-    return here === null ? await this.#fetchLed(from) : await this.#read(here, from);
+    // A move may have put an empty replica here meanwhile.
+    return await (here !== null && holds(here, from) ? this.#read(here, from) : this.#fetchLed(from));
   }
 
   async #fetchLed({ consistency, ...from }: LogFetch): Promise<Read> {
@@ -574,6 +574,9 @@ export class PartitionLog {
     for (const wake of this.#wakes) wake();
   }
 }
+
+const holds = (replica: Partition, { offset, isolation }: LogFetch): boolean =>
+  offset < readEnd(replica.bounds(), isolation);
 
 /** A long answer may arrive after a short one that the same leader gave later. */
 function isOlder(one: PartitionBounds, other: PartitionBounds): boolean {
