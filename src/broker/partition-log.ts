@@ -448,7 +448,9 @@ export class PartitionLog {
     const here = from.compacted === true && !this.has(bounds.highWatermark) ? null : this.here;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
     // A move may have put an empty replica here meanwhile.
-    return await (here !== null && holds(here, from) ? this.#read(here, from) : this.#fetchLed(from));
+    return await (here !== null && holds(here, from)
+      ? this.#read(here, from)
+      : this.#fetchLed(from));
   }
 
   async #fetchLed({ consistency, ...from }: LogFetch): Promise<Read> {

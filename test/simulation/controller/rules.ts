@@ -4,6 +4,7 @@
 // Promise: beside what every episode checks, the disks of exactly the allowed regions hold each partition in the end.
 
 import { logIdOf } from "../../../src/cluster/initial-members.ts";
+import { chosenFactor } from "../../../src/cluster/layout.ts";
 import type { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
 import { placesAt, unmovedTopic } from "./clients.ts";
@@ -56,7 +57,16 @@ function misplaced(
     const found = new Set(
       held.filter(({ logId }) => logId === logIdOf(place)).map(({ region }) => region),
     );
-    if (found.size !== wanted.length || !wanted.every((region) => found.has(region)))
+    // A client has moved it to one or two nodes since: those get no readers.
+    const factor = chosenFactor(
+      site.brokers[0].controller.state.topic(place.topic)!,
+      place.partition,
+    );
+    const mayLack = factor !== null && factor < 3;
+    if (
+      ![...found].every((region) => wanted.includes(region!)) ||
+      found.size < (mayLack ? 1 : wanted.length)
+    )
       return `${place.topic}-${place.partition} lies in ${[...found].join()}, wanted ${wanted.join()}`;
   }
   return null;
