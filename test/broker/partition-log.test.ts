@@ -130,3 +130,11 @@ test("a neighbour's end goes back by its restart, but not by an answer that was 
   await later;
   expect(neighbour.bounds).toEqual(bounds);
 });
+
+test("a read asks the leader when a move has put an empty replica here meanwhile", async () => {
+  const { log, world } = damagedFollower();
+  const reading = Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 }));
+  log.here!.bounds = () => ({ ...bounds, highWatermark: 0, lastStableOffset: 0, logEndOffset: 0 });
+  log.here!.fetch = () => ({ ok: true, batches: [], release: () => undefined });
+  expect(await world.until(reading)).toMatchObject({ batches: [expect.anything()] });
+});

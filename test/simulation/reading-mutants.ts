@@ -74,4 +74,11 @@ export const readingMutants: readonly Mutant[] = [
     replace: "false",
     test: "test/regions/stale-reads.test.ts",
   },
+  {
+    id: "at home: a read that a move overtakes asks the empty replica",
+    file: "src/broker/partition-log.ts",
+    find: "here !== null && holds(here, from)",
+    replace: "here !== null",
+    test: "test/broker/partition-log.test.ts",
+  },
 ];
