@@ -33,7 +33,7 @@ test.each([
 ])("%s asks for a turn", async (_, read) => {
   using asked = spyOn(Turns.prototype, "now");
   expect((await read()).length).toBeGreaterThan(large.length);
-  expect(asked.mock.calls[0][0]).toBeGreaterThan(large.length);
+  expect(asked.mock.calls[0][1]).toBeGreaterThan(large.length);
 });
 
 test("a lease for which there is no room is made anew, and counts once", async () => {
