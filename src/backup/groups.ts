@@ -2,7 +2,7 @@
 
 import { isBeingRestored } from "../cluster/topic-owner.ts";
 import { Fault, granted } from "../errors.ts";
-import { committedOf } from "../mirror/clients.ts";
+import { committedOf, configsOf, startOffsetsOf } from "../mirror/clients.ts";
 import { mapBounded } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
 import type { SavedGroup } from "./manifest.ts";
@@ -44,24 +44,6 @@ export async function withConfigs(
       ? { ...group, configs: await configsOf(asked, group.groupId) }
       : group,
   );
-}
-
-async function startOffsetsOf({ broker }: Asked, groupId: string): Promise<SavedGroup["offsets"]> {
-  const told = await (await broker.shares()).progress(groupId);
-  if (!told.ok && told.code === "group_id_not_found") return [];
-  return granted(told).partitions.map(({ topic, partition, startOffset: offset }) => ({
-    topic,
-    partition,
-    offset,
-    metadata: "",
-  }));
-}
-
-async function configsOf({ broker }: Asked, groupId: string): Promise<SavedGroup["configs"]> {
-  const { configs } = granted(
-    await broker.groups.ask<"describeConfigs">({ kind: "describeConfigs", groupId }, anywhere),
-  );
-  return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
 }
 
 /** Configs that the group has here stay. Throws non_empty_group while it has members. */

@@ -11,7 +11,7 @@ export const mirrorCommands: readonly Command[] = [
     positionals: ["NAME"],
     summary: "Copy topics from another cluster",
     about:
-      "Run at the target. Copies records at their offsets, configs, ACLs and committed offsets, and keeps up.\n" +
+      "Run at the target. Copies records at their offsets, configs, ACLs and groups' offsets, and keeps up.\n" +
       "The source stays the owner: the copies can be read, not written.",
     options: [...usual, "mirrorFrom", "mirrorTopics", "fromTokenFile", "fromCa", "skipAcls"],
     examples: [

@@ -1,11 +1,12 @@
-// What clients need to go on at the target: their committed offsets and their ACLs.
+// What clients need to go on at the target: their committed offsets, the start offsets of share groups, and their ACLs.
 //
-// Promise: an offset never passes the copy's end, never moves back, and is not touched while its group has members here. An
+// Promise: an offset never passes the copy's end, never moves back, and is not set while its group has members here. An
 // ACL arrives for one mirrored topic or one of their groups by name, whatever prefix it had; only those that arrived are removed.
 
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
+import { startConfig } from "../groups/share/share-configs.ts";
 import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
 import { theNode } from "../security/principals.ts";
 import type { Answer } from "./protocol.ts";
@@ -13,6 +14,7 @@ import { changeRows, mapBounded, type MirrorParts } from "./site.ts";
 import { mirroredAclTable, type Mirror } from "./tables.ts";
 
 type Group = Answer<"clients">["groups"][number];
+type Offsets = Group["offsets"];
 /** By name: mirrored topics, with where their copies end. */
 export type Copies = ReadonlyMap<
   string,
@@ -22,10 +24,7 @@ export type Copies = ReadonlyMap<
 const anywhere = { where: "anywhere" } as const;
 const aclsPerCommand = 100;
 
-export async function committedOf(
-  { broker }: MirrorParts,
-  groupId: string,
-): Promise<Group["offsets"]> {
+export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
   const request = {
     kind: "fetchOffsets",
     groupId,
@@ -41,36 +40,71 @@ export async function committedOf(
   );
 }
 
+/** Not before an upgrade is finished, for which committed offsets and a switch must not wait. */
+export const hasShareGroups = ({ broker }: MirrorParts): boolean =>
+  broker.levels.refusal("share groups", 3) === null;
+
+/** Of a share group; none for a group of another kind. */
+export async function startOffsetsOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
+  const told = await (await broker.shares()).progress(groupId);
+  if (!told.ok && told.code === "group_id_not_found") return [];
+  return granted(told).partitions.map(({ topic, partition, startOffset: offset }) => ({
+    topic,
+    partition,
+    offset,
+    metadata: "",
+  }));
+}
+
+/** Those that were set for the group. */
+export async function configsOf(
+  { broker }: MirrorParts,
+  groupId: string,
+): Promise<(readonly [name: string, value: string])[]> {
+  const { configs } = granted(
+    await broker.groups.ask<"describeConfigs">({ kind: "describeConfigs", groupId }, anywhere),
+  );
+  return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
+}
+
 export async function copyClients(
   parts: MirrorParts & { readonly mirror: Mirror },
   copies: Copies,
   told: Answer<"clients">,
 ): Promise<void> {
-  const groups = told.groups.filter(({ offsets }) =>
-    offsets.some(({ topic }) => copies.has(topic)),
-  );
+  const isCopied = ({ offsets }: Group) => offsets.some(({ topic }) => copies.has(topic));
+  const shares = hasShareGroups(parts) ? told.shares : null;
+  const [groups, shareGroups] = [
+    told.groups.filter(isCopied),
+    shares?.groups.filter(isCopied) ?? [],
+  ];
   if (parts.mirror.acls && told.acls !== null)
     await copyAcls(parts, told.acls, {
       topic: new Set(copies.keys()),
-      group: new Set(groups.map(({ groupId }) => groupId)),
+      group: new Set([...groups, ...shareGroups].map(({ groupId }) => groupId)),
     });
-  await mapBounded(groups, (group) => copyOffsets(parts, copies, group));
+  await mapBounded(groups, (group) => copyCommitted(parts, copies, group));
+  await mapBounded(shareGroups, (group) => copyStartOffsets(parts, copies, group));
+  await mapBounded(shares?.fromEarliest ?? [], (groupId) => beginAtEarliest(parts, groupId));
 }
 
-async function copyOffsets(
-  parts: MirrorParts,
-  copies: Copies,
-  { groupId, offsets }: Group,
-): Promise<void> {
-  const own = new Map(
-    (await committedOf(parts, groupId)).map((one) => [`${one.topic}/${one.partition}`, one.offset]),
-  );
-  const moved = offsets
+/** The source's offsets, held back to the copies' ends, where they are then beyond this cluster's. */
+function aheadOf(copies: Copies, { theirs, ours }: Record<"theirs" | "ours", Offsets>): Offsets {
+  const own = new Map(ours.map((one) => [`${one.topic}/${one.partition}`, one.offset]));
+  return theirs
     .map((one) => ({
       ...one,
       offset: Math.min(one.offset, copies.get(one.topic)?.ends[one.partition] ?? -1),
     }))
     .filter(({ topic, partition, offset }) => offset > (own.get(`${topic}/${partition}`) ?? -1));
+}
+
+async function copyCommitted(
+  parts: MirrorParts,
+  copies: Copies,
+  { groupId, offsets }: Group,
+): Promise<void> {
+  const moved = aheadOf(copies, { theirs: offsets, ours: await committedOf(parts, groupId) });
   if (moved.length === 0) return;
   const topics = [...Map.groupBy(moved, ({ topic }) => topic)].map(([topic, some]) => ({
     topic,
@@ -92,6 +126,33 @@ async function copyOffsets(
   for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
     if (code !== null)
       throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${code}`);
+}
+
+async function copyStartOffsets(
+  parts: MirrorParts,
+  copies: Copies,
+  { groupId, offsets }: Group,
+): Promise<void> {
+  const moved = aheadOf(copies, { theirs: offsets, ours: await startOffsetsOf(parts, groupId) });
+  if (moved.length === 0) return;
+  const shares = await parts.broker.shares();
+  const topics = [...new Set(moved.map(({ topic }) => topic))];
+  const starts = moved.map(({ topic, partition, offset: startOffset }) => {
+    return { topicId: copies.get(topic)!.topic.topicId, partition, startOffset };
+  });
+  // setOffsets() begins a new topic at its end. If it failed after that, the group would stay there, past all that waits.
+  const begun = await shares.begin({ groupId, topics, from: "earliest" });
+  const done = begun.ok ? await shares.setOffsets(groupId, starts) : begun;
+  if (!done.ok && done.code !== "non_empty_group")
+    throw new Fault(done.code, `Cannot copy the offsets of group ${groupId}: ${done.detail}`);
+}
+
+/** For topics that a share group has not begun yet. No other value is copied: it could make a group of this cluster skip records. */
+async function beginAtEarliest(parts: MirrorParts, groupId: string): Promise<void> {
+  if ((await configsOf(parts, groupId)).some(([name]) => name === startConfig)) return;
+  const changes = [{ name: startConfig, value: "earliest" }];
+  const request = { kind: "alterConfigs", groupId, changes, validateOnly: false } as const;
+  granted(await parts.broker.groups.ask<"alterConfigs">(request, anywhere));
 }
 
 type Names = Partial<Record<Acl["resourceType"], ReadonlySet<string>>>;

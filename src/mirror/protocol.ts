@@ -78,6 +78,7 @@ const acl = shape<Acl>({
 });
 const endpoint = shape<Endpoint>({ urls: list(text), token: nullable(text), ca: nullable(text) });
 const committed = shape({ topic: text, partition: count, offset: count, metadata: text });
+const groups = list(shape({ groupId: text, offsets: list(committed) }));
 
 /** `route`: "changes" needs alter on the cluster; "reads" shows what the caller may see. */
 export const exchanges = {
@@ -102,7 +103,9 @@ export const exchanges = {
     route: "reads",
     question: shape({ topics: text }),
     answer: shape({
-      groups: list(shape({ groupId: text, offsets: list(committed) })),
+      groups,
+      /** Start offsets of share groups, and the groups that begin a topic at its earliest record. null: the source works in level 2. */
+      shares: nullable(shape({ groups, fromEarliest: list(text) })),
       acls: nullable(list(acl)),
     }),
   },

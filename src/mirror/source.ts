@@ -9,9 +9,10 @@ import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
+import { startConfig } from "../groups/share/share-configs.ts";
 import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
-import { committedOf } from "./clients.ts";
+import { committedOf, configsOf, hasShareGroups, startOffsetsOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
@@ -152,17 +153,39 @@ export async function clients(
   const listed = granted(await broker.groups.list({ where: "anywhere" })).filter(({ groupId }) =>
     security.allows(caller, "describe", { type: "group", name: groupId }),
   );
-  const groups = await mapBounded(listed, async ({ groupId }) => ({
-    groupId,
-    offsets: (await committedOf(asked, groupId)).filter(({ topic }) => names.has(topic)),
-  }));
+  const withOffsets = async (some: typeof listed, offsetsOf: typeof committedOf) => {
+    const groups = await mapBounded(some, async ({ groupId }) => ({
+      groupId,
+      offsets: (await offsetsOf(asked, groupId)).filter(({ topic }) => names.has(topic)),
+    }));
+    return groups.filter(({ offsets }) => offsets.length > 0);
+  };
+  const { shares = [], others = [] } = Object.groupBy(listed, ({ type }) =>
+    type === "share" ? "shares" : "others",
+  );
   const acls = [...security.rows(aclTable).values()].filter(
     ({ resourceType }) => resourceType === "topic" || resourceType === "group",
   );
   return {
-    groups: groups.filter(({ offsets }) => offsets.length > 0),
+    groups: await withOffsets(others, committedOf),
+    shares: hasShareGroups(asked)
+      ? {
+          groups: await withOffsets(shares, startOffsetsOf),
+          fromEarliest: await groupsFromEarliest(asked),
+        }
+      : null,
     acls: security.allows(caller, "describe", theCluster) ? acls : null,
   };
+}
+
+/** Also those that nobody has joined yet. */
+async function groupsFromEarliest(asked: Asked): Promise<string[]> {
+  const { broker, security, caller } = asked;
+  const configured = granted(await broker.groups.configured({ where: "anywhere" })).filter((name) =>
+    security.allows(caller, "describe_configs", { type: "group", name }),
+  );
+  const configs = await mapBounded(configured, (groupId) => configsOf(asked, groupId));
+  return configured.filter((_, at) => new Map(configs[at]).get(startConfig) === "earliest");
 }
 
 /** First the topic's record, so that only one cluster can get the epoch; then the seals, which say where writes ended. */

@@ -105,10 +105,12 @@ export class LedShares {
     return [...new Set(this.#warnings.values().take(warningsMax))];
   }
 
-  /** Those of one group; null: all. */
-  drop(groupId: string | null): void {
+  /** Those of one group; null: all. With `places`, only those of the group. */
+  drop(groupId: string | null, places?: readonly Place[]): void {
+    const keys = groupId !== null && places && new Set(places.map((one) => keyOf(groupId, one)));
     for (const [key, entry] of this.#entries) {
       if (groupId !== null && entry.groupId !== groupId) continue;
+      if (keys && !keys.has(key)) continue;
       this.#entries.delete(key);
       entry.share?.drop();
     }

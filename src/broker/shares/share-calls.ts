@@ -71,7 +71,12 @@ interface Exchanges {
   };
   /** What a node remembers of the group is out of date. */
   forget: {
-    question: { readonly groupId: string; readonly what: "configs" | "offsets" };
+    question: {
+      readonly groupId: string;
+      readonly what: "configs" | "offsets";
+      /** Whose offsets; left out: all. */
+      readonly places?: readonly Place[] | undefined;
+    };
     answer: object;
   };
 }

@@ -1,9 +1,10 @@
 // Where share groups are, for administrators: seeing it, setting it, deleting it.
 //
-// Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change.
+// Promise: offsets are changed only while the group has no members. Leases of workers without membership end with a change;
+// setting offsets leaves those of other partitions alone, for a mirror does it every few seconds.
 
 import { refuse, type Refusal } from "../../errors.ts";
-import type { StartOffset } from "../../shares/state-machine.ts";
+import type { Place, StartOffset } from "../../shares/state-machine.ts";
 import { shareStateTopic } from "../coordinators.ts";
 import type { ShareProgress, ShareVerbs } from "../shares.ts";
 import { unknownPartition } from "../unknown-names.ts";
@@ -14,8 +15,8 @@ type Done = { readonly ok: true } | Refusal;
 
 export interface OffsetsParts extends KnownParts {
   readonly known: KnownGroups;
-  /** Every node that can be reached drops what it has of the group. */
-  readonly forget: (groupId: string) => Promise<void>;
+  /** Every node that can be reached drops what it has of the group, or of these partitions of it. */
+  readonly forget: (groupId: string, places?: readonly Place[]) => Promise<void>;
 }
 
 export async function progress(
@@ -65,7 +66,7 @@ export async function setOffsets(
   const within = await withinLogs(parts, offsets);
   if ("ok" in within) return within;
   const request = { kind: "set", groupId, offsets: within } as const;
-  return await whileEmpty(parts, groupId, () => askState(parts, request));
+  return await whileEmpty(parts, { groupId, places: within }, () => askState(parts, request));
 }
 
 /** An offset beyond the end would pass over what is written until the group's next lease. */
@@ -87,7 +88,9 @@ export function deleteOffsets(
   groupId: string,
   topicIds: readonly string[],
 ): Promise<Done> {
-  return whileEmpty(parts, groupId, () => askState(parts, { kind: "delete", groupId, topicIds }));
+  return whileEmpty(parts, { groupId }, () =>
+    askState(parts, { kind: "delete", groupId, topicIds }),
+  );
 }
 
 /** Of a group that is deleted. */
@@ -98,12 +101,16 @@ export async function deleteAllOffsets(parts: OffsetsParts, groupId: string): Pr
   return gone ?? { ok: true };
 }
 
-async function whileEmpty(parts: OffsetsParts, groupId: string, change: () => Promise<Done>) {
+async function whileEmpty(
+  parts: OffsetsParts,
+  { groupId, places }: { readonly groupId: string; readonly places?: readonly Place[] },
+  change: () => Promise<Done>,
+) {
   const members = await membersOf(parts, groupId);
   if (typeof members !== "number") return members;
   if (members > 0) return refuse("non_empty_group", `Group ${groupId} has ${members} members`);
   const changed = await change();
-  await parts.forget(groupId);
+  await parts.forget(groupId, places);
   return changed;
 }
 

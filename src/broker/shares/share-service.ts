@@ -63,7 +63,7 @@ export class ShareService implements ShareVerbs {
       waits,
       known: new KnownGroups(parts),
       reaches: (nodeId) => parts.cluster.reaches(nodeId),
-      forget: (groupId) => this.forgetEverywhere({ groupId, what: "offsets" }),
+      forget: (groupId, places) => this.forgetEverywhere({ groupId, what: "offsets", places }),
     };
     this.#led = new LedShares(parts, waits.wake);
     this.#stopHearing = parts.controller.onChange((change) => {
@@ -178,7 +178,7 @@ export class ShareService implements ShareVerbs {
         return await this.#led.news(from, question);
     }
     this.#parts.known.forget(question.groupId);
-    if (question.what === "offsets") this.#led.drop(question.groupId);
+    if (question.what === "offsets") this.#led.drop(question.groupId, question.places);
     return { ok: true };
   }
 

@@ -50,6 +50,7 @@ function choice<const T>(name: string, values: Readonly<Record<string, T>>): Row
 }
 
 export const deadLetterConfig = "errors.deadletterqueue.topic.name";
+export const startConfig = "share.auto.offset.reset";
 
 const rows: { readonly [K in keyof ShareConfigs]-?: Row<ShareConfigs[K]> } = {
   sessionTimeoutMs: integer("share.session.timeout.ms", 45_000, [6_000, 1_800_000]),
@@ -58,7 +59,7 @@ const rows: { readonly [K in keyof ShareConfigs]-?: Row<ShareConfigs[K]> } = {
   deliveryLimit: integer("share.delivery.count.limit", 5, [1, 1_000]),
   slotsMax: integer("share.partition.max.record.locks", 2_000, [1, 10_000]),
   from: {
-    name: "share.auto.offset.reset",
+    name: startConfig,
     type: "string",
     default: "latest",
     wanted: "earliest, latest or by_duration:PnDTnHnMnS",
