@@ -19,6 +19,8 @@ export interface TierObject {
   /** Exclusive. */
   readonly nextOffset: number;
   readonly maxTimestamp: number;
+  /** Its records were written before this time, whatever their timestamps say. Since level 3. */
+  readonly uploadedAt?: number;
   readonly bytes: number;
   readonly indexBytes: number;
   /** CRC-32C of the index, which has those of the blocks: nothing that the store says is believed. */

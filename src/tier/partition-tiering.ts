@@ -9,8 +9,9 @@
 // passes it: it is from a state that was lost, and may be the last copy of its records.
 // Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
+import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, granted } from "../errors.ts";
-import type { Journal } from "../journal/journal.ts";
+import type { Journal, LogStart } from "../journal/journal.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import { logIndex } from "../quantities.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
@@ -24,6 +25,7 @@ const sweepMs = 6 * 3_600_000;
 
 export interface TieringParts {
   readonly world: World;
+  readonly host: Pick<ReplicaHost, "clock" | "levels">;
   readonly journal: Journal;
   readonly buckets: Buckets;
   readonly objectBytes: number;
@@ -73,14 +75,8 @@ export class PartitionTiering {
 
   /** Uploads one object, if `waiting` does not cover all that the tier lacks. Returns whether it was full, so that more may wait. */
   async upload(region: string, waiting: Keep): Promise<boolean> {
-    const { journal, world, buckets } = this.#parts;
-    const { replica } = this.#partition;
-    const due = await journal.retentionPoint(
-      replica.number,
-      waiting,
-      logIndex(replica.commitIndex + 1),
-    );
-    if (due === null || due.offset <= this.#nextOffset) return false;
+    const { host, world, buckets } = this.#parts;
+    if (!(await this.#isDue(waiting))) return false;
     if (this.#partition.bounds().lastStableOffset <= this.#nextOffset) return false;
     const upload = await this.#beginUpload();
     const firstOffset = this.#nextOffset;
@@ -91,7 +87,8 @@ export class PartitionTiering {
       { ...upload, region, firstOffset },
       contentOf(pages, world.now()),
     );
-    await this.#commit({ kind: "add", object });
+    const time = host.levels.writes("upload times", 3) && { uploadedAt: host.clock.now() };
+    await this.#commit({ kind: "add", object: { ...object, ...time } });
     return object.bytes >= this.#parts.objectBytes;
   }
 
@@ -107,19 +104,17 @@ export class PartitionTiering {
       log.set(await buckets.block(logId, misplaced, block), block.position);
     const at = { ...misplaced, ...(await this.#beginUpload()), region: allowed[0] };
     const object = await buckets.upload(logId, at, { log, blocks });
-    await this.#commit({ kind: "move", object });
+    await this.#commit({ kind: "move", object: { ...misplaced, ...object } });
     return true;
   }
 
   /** Frees the disks of all replicas of what is tiered and need not stay. */
   async evict(keep: Keep): Promise<void> {
-    const { journal, buckets } = this.#parts;
+    const { buckets } = this.#parts;
     const { replica, logId } = this.#partition;
     const end = this.#nextOffset;
     if (end <= replica.logStart.offset) return;
-    const { index } = await this.#partition.localStartAt(end);
-    this.#checkTerm();
-    const start = await journal.retentionPoint(replica.number, keep, index);
+    const start = await this.#localStart(keep, end);
     if (start === null || start.offset > end || start.offset <= replica.logStart.offset) return;
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
     for (const object of this.#objects)
@@ -162,6 +157,34 @@ export class PartitionTiering {
   /** The first offset that the tier lacks. */
   get #nextOffset(): number {
     return tieredEnd(this.#partition.manifest) ?? this.#partition.replica.logStart.offset;
+  }
+
+  async #isDue(waiting: Keep): Promise<boolean> {
+    const { journal, host } = this.#parts;
+    const { number, commitIndex } = this.#partition.replica;
+    const endIndex = logIndex(commitIndex + 1);
+    const due = await journal.retentionPoint(number, waiting, endIndex);
+    if (due !== null && due.offset > this.#nextOffset) return true;
+    if (waiting.timestampMin === null) return false;
+    // A record from the future does not grow old until it is uploaded. One that is ahead by less than the wait may wait twice as long.
+    const now = host.clock.now();
+    const ahead = await journal.findTimestamp(number, now + (now - waiting.timestampMin), endIndex);
+    return ahead !== null && ahead.baseOffset >= this.#nextOffset;
+  }
+
+  /** Where the disks should start, at `end` at most. A record is at least as old as its upload, so that one from the future holds
+   *  nothing up; Kafka falls back on its segment's time of modification. */
+  async #localStart(keep: Keep, end: number): Promise<LogStart | null> {
+    const partition = this.#partition;
+    const { index } = await partition.localStartAt(end);
+    this.#checkTerm();
+    const start = await this.#parts.journal.retentionPoint(partition.replica.number, keep, index);
+    const old = this.#objects.findLast(
+      ({ uploadedAt = Infinity }) => uploadedAt < (keep.timestampMin ?? -Infinity),
+    );
+    const isFurther =
+      old !== undefined && old.nextOffset > (start ?? partition.replica.logStart).offset;
+    return isFurther ? await partition.localStartAt(old.nextOffset) : start;
   }
 
   /** Copies of an object's worth of batches, a block each. A committed read, so no open transaction is tiered. */

@@ -13,6 +13,20 @@ export const tierMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "tier: a record from the future is not uploaded",
+    file: "src/tier/partition-tiering.ts",
+    find: "ahead !== null && ahead.baseOffset >= this.#nextOffset",
+    replace: "false",
+    test,
+  },
+  {
+    id: "tier: a record from the future stays on the disk",
+    file: "src/tier/partition-tiering.ts",
+    find: "uploadedAt < (keep.timestampMin ?? -Infinity)",
+    replace: "false",
+    test,
+  },
+  {
     id: "tier: a block is not checked",
     file: "src/tier/buckets.ts",
     find: " && crc32c(bytes) === range.sum",

@@ -10,6 +10,7 @@ import { granted } from "../../src/errors.ts";
 import { batchOf, valuesIn } from "../broker/batches.ts";
 import { at, fetchOf } from "../broker/requests.ts";
 import { beginTransaction } from "../mirror/sites.ts";
+import { epochMs } from "../world/virtual-time.ts";
 
 setDefaultTimeout(120_000);
 
@@ -107,6 +108,23 @@ test.each([".log", ".index"])("records stay on the disk if their %s has vanished
   site.run(2_000);
   site.readAll();
 });
+
+test.each([0, 3])(
+  "a record from the future, behind %d batches, leaves the disk by the time of its upload",
+  (before) => {
+    using site = new TieredSite(1, 1, {
+      "local.retention.bytes": "-2",
+      "local.retention.ms": "5000",
+    });
+    site.fill(before);
+    site.await(site.write(site.broker, epochMs + 1_800_000));
+    site.fill(1);
+    site.run(3_000);
+    expect(site.offset("earliestLocal")).toBe(2 * before);
+    site.untilEvicted();
+    site.readAll();
+  },
+);
 
 test("records that are deleted during the first upload do not come back with it", () => {
   using site = new TieredSite(1, 1);
