@@ -48,6 +48,22 @@ export const maintenanceShapes = {
     neededBy: count(
       "Partitions, and the controller as one more, that have no reachable majority without the node, or fewer replicas than min.insync.replicas",
     ),
+    obstacles: {
+      ...listOf(
+        answer({
+          topic: { type: ["string", "null"], description: "null: the controller" },
+          partitions: listOf(partitionSchema),
+          kind: {
+            type: "string",
+            enum: ["stays", "needed"],
+            description:
+              "stays: the replicas cannot leave the drained node. needed: they count in neededBy",
+          },
+          detail: { type: "string", description: "Why, for a person" },
+        }),
+      ),
+      description: "Of the topics that the caller may describe",
+    },
   }),
   AlterRebalance: {
     type: "object",

@@ -526,7 +526,17 @@ export const shapes = {
       type: ["object", "null"],
       description: "Nodes and topics; null: they have a leader, and only these partitions are lost",
     },
-    partitions: listOf(answer({ topic: text, partition: partitionSchema, ...bestCopy })),
+    partitions: listOf(
+      answer({
+        topic: text,
+        partition: partitionSchema,
+        intact: {
+          type: "boolean",
+          description: "The nodes that are left are its majority: no committed record is missing",
+        },
+        ...bestCopy,
+      }),
+    ),
   }),
   RecoverCluster: {
     type: "object",

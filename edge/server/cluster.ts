@@ -180,8 +180,8 @@ function recoveryJson({ clusterId, survivors, controller, partitions }: Recovery
     nodes: survivors,
     controller: controller === null ? null : bestCopyJson(controller),
     partitions: partitions.map((row) => {
-      const { topic, partition } = row;
-      return { topic, partition, ...bestCopyJson(row) };
+      const { topic, partition, isIntact: intact } = row;
+      return { topic, partition, intact, ...bestCopyJson(row) };
     }),
   };
 }

@@ -78,6 +78,9 @@ function answer(
     200,
     "moves" in told
       ? { ...told, moves: told.moves.filter(({ topic }) => call.shows(topic)) }
-      : told,
+      : {
+          ...told,
+          obstacles: told.obstacles.filter(({ topic }) => topic === null || call.shows(topic)),
+        },
   );
 }

@@ -4,12 +4,13 @@
 
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Maintenance } from "../cluster/commands.ts";
-import { hasMajority, idsOf } from "../cluster/layout.ts";
+import { hasMajority, idsOf, Layout } from "../cluster/layout.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
-import { unknownNode } from "../cluster/node-registry.ts";
+import { isEvacuated, unknownNode } from "../cluster/node-registry.ts";
 import { reassignments } from "../cluster/placement.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
-import { readersOf } from "../cluster/topic-state.ts";
+import { machineOf } from "../cluster/regions.ts";
+import { readersOf, type TopicState } from "../cluster/topic-state.ts";
 import type { Refusal } from "../errors.ts";
 import type { BrokerParts } from "./local-broker.ts";
 
@@ -59,28 +60,77 @@ async function statusOf(
   const without = new Set([...silent, ...quarantined, ...state.removedNodes.keys(), nodeId]);
   const held = [...holdingsOf(state, nodeId, silent)];
   const leaving = mode === "drain" ? held.filter(({ isMoving }) => isMoving).length : 0;
-  const groups = [
-    { quorums: [idsOf(controller.replica.members.voters)], inSyncMin: 1 },
-    ...held.map(({ name, quorums }) => ({
-      quorums,
-      inSyncMin: topics.byName(name)?.settings.minInsyncReplicas ?? 1,
-    })),
-  ];
-  const needsIt = (voters: readonly number[], inSyncMin: number): boolean => {
-    const left = voters.filter((id) => !without.has(id)).length;
-    // One that asks for more replicas than it has takes no such writes anyway.
-    const tooFew = left < inSyncMin && inSyncMin <= voters.length;
-    return voters.includes(nodeId) && (tooFew || !hasMajority(voters, without));
+  const metadata = {
+    topic: null,
+    partition: 0,
+    quorums: [idsOf(controller.replica.members.voters)],
   };
+  const needed = [metadata, ...held].flatMap(({ topic, partition, quorums }) => {
+    const inSyncMin = (topic && topics.byName(topic.name)?.settings.minInsyncReplicas) ?? 1;
+    const detail = quorums
+      .filter((voters) => voters.includes(nodeId))
+      .map((voters) => whyNeeded(voters, without, inSyncMin))
+      .find((why) => why !== null);
+    return detail === undefined ? [] : { topic, partition, kind: "needed" as const, detail };
+  });
+  const staying = held
+    .filter(({ isMoving }) => mode === "drain" && !isMoving)
+    .map(({ topic, partition, quorums: [voters] }) => {
+      const detail = whyStaying(state, { nodeId, configs: topic.configs, voters }, silent);
+      return { topic, partition, kind: "stays" as const, detail };
+    });
+  const alike = Map.groupBy([...staying, ...needed], (one) => `${one.topic?.name}/${one.detail}`);
   return {
     nodeId,
     mode,
     pending: mode === "none" ? 0 : leads + leaving,
     replicas: held.length,
-    neededBy: groups.filter(({ quorums, inSyncMin }) =>
-      quorums.some((one) => needsIt(one, inSyncMin)),
-    ).length,
+    neededBy: needed.length,
+    obstacles: Array.from(alike.values(), (some) => {
+      const [{ topic, kind, detail }] = some;
+      const partitions = topic === null ? [] : some.map(({ partition }) => partition);
+      return { topic: topic?.name ?? null, partitions, kind, detail };
+    }),
   };
+}
+
+/** null: the log goes on without these nodes. */
+function whyNeeded(
+  voters: readonly number[],
+  without: ReadonlySet<number>,
+  inSyncMin: number,
+): string | null {
+  const left = voters.filter((id) => !without.has(id)).length;
+  const share = `${left} of ${voters.length} replicas would be left`;
+  if (!hasMajority(voters, without)) return `${share}, which is no majority`;
+  // One that asks for more replicas than it has takes no such writes anyway.
+  const isTooFew = left < inSyncMin && inSyncMin <= voters.length;
+  return isTooFew ? `${share}, and min.insync.replicas is ${inSyncMin}` : null;
+}
+
+/** Of a replica for which no move is planned. */
+function whyStaying(
+  state: ClusterState,
+  {
+    nodeId,
+    configs,
+    voters,
+  }: Pick<TopicState, "configs"> & { readonly nodeId: number; readonly voters: readonly number[] },
+  silent: ReadonlySet<number>,
+): string {
+  const layout = Layout.of(state, configs);
+  const taken = layout.among(voters.filter((id) => id !== nodeId)).map(machineOf);
+  const free = layout.nodes.filter(
+    (node) => !isEvacuated(node) && !taken.includes(machineOf(node)),
+  );
+  const { only } = layout.rules;
+  const within = only === null ? "" : ` within placement.only=${only.join()}`;
+  if (free.length === 0) return `no machine in service${within} is without a replica; add one`;
+  if (free.every((node) => silent.has(node.nodeId)))
+    return `node ${idsOf(free).join(" or ")} could take it, but does not answer`;
+  return hasMajority(voters, silent)
+    ? "see rivulet cluster placement"
+    : "a move needs a majority of its replicas, and too few answer";
 }
 
 /** The node's replicas. quorums: the wanted voters, and those that may be the voters now. */
@@ -100,7 +150,8 @@ function* holdingsOf(state: ClusterState, nodeId: number, silent: ReadonlySet<nu
       const newest = assignment.reduce((a, b) => (b.incarnation > a.incarnation ? b : a));
       const learner = settled || newest.incarnation === 1 ? null : newest.nodeId;
       yield {
-        name,
+        topic,
+        partition,
         quorums: [idsOf(assignment), voting.filter((id) => id !== learner)],
         isMoving: !settled || planned.has(`${topic.topicId}/${partition}`),
       };

@@ -6,6 +6,7 @@
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
 import { Client, isObject } from "./client.ts";
+import { partitionName } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { lineGroups } from "./lines.ts";
@@ -15,6 +16,8 @@ const path = "/v1/cluster/recovery";
 /** The nodes that are left start anew within this. */
 const readyMsMax = 60_000;
 const lookMs = 200;
+/** Of intact partitions. */
+const namesMax = 20;
 
 interface BestCopy {
   readonly node: number | null;
@@ -30,6 +33,8 @@ interface Plan {
   readonly partitions: readonly (BestCopy & {
     readonly topic: string;
     readonly partition: number;
+    /** Left out by a node of version 0.1. */
+    readonly intact?: boolean;
   })[];
 }
 
@@ -70,18 +75,26 @@ export async function clusterRecover({ options, terminal }: Invocation): Promise
 
 /** Who takes part and what is recovered, as text to compare. */
 function scopeOf({ nodes, controller, partitions }: Plan): string {
-  const names = partitions.map(({ topic, partition }) => `${topic}-${partition}`);
+  const names = partitions.map(partitionName);
   return JSON.stringify([nodes, controller === null, names]);
 }
 
 function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly string[] {
   const head = ["", "best copy", "offsets up to", "last entry", "answered writes may be missing"];
   const metadata = controller === null ? [] : [rowOf("nodes and topics", controller).with(2, "-")];
-  const rows = partitions.map((one) => rowOf(`${one.topic}-${one.partition}`, one));
+  const { whole = [], damaged = [] } = Object.groupBy(partitions, ({ intact }) =>
+    intact === true ? "whole" : "damaged",
+  );
+  const rows = damaged.map((one) => rowOf(partitionName(one), one));
+  const names = whole.slice(0, namesMax).map(partitionName).join(", ");
+  const more = whole.length > namesMax ? ` and ${whole.length - namesMax} more (--json)` : "";
   return [
     `Cluster ${clusterId}, as far as it is left: node ${nodes.toSorted((a, b) => a - b).join(" and ")}`,
     "",
     ...tableLines([head, ...metadata, ...rows]),
+    ...(whole.length === 0
+      ? []
+      : ["", `Intact, with their majority and every committed record: ${names}${more}`]),
   ];
 }
 

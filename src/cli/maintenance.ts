@@ -1,6 +1,6 @@
 // rivulet cluster drain, undrain and rebalance.
 
-import type { MaintenanceStatus } from "../cluster/membership.ts";
+import type { MaintenanceStatus, Obstacle } from "../cluster/membership.ts";
 import type { Maintenance } from "../cluster/commands.ts";
 import type { RebalancePlan } from "../cluster/rebalancer.ts";
 import { regionOf } from "../cluster/regions.ts";
@@ -12,6 +12,8 @@ import { byteText, tableLines, timeText } from "./format.ts";
 
 const lookMs = 1_000;
 const triesMax = 5;
+/** Of topics, and of one topic's partitions. */
+const shownMax = 12;
 
 export async function clusterDrain(call: Invocation): Promise<number> {
   const { options, positionals, terminal } = call;
@@ -94,18 +96,39 @@ function askNodes(
 const pendingOf = (nodes: readonly MaintenanceStatus[]): number =>
   nodes.reduce((sum, { pending }) => sum + pending, 0);
 
-function faultsOf({ nodeId, mode, replicas, neededBy }: MaintenanceStatus): readonly string[] {
+function faultsOf(status: MaintenanceStatus): readonly string[] {
+  const { nodeId, mode, replicas, neededBy } = status;
   if (mode === "none") return [`Node ${nodeId} was put back into service meanwhile.`];
   return [
     ...(mode === "drain" && replicas > 0
-      ? [`Replicas that stay on node ${nodeId} until another machine can take them: ${replicas}.`]
+      ? [
+          `Replicas that stay on node ${nodeId} until another machine can take them: ${replicas}.`,
+          ...obstacleLines(status, "stays"),
+        ]
       : []),
     ...(neededBy > 0
       ? [
           `Partitions, the metadata included, that fall below min.insync.replicas or have no majority without node ${nodeId}: ${neededBy}.`,
+          ...obstacleLines(status, "needed"),
         ]
       : []),
   ];
+}
+
+/** A node of version 0.1 tells none. */
+function obstacleLines(
+  { obstacles = [] }: Partial<MaintenanceStatus>,
+  kind: Obstacle["kind"],
+): readonly string[] {
+  const all = obstacles.filter((one) => one.kind === kind);
+  const lines = all.slice(0, shownMax).map(({ topic, partitions, detail }) => {
+    const numbers =
+      partitions.length > shownMax
+        ? `${partitions.length} partitions`
+        : `partition ${partitions.join(", ")}`;
+    return `  ${topic === null ? "the metadata" : `${topic} (${numbers})`}: ${detail}`;
+  });
+  return all.length > shownMax ? [...lines, `  and ${all.length - shownMax} more: --json`] : lines;
 }
 
 function nodeLines({ nodes }: RebalancePlan): readonly string[] {

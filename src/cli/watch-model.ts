@@ -58,9 +58,17 @@ export interface WatchedLog {
   ownMs: number;
   members: readonly MemberRow[];
   assigned: readonly number[];
+  /** By its leader's own word, for what others pass on may be older; null: not heard yet. */
+  replicas: Replicas | null;
   gap: Gap | null;
   /** When it was found without a leader; null: it has one. */
   lostAt: number | null;
+}
+
+/** Node ids, ascending. */
+export interface Replicas {
+  readonly voters: readonly number[];
+  readonly learners: readonly number[];
 }
 
 export type WatchEvent =
@@ -79,6 +87,13 @@ export type WatchEvent =
       readonly at: number;
       readonly group: string;
       readonly from: number;
+    }
+  | {
+      readonly kind: "moved";
+      readonly at: number;
+      readonly group: string;
+      readonly from: Replicas;
+      readonly to: Replicas;
     }
   | ({ readonly kind: "leader"; readonly group: string; readonly term: number } & Gap);
 
@@ -287,6 +302,7 @@ export class WatchModel {
         ownMs: 0,
         members,
         assigned,
+        replicas: leader === from ? replicasOf(members) : null,
         gap: null,
         lostAt: null,
       });
@@ -297,6 +313,15 @@ export class WatchModel {
     if (told.leader !== from && !this.#isOutOfReach(told.leader, at)) return;
     if (told.members.length > 0) known.members = told.members;
     this.#proven(known, { leader: told.leader, term: told.term, at, isOwn: told.leader === from });
+    if (told.leader === from) this.#placed(known, replicasOf(told.members), at);
+  }
+
+  #placed(group: WatchedLog, to: Replicas | null, at: number): void {
+    const { name, replicas: from } = group;
+    if (to === null) return;
+    group.replicas = to;
+    if (from !== null && JSON.stringify(from) !== JSON.stringify(to))
+      this.#events.push({ kind: "moved", at, group: name, from, to });
   }
 
   #proven(
@@ -321,4 +346,13 @@ export class WatchModel {
     if (items.length < total) return;
     for (const name of this.groups.keys()) if (!told.has(name)) this.groups.delete(name);
   }
+}
+
+function replicasOf(members: readonly MemberRow[]): Replicas | null {
+  if (members.length === 0) return null;
+  const sorted = members.toSorted((a, b) => a.nodeId - b.nodeId);
+  return {
+    voters: sorted.flatMap(({ nodeId, voter }) => (voter ? nodeId : [])),
+    learners: sorted.flatMap(({ nodeId, voter }) => (voter ? [] : nodeId)),
+  };
 }

@@ -14,6 +14,7 @@ import {
   controllerName,
   lookMs,
   type Gap,
+  type Replicas,
   type WatchedLog,
   type WatchedNode,
   type WatchEvent,
@@ -229,12 +230,18 @@ function wordsOf(event: WatchEvent): string {
       return `node ${event.nodeId} was removed`;
     case "leaderLost":
       return `${event.group} has no leader (node ${event.from} led it)`;
+    case "moved":
+      return `${event.group} is on ${replicasText(event.to)}; it was on ${replicasText(event.from)}`;
     case "leader":
       return `${event.group} is led by node ${event.to} in term ${event.term}; nobody led it for ${gapText(event)}`;
     default:
       return unreachable(event);
   }
 }
+
+const replicasText = ({ voters, learners }: Replicas): string =>
+  (voters.length + learners.length === 1 ? "node " : "nodes ") +
+  [...voters, ...learners.map((nodeId) => `${nodeId} (learner)`)].join(", ");
 
 const two = (value: number): string => String(value).padStart(2, "0");
 

@@ -61,6 +61,11 @@ export function isLost(copies: readonly Candidate[], silent: ReadonlySet<number>
   });
 }
 
+/** The copies can elect a leader by themselves, so the best of them has all that was committed. */
+export function isIntact(copies: readonly Candidate[]): boolean {
+  return bestOf(copies)?.part === "leads" && !isLost(copies, new Set());
+}
+
 function rankOf({ part, voters, replica }: Candidate): number {
   if (part !== "leads") return 0;
   return voters.length > 0 && voters.flat().every((voter) => isSame(voter, replica)) ? 2 : 1;

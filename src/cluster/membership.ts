@@ -56,4 +56,16 @@ export interface MaintenanceStatus {
   /** Partitions, and the controller as one more, that have no majority of reachable voters without it, or fewer than
    *  min.insync.replicas. */
   readonly neededBy: number;
+  /** Which replicas of a drained node stay, and which partitions need it. */
+  readonly obstacles: readonly Obstacle[];
+}
+
+/** Why partitions of one topic keep a node from stopping. */
+export interface Obstacle {
+  /** null: the controller. */
+  readonly topic: string | null;
+  readonly partitions: readonly number[];
+  readonly kind: "stays" | "needed";
+  /** For a person. */
+  readonly detail: string;
 }

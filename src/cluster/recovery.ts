@@ -22,7 +22,7 @@ import type { Calls } from "../transport/calls.ts";
 import type { World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
-import { bestOf, isLost, type Candidate } from "./lost-majority.ts";
+import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { hasLostVote } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
@@ -49,6 +49,8 @@ export interface RecoveryRow {
   readonly partition: number;
   /** null: no survivor has one. */
   readonly best: Copy | null;
+  /** The survivors are its majority: nothing that was committed is missing. */
+  readonly isIntact: boolean;
 }
 
 export interface RecoveryPlan {
@@ -237,7 +239,13 @@ export class Recovery {
         const logId = logIdOf({ topicId, partition });
         const copies = copiesOf(told, logId);
         if (!isLed || isLost(copies, silent))
-          partitions.push({ logId, topic: name, partition, best: bestOf(copies) });
+          partitions.push({
+            logId,
+            topic: name,
+            partition,
+            best: bestOf(copies),
+            isIntact: isIntact(copies),
+          });
       }
     }
     if (!isLed) partitions.push(...unheardOf(told, partitions, state));
@@ -354,7 +362,14 @@ function unheardOf(
     const place = placeOf(logId);
     if (place === null || state.deleted.has(place.topicId)) return [];
     const topic = state.topicById(place.topicId)?.name ?? place.topicId;
-    return { logId, topic, partition: place.partition, best: bestOf(copiesOf(told, logId)) };
+    const copies = copiesOf(told, logId);
+    return {
+      logId,
+      topic,
+      partition: place.partition,
+      best: bestOf(copies),
+      isIntact: isIntact(copies),
+    };
   });
 }
 

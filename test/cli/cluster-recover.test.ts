@@ -23,3 +23,21 @@ test.each([
   const { code } = await runLine(line, { typed: true, input: "c\n" });
   expect({ posts, code }).toEqual({ posts: recoveries, code: 1 - recoveries });
 });
+
+test("intact partitions are named apart from those that may have lost writes", async () => {
+  const copy = { node: 1, nextOffset: 7, lastTimestamp: 1 };
+  const partitions = [true, false].map((intact, partition) => ({
+    topic: "t",
+    partition,
+    intact,
+    ...copy,
+  }));
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json({ clusterId: "c", nodes: [1], controller: copy, partitions }),
+  });
+  const { err } = await runLine(`cluster recover --url ${door.url.origin}`);
+  expect(err.match(/^t-\d/gm)).toEqual(["t-1"]);
+  expect(err).toMatch(/^Intact.*: t-0$/m);
+});

@@ -273,10 +273,12 @@ test("amounts are told in units of people", () => {
 test("cluster drain, undrain and rebalance at a node that is alone", async () => {
   await using broker = await startBroker();
   const run = (line: string) => runLine(`cluster ${line} --url ${broker.url}`);
-  expect(await run("drain 1")).toMatchObject({
-    code: 1,
-    err: expect.stringContaining("no majority without node 1"),
-  });
+  await runLine(`topics create orders --partitions 2 --url ${broker.url}`);
+  const { code, err } = await run("drain 1");
+  expect(code).toBe(1);
+  expect(err).toContain("no majority without node 1");
+  expect(err).toContain("  orders (partition 0, 1): no machine in service is without a replica");
+  expect(err).toContain("  the metadata: 0 of 1 replicas would be left, which is no majority");
   expect((await run("status")).out).toContain("Node 1 is drained");
   expect((await run("undrain 1")).code).toBe(0);
   expect((await run("status")).out).not.toContain("drained");

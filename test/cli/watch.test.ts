@@ -92,6 +92,27 @@ describe("a watcher", () => {
     expect(cluster.screen()).toContain("last gap: none since this began");
   });
 
+  test("tells each step of a move once, whatever a follower still believes", () => {
+    const cluster = new MadeUp();
+    const say = (nodeId: number, members: readonly MemberRow[]) => {
+      const { partitions, cluster: told } = cluster.told(nodeId);
+      const items = partitions.items.map((one) => ({ ...one, members }));
+      cluster.model.saw({ cluster: told, partitions: { ...partitions, items }, at: 0 });
+    };
+    const before = [member(2), member(1)];
+    for (const members of [
+      before,
+      [...before, member(3, { voter: false })],
+      [member(1), member(3)],
+    ])
+      for (const nodeId of [1, 2, 1]) say(nodeId, nodeId === 1 ? members : before);
+    const lines = cluster.model.takeEvents().map((one) => eventLine(one, { at: 0, wallMs: 0 }));
+    expect(lines.map((line) => line.split("  ")[1])).toEqual([
+      "orders-0 is on nodes 1, 2, 3 (learner); it was on nodes 1, 2",
+      "orders-0 is on nodes 1, 3; it was on nodes 1, 2, 3 (learner)",
+    ]);
+  });
+
   test("sees a leader die, how long nobody led, and who leads now", () => {
     const cluster = new MadeUp();
     cluster.pass(1_000);

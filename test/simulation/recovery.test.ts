@@ -566,3 +566,21 @@ test("a node that was recovered with metadata older than a survivor says how to 
   late.start();
   check();
 }, 60_000);
+
+test.each([
+  [[1], true],
+  [[1, 2, 3], false],
+  [[2], false],
+])(
+  "with nodes 2 and 3 lost, the plan calls a partition on %j intact: %p",
+  (replicas, isIntact) => {
+    using site = new Site(1);
+    const cluster = formed(site, 3, replicas);
+    site.await(cluster.write(1));
+    cluster.lose([2, 3]);
+    expect(site.await(cluster.node(1).broker!.cluster.recoveryPlan())).toMatchObject({
+      partitions: [{ topic: "t", isIntact }],
+    });
+  },
+  60_000,
+);

@@ -84,6 +84,19 @@ test("a node that is drained for a restart leads nothing until it is back in ser
   expect(site.await(cluster.maintenance(1))).toMatchObject({ neededBy: 2 });
 }, 60_000);
 
+test("a drain says which replicas stay, and why", () => {
+  using site = new Site(1);
+  const { cluster } = formed(site, 4, [[1, 2, 3]]);
+  site.machines[3].kill();
+  site.run(1_500);
+  expect(granted(site.await(cluster.setMaintenance(2, "drain"))!).obstacles).toContainEqual({
+    topic: "t",
+    partitions: [0],
+    kind: "stays",
+    detail: "node 4 could take it, but does not answer",
+  });
+}, 60_000);
+
 test("a node is needed by a topic that would fall below min.insync.replicas, not by one that is below it", () => {
   using site = new Site(1);
   const { cluster } = formed(site, 3, [[1, 2, 3]]);
