@@ -7,6 +7,7 @@
 import type { Controller } from "../cluster/controller.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isTiered } from "../cluster/tier-settings.ts";
+import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
@@ -35,6 +36,7 @@ export interface RoundsParts
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly partitions: Partitions;
+  readonly host: Pick<ReplicaHost, "clock" | "levels">;
 }
 
 export function startRounds(

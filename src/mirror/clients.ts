@@ -3,10 +3,10 @@
 // Promise: an offset never passes the copy's end, never moves back, and is not set while its group has members here. An
 // ACL arrives for one mirrored topic or one of their groups by name, whatever prefix it had; only those that arrived are removed.
 
+import { startConfig } from "../broker/shares.ts";
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, granted } from "../errors.ts";
-import { startConfig } from "../groups/share/share-configs.ts";
 import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
 import { theNode } from "../security/principals.ts";
 import type { Answer } from "./protocol.ts";

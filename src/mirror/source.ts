@@ -4,12 +4,12 @@
 // outside placement.only. A source keeps nothing about its mirrors until one takes a topic over.
 
 import { theCluster, type Caller } from "../authorize.ts";
+import { startConfig } from "../broker/shares.ts";
 import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { startConfig } from "../groups/share/share-configs.ts";
 import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
 import { committedOf, configsOf, hasShareGroups, startOffsetsOf } from "./clients.ts";

@@ -9,9 +9,9 @@
 // passes it: it is from a state that was lost, and may be the last copy of its records.
 // Every step rejects with a Fault. Left to others: when (broker/tier-rounds.ts).
 
-import type { ReplicaHost } from "../consensus/replica.ts";
 import { Fault, granted } from "../errors.ts";
 import type { Journal, LogStart } from "../journal/journal.ts";
+import type { Levels } from "../levels.ts";
 import type { Keep, Partition } from "../partition/partition.ts";
 import { logIndex } from "../quantities.ts";
 import { nextOffsetAt } from "../records/batch-layout.ts";
@@ -25,7 +25,7 @@ const sweepMs = 6 * 3_600_000;
 
 export interface TieringParts {
   readonly world: World;
-  readonly host: Pick<ReplicaHost, "clock" | "levels">;
+  readonly host: { readonly clock: Pick<World, "now">; readonly levels: Levels };
   readonly journal: Journal;
   readonly buckets: Buckets;
   readonly objectBytes: number;
