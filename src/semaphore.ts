@@ -18,6 +18,20 @@ export class Semaphore {
     return outcome;
   }
 
+  /** As run(), but the task keeps its place until the promise of `leave` settles, be that before its end or after it. */
+  runUntil<T>(
+    task: () => Promise<T>,
+    leave: (outcome: Promise<T>) => Promise<unknown>,
+  ): Promise<T> {
+    return new Promise((resolve) => {
+      this.run(() => {
+        const outcome = task();
+        resolve(outcome);
+        return leave(outcome);
+      }).catch(() => undefined);
+    });
+  }
+
   readonly #ended = (): void => {
     this.#free += 1;
     this.#waiting.shift()?.();

@@ -67,6 +67,8 @@ export function keepProcessAlive(): () => void {
   return () => clearInterval(handle);
 }
 
+export const shortageOf = (world: World): number => world.memoryShortage?.() ?? 0;
+
 /** The same world with another wall clock. */
 export function withWallClock(world: World, now: () => number): World {
   return {

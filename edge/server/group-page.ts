@@ -59,11 +59,13 @@ export async function readGroupPage(
     return { topic, topicId, partition, offset: next, maxBytes };
   });
   const room = { positions, maxBytes, minBytes, plain: true, isolation, consistency };
-  const fetched = await fetchInTurn(services, context, (again) =>
-    services.broker.records.fetch(
-      again || waitMs === 0 ? { ...room, maxWaitMs: 0 } : { ...room, maxWaitMs: waitMs, signal },
-    ),
-  );
+  const fetched = await fetchInTurn(services, context, {
+    minBytes,
+    fetch: (again) =>
+      services.broker.records.fetch(
+        again || waitMs === 0 ? { ...room, maxWaitMs: 0 } : { ...room, maxWaitMs: waitMs, signal },
+      ),
+  });
   if ("ok" in fetched) return fetched;
   try {
     const partitions = request.decode

@@ -4,7 +4,7 @@
 // its own, so 200 callers made 800 MB of garbage in a second. The guess may be wrong, so it is made only while memory is short.
 
 import { Semaphore } from "../../src/semaphore.ts";
-import type { World } from "../../src/world.ts";
+import { shortageOf, type World } from "../../src/world.ts";
 import type { Turn, Turns } from "./turns.ts";
 
 export interface Read {
@@ -24,8 +24,9 @@ interface Kind {
 
 /** Of one kind at once: a crowd has all come before the first has found how large it is. */
 const looksMax = 8;
-/** A read may wait ten seconds for a lost leader, or for cold storage, and all tails behind a proxy have one address. */
-const holdUpMsMax = 250;
+/** A read may wait ten seconds for a lost leader, or for cold storage, and all tails behind a proxy have one address.
+ *  While memory is short the disk is read slowly on purpose. */
+const holdUpMsMax = { usual: 250, short: 1_000 } as const;
 
 export class LargeReads {
   readonly #world: World;
@@ -39,27 +40,23 @@ export class LargeReads {
 
   /** A read should look() first. */
   get isSparing(): boolean {
-    return (this.#world.memoryShortage?.() ?? 0) > 0;
+    return shortageOf(this.#world) > 0;
   }
 
   /** What `fetch` brings, once only a few of its kind are under way. It must not wait for records. One that takes long
-   *  counts no more, unless memory is short. */
-  few<T>(read: Read, fetch: () => Promise<T>): Promise<T> {
-    return new Promise((resolve) => {
-      const begin = (): Promise<void> => {
-        const fetching = fetch();
-        resolve(fetching);
-        return this.#whileCounted(fetching);
-      };
-      void this.#among(read, ({ looks }) => looks.run(begin));
-    });
+   *  counts no more. */
+  few<T>(read: Read, fetch: (kind: Readonly<Kind>) => Promise<T>): Promise<T> {
+    return this.#among(read, (kind) =>
+      kind.looks.runUntil(
+        () => fetch(kind),
+        (fetching) => this.#whileCounted(fetching),
+      ),
+    );
   }
 
   /** As few() while memory is short; or for how many bytes it had better wait(). */
   look<T extends object>(read: Read, fetch: () => Promise<T>): Promise<T | number> {
-    return this.#among(read, (kind) =>
-      kind.looks.run(async () => (kind.waiting > 0 ? kind.bytes : await fetch())),
-    );
+    return this.few(read, async ({ waiting, bytes }) => (waiting > 0 ? bytes : await fetch()));
   }
 
   /** A turn for a read that holds nothing meanwhile; null: its caller has left. */
@@ -75,9 +72,7 @@ export class LargeReads {
 
   #whileCounted(fetching: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#world.setTimer(holdUpMsMax, () => {
-        if (!this.isSparing) resolve();
-      });
+      const timer = this.#world.setTimer(holdUpMsMax[this.isSparing ? "short" : "usual"], resolve);
       const end = (): void => {
         timer.cancel();
         resolve();

@@ -105,7 +105,7 @@ export async function readPage(services: Services, request: PageRequest): Promis
   // What is fetched while others wait for a turn would only be thrown away.
   const fetched = await (likelyBytes > stepBytesMin && services.pageTurns.isAwaited(likelyBytes)
     ? fetchAfterWait(services, context, { fetch, bytes: likelyBytes })
-    : fetchInTurn(services, context, fetch));
+    : fetchInTurn(services, context, { fetch, minBytes: request.minBytes }));
   if ("ok" in fetched) return fetched;
   const rotated = rotate(request.positions, offsetOf);
   try {
@@ -186,7 +186,10 @@ export async function withFetched<T>(
     isolation,
     ...atOnce,
   };
-  const fetched = await fetchInTurn(services, context, () => fetchRecords(services, request));
+  const fetched = await fetchInTurn(services, context, {
+    fetch: () => fetchRecords(services, request),
+    minBytes: 0,
+  });
   if ("ok" in fetched) return fetched;
   services.security.quotas.charge(context.caller, "consumer_byte_rate", storedBytes(fetched));
   try {
@@ -200,20 +203,26 @@ export async function withFetched<T>(
 /** `again`: it holds a turn or others wait for it, so it must not wait for records. */
 type Fetch = (again: boolean) => Promise<FetchResponse | Refusal>;
 
+interface Wanted {
+  readonly fetch: Fetch;
+  /** Stored bytes that it waits for. */
+  readonly minBytes: number;
+}
+
 /** What `fetch` brings, once it may be read: what is large has its turn first, which the request keeps. */
 export function fetchInTurn(
   services: Services,
   context: PageRequest["context"],
-  fetch: Fetch,
+  { fetch, minBytes }: Wanted,
 ): Promise<FetchResponse | Refusal> {
-  if (services.largeReads.isSparing) return fetchSparingly(services, context, fetch);
+  if (services.largeReads.isSparing) return fetchSparingly(services, context, { fetch, minBytes });
   return keepInTurn(services, context, { fetch, first: fetch(false) });
 }
 
 async function fetchSparingly(
   services: Services,
   context: PageRequest["context"],
-  fetch: Fetch,
+  { fetch, minBytes }: Wanted,
 ): Promise<FetchResponse | Refusal> {
   const found = await services.largeReads
     .look(readOf(context), () => fetch(true))
@@ -222,7 +231,8 @@ async function fetchSparingly(
         ? fetchAfterWait(services, context, { fetch, bytes: first })
         : keepInTurn(services, context, { fetch, first }),
     );
-  if ("ok" in found || storedBytes(found) > 0) return found;
+  // A large page goes out also where more was asked for: to wait would be to fetch it again, out of turn.
+  if ("ok" in found || storedBytes(found) >= Math.min(minBytes, stepBytesMin)) return found;
   // It may want to wait for records.
   found.release();
   endTurn(context);
@@ -262,9 +272,11 @@ export async function readInTurn<T>(
   read: (records: Pick<RecordVerbs, "fetch">) => Promise<T>,
 ): Promise<T> {
   const fetch: RecordVerbs["fetch"] = (request) =>
-    fetchInTurn(services, context, (again) =>
-      services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
-    );
+    fetchInTurn(services, context, {
+      fetch: (again) =>
+        services.broker.records.fetch(again ? { ...request, maxWaitMs: 0 } : request),
+      minBytes: request.minBytes,
+    });
   try {
     return await read({ fetch });
   } finally {

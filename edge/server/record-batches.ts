@@ -244,18 +244,20 @@ async function fetchBatches(
   const { view, positions, maxBytes, minBytes, waitMs } = wanted;
   const { name: topic, topicId } = view;
   const { services, consistency, isolation } = call;
-  const fetched = await fetchInTurn(services, call.context, (again) =>
-    services.broker.records.fetch({
-      ...(consistency === undefined ? {} : { consistency }),
-      positions: positions.map((position) => ({ topic, topicId, ...position, maxBytes })),
-      maxBytes,
-      minBytes,
-      isolation,
-      history: { records: Infinity },
-      maxWaitMs: again ? 0 : waitMs,
-      ...(waitMs === 0 ? {} : { signal }),
-    }),
-  );
+  const fetched = await fetchInTurn(services, call.context, {
+    minBytes,
+    fetch: (again) =>
+      services.broker.records.fetch({
+        ...(consistency === undefined ? {} : { consistency }),
+        positions: positions.map((position) => ({ topic, topicId, ...position, maxBytes })),
+        maxBytes,
+        minBytes,
+        isolation,
+        history: { records: Infinity },
+        maxWaitMs: again ? 0 : waitMs,
+        ...(waitMs === 0 ? {} : { signal }),
+      }),
+  });
   if ("ok" in fetched) return call.refuse(fetched);
   if (fetched.historyAgeMs !== undefined) setAgeHeader(call.context, fetched.historyAgeMs);
   call.charge("consumer_byte_rate", storedBytes(fetched));

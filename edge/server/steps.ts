@@ -12,7 +12,7 @@
 // take turns, those that have had little first, and at one of them steps are done in the order in which they were asked for. Cost: some 10 us a step; whoever
 // asks for one has work for a multiple of that.
 
-import type { World } from "../../src/world.ts";
+import { shortageOf, type World } from "../../src/world.ts";
 import { Rounds } from "../../src/sockets/rounds.ts";
 
 /** A turn in which nothing was done takes a few microseconds. */
@@ -156,7 +156,7 @@ export class Steps {
   };
 
   #pauseMsAfter(tookMs: number): number {
-    const restMs = this.#owedMs + tookMs * (this.#world.memoryShortage?.() ?? 0);
+    const restMs = this.#owedMs + tookMs * shortageOf(this.#world);
     this.#owedMs = restMs < restMsMin ? restMs : 0;
     if (restMs >= restMsMin) return Math.min(restMs, restMsMax);
     return tookMs < longStepMs ? 0 : Math.min(Math.max(tookMs / 4, pauseMsMin), pauseMsMax);

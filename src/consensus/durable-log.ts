@@ -36,6 +36,7 @@ import {
 import { Applier } from "./applier.ts";
 import { committedIn } from "./committed-index.ts";
 import { Configurations } from "./configurations.ts";
+import { nodeOf } from "./identity.ts";
 import { LogStarts } from "./log-starts.ts";
 import { openSnapshot } from "./partition-snapshot.ts";
 import { toLogEntry, type Payload } from "./payload.ts";
@@ -317,11 +318,11 @@ export class DurableLog {
 
   /** The disk is full, and the leader cannot commit what it has just sent without a full one (liveness/full-disks.ts). */
   #holdsUpCommit(): boolean {
-    const { journal, liveness, nodeId } = this.#parts.context;
+    const { journal, liveness } = this.#parts.context;
     if (journal.healthState !== "full") return false;
-    const { role, log } = this.#parts.node()!.core;
+    const { role, lead, log } = this.#parts.node()!.core;
     if (role === "leader" || log.committed === log.lastIndex()) return false;
-    return liveness?.fullDisks.block(this.configurations.state, nodeId) === true;
+    return liveness?.fullDisks.isRefusedBy(nodeOf(lead), this.configurations.state) === true;
   }
 
   /** Where an entry that the core has just taken must begin. */

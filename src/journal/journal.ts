@@ -311,7 +311,8 @@ export interface Journal {
 
   /** From the cache at once, else from a reader. Rejects with storage_damaged when a wanted row is damaged and
    *  nothing whole comes before it. Rows below the log start are refused as offset_out_of_range (Fault).
-   *  The entries of one answer are all cleaned or none is; a read that begins in a hole goes on to the next batch. */
+   *  The entries of one answer are all cleaned or none is; a read that begins in a hole goes on to the next batch.
+   *  They are the log's at the time of the answer: a read that spans a cut or a reset begins anew. */
   read(request: ReadRequest): ReadResult | Promise<ReadResult>;
   /** The host has applied everything up to `index`. What becomes durable behind it stays in memory, however full the
    *  cache is: it is applied, and sent to peers, without asking the disk. Until the first call nothing has to stay. */

@@ -29,7 +29,7 @@ import {
   type Offset,
   type Term,
 } from "../quantities.ts";
-import { sleep, type World } from "../world.ts";
+import { shortageOf, sleep, type World } from "../world.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
 import { damageRow } from "./control-rows.ts";
@@ -97,7 +97,7 @@ class OpenJournal implements Journal {
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
-    const cacheBytesMax = () => settings.cacheBytesMax / (world.memoryShortage?.() ? 4 : 1);
+    const cacheBytesMax = () => settings.cacheBytesMax / (shortageOf(world) > 0 ? 4 : 1);
     const cache = new TailCache(slabs, cacheBytesMax);
     const wal = new Wal({ world, disk, durability: settings.durability }, recovered);
     const onDamage = (log: ReplicaLog, range: DamagedRange) => this.#onDamage(log, range);

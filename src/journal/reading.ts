@@ -10,7 +10,7 @@
 import { Fault } from "../errors.ts";
 import type { FoundTimestamp, LogStart, ReadRequest, ReadResult, StatePart } from "./journal.ts";
 import { logIndex, offset, type LogIndex } from "../quantities.ts";
-import { sleep, type World } from "../world.ts";
+import { shortageOf, sleep, type World } from "../world.ts";
 import { firstExtent, isIoError } from "./bad-sectors.ts";
 import type { Disk } from "./disk.ts";
 import { readEntries, readPart, type EntriesRead } from "./flat-reading.ts";
@@ -66,21 +66,15 @@ export class Reading {
   /** Readers of old data do not hold up followers, who mostly read flat files. */
   #coldInTurn(log: ReplicaLog, request: ReadRequest): Promise<ReadResult> {
     const reads = flatIndex(log, request.from) === null ? this.#sealedReads : this.#flatReads;
-    return new Promise((resolve) => {
-      void reads.run(() => {
-        const read = log.dropped ? Promise.reject(gone(log)) : this.#cold(log, request);
-        resolve(read);
-        return read.then(
-          (result) => this.#restAfter(result),
-          () => undefined,
-        );
-      });
-    });
+    return reads.runUntil(
+      () => (log.dropped ? Promise.reject(gone(log)) : this.#cold(log, request)),
+      async (read) => this.#restAfter(await read),
+    );
   }
 
   #restAfter({ entries }: ReadResult): Promise<void> | undefined {
     const { world } = this.#parts;
-    const shortage = world.memoryShortage?.() ?? 0;
+    const shortage = shortageOf(world);
     if (shortage === 0) return undefined;
     const bytes = entries.reduce((sum, { batch }) => sum + (batch?.bytes.length ?? 0), 0);
     return bytes < restBytesPerMs ? undefined : sleep(world, (shortage * bytes) / restBytesPerMs);

@@ -11,7 +11,7 @@
 // is too much.
 
 import { limits } from "../limits.ts";
-import type { World } from "../world.ts";
+import { shortageOf, type World } from "../world.ts";
 
 /** One that takes something. */
 export interface Member {
@@ -35,7 +35,7 @@ let droppedCount = 0;
 /** How many have had to make room, in all crowds of this process. */
 export const countDropped = (): number => droppedCount;
 
-export const isVeryShort = (world: World): boolean => (world.memoryShortage?.() ?? 0) > 1;
+export const isVeryShort = (world: World): boolean => shortageOf(world) > 1;
 
 /** The `max` of a crowd that holds bytes. */
 export const lessWhenShort = (world: World, bytesMax: number) => (): number =>

@@ -52,13 +52,16 @@ class Seen {
   readonly rssMb: number[] = [];
   highest = { rssMb: 0, during: "" };
   readonly #met = new Map<Kind, { failed: number; latencies: number[] }>();
-  /** Latencies of small writes, by what was under way. */
+  /** By what was under way: latencies of small writes, and the most memory. */
   readonly writes = new Map<string, number[]>();
+  readonly peaksMb = new Map<string, number>();
 
   look(node: NodeProcess, honest: HonestClients): void {
     const rssMb = usageOf(node.pid)?.rssMb ?? 0;
     this.rssMb.push(rssMb);
     if (rssMb > this.highest.rssMb) this.highest = { rssMb, during: this.underWay.join(" and ") };
+    for (const name of this.underWay)
+      this.peaksMb.set(name, Math.max(rssMb, this.peaksMb.get(name) ?? 0));
     for (const [kind, { failed, latencies }] of honest.lap()) {
       const all = this.#met.get(kind) ?? { failed: 0, latencies: [] };
       this.#met.set(kind, all);
@@ -148,6 +151,7 @@ async function run(folder: string): Promise<readonly string[]> {
     answers: latencies.length,
     "p50 ms": Number(quantile(latencies, 0.5).toFixed(1)),
     "p99 ms": Number(quantile(latencies, 0.99).toFixed(1)),
+    "highest MB": Math.round(seen.peaksMb.get(name)!),
   }));
   console.log(tableLines("Each attack, with whatever was beside it", byAttack).join("\n"));
   const peak = Math.round(seen.highest.rssMb);

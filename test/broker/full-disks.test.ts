@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 
 import { handOver } from "../../src/node/handover.ts";
+import { offset } from "../../src/quantities.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
 import { must } from "./harness.ts";
 
@@ -20,6 +21,9 @@ async function written(count: number, replicationFactor = count) {
   return { cluster, leader, followers: cluster.nodes.filter((node) => node !== leader) };
 }
 
+const replicaOn = ({ host, broker }: BrokerNode) =>
+  host.replica(`${broker.topics.named("t")!.topicId}/0`)!;
+
 /** Returns as soon as the node has noticed, before it has told anybody. */
 async function fill(cluster: BrokerCluster, nodes: readonly BrokerNode[]): Promise<void> {
   for (const { store } of nodes) store.disk.capacityBytes = store.disk.usedBytes() + 900_000;
@@ -32,7 +36,7 @@ test("writes go on when the leader's disk is full, and it gets its leadership ba
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, [leader]);
   await cluster.world.run(1_000);
-  const { role } = leader.host.replica(`${leader.broker.topics.named("t")!.topicId}/0`)!;
+  const { role } = replicaOn(leader);
   expect(role.leader).toBe(false);
   await cluster.world.run(15_000);
   for (const { nodeId } of [leader, ...followers]) {
@@ -55,6 +59,43 @@ test.each([2, 3])(
     expect(await cluster.until(underWay)).toMatchObject({ ok: true });
     const refused = await cluster.until(cluster.append(leader.nodeId, "t", ["c"]));
     expect(refused).toMatchObject({ code: "storage_full", sideEffects: "none" });
+  },
+);
+
+test("a full follower keeps its reserve when another full one is cut off from the leader", async () => {
+  const { cluster, leader, followers } = await written(3);
+  await fill(cluster, followers);
+  cluster.network.cut(leader.nodeId, followers[1].nodeId);
+  await cluster.world.run(3_000);
+  const refused = await cluster.until(cluster.append(leader.nodeId, "t", ["b"]));
+  expect(refused).toMatchObject({ code: "storage_full", sideEffects: "none" });
+  expect(replicaOn(followers[0]).nextOffset).toBe(offset(1));
+});
+
+test("a full follower keeps its reserve when it is cut off from one that has room", async () => {
+  const { cluster, leader, followers } = await written(3);
+  await fill(cluster, [followers[0]]);
+  cluster.network.cut(followers[0].nodeId, followers[1].nodeId);
+  await cluster.world.run(3_000);
+  must(await cluster.until(cluster.append(leader.nodeId, "t", ["b"])));
+  await cluster.world.run(1_000);
+  expect(replicaOn(followers[0]).nextOffset).toBe(offset(1));
+});
+
+test.each(["was full", "had room"])(
+  "records are deleted beside a full follower and a dead one that %s",
+  async (dead) => {
+    const { cluster, leader, followers } = await written(3);
+    await fill(cluster, dead === "was full" ? followers : [followers[0]]);
+    followers[1].crash();
+    const underWay = cluster.append(leader.nodeId, "t", ["b"]);
+    await cluster.world.run(3_000);
+    const late = cluster.append(leader.nodeId, "t", ["c"]);
+    const deleted = cluster.broker(leader.nodeId).records.deleteRecords("t", 0, 1);
+    expect(await cluster.until(deleted, 120_000)).toMatchObject({ ok: true });
+    expect(await cluster.until(underWay)).toMatchObject({ ok: true });
+    expect(await cluster.until(late)).toMatchObject({ code: "storage_full", sideEffects: "none" });
+    await cluster.eventually("the cut", () => replicaOn(followers[0]).logStart.offset === 1);
   },
 );
 

@@ -2,29 +2,24 @@
 
 import { expect, test } from "bun:test";
 
-import type { Journal, ReadRequest, ReadResult } from "../../src/journal/journal.ts";
-import { TestCluster, command } from "./cluster.ts";
+import { TestCluster, command, type TestNode } from "./cluster.ts";
 
-const pageBytes = 1024 * 1024;
-
-/** Keeps back the answers to reads for followers until release(). */
-function holdReads(journal: Journal) {
-  const read = journal.read.bind(journal);
+/** Keeps back what the node's disk has read until release(). */
+function holdReads({ store: { disk } }: TestNode) {
+  const read = disk.read.bind(disk);
   const { promise: released, resolve: release } = Promise.withResolvers<void>();
   const held = { count: 0, release };
-  journal.read = (request: ReadRequest): ReadResult | Promise<ReadResult> => {
-    const page = read(request);
-    if (request.maxBytes !== pageBytes) return page;
+  disk.read = async (...range) => {
     held.count += 1;
-    return Promise.resolve(page).then(async (whole) => {
-      await released;
-      return whole;
-    });
+    const bytes = await read(...range);
+    await released;
+    return bytes;
   };
   return held;
 }
 
-test("a page that was read before the log was rewritten is not sent: every replica says the same", async () => {
+/** Node a has begun to read its own end for c; since then b has led, and written over that end. */
+async function rewrittenUnderRead() {
   const cluster = new TestCluster(13);
   cluster.journal.cacheBytesMax = 0;
   await cluster.add(3);
@@ -32,7 +27,7 @@ test("a page that was read before the log was rewritten is not sent: every repli
   cluster.wake();
   const { network, world } = cluster;
   const a = await cluster.leader();
-  const [b, c] = [cluster.node(2), cluster.node(3)];
+  const b = cluster.node(2);
   expect(a.nodeId).toBe(1);
   await cluster.say(a, ["w0", "w1"]);
   await cluster.heard(["w0", "w1"]);
@@ -42,8 +37,8 @@ test("a page that was read before the log was rewritten is not sent: every repli
   await cluster.heard(["w0", "w1", "x0", "x1", "x2"], [a, b]);
   // a alone has u0 and u1; it meets c again, and begins to read for it from a slow disk.
   network.cut(1, 2);
-  const held = holdReads(a.journal);
-  holdReads(b.journal); // so that it is a who catches c up, later
+  const held = holdReads(a);
+  holdReads(b); // so that it is a who catches c up, later
   const { replica } = cluster.on(1);
   for (const word of ["u0", "u1"]) replica.propose(command(replica, word), replica.role.term);
   await world.run(50);
@@ -58,10 +53,28 @@ test("a page that was read before the log was rewritten is not sent: every repli
   await cluster.say(b, ["v0", "v1"]);
   const words = ["w0", "w1", "x0", "x1", "x2", "v0", "v1"];
   await cluster.heard(words, [a, b]);
+  const leadAgain = async (): Promise<void> => {
+    network.heal(1, 3);
+    network.cut(2, 3);
+    await world.run(2_000); // until a and c are connected
+    await world.until(cluster.on(2).replica.transferLeadership(1));
+  };
+  return { cluster, held, words, leadAgain };
+}
+
+test("a page that comes between two leaderships is not sent: every replica says the same", async () => {
+  const { cluster, held, words, leadAgain } = await rewrittenUnderRead();
   held.release();
-  await world.run(20);
-  await world.until(cluster.on(2).replica.transferLeadership(1));
-  network.heal(1, 3);
-  network.cut(2, 3);
-  await cluster.heard(words, [a, b, c]);
+  await cluster.world.run(20);
+  await leadAgain();
+  await cluster.heard(words);
+});
+
+test("a read of the former leadership that ends while the next one waits for the same entries brings the new ones", async () => {
+  const { cluster, held, words, leadAgain } = await rewrittenUnderRead();
+  const { count } = held;
+  await leadAgain();
+  await cluster.eventually("a to read for c again", () => held.count > count);
+  held.release();
+  await cluster.heard(words);
 });

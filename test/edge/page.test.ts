@@ -11,8 +11,8 @@ import type { FetchResponse } from "../../src/broker/broker.ts";
 import { nextTurn, systemWorld } from "../../src/world.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 
-function servicesOf(shortage: number): Services {
-  const world = Object.assign(new StillWorld(), { memoryShortage: () => shortage });
+function servicesOf(shortage: number, still = new StillWorld()): Services {
+  const world = Object.assign(still, { memoryShortage: () => shortage });
   const pageTurns = new Turns(200_000);
   const largeReads = new LargeReads(world, pageTurns);
   return { steps: new Steps(world), pageTurns, largeReads } as Services;
@@ -32,7 +32,7 @@ test("a reader of a large page does not wait for all who have left at its addres
   const served: string[] = [];
   const read = async (name: string, signal: AbortSignal): Promise<void> => {
     const context = contextOf("/a", signal);
-    await fetchInTurn(services, context, async () => pageOf(100_000));
+    await fetchInTurn(services, context, { minBytes: 1, fetch: async () => pageOf(100_000) });
     served.push(name);
     endTurn(context);
   };
@@ -51,9 +51,12 @@ test("while memory is short, a read like one that waits is not fetched before it
   const fetches: string[] = [];
   const read = async (name: string, { path, bytes }: { path: string; bytes: number }) => {
     const context = contextOf(path);
-    await fetchInTurn(services, context, async (again) => {
-      fetches.push(again ? name : `${name} with a wait`);
-      return pageOf(bytes);
+    await fetchInTurn(services, context, {
+      minBytes: 1,
+      fetch: async (again) => {
+        fetches.push(again ? name : `${name} with a wait`);
+        return pageOf(bytes);
+      },
     });
     endTurn(context);
   };
@@ -72,13 +75,50 @@ test("while memory is short, of a crowd that comes at once only a few are fetche
   let fetches = 0;
   const reads = Array.from({ length: 100 }, async () => {
     const context = contextOf("/a");
-    await fetchInTurn(services, context, async () => {
-      fetches += 1;
-      await nextTurn(systemWorld);
-      return pageOf(100_000);
+    await fetchInTurn(services, context, {
+      minBytes: 1,
+      fetch: async () => {
+        fetches += 1;
+        await nextTurn(systemWorld);
+        return pageOf(100_000);
+      },
     });
     endTurn(context);
   });
   await Promise.all(reads);
   expect(fetches).toBeLessThan(125);
 });
+
+test.each([
+  { found: 10, minBytes: 11, waits: true },
+  { found: 10, minBytes: 10, waits: false },
+  { found: 100_000, minBytes: 200_000, waits: false },
+])("while memory is short, a read waits for minBytes unless its page is large: %o", async (one) => {
+  let waits = false;
+  const fetch = async (again: boolean) => ((waits ||= !again), pageOf(one.found));
+  await fetchInTurn(servicesOf(1), contextOf("/a"), { minBytes: one.minBytes, fetch });
+  expect(waits).toBe(one.waits);
+});
+
+test.each([
+  ["few", 0, 250],
+  ["few", 1, 1_000],
+  ["look", 1, 1_000],
+] as const)(
+  "reads that hang hold up their like in %s() at shortage %d for %d ms",
+  async (how, shortage, ms) => {
+    const world = new StillWorld();
+    const { largeReads } = servicesOf(shortage, world);
+    let begun = 0;
+    const hang = () => ((begun += 1), new Promise<object>(() => undefined));
+    const read = { address: "a", source: "t" };
+    for (let i = 0; i < 9; i += 1)
+      void (how === "few" ? largeReads.few(read, hang) : largeReads.look(read, hang));
+    world.advance(ms - 1);
+    await nextTurn(systemWorld);
+    expect(begun).toBe(8);
+    world.advance(1);
+    await nextTurn(systemWorld);
+    expect(begun).toBe(9);
+  },
+);

@@ -5,10 +5,19 @@ import type { Mutant } from "./mutant-list.ts";
 export const drawnMutants: readonly Mutant[] = [
   {
     id: "a page read in a former term is sent",
-    file: "src/consensus/catch-up.ts",
-    find: "    return entries.every(({ index, term }) => this.#journal.term(replica, index) === term);",
-    replace: "    return replica >= 0;",
+    file: "src/consensus/replica-storage.ts",
+    find: "    this.#parts.reads.forget(to);",
+    replace: "",
     faults: ["tug-of-war"],
+    test: "test/consensus/former-terms.test.ts",
+  },
+  {
+    id: "a read that spans a cut brings the former entries",
+    file: "src/journal/reading.ts",
+    find: "log.generation !== generation ||",
+    replace: "generation < 0 ||",
+    faults: ["tug-of-war"],
+    test: "test/consensus/former-terms.test.ts",
   },
   {
     id: "entries are stamped by the own clock, however wrong it is",

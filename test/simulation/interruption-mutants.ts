@@ -80,8 +80,22 @@ export const interruptionMutants: readonly Mutant[] = [
   {
     id: "a leader takes records for a majority that is full",
     file: "src/consensus/liveness/full-disks.ts",
-    find: "if (!this.block(state)) return null;",
-    replace: "return null;",
+    find: "this.#nodes.size === 0 ||",
+    replace: "true ||",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
+    id: "a leader counts on the room of a node that does not answer",
+    file: "src/consensus/liveness/full-disks.ts",
+    find: " && this.#answers(nodeId);",
+    replace: ";",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
+    id: "a full follower goes by its own view of who has room",
+    file: "src/consensus/liveness/full-disks.ts",
+    find: "withRoom.includes(nodeId)",
+    replace: "withRoom.includes(nodeId) && this.hasRoom(nodeId)",
     test: "test/broker/full-disks.test.ts",
   },
   {

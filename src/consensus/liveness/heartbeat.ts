@@ -1,7 +1,8 @@
 // A heartbeat: what one node tells another every 150 ms, whatever else happens, on the control lane.
 //
 //   head   | packet kind | flags | boot | sequence | echo's boot | echo's sequence | led: count, sum a, sum b | flush age | stall |
-//   body   | time | held, us | count | node, trip in us | ... | full |     may end early; what follows is passed over
+//   body   | time | held, us | count | node, trip in us | ... | full | count | node with room | ... |
+//          may end early; what follows is passed over
 //
 // It stands for the heartbeats of all replicas that the sender leads and the receiver hosts (leader-table.ts: the sums),
 // echoes the receiver's own last heartbeat, so that each side knows whether it is heard, and tells the time
@@ -48,6 +49,8 @@ export interface Heartbeat {
   readonly trips?: readonly Trip[];
   /** The sender's disk takes no records; only with `heldMs`. */
   readonly isFull?: boolean;
+  /** The other nodes that the sender counts on to take records; told to a full node, and only with `heldMs`. */
+  readonly withRoom?: readonly number[];
 }
 
 const healthyFlag = 1;
@@ -58,10 +61,11 @@ export function encodeHeartbeat(heartbeat: Heartbeat): Pick<InPacket, "head" | "
   return { head: encodeHead(heartbeat), body: encodeBody(heartbeat) };
 }
 
-function encodeBody({ time, heldMs, trips = [], isFull }: Heartbeat): Uint8Array {
+function encodeBody({ time, heldMs, trips = [], isFull, withRoom }: Heartbeat): Uint8Array {
   if (time === null) return new Uint8Array(0);
   const told = trips.flatMap(([nodeId, ms]) => [nodeId, ms * 1_000]);
-  if (isFull === true) told.push(1);
+  if (withRoom !== undefined) told.push(isFull === true ? 1 : 0, withRoom.length, ...withRoom);
+  else if (isFull === true) told.push(1);
   const values = heldMs === undefined ? [time] : [time, heldMs * 1_000, trips.length, ...told];
   const bytes = new Uint8Array(10 * values.length);
   const end = values.reduce((at, value) => writeVarlong(bytes, at, Math.round(value)), 0);
@@ -118,7 +122,9 @@ export function decodeHeartbeat({
 }
 
 /** A later version may tell more behind it. */
-function decodeBody(body: Uint8Array): Pick<Heartbeat, "time" | "heldMs" | "trips" | "isFull"> {
+function decodeBody(
+  body: Uint8Array,
+): Pick<Heartbeat, "time" | "heldMs" | "trips" | "isFull" | "withRoom"> {
   const reader = new VarintReader(body, 0);
   const time = reader.varlong();
   if (time <= 0) return { time: null };
@@ -128,7 +134,12 @@ function decodeBody(body: Uint8Array): Pick<Heartbeat, "time" | "heldMs" | "trip
     trips.push([reader.varlong(), Math.max(0, reader.varlong() / 1_000)]);
   if (reader.failed || heldMs < 0) return { time };
   const isFull = reader.at < body.length && reader.varlong() === 1;
-  return { time, heldMs, trips, ...(isFull && { isFull }) };
+  const told = { time, heldMs, trips, ...(isFull && { isFull }) };
+  if (reader.at >= body.length) return told;
+  const withRoom: number[] = [];
+  for (let left = reader.varlong(); left > 0 && !reader.failed; left -= 1)
+    withRoom.push(reader.varlong());
+  return reader.failed ? told : { ...told, withRoom };
 }
 
 function isSum({ a, b }: LedSum): boolean {

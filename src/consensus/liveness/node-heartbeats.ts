@@ -61,7 +61,9 @@ const bootIdMax = 2 ** 48;
 export class NodeHeartbeats {
   /** Kept current by the host. */
   readonly leaders = new LeaderTable();
-  readonly fullDisks = new FullDisks();
+  readonly fullDisks = new FullDisks(
+    (nodeId) => nodeId === this.#options.nodeId || this.active(nodeId),
+  );
   readonly #options: NodeHeartbeatsOptions;
   readonly #detector: FailureDetector;
   readonly #health = new NodeHealth();
@@ -222,6 +224,9 @@ export class NodeHeartbeats {
       led: this.leaders.ledToward(nodeId),
       healthy: this.fit,
       isFull: state === "full",
+      ...(this.fullDisks.has(nodeId) && {
+        withRoom: this.#peerIds().filter((peer) => this.fullDisks.hasRoom(peer)),
+      }),
       oldestFlushMs,
       appendStalledMs,
       time: this.#options.world.now(),
@@ -242,8 +247,9 @@ export class NodeHeartbeats {
     const nowMs = this.#options.world.monotonic();
     const believed = this.leaders.believedOf(from);
     this.#perform(this.#detector.hear(from, heartbeat, { believed, nowMs }));
-    this.fullDisks.hear(from, heartbeat.isFull === true && this.live(from));
-    if (heartbeat.time !== null && this.live(from)) this.#options.clock.hear(from, heartbeat.time);
+    if (!this.live(from)) return;
+    this.fullDisks.hear(from, heartbeat);
+    if (heartbeat.time !== null) this.#options.clock.hear(from, heartbeat.time);
   }
 
   #onQuestion({ from, head, body }: InPacket): void {
@@ -278,7 +284,7 @@ export class NodeHeartbeats {
     for (const node of silent) {
       this.#counters.silent += 1;
       this.#options.clock.forget(node);
-      this.fullDisks.hear(node, false);
+      this.fullDisks.forget(node);
       this.#lose(this.leaders.followedOf(node));
       events.onNode(node);
     }

@@ -153,6 +153,28 @@ describe.each(runtimes)("on %s", (_, bind) => {
       expect(kept).toBe(8_000_000);
     });
 
+    test("that comes whole with each new connection of such an address is read by the clock too", async () => {
+      let begun = 0;
+      listen(
+        (request) =>
+          request.method === "GET" ? echo(request) : ((begun += 1), new Promise(() => undefined)),
+        { heldBytesMax: 100_000 },
+      );
+      const other = line();
+      const call = (): Line => {
+        const one = line();
+        one.socket.write(post("/unread", "x".repeat(40_000)));
+        return one;
+      };
+      const first = [call(), call(), call()];
+      await until(() => first.some(({ closed }) => closed), "room to be made");
+      await Promise.all(Array.from({ length: 30 }, () => once(call().socket, "connect")));
+      other.send("GET /other HTTP/1.1\r\nHost: x\r\n\r\n".repeat(100));
+      await other.until(() => said(other).length === 100);
+      expect(begun).toBeLessThanOrEqual(3 + 4);
+      await until(() => (world.advance(10), begun === 33), "all to be read");
+    });
+
     test("of an address whose large body was refused for want of room is read by the clock too", async () => {
       listen(async (request) => ({ ...(await echo(request)), status: 503, body: "POST ;" }));
       const [sender, other] = [line(), line()];

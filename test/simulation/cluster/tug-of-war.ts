@@ -1,9 +1,9 @@
-// Two members of a group lead in turn while a third stays behind, so that what the first read for the third under its old
-// leadership is still there under its new one, over a log that the second has written anew.
+// Two members of a group lead in turn while a third stays behind, so that what the first began to read for the third under its
+// old leadership could be sent under its new one, over a log that the second has written anew.
 //
 //   links   a-b        none        a-c        b-c                a-b            a-b, a-c
 //           c falls    a writes    a reads    b leads;           b writes       b hands over: a leads
-//           behind     on alone    for c      a has the page     over a's end   and has the page still
+//           behind     on alone    for c      a's read may end   over a's end   and its read ends
 //
 // No swarm of single faults gets there in a thousand seeds. Promise: each step takes a random time, so that most courses
 // differ from the drawing. Left to others: when (nemesis.ts).
@@ -48,7 +48,8 @@ export function tugOfWar(tug: Tug): void {
     { act: () => disks.forEach((disk) => disk.holdReads()), until: always, restMsMax: 0 },
     { act: () => link(tug, [a, c]), until: always, restMsMax: 400 },
     { act: () => link(tug, [b, c]), until: () => leads(b) && !leads(a), restMsMax: 50 },
-    { act: () => disks[0].releaseReads(), until: always, restMsMax: 50 },
+    // The page comes between the two leaderships, or in the second.
+    { act: () => random.chance(0.5) && disks[0].releaseReads(), until: always, restMsMax: 50 },
     { act: () => link(tug, [a, b]), until: () => replica(b)?.ready === true, restMsMax: 500 },
     { act: () => link(tug, [a, b], [a, c]), until: always, restMsMax: 100 },
     { act: () => void replica(b)?.transferLeadership(a), until: () => leads(a), restMsMax: 200 },
