@@ -150,6 +150,7 @@ export const codes = {
   origin_not_allowed: row(-1, 403, false, "Origin not allowed"),
   receipts_not_read: row(-1, 408, false, "Receipts were not read"),
   too_many_idempotency_keys: row(-1, 503, true, "No room for another Idempotency-Key"),
+  topic_being_deleted: row(5, 503, true, "A former topic of that name may still take writes"),
   stale_partition_count: row(-1, 503, true, "Partitions were added meanwhile"),
   overloaded: row(-1, 503, true, "Overloaded"),
   node_unreachable: row(-1, 503, true, "Another node cannot be reached"),

@@ -62,6 +62,7 @@ import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
 import { Compaction } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
+import { DeletionConfirmer } from "./deletion-confirmer.ts";
 import { Retention } from "./retention.ts";
 import { startTiering, type BrokerTier } from "./tiering.ts";
 import { TopicAdmin } from "./topic-admin.ts";
@@ -309,6 +310,7 @@ async function build(needs: BuildNeeds): Promise<{
     rebalancers: [
       services.rebalancer,
       ...moversOf(needs, services),
+      new DeletionConfirmer({ ...needs, topics, nodeId }),
       watchCoordinators(markers, listen),
       ...(tier ? [tier] : []),
     ],

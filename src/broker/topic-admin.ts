@@ -6,7 +6,7 @@
 // Left to others: the state (cluster-state.ts), the replicas (topics.ts).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
-import type { Assignment, ByMirror, NewCopy } from "../cluster/commands.ts";
+import type { Assignment, ByMirror, Command, NewCopy } from "../cluster/commands.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { chosenFactor, defaultFactorMax, Layout } from "../cluster/layout.ts";
 import { rulesFault, rulesRefusal } from "../cluster/placement-faults.ts";
@@ -39,6 +39,9 @@ const createTriesMax = 5;
 
 /** How long a new topic waits for its partitions' first elections, ms. */
 const electionsMs = 10_000;
+
+/** How long a new topic waits for the deletion of a former one of its name to be confirmed, ms. */
+const confirmationMs = 3_000;
 
 export interface TopicAdminParts {
   readonly world: World;
@@ -292,7 +295,7 @@ export class TopicAdmin {
     const topicId = copy?.topicId ?? uuidV4(world);
     const assignments = topic.replicas?.map(assignmentOn) ?? this.#place(topic.partitions, topic);
     const explicitFactor = factor !== null;
-    const applied = await this.#command({
+    const applied = await this.#createWhenFree({
       kind: "createTopic",
       name,
       topicId,
@@ -309,6 +312,16 @@ export class TopicAdmin {
     else if (created !== null) await this.#untilWritable(created, 0);
     // It may have been deleted again while this call slept.
     return topics.byId(topicId) ?? unknownTopic(name);
+  }
+
+  /** Right behind a deletion the name is still held, for a round trip or two (cluster/deleted-topics.ts). */
+  async #createWhenFree(command: Command & { kind: "createTopic" }) {
+    const { controller, world } = this.#parts;
+    const applied = await this.#command(command);
+    if (applied.ok || applied.code !== "topic_being_deleted") return applied;
+    const held = (): Refusal | null => controller.state.nameHeld(command.name);
+    await controller.until(() => held() === null, world, confirmationMs);
+    return held() ?? (await this.#command(command));
   }
 
   /** A partition of one replica leads itself when it is first used; the others hold their elections now. */

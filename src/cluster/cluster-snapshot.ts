@@ -22,8 +22,9 @@ import {
   type LevelRange,
   type Program,
 } from "../levels.ts";
-import { ClusterState, type DeletedTopic } from "./cluster-state.ts";
+import { ClusterState } from "./cluster-state.ts";
 import { assignmentOf, flatAssignment } from "./commands.ts";
+import type { DeletedTopic } from "./deleted-topics.ts";
 import type { NodeState } from "./node-registry.ts";
 import { noSecurity, type SecurityData } from "./security-state.ts";
 import type { Reassignment, TopicState } from "./topic-state.ts";
@@ -75,12 +76,13 @@ interface PackedMove {
   readonly sole?: readonly number[];
   readonly unharmed?: readonly number[];
 }
+type PackedDeleted = Omit<DeletedTopic, "quorums"> & Partial<DeletedTopic>;
 
 interface Rows {
   readonly node: PackedNode;
   readonly topic: PackedTopic;
   readonly move: PackedMove;
-  readonly deleted: DeletedTopic;
+  readonly deleted: PackedDeleted;
 }
 
 /** Every column by the first level that has it, in the order of a row: a new one goes to the end. */
@@ -131,7 +133,7 @@ const columns: {
     sole: 2,
     unharmed: 2,
   },
-  deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2 },
+  deleted: { topicId: 2, name: 2, partitions: 2, deletedAt: 2, holders: 2, quorums: 3 },
 };
 
 type Packed = readonly unknown[];
@@ -202,7 +204,7 @@ export function decodeState(bytes: Uint8Array, program: Program = thisProgram): 
     clusterId,
     nodes: { nodes: nodes.map(unpackNode), controllerVoters, nextNodeId },
     topics: topics.map(unpackTopic),
-    deleted: deleted.map((topic) => unpack("deleted", topic)),
+    deleted: deleted.map(unpackDeleted),
     nextProducerId,
     nextIncarnation,
     level: { ...level, held },
@@ -317,6 +319,11 @@ function unpackMove(packed: Packed): [number, Reassignment] {
     assignmentOf(flat ?? []),
   );
   return [partition, { ...move, initial, removing, readers, sole, unharmed }];
+}
+
+function unpackDeleted(packed: Packed): DeletedTopic {
+  const { quorums = [], ...topic } = unpack("deleted", packed);
+  return { ...topic, quorums };
 }
 
 function unpackCounts(flat: readonly number[]): TopicState["earlierCounts"] {

@@ -1,5 +1,5 @@
-// The controller's state: cluster id, nodes (node-registry.ts), topics, deleted topics, producer ids, incarnations,
-// keys and ACLs (security-state.ts).
+// The controller's state: cluster id, nodes (node-registry.ts), topics, deleted topics (deleted-topics.ts), producer ids,
+// incarnations, keys and ACLs (security-state.ts).
 //
 // Promise: apply() is a pure function of (state, command, entry time), so that replay(log) equals the live state on
 // every node; describe is a map look-up, and names are kept in order, so that a list never sorts. A TopicState is
@@ -11,7 +11,8 @@ import { refuse, type Refusal } from "../errors.ts";
 import { firstLevel } from "../levels.ts";
 import { limits } from "../limits.ts";
 import { levelFault, raiseFault, type CommittedLevel } from "./committed-level.ts";
-import type { Assignment, Command } from "./commands.ts";
+import { commandRows, type Assignment, type Command } from "./commands.ts";
+import { DeletedTopics, holdersOf, quorumsOf, type DeletedTopic } from "./deleted-topics.ts";
 import {
   NodeRegistry,
   noNodes,
@@ -27,16 +28,6 @@ import { refuseMirrored, refuseRevision } from "./topic-owner.ts";
 
 export type { NodeState } from "./node-registry.ts";
 export type { EarlierCount, Reassignment, TopicState } from "./topic-state.ts";
-
-/** A topic whose replicas are to be dropped: data dies only when a committed record says so. */
-export interface DeletedTopic {
-  readonly topicId: string;
-  readonly name: string;
-  readonly partitions: number;
-  readonly deletedAt: number;
-  /** Members that may still hold replicas of it, by ascending id. */
-  readonly holders: readonly number[];
-}
 
 /** Replicas on a node, as they are wanted. */
 export interface NodeLoad {
@@ -92,7 +83,7 @@ export class ClusterState {
   #names: string[] = [];
   /** Collision key -> name. Invariant: one entry a topic. */
   #collisions = new Map<string, string>();
-  #deleted = new Map<string, DeletedTopic>();
+  readonly #deleted = new DeletedTopics();
   /** Invariant: the sum of all topics' partitions. */
   #partitions = 0;
   #nextProducerId = 0;
@@ -132,7 +123,15 @@ export class ClusterState {
     return this.#names;
   }
   get deleted(): ReadonlyMap<string, DeletedTopic> {
-    return this.#deleted;
+    return this.#deleted.all;
+  }
+  /** Ids of the deleted topics whose names are not free before that node, or others, have confirmed. */
+  deletionsAwaiting(nodeId: number): readonly string[] {
+    return this.#deleted.awaiting(nodeId);
+  }
+  /** topic_being_deleted while a former topic of that name may still commit; else null. */
+  nameHeld(name: string): Refusal | null {
+    return this.#deleted.nameHeld(name);
   }
   /** Members alone. */
   get nodes(): ReadonlyMap<number, NodeState> {
@@ -221,8 +220,12 @@ export class ClusterState {
         return this.#setOwner(command);
       case "deleteTopic":
         return this.#delete(command.topicId, time);
+      case "confirmDeletions":
+        for (const topicId of command.topicIds) this.#deleted.confirm(topicId, command.nodeId);
+        return unchanged;
       case "forgetTopics":
-        return this.#forget(command);
+        for (const topicId of command.topicIds) this.#deleted.forget(topicId, command.nodeId);
+        return unchanged;
       case "addPartitions":
         return this.#addPartitions(command, time);
       case "assignReplicas":
@@ -251,7 +254,7 @@ export class ClusterState {
       clusterId: this.#clusterId,
       nodes: this.#nodes.data(),
       topics: this.#names.map((name) => this.#byName.get(name)!),
-      deleted: [...this.#deleted.values()].sort((a, b) => (a.topicId < b.topicId ? -1 : 1)),
+      deleted: [...this.deleted.values()].sort((a, b) => (a.topicId < b.topicId ? -1 : 1)),
       nextProducerId: this.#nextProducerId,
       nextIncarnation: this.#nextIncarnation,
       level: this.#level,
@@ -267,7 +270,7 @@ export class ClusterState {
     state.#clusterId = data.clusterId;
     state.#nodes = NodeRegistry.of(data.nodes);
     for (const topic of data.topics) state.#insert(topic);
-    for (const topic of data.deleted) state.#deleted.set(topic.topicId, topic);
+    for (const topic of data.deleted) state.#deleted.add(topic);
     state.#nextProducerId = data.nextProducerId;
     state.#nextIncarnation = data.nextIncarnation;
     state.#level = data.level;
@@ -307,8 +310,7 @@ export class ClusterState {
 
   #remove(nodeId: number, time: number): Applied {
     const outcome = this.#nodes.remove(nodeId, time);
-    if (outcome.ok && outcome.node !== null)
-      for (const topic of this.#deleted.values()) this.#letGo(topic, nodeId);
+    if (outcome.ok && outcome.node !== null) this.#deleted.removeNode(nodeId);
     return nodeChange(outcome);
   }
 
@@ -330,11 +332,14 @@ export class ClusterState {
     const known = this.#byId.get(topicId);
     if (known?.name === name) return unchanged;
     // It was, and somebody has deleted the topic since: its replicas are being dropped.
-    if (this.#deleted.has(topicId)) return unknownTopic(topicId);
+    if (this.deleted.has(topicId)) return unknownTopic(topicId);
     const replaced = this.#byId.get(command.replaces ?? "");
     const refusal =
       idTaken(name, known) ??
-      (replaced ? refuseRevision(replaced, owner!.revision - 1) : this.nameTaken(name)) ??
+      // A copy that is replaced takes no writes: it is sealed (mirror/ownership.ts).
+      (replaced
+        ? refuseRevision(replaced, owner!.revision - 1)
+        : (this.nameTaken(name) ?? this.nameHeld(name))) ??
       this.tooManyPartitions(name, assignments.length) ??
       this.#removedFault(name, assignments);
     if (refusal !== null) return refusal;
@@ -409,36 +414,13 @@ export class ClusterState {
     this.#partitions -= topic.assignments.length;
     const partitions = topic.assignments.length;
     this.#weigh(topic, -1);
-    const holders = this.#holders(topic);
-    this.#deleted.set(topicId, { topicId, name: topic.name, partitions, deletedAt: time, holders });
+    const counts = (nodeId: number): boolean => !this.removedNodes.has(nodeId);
+    const holders = holdersOf(topic).filter(counts);
+    // A node alone knows of each of its deletions, and in a lower level nobody can confirm one.
+    const waits = this.nodes.size > 1 && this.#level.level >= commandRows.confirmDeletions.since;
+    const quorums = waits ? quorumsOf(topic, counts) : [];
+    this.#deleted.add({ topicId, name: topic.name, partitions, deletedAt: time, holders, quorums });
     return { ok: true, change: { kind: "topicDeleted", topic } };
-  }
-
-  /** Members with replicas of the topic, by ascending id. */
-  #holders(topic: TopicState): readonly number[] {
-    const replicas = [
-      topic.assignments,
-      [...topic.moves.values()].flatMap((move) => [move.removing, move.readers]),
-    ];
-    const nodes = new Set(replicas.flat(2).map(({ nodeId }) => nodeId));
-    return [...nodes].filter((nodeId) => !this.removedNodes.has(nodeId)).sort((a, b) => a - b);
-  }
-
-  #forget({ topicIds, nodeId }: Command & { kind: "forgetTopics" }): Applied {
-    for (const topicId of topicIds) {
-      const topic = this.#deleted.get(topicId);
-      if (topic === undefined) continue;
-      if (nodeId === undefined) this.#deleted.delete(topicId);
-      else this.#letGo(topic, nodeId);
-    }
-    return unchanged;
-  }
-
-  /** The node holds nothing of a deleted topic any more. */
-  #letGo(topic: DeletedTopic, nodeId: number): void {
-    const holders = topic.holders.filter((holder) => holder !== nodeId);
-    if (holders.length === 0) this.#deleted.delete(topic.topicId);
-    else this.#deleted.set(topic.topicId, { ...topic, holders });
   }
 
   #addPartitions(command: Command & { kind: "addPartitions" }, time: number): Applied {

@@ -136,6 +136,12 @@ export type Command =
       readonly owner: TopicOwner;
     }
   | { readonly kind: "deleteTopic"; readonly topicId: string }
+  /** The node takes no part in these deleted topics ever again, not even after a restart. */
+  | {
+      readonly kind: "confirmDeletions";
+      readonly topicIds: readonly string[];
+      readonly nodeId: number;
+    }
   /** Every replica of these deleted topics is gone from the disk of the node; without one: from every disk. */
   | {
       readonly kind: "forgetTopics";
@@ -220,6 +226,7 @@ export const commandRows: {
   createTopic: { since: 2, repeatable: true },
   setTopicOwner: { since: 2, repeatable: false },
   deleteTopic: { since: 2, repeatable: false },
+  confirmDeletions: { since: 3, repeatable: true },
   forgetTopics: { since: 2, repeatable: true },
   addPartitions: { since: 2, repeatable: false },
   assignReplicas: { since: 2, repeatable: false },

@@ -22,6 +22,12 @@ export class Conditions {
     });
   }
 
+  /** Calls `look` at each check(), until the answer is called. */
+  watch(look: () => void): () => void {
+    this.#looks.add(look);
+    return () => void this.#looks.delete(look);
+  }
+
   check(): void {
     for (const look of this.#looks) look();
   }

@@ -225,6 +225,16 @@ export class Controller implements StateMachine {
     return () => void this.#listeners.delete(listener);
   }
 
+  /** Hears whenever the state may have changed, until the answer is called. It must not await or throw. */
+  onApplied(listener: () => void): () => void {
+    return this.#conditions.watch(listener);
+  }
+
+  /** Whether the state came to fulfil the condition in time. */
+  until(condition: () => boolean, world: World, timeoutMs: number): Promise<boolean> {
+    return this.#conditions.until(condition, world, timeoutMs);
+  }
+
   /** Hears when another leader is known, or none, and when this node begins to lead (state.leads). */
   onLeader(listener: (role: Role) => void): () => void {
     this.#roleListeners.add(listener);

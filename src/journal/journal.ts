@@ -305,8 +305,8 @@ export interface Journal {
    *  of a state machine (the caller snapshots first). The compactor frees what lies below. Counts at once; settles when it is
    *  durable, so that a deletion is told only when a restart cannot undo it. */
   trim(replica: LocalReplicaId, start: LogStart): Promise<void>;
-  /** Settles when every completed write would outlive a power cut: at once, but for durability "os". For who deletes something
-   *  outside the journal because of what it holds. */
+  /** Settles when every completed write would outlive a power cut, even with durability "os", and even a commit index
+   *  alone. For who deletes or promises something outside the journal because of what it holds. */
   sync(): Promise<void>;
 
   /** From the cache at once, else from a reader. Rejects with storage_damaged when a wanted row is damaged and

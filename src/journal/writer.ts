@@ -140,9 +140,10 @@ export class Writer {
     return this.#trimmed.size === 0 ? Promise.resolve() : this.note([]);
   }
 
-  /** Resolves when all that was answered is on the platter. */
+  /** Resolves when all that was answered is on the platter, commit indexes too. */
   sync(): Promise<void> {
-    return this.#isRelaxed ? this.note([hardStateRow([])]) : Promise.resolve();
+    const isBehind = this.#isRelaxed || this.#committed.size > 0;
+    return isBehind ? this.note([hardStateRow([])]) : Promise.resolve();
   }
 
   get #isRelaxed(): boolean {

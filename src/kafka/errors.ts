@@ -66,7 +66,10 @@ function withoutStorageError(refusal: Pick<Refusal, "code">): number {
  *  create their topics again after that, and give up at the errors of partitions. */
 export function controllerErrorCode(refusal: Pick<Refusal, "code">): number {
   const code = errorCode(refusal);
-  const isAway = code === errorCodes.notLeaderOrFollower || code === errorCodes.notEnoughReplicas;
+  const { leaderNotAvailable, notLeaderOrFollower, notEnoughReplicas } = errorCodes;
+  const isAway = [leaderNotAvailable, notLeaderOrFollower, notEnoughReplicas].some(
+    (one) => one === code,
+  );
   return isAway ? codes.request_timed_out.kafka : code;
 }
 

@@ -47,6 +47,7 @@ test("a deleted topic leaves a note until its replicas are gone", () => {
     partitions: 2,
     deletedAt: 7,
     holders: [1],
+    quorums: [],
   });
   expect(state.apply({ kind: "deleteTopic", topicId: id(1) }, 8)).toMatchObject({
     code: "unknown_topic_or_partition",

@@ -110,6 +110,7 @@ const commands: Samples = {
   alterPlacement: { changes: { "placement.only": "eu" } },
   changeSecurity: { changes: [{ table: "facts", key: "auth", row: "on", expected: null }] },
   deleteTopic: { topicId: other },
+  confirmDeletions: { topicIds: [other], nodeId: 1 },
   forgetTopics: { topicIds: [other], nodeId: 1 },
   removeNode: { nodeId: 2 },
   raiseLevel: { level: 3, version: "0.2.0", without: [2] },

@@ -5,6 +5,20 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
+    id: "the name of a deleted topic is free at once",
+    file: "src/cluster/deleted-topics.ts",
+    find: "if (former.length === 0) return null;",
+    replace: "if (former.length >= 0) return null;",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+  {
+    id: "a deletion is confirmed before the disk knows that it is committed",
+    file: "src/broker/deletion-confirmer.ts",
+    find: "await journal.sync();",
+    replace: "",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+  {
     id: "an acknowledgement that was not counted is answered",
     file: "src/broker/second-voter.ts",
     find: "if (isCounted) return receipt;",
