@@ -18,8 +18,9 @@ function holdReads({ store: { disk } }: TestNode) {
   return held;
 }
 
-/** Node a has begun to read its own end for c; since then b has led, and written over that end. */
-async function rewrittenUnderRead() {
+/** Node a has begun to read its own end for c; since then b has led, and written over that end. `between`: when b
+ *  leads, and a has not heard of it. */
+async function rewrittenUnderRead(between: (held: ReturnType<typeof holdReads>) => void) {
   const cluster = new TestCluster(13);
   cluster.journal.cacheBytesMax = 0;
   await cluster.add(3);
@@ -48,33 +49,41 @@ async function rewrittenUnderRead() {
   network.cut(1, 3);
   network.heal(2, 3);
   await cluster.eventually("b to lead", () => cluster.on(2).replica.role.leader);
+  await cluster.eventually("a to step down", () => !replica.role.leader);
+  between(held);
+  await world.run(50);
   network.heal(1, 2);
   await cluster.eventually("b to be ready", () => cluster.on(2).replica.ready);
   await cluster.say(b, ["v0", "v1"]);
   const words = ["w0", "w1", "x0", "x1", "x2", "v0", "v1"];
   await cluster.heard(words, [a, b]);
-  const leadAgain = async (): Promise<void> => {
-    network.heal(1, 3);
-    network.cut(2, 3);
-    await world.run(2_000); // until a and c are connected
-    await world.until(cluster.on(2).replica.transferLeadership(1));
-  };
-  return { cluster, held, words, leadAgain };
+  network.heal(1, 3);
+  network.cut(2, 3);
+  await world.run(2_000); // until a and c are connected
+  return { cluster, held, words };
 }
 
-test("a page that comes between two leaderships is not sent: every replica says the same", async () => {
-  const { cluster, held, words, leadAgain } = await rewrittenUnderRead();
-  held.release();
-  await cluster.world.run(20);
-  await leadAgain();
+test("a page that came while another led is not sent under the next leadership: every replica says the same", async () => {
+  const { cluster, words } = await rewrittenUnderRead((held) => held.release());
+  await cluster.world.until(cluster.on(2).replica.transferLeadership(1));
   await cluster.heard(words);
 });
 
 test("a read of the former leadership that ends while the next one waits for the same entries brings the new ones", async () => {
-  const { cluster, held, words, leadAgain } = await rewrittenUnderRead();
-  const { count } = held;
-  await leadAgain();
-  await cluster.eventually("a to read for c again", () => held.count > count);
+  const { cluster, held, words } = await rewrittenUnderRead(() => undefined);
+  const { journal } = cluster.node(1);
+  let asked = false;
+  // No later read overtakes it.
+  const later = Promise.withResolvers<void>();
+  const read = journal.read.bind(journal);
+  journal.read = (request) => {
+    asked = true;
+    return later.promise.then(() => read(request));
+  };
+  await cluster.world.until(cluster.on(2).replica.transferLeadership(1));
+  await cluster.eventually("a to read for c again", () => asked);
   held.release();
+  await cluster.world.run(50);
+  later.resolve();
   await cluster.heard(words);
 });

@@ -1,6 +1,11 @@
 // Mutants whose harm takes one kind of fault or of scenario: seeds that draw nothing else find them soon.
 
+import type { Scenario } from "./cluster/scenario.ts";
 import type { Mutant } from "./mutant-list.ts";
+
+/** Three nodes or more, whose followers are caught up from the disk. */
+const readsFromDisk = ({ nodes, cacheBytesMax }: Scenario): boolean =>
+  nodes >= 3 && cacheBytesMax <= 2_000;
 
 export const drawnMutants: readonly Mutant[] = [
   {
@@ -9,6 +14,7 @@ export const drawnMutants: readonly Mutant[] = [
     find: "    this.#parts.reads.forget(to);",
     replace: "",
     faults: ["tug-of-war"],
+    where: readsFromDisk,
     test: "test/consensus/former-terms.test.ts",
   },
   {
@@ -17,6 +23,7 @@ export const drawnMutants: readonly Mutant[] = [
     find: "log.generation !== generation ||",
     replace: "generation < 0 ||",
     faults: ["tug-of-war"],
+    where: readsFromDisk,
     test: "test/consensus/former-terms.test.ts",
   },
   {
