@@ -99,6 +99,17 @@ test.each(["was full", "had room"])(
   },
 );
 
+test("a topic and records are deleted when all disks are full and one node is dead", async () => {
+  const { cluster, leader, followers } = await written(3);
+  await fill(cluster, followers);
+  followers[1].crash();
+  void cluster.append(leader.nodeId, "t", ["b"]);
+  await fill(cluster, [leader]);
+  await cluster.world.run(3_000);
+  must(await cluster.until(leader.broker.records.deleteRecords("t", 0, 1)));
+  must(await cluster.until(leader.broker.topics.delete("t")));
+});
+
 test.each([2, 3])(
   "the leader of %d replicas is moved away though the next one's disk is full, and far",
   async (count) => {

@@ -257,6 +257,17 @@ describe("a heartbeat", () => {
     time: fc.option(fc.integer({ min: 1, max: 2 ** 45 })),
   });
 
+  test.each([
+    { isFull: true },
+    { withRoom: [] },
+    { withRoom: [2, 300] },
+    { isFull: true, withRoom: [2] },
+  ])("tells of room: %j", (room) => {
+    const [base] = fc.sample(heartbeats, { numRuns: 1, seed: 1 });
+    const heartbeat = { ...base, time: 1, heldMs: 2, trips: [[3, 4] as const], ...room };
+    expect(decodeHeartbeat(encodeHeartbeat(heartbeat))).toEqual({ ok: true, ...heartbeat });
+  });
+
   test("is read back as it was, in under 80 bytes", () => {
     fc.assert(
       fc.property(heartbeats, (heartbeat) => {
