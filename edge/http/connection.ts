@@ -45,7 +45,7 @@ export interface ConnectionParts {
   readonly budget: TurnBudget;
   /** For all else, so that the first kind never waits behind it. */
   readonly dearBudget: TurnBudget;
-  /** For large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
+  /** For first and large reads from an address whose bytes do not fit into `held`, or that is among `refused`. */
   readonly crowdingBudget: TurnBudget;
   readonly refused: RefusedSenders;
   readonly date: DateText;
@@ -124,8 +124,10 @@ export class Connection implements Member {
     this.address = wire.remoteAddress;
     this.secured = wire.secured;
     this.dueAt = parts.now() + waits.idleMs;
-    if (parts.dearBudget.isSpent) this.#holdBack(parts.dearBudget, costs.open);
-    else parts.dearBudget.spend(costs.open);
+    const budget = this.#readBudget;
+    const cost = budget === parts.crowdingBudget ? costs.crowdingOpen : costs.open;
+    if (budget.isSpent) this.#holdBack(budget, cost);
+    else budget.spend(cost);
   }
 
   /** No request is under way. */
@@ -140,9 +142,7 @@ export class Connection implements Member {
     const { length } = bytes;
     this.#advance();
     if (length < smallBytesMax) return;
-    const { held, refused, crowdingBudget, dearBudget } = this.#parts;
-    const isCrowding = held.isCrowding(this.address) || refused.has(this.address);
-    const budget = isCrowding ? crowdingBudget : dearBudget;
+    const budget = this.#readBudget;
     budget.spend(length * costs.byte);
     const sendsMore = this.#input !== null || this.#body?.isWhole === false;
     if (sendsMore && budget.isSpent) this.#holdBack(budget, length * costs.byte);
@@ -159,6 +159,12 @@ export class Connection implements Member {
       if (this.#state !== "closed") budget.spend(cost);
       this.counted();
     });
+  }
+
+  /** For the socket's first read, and its large ones. */
+  get #readBudget(): TurnBudget {
+    const { held, refused, crowdingBudget, dearBudget } = this.#parts;
+    return held.isCrowding(this.address) || refused.has(this.address) ? crowdingBudget : dearBudget;
   }
 
   /** For the request that is next, or under way. */

@@ -25,6 +25,8 @@ export const costs = {
   request: 1 / 4,
   /** The socket's first read follows, of whatever size. */
   open: 6,
+  /** The same at an address that sends more than can be kept: 128 KB, as much as the kernel takes for a socket that is not read. */
+  crowdingOpen: 32,
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
   end: 4,
