@@ -6,8 +6,8 @@
 // Promise: at most readsMax reads are under way on this node, of 1 MiB each (one entry, should it be larger), and none
 // for a node toward which bytesMax wait in the bulk lane; so catching up takes a bounded amount of memory and of the
 // connection, however many replicas are behind. A page that nobody fetched, because the core changed its mind, is given
-// back. A read that fails is told too, after a while: the core asks again then, and not at once for ever. Left to others:
-// the bulk lane; that no page outlives the entries it was read from (ReplicaStorage.fetched()).
+// back, and so is one of entries that the log has replaced since. A read that fails is told too, after a while: the
+// core asks again then, and not at once for ever. Left to others: the bulk lane.
 
 import type { Journal, ReadResult } from "../journal/journal.ts";
 import { inPlaceOfLost } from "../journal/lost-entries.ts";
@@ -144,7 +144,7 @@ export class CatchUpReads {
     const fetched = this.#fetched.get(wanted.to);
     if (fetched !== undefined) {
       this.#fetched.delete(wanted.to);
-      if (fits(fetched, wanted)) {
+      if (fetched.lo === wanted.lo && this.#isCurrent(fetched.page, wanted)) {
         this.#charge(wanted, fetched.page);
         return fetched.page;
       }
@@ -184,6 +184,13 @@ export class CatchUpReads {
       );
   }
 
+  /** The log may have been cut and written anew since the read began, by another leader whom this one has followed
+   *  meanwhile: only entries that still have their index and term are this log's. */
+  #isCurrent({ entries }: ReadResult, { replica, lo, end }: EntriesWanted): boolean {
+    if (entries.length === 0 || entries.length > end - lo) return false;
+    return entries.every(({ index, term }) => this.#journal.term(replica, index) === term);
+  }
+
   async #fetch(wanted: EntriesWanted): Promise<void> {
     if (this.#ended) return;
     const page = await readForFollower(this.#journal, wanted, this.#isSoleVoter);
@@ -201,10 +208,6 @@ export class CatchUpReads {
     this.#fetched.set(wanted.to, { lo: wanted.lo, page });
     this.#onFetched(wanted.to);
   }
-}
-
-function fits({ lo, page: { entries } }: Fetched, wanted: EntriesWanted): boolean {
-  return lo === wanted.lo && entries.length > 0 && entries.length <= wanted.end - lo;
 }
 
 /** A page for a follower; a sole voter fills in for what it has lost. Null: damaged, trimmed or dropped meanwhile. */

@@ -83,9 +83,7 @@ export class ReplicaStorage implements Storage<Payload> {
     return this.#parts.snapshot();
   }
 
-  /** A read for the follower is over: the core takes the page now or never. Kept, it could be sent under a later leadership,
-   *  when another leader has replaced its entries. Now it cannot be that old: the journal begins a read anew that spans a
-   *  cut, and no core leads again before its cut is durable and it has had a turn, which begins with this call. */
+  /** A read for the follower is over. A core that leads no longer, or has given the follower up, never asks for the page. */
   fetched(to: NodeId, node: RawNode<Payload>): void {
     node.entriesFetched(to);
     this.#parts.reads.forget(to);

@@ -185,7 +185,7 @@ describe("a history is refused when", () => {
 
 describe("mutants", () => {
   test("each still fits exactly one place of the source", async () => {
-    for (const { id, file, find } of mutants) {
+    for (const { id, file, find } of mutants.flatMap((one) => [one, { ...one, ...one.also }])) {
       const text = await Bun.file(new URL(`../../${file}`, import.meta.url)).text();
       expect([id, text.split(find).length - 1]).toEqual([id, 1]);
     }

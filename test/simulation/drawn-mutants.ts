@@ -1,11 +1,17 @@
 // Mutants whose harm takes one kind of fault or of scenario: seeds that draw nothing else find them soon.
 
 import type { Scenario } from "./cluster/scenario.ts";
-import type { Mutant } from "./mutant-list.ts";
+import type { Edit, Mutant } from "./mutant-list.ts";
 
 /** Three nodes or more, whose followers are caught up from the disk. */
 const readsFromDisk = ({ nodes, cacheBytesMax }: Scenario): boolean =>
   nodes >= 3 && cacheBytesMax <= 2_000;
+
+const withoutTermCheck: Edit = {
+  file: "src/consensus/catch-up.ts",
+  find: "    return entries.every(({ index, term }) => this.#journal.term(replica, index) === term);",
+  replace: "    return replica >= 0;",
+};
 
 export const drawnMutants: readonly Mutant[] = [
   {
@@ -13,6 +19,7 @@ export const drawnMutants: readonly Mutant[] = [
     file: "src/consensus/replica-storage.ts",
     find: "    this.#parts.reads.forget(to);",
     replace: "",
+    also: withoutTermCheck,
     faults: ["tug-of-war"],
     where: readsFromDisk,
     test: "test/consensus/former-terms.test.ts",
@@ -22,6 +29,7 @@ export const drawnMutants: readonly Mutant[] = [
     file: "src/journal/reading.ts",
     find: "log.generation !== generation ||",
     replace: "generation < 0 ||",
+    also: withoutTermCheck,
     faults: ["tug-of-war"],
     where: readsFromDisk,
     test: "test/consensus/former-terms.test.ts",

@@ -27,12 +27,17 @@ import { tierMutants } from "./tier-mutants.ts";
 import { shareMutants } from "./share-mutants.ts";
 import { transactionMutants } from "./transaction-mutants.ts";
 
-export interface Mutant {
-  readonly id: string;
+export interface Edit {
   /** From the root. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
+}
+
+export interface Mutant extends Edit {
+  readonly id: string;
+  /** Takes out a second guard, in another file, that would keep the harm away by itself. */
+  readonly also?: Edit;
   /** The faults under which it does harm; left out: the cluster's seeds say. */
   readonly faults?: readonly FaultKind[];
   /** The scenarios in which it does harm: other seeds are passed over, and not counted. */

@@ -13,16 +13,17 @@ const mutant = mutants.find((one) => one.id === id);
 
 if (id !== undefined && mutant === undefined) throw new Error(`No mutant is called ${id}`);
 
-if (mutant !== undefined) {
-  const path = root + mutant.file;
+for (const edit of [mutant, mutant?.also]) {
+  if (edit === undefined) continue;
+  const path = root + edit.file;
   plugin({
     name: "mutant",
     setup(build) {
       build.onLoad({ filter: new RegExp(`${RegExp.escape(path)}$`) }, async () => {
         const text = await Bun.file(path).text();
-        const parts = text.split(mutant.find);
-        if (parts.length !== 2) throw new Error(`"${mutant.id}" fits ${parts.length - 1} places`);
-        return { contents: parts.join(mutant.replace), loader: "ts" };
+        const parts = text.split(edit.find);
+        if (parts.length !== 2) throw new Error(`"${id}" fits ${parts.length - 1} places`);
+        return { contents: parts.join(edit.replace), loader: "ts" };
       });
     },
   });
