@@ -4,14 +4,16 @@
 //             0000000003-0  0000000009-2                   index, the later job counts
 //
 // Promise: look-ups cost some 20 us among 500,000 runs; a file is told to be dead when nothing in it lives. Losing all of it, or its
-// last hours, costs time and no record: open() compares it with the folder (segment-keeper.ts). Left to others: the files.
+// last hours, costs time and no record: open() compares it with the folder (segment-keeper.ts). Damage that is met here is thrown
+// as the catalogue's own, never as that of records. Left to others: the files, opening it again after such a fault (segments.ts).
 
 import { rmSync } from "node:fs";
 import { Fault } from "../errors.ts";
 import { migrate } from "./schema.ts";
 import { openSqlite, type Connection, type SqlRow, type SqlValue } from "./sqlite.ts";
 import type { Run } from "./block.ts";
-import { insertInto, spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
+import { asBytes, asNumbers, insertInto, textOf } from "./segment-file.ts";
+import { spanNumberColumns, spanNumbers, spanOfColumns } from "./segment-file.ts";
 import type { SegmentHead, Span, StoredState } from "./segment-file.ts";
 import type { Dead, LivingLog, LogBytes, LogName, SegmentDamage } from "./segments.ts";
 
@@ -36,18 +38,20 @@ export interface FileContents {
 }
 
 const spanColumns = `span, log, file, ${spanNumberColumns}`;
-const select = `SELECT ${spanColumns} FROM segment`;
+const select = `SELECT ${asNumbers("span, log")}, ${asBytes("file")}, ${asNumbers(spanNumberColumns)} FROM segment`;
 const insertSpan = insertInto("segment", spanColumns);
 const insertState = "REPLACE INTO state VALUES (?, ?, ?, ?, ?)";
 
 const checkedColumns = "file, span, first_idx, first_offset, max_timestamp, bytes";
-/** What retention deletes by, and the ids of logs, stand twice: SQLite has no sums, but its integrity check compares an index with its table. It is
- *  no migration, which an older release would refuse. */
+/** What retention deletes by and what readers go by stands twice: SQLite has no sums, but its integrity check compares an index with its
+ *  table. It is no migration, which an older release would refuse. */
 const secondCopy = `CREATE INDEX IF NOT EXISTS segment_checked ON segment (${checkedColumns});
-  CREATE INDEX IF NOT EXISTS log_checked ON log (log_id)`;
-/** Runs from an index on that are what their second copy says: a bit may also flip after the start. */
-const checkedFrom = `log = ? AND last_idx >= ? AND EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_checked
-  WHERE ${`${checkedColumns}, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")}) ORDER BY last_idx`;
+  CREATE INDEX IF NOT EXISTS log_checked ON log (log_id);
+  CREATE INDEX IF NOT EXISTS state_checked ON state (span)`;
+/** The run is what its second copy says: a bit may also flip after the start. */
+const isChecked = `EXISTS (SELECT 1 FROM segment AS copy INDEXED BY segment_checked
+  WHERE ${`${checkedColumns}, last_idx`.replace(/\w+/g, "copy.$& = segment.$&").replaceAll(",", " AND")})`;
+const checkedFrom = `log = ? AND last_idx >= ? AND ${isChecked} ORDER BY last_idx`;
 
 /** Bytes of the rest of a divided span, until enter() has measured it. */
 const unmeasured = -1;
@@ -60,8 +64,7 @@ const living = (value: string): string =>
 export function openCatalogue(path: string): Catalogue {
   try {
     const db = openSqlite(path, "rw");
-    if (hasKnownSchema(db) && db.scalar("PRAGMA integrity_check(1)") === "ok")
-      return catalogueOf(db);
+    if (hasKnownSchema(db) && isWhole(db)) return catalogueOf(db);
     db.close();
   } catch (error) {
     if (!(error instanceof Fault) || error.code === "storage_full") throw error;
@@ -69,6 +72,9 @@ export function openCatalogue(path: string): Catalogue {
   for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
   return catalogueOf(openSqlite(path, "rw"));
 }
+
+const isWhole = (db: Queries): boolean =>
+  db.scalar("SELECT integrity_check = 'ok' FROM pragma_integrity_check(1)") === 1;
 
 /** A flipped bit in a column's name passes the integrity check, and would fail every job. */
 function hasKnownSchema(db: Connection): boolean {
@@ -90,10 +96,20 @@ export function catalogueOf(db: Connection): Catalogue {
 }
 
 export class Catalogue {
-  readonly #db: Connection;
+  readonly #db: Queries;
 
   constructor(db: Connection) {
-    this.#db = db;
+    this.#db = withOwnFaults(db);
+  }
+
+  /** Throws Fault storage_failed if a bit has flipped. Cost: 4 us a run. */
+  check(): void {
+    if (!isWhole(this.#db)) throw damagedCatalogue("its tables and indexes differ");
+  }
+
+  /** The same for one run, at the cost of a look-up. With a flipped bit it may name a file whose blocks are whole, and others. */
+  checkSpan({ log, lastIndex }: PlacedSpan): void {
+    if (this.checkedSpanAt(log, lastIndex)?.lastIndex !== lastIndex) this.check();
   }
 
   /** Changes with every commit of another connection. */
@@ -115,10 +131,16 @@ export class Catalogue {
     return this.#span("log = ? AND next_offset > ? ORDER BY next_offset, last_idx", [log, offset]);
   }
 
-  /** The first run at or behind the index that has a record of this time or a later one. */
+  /** The first run at or behind the index that has a record of this time or a later one, or a flipped bit. */
   spanSince(log: number, index: number, timestamp: number): PlacedSpan | null {
-    const where = "log = ? AND last_idx >= ? AND max_timestamp >= ? ORDER BY last_idx";
-    return this.#span(where, [log, index, timestamp]);
+    const young = `log = ? AND (max_timestamp >= ? OR NOT ${isChecked})`;
+    // By two indexes: one that has lost a run would pass over it unnoticed.
+    const [found, again] = [
+      "last_idx >= ? ORDER BY last_idx",
+      "+last_idx >= ? ORDER BY next_offset, +last_idx",
+    ].map((from) => this.#span(`${young} AND ${from}`, [log, timestamp, index]));
+    if (found?.lastIndex !== again?.lastIndex) this.check();
+    return found;
   }
 
   /** All runs from the index on. */
@@ -151,9 +173,8 @@ export class Catalogue {
 
   /** Numbers of all logs that have something here. */
   logs(): number[] {
-    return this.#db
-      .all("SELECT log FROM segment UNION SELECT log FROM state")
-      .map(([log]) => Number(log));
+    const all = "SELECT log FROM segment UNION SELECT log FROM state";
+    return this.#db.all(`SELECT ${asNumbers("log")} FROM (${all})`).map(([log]) => Number(log));
   }
 
   /** Where parts of the state lie, the newest file first. */
@@ -162,11 +183,12 @@ export class Catalogue {
   }
 
   files(): FileState[] {
+    const columns = `${asBytes("name")}, ${asNumbers("merges, bytes, living_bytes")}`;
     return this.#db
-      .all("SELECT name, merges, bytes, living_bytes FROM file ORDER BY name")
+      .all(`SELECT ${columns} FROM file ORDER BY name`)
       .map(([name, ...numbers]) => {
         const [merges, bytes, livingBytes] = numbers.map(Number);
-        return { name: String(name), merges, bytes, livingBytes };
+        return { name: textOf(name), merges, bytes, livingBytes };
       });
   }
 
@@ -176,7 +198,7 @@ export class Catalogue {
   }
 
   logId(log: number): string {
-    return String(this.#db.scalar("SELECT log_id FROM log WHERE number = ?", [log]) ?? "");
+    return textOf(this.#db.scalar(`SELECT ${asBytes("log_id")} FROM log WHERE number = ?`, [log]));
   }
 
   /** Batch bytes of each of the logs. */
@@ -187,7 +209,7 @@ export class Catalogue {
 
   /** The same of all that have entries here. */
   allBytes(): LogBytes[] {
-    const rows = this.#db.all("SELECT log, sum(bytes) FROM segment GROUP BY log");
+    const rows = this.#db.all(`SELECT ${asNumbers("log")}, sum(bytes) FROM segment GROUP BY log`);
     return rows.map(([log, bytes]) => ({ log: Number(log), bytes: Number(bytes) }));
   }
 
@@ -257,8 +279,8 @@ export class Catalogue {
 
   deadFiles(): string[] {
     return this.#db
-      .all("SELECT name FROM file WHERE living_rows = 0")
-      .map(([name]) => String(name));
+      .all(`SELECT ${asBytes("name")} FROM file WHERE living_rows = 0`)
+      .map(([name]) => textOf(name));
   }
 
   close(): void {
@@ -291,9 +313,9 @@ export class Catalogue {
   }
 
   #delete(table: string, where: string, values: readonly SqlValue[], touched: Set<string>): void {
-    const files = this.#rarelyAny(`SELECT DISTINCT file FROM ${table} WHERE ${where}`, values);
+    const files = this.#rarelyAny(`SELECT DISTINCT ${asBytes("file")} FROM ${table} WHERE ${where}`, values);
     if (files.length === 0) return;
-    for (const [file] of files) touched.add(String(file));
+    for (const [file] of files) touched.add(textOf(file));
     this.#db.run(`DELETE FROM ${table} WHERE ${where}`, values);
   }
 
@@ -327,12 +349,12 @@ export class Catalogue {
 
   #states(where: string, values: readonly SqlValue[]): PlacedState[] {
     const rows = this.#db.all(
-      `SELECT file, log, span, idx, bytes FROM state WHERE ${where}`,
+      `SELECT ${asBytes("file")}, ${asNumbers("log, span, idx, bytes")} FROM state WHERE ${where}`,
       values,
     );
     return rows.map(([file, ...numbers]) => {
       const [log, span, index, bytes] = numbers.map(Number);
-      return { file: String(file), log, span, index, bytes };
+      return { file: textOf(file), log, span, index, bytes };
     });
   }
 
@@ -342,7 +364,35 @@ export class Catalogue {
   }
 }
 
-const spanOf = (row: SqlRow): PlacedSpan => ({ ...spanOfColumns(row), file: String(row[2]) });
+type Queries = Pick<Connection, "exec" | "run" | "get" | "all" | "scalar" | "rollBack" | "close">;
+
+/** As storage_damaged it would be taken for the loss of records. */
+function withOwnFaults(db: Connection): Queries {
+  const own = <T>(query: () => T): T => {
+    try {
+      return query();
+    } catch (error) {
+      const isDamage = error instanceof Fault && error.code === "storage_damaged";
+      throw isDamage ? damagedCatalogue(error.message) : error;
+    }
+  };
+  return {
+    exec: (sql) => own(() => db.exec(sql)),
+    run: (sql, values) => own(() => db.run(sql, values)),
+    get: (sql, values) => own(() => db.get(sql, values)),
+    all: (sql, values) => own(() => db.all(sql, values)),
+    scalar: (sql, values) => own(() => db.scalar(sql, values)),
+    rollBack: () => db.rollBack(),
+    close: () => db.close(),
+  };
+}
+
+function damagedCatalogue(why: string): Fault {
+  const detail = `Cannot use catalogue.db (${why}): it is made again from the segments, and no record is lost`;
+  return new Fault("storage_failed", detail, { members: { catalogue: true } });
+}
+
+const spanOf = (row: SqlRow): PlacedSpan => ({ ...spanOfColumns(row), file: textOf(row[2]) });
 
 /** What none of the runs has of a log's range. They are ordered by their first index, and may overlap. */
 export function holesAmong(

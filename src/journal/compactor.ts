@@ -65,7 +65,7 @@ export class Compactor {
   #early = false;
   #rolled = false;
   #opened = false;
-  /** How often the thread that makes segments has died. */
+  /** How often the thread that makes segments has died, or was replaced for a damaged catalogue. */
   deaths = 0;
   #opening: Promise<void> | null = null;
   #closed = false;
@@ -255,7 +255,7 @@ export class Compactor {
       logs = logs.map((one) => ({ ...one, partialIndex: table.logs.get(one.log)?.partial?.index }));
     for (const log of table.reserved)
       logs.push({ log, logId: "", firstIndex: 1, stateIndex: 0, sealedIndex: 0 });
-    const { bytes, damage } = await segments.open(logs);
+    const { bytes, damage } = await segments.open(logs, () => this.wake());
     this.#follow(bytes);
     for (const range of damage) {
       const log = table.sealedAs(range.log);

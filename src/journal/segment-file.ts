@@ -133,8 +133,8 @@ const insert = {
 } as const;
 
 /** One flipped bit makes text of any column, and text that is no UTF-8 ends the process in libSQL: so none is selected. */
-const asNumbers = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS NUMERIC)");
-const asBytes = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS BLOB)");
+export const asNumbers = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS NUMERIC)");
+export const asBytes = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS BLOB)");
 const select = {
   block: `SELECT ${asNumbers(`span, ${runColumns}, sum`)}, ${asBytes("entries, batches")} FROM block WHERE id = ?`,
   part: `SELECT ${asNumbers("last, sum")}, ${asBytes("bytes")} FROM state WHERE span = ? AND idx = ? AND part = ?`,
@@ -278,11 +278,11 @@ export function spanOfColumns(row: SqlRow): Omit<Span, "logId"> {
   return { id, log, ...runOfColumns(row.slice(3)), lastTerm, bytes };
 }
 
+const spanOf = (row: SqlRow): Span => ({ ...spanOfColumns(row), logId: textOf(row[2]) });
+
 const decoder = new TextDecoder();
-const spanOf = (row: SqlRow): Span => ({
-  ...spanOfColumns(row),
-  logId: decoder.decode(bytesOf(row[2])),
-});
+/** Of a column that was selected asBytes(). */
+export const textOf = (value: SqlValue): string => decoder.decode(bytesOf(value));
 
 /** No bytes for what is none (a flipped bit in a row's header): the sum tells. */
 const bytesOf = (value: SqlValue | undefined): Uint8Array =>

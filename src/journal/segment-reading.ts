@@ -2,8 +2,8 @@
 //
 //   (log, place)  ->  catalogue: run, file  ->  segment: blocks, checked  ->  pageOf(): entries, in the asking thread
 //
-// Promise: what should be there and is not, or is not what was written, is named as damage and never passed over. Left
-// to others: blocks (stored-blocks.ts), whether the log has changed meanwhile (the journal).
+// Promise: what should be there and is not, or is not what was written, is named as damage and never passed over; but
+// only after a check of the catalogue, whose flipped bit looks the same. Left to others: blocks (stored-blocks.ts), whether the log has changed meanwhile (the journal).
 
 import { Fault } from "../errors.ts";
 import { isCleaned, takesOffsets, type LogEntry } from "./journal.ts";
@@ -13,7 +13,7 @@ import type { Catalogue, PlacedSpan } from "./catalogue.ts";
 import { partSum, type BlockPlace, type SegmentFiles } from "./segment-file.ts";
 import type { LogName, PartPlace, Place, SegmentDamage } from "./segments.ts";
 import type { SegmentPage, SegmentRead, SizedRun, StatePart, Wanted } from "./segments.ts";
-import { blocksOf, isDamage, type BlockOrDamage } from "./stored-blocks.ts";
+import { blocksOf, isDamage, type BlockOrDamage, type NamedRun } from "./stored-blocks.ts";
 import { batchBytesAt, maxTimestampAt, nextOffsetAt } from "../records/batch-layout.ts";
 
 /** Whole blocks: the first may begin before the wanted place, the last may pass the bounds. */
@@ -28,6 +28,8 @@ export interface BlockPage {
 export class SegmentReading {
   readonly #files: SegmentFiles;
   readonly #catalogue: Catalogue;
+  /** Places of damage for which the catalogue was checked: that takes too long for every read. */
+  readonly #confirmed = new Set<string>();
 
   constructor(files: SegmentFiles, catalogue: Catalogue) {
     this.#files = files;
@@ -67,9 +69,11 @@ export class SegmentReading {
       const found = this.#files.open(file)?.part(span, index, part) ?? null;
       if (found === null) continue;
       if (partSum(seed, found) === found.sum) return { bytes: found.bytes, last: found.last };
+      this.#confirm(`${log} state ${index}`);
       const detail = `Cannot read part ${part} of the state of ${logId} at entry ${index}: it fails its sum`;
       throw new Fault("storage_damaged", detail, { members: { file, log: logId, index } });
     }
+    this.#confirm(`${log} state ${index}`);
     return null;
   }
 
@@ -99,7 +103,7 @@ export class SegmentReading {
       if (run === null || run.firstIndex > index || run.lastIndex < index)
         return { index: this.#hole(name, { index }, index).firstIndex, offset };
       if (run.maxTimestamp >= youngerThan)
-        for (const item of blocksOf(this.#files, { ...run, logId: name.logId }, { index }))
+        for (const item of this.#blocksOf({ ...run, logId: name.logId }, { index }))
           if (isDamage(item) || item.maxTimestamp >= youngerThan)
             return firstYoung(item, youngerThan);
       [index, offset] = [run.lastIndex + 1, run.nextOffset];
@@ -111,14 +115,28 @@ export class SegmentReading {
   *#blocks(name: LogName, from: BlockPlace): Generator<BlockOrDamage, void, undefined> {
     let place = from;
     for (let run = this.#runAt(name.log, from); run !== null; run = this.#runAt(name.log, place)) {
+      this.#catalogue.checkSpan(run);
       if (isMissing(run, place)) {
         yield this.#hole(name, place, run.firstIndex - 1);
         place = { index: run.firstIndex };
       }
-      yield* blocksOf(this.#files, { ...run, logId: name.logId }, place);
+      yield* this.#blocksOf({ ...run, logId: name.logId }, place);
       // With its time, or a search would read all the rest of the log.
       place = { ...("timestamp" in from ? from : {}), index: run.lastIndex + 1 };
     }
+  }
+
+  *#blocksOf(run: NamedRun, place: BlockPlace): Generator<BlockOrDamage, void, undefined> {
+    for (const item of blocksOf(this.#files, run, place)) {
+      if (isDamage(item)) this.#confirm(`${run.log} entry ${item.firstIndex}`);
+      yield item;
+    }
+  }
+
+  /** Throws storage_failed if it is the catalogue that is damaged. */
+  #confirm(place: string): void {
+    if (!this.#confirmed.has(place)) this.#catalogue.check();
+    this.#confirmed.add(place);
   }
 
   /** Sealed entries that no file has, from the place up to `lastIndex`. Throws storage_failed if none is missing: the
@@ -126,6 +144,7 @@ export class SegmentReading {
   #hole(name: LogName, place: BlockPlace, lastIndex: number): SegmentDamage {
     const before = this.#catalogue.spanBefore(name.log, lastIndex + 1);
     const first = "index" in place ? place.index : (before?.lastIndex ?? 0) + 1;
+    this.#confirm(`${name.log} entry ${first}`);
     const hole = this.#catalogue.holes(name, first, lastIndex).at(0);
     if (hole !== undefined) return hole;
     const wanted = "index" in place ? `index ${place.index}` : `offset ${place.offset}`;

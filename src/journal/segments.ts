@@ -13,7 +13,8 @@
 // so in the flat files (journal.ts); when to seal and to merge (compactor.ts).
 //
 // The caller's thread holds no connection. One other thread writes (segment-keeper.ts) and a few read (segment-reading.ts), each
-// started when it is first needed. A file is deleted only after all readers have let it go.
+// started when it is first needed. A file is deleted only after all readers have let it go. When one of them finds the catalogue
+// damaged, the next open() replaces them all: a new thread that writes begins by checking it, and makes it again.
 
 import { Fault } from "../errors.ts";
 import type { LogEntry } from "./journal.ts";
@@ -50,21 +51,32 @@ export class SegmentStore {
   #readers: Port<SegmentReading>[] = [];
   #opened: Promise<unknown> = Promise.resolve();
   #closed = false;
+  /** Until the next open(). */
+  #catalogueFault: Fault | null = null;
+  #onCatalogueFault: (() => void) | undefined;
 
   constructor(threads: SegmentThreads) {
     this.#threads = threads;
   }
 
-  /** The thread that makes segments has died: open() begins another. */
+  /** The thread that makes segments has died, or the catalogue is damaged: open() begins another. */
   get dead(): boolean {
-    return this.#started?.dead === true;
+    return this.#started?.dead === true || this.#catalogueFault !== null;
   }
 
   /** Compares the folder with the catalogue: files that are whole are entered, others and dead ones are deleted. Told
-   *  are all logs of the node; spans of any other are dead. Later calls wait for it; a start need not. */
-  async open(logs: readonly LivingLog[]): Promise<SegmentsFound> {
+   *  are all logs of the node; spans of any other are dead. Later calls wait for it; a start need not.
+   *  `onCatalogueFault`: reads fail from now on, until it is called again. */
+  async open(logs: readonly LivingLog[], onCatalogueFault?: () => void): Promise<SegmentsFound> {
+    if (this.#catalogueFault !== null && !this.#closed) {
+      // They would go on with the deleted file.
+      await this.#endThreads();
+      this.#checkOpen();
+    }
     if (this.dead || this.#closed) this.#started = null;
     this.#closed = false;
+    this.#catalogueFault = null;
+    this.#onCatalogueFault = onCatalogueFault;
     const found = this.#keeper.call("open", logs);
     this.#opened = found;
     await found;
@@ -129,6 +141,10 @@ export class SegmentStore {
   /** Ends the threads, after the steps under way. Until the next open() every call is refused. */
   async close(): Promise<void> {
     this.#closed = true;
+    await this.#endThreads();
+  }
+
+  async #endThreads(): Promise<void> {
     for (const port of [...this.#readers.splice(0), this.#started]) await port?.close();
   }
 
@@ -159,17 +175,32 @@ export class SegmentStore {
 
   get #keeper(): Port<SegmentKeeper> {
     this.#checkOpen();
-    return (this.#started ??= this.#threads.keeper());
+    return (this.#started ??= this.#watched(this.#threads.keeper()));
   }
 
   /** A reader that is idle, a new one while there may be more, else the least busy one. */
   async #reader(): Promise<Port<SegmentReading>> {
     await this.#opened;
     this.#checkOpen();
+    if (this.#catalogueFault !== null) throw this.#catalogueFault;
     const readers = (this.#readers = this.#readers.filter(({ dead }) => !dead));
     if (readers.length < readersMax && readers.every(({ pending }) => pending > 0))
-      readers.push(this.#threads.reader());
+      readers.push(this.#watched(this.#threads.reader()));
     return readers.reduce((a, b) => (b.pending < a.pending ? b : a));
+  }
+
+  #watched<V>(port: Port<V>): Port<V> {
+    const call = port.call.bind(port);
+    port.call = (verb, ...args) => {
+      const answer = call(verb, ...args);
+      answer.catch((error: unknown) => {
+        if (!(error instanceof Fault) || error.members["catalogue"] !== true) return;
+        this.#catalogueFault = error;
+        this.#onCatalogueFault?.();
+      });
+      return answer;
+    };
+    return port;
   }
 
   #checkOpen(): void {

@@ -5,6 +5,7 @@
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { asBytes, asNumbers, textOf } from "../journal/segment-file.ts";
 import { openSqlite } from "../journal/sqlite.ts";
 import { readModelFile } from "./data-folder.ts";
 
@@ -36,10 +37,11 @@ export function storedTopics(dir: string): readonly StoredTopic[] {
 function read(file: string): readonly StoredTopic[] {
   const connection = openSqlite(file, "rw");
   try {
-    const rows = connection.all("SELECT topic_id, name, partition_count FROM topics");
+    const columns = `${asBytes("topic_id, name")}, ${asNumbers("partition_count")}`;
+    const rows = connection.all(`SELECT ${columns} FROM topics`);
     return rows.map(([id, name, count]) => ({
-      topicId: String(id),
-      name: String(name),
+      topicId: textOf(id),
+      name: textOf(name),
       partitions: Number(count),
     }));
   } finally {

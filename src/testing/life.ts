@@ -100,7 +100,7 @@ export function storeOf(life: Life, { disk, segments }: Store): Store {
       get dead() {
         return segments.dead;
       },
-      open: (logs) => life.through(() => segments.open(logs)),
+      open: (logs, onFault) => life.through(() => segments.open(logs, onFault)),
       write: (job, pause) => life.through(() => segments.write(job, pause)),
       merge: (roomBytes, pause) => life.through(() => segments.merge(roomBytes, pause)),
       clean: (job, pause) => life.through(() => segments.clean(job, pause)),

@@ -1,5 +1,5 @@
-// One flipped bit anywhere in the catalogue, which has no sums: no segment is deleted in which something lives, and retention
-// cuts where it would have.
+// One flipped bit anywhere in the catalogue, which has no sums: no segment is deleted in which something lives, retention
+// cuts where it would have, no reader is misled, and the running node makes it again.
 
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,9 +9,10 @@ import { Fault } from "../../src/errors.ts";
 import { Catalogue, openCatalogue } from "../../src/journal/catalogue.ts";
 import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
-import { SegmentReading } from "../../src/journal/segment-reading.ts";
+import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
+import { FolderJournal, until } from "./folder-journal.ts";
 
 // Real files on a machine that others use too.
 setDefaultTimeout(60_000);
@@ -120,9 +121,8 @@ test("a bit that flips while the node runs does not move a cut forward", () => {
   ] as const) {
     const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = ?", [table]);
     const end = Number(page) * Number(db.scalar("PRAGMA page_size"));
-    // The low bits alone: text that is no UTF-8 ends the process in libSQL, and the next start makes the catalogue anew.
     for (let bit = (end - count) * 8; bit < end * 8; bit++) {
-      if (bit % 8 > 3) continue;
+      if (bit % 8 > 3 && bit % 8 < 7) continue;
       const bytes = Buffer.from(whole);
       bytes[bit >> 3] ^= 1 << (bit & 7);
       for (const [i, place] of placesOf(bytes, `running-${bit}.db`).entries())
@@ -131,6 +131,84 @@ test("a bit that flips while the node runs does not move a cut forward", () => {
     }
   }
   expect(moved).toEqual([]);
+});
+
+test("after a bit has flipped, a reader gets what is right or hears that the catalogue is damaged", () => {
+  const files = new LibsqlFiles(join(dir, "segments"));
+  const bounds = { ...kept, endIndex: 301, maxBytes: 1, dataOnly: false };
+  const answersOf = (bytes: Uint8Array, name: string) => {
+    writeFileSync(join(dir, name), bytes);
+    const catalogue = new Catalogue(openSqlite(join(dir, name), "immutable"));
+    const reading = new SegmentReading(files, catalogue);
+    const answers = [
+      ...[{ index: 1 }, { index: 101 }, { offset: 250 }].map((from) => () => {
+        const read = { ...bounds, from };
+        const { entries, damage } = pageOf(read, reading.read(read));
+        return `${entries.at(0)?.index} ${damage?.detail}`;
+      }),
+      () => reading.find(kept, { timestamp: 1_500, fromIndex: 1, endIndex: 301 })?.index,
+      () => void [catalogue.files(), catalogue.logs(), catalogue.logId(kept.log)],
+    ].map((ask) => {
+      try {
+        return ask();
+      } catch (error) {
+        if (error instanceof Fault && error.members["catalogue"] === true) return "damaged";
+        throw error;
+      }
+    });
+    catalogue.close();
+    rmSync(join(dir, name));
+    return answers;
+  };
+  const right = answersOf(whole, "read.db");
+  const wrong: string[] = [];
+  for (const [table, count] of [
+    ["segment", 160],
+    ["sqlite_autoindex_segment_1", 30],
+    ["sqlite_autoindex_file_1", 20],
+    ["log", 20],
+  ] as const) {
+    const page = db.scalar("SELECT rootpage FROM sqlite_schema WHERE name = ?", [table]);
+    const end = Number(page) * Number(db.scalar("PRAGMA page_size"));
+    for (let at = end - count; at < end; at++)
+      for (const bit of [0, 7]) {
+        const bytes = Buffer.from(whole);
+        bytes[at] ^= 1 << bit;
+        for (const [i, answer] of answersOf(bytes, `read-${at}-${bit}.db`).entries())
+          if (answer !== right[i] && answer !== "damaged")
+            wrong.push(`${table}, byte ${at}, bit ${bit}, question ${i}: ${answer}`);
+      }
+  }
+  expect(wrong).toEqual([]);
+});
+
+test("a running journal makes its damaged catalogue again", async () => {
+  await using bench = new FolderJournal({ fileRowsMax: 20 });
+  const journal = await bench.open();
+  const replica = bench.create("a/0");
+  await bench.append(replica, { count: 40 });
+  await bench.sealed();
+  // What a flipped bit does, by SQLite's own means: the table changes, and its indexes do not.
+  const other = openSqlite(join(bench.dir, "catalogue.db"), "rw");
+  const [[root, sql]] = other.all("SELECT rootpage, sql FROM sqlite_schema WHERE name = 'segment'");
+  const twin = String(sql).replace("`segment`", "twin").replace(/,\s*PRIMARY KEY\(.*?\)/, "");
+  other.exec("BEGIN IMMEDIATE; PRAGMA writable_schema = ON");
+  other.run("INSERT INTO sqlite_schema VALUES ('table', 'twin', 'twin', ?, ?)", [root, twin]);
+  other.exec(`PRAGMA writable_schema = RESET; UPDATE twin SET file = CAST(x'b0' AS TEXT);
+    PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name = 'twin'; COMMIT`);
+  other.close();
+
+  expect(await bench.read(replica, 1)).toEqual(["storage_failed"]);
+  // Nothing else asks for the compactor meanwhile.
+  await until(() => journal.metrics()["compactor_deaths"] === 1);
+  await bench.append(replica, { count: 40 });
+  const sealedBefore = journal.metrics()["files_sealed"];
+  await bench.append(replica, { count: 40 });
+  await until(() => journal.metrics()["files_sealed"] > sealedBefore);
+  expect(await bench.read(replica, 1)).toEqual(Array.from({ length: 120 }, (_, i) => i + 1));
+  expect(journal.state(replica).damage).toEqual([]);
+  await bench.restart();
+  expect((await bench.read(replica, 1)).length).toBe(120);
 });
 
 test.each([
