@@ -23,6 +23,7 @@ import type { World } from "../world.ts";
 import { placeOf, initialMembersOf, logIdOf } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { bestOf, isIntact, isLost, type Candidate } from "./lost-majority.ts";
+import { lastNodeIdOf, lateSurvivorRefusal } from "./late-survivor.ts";
 import { sameNumbers } from "./node-registry.ts";
 import { hasLostVote } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
@@ -68,6 +69,8 @@ interface Copies {
   /** The latest that the node knows of, whether or not it took place. */
   readonly recovery: number;
   readonly copies: ReadonlyMap<string, Copy>;
+  /** See lastNodeIdOf(); left out by older programs. */
+  readonly lastNodeId?: number | null;
 }
 
 /** By node id. */
@@ -110,9 +113,9 @@ export class Recovery {
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
     const { calls, survivor } = parts;
-    calls.serve(verbs.copies, () => {
-      const copies = [...this.#copiesHere()];
-      return Promise.resolve({ head: { recovery: this.#latest, copies } });
+    calls.serve(verbs.copies, async () => {
+      const own = await this.#own();
+      return { head: { ...own, copies: [...own.copies] } };
     });
     calls.serve(verbs.halt, async () => {
       await this.#halt();
@@ -221,9 +224,8 @@ export class Recovery {
 
   async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly told: Told } | Refusal> {
     const { controller, nodeId, reachable, peerIds } = this.#parts;
-    const recovery = this.#latest;
     const { state, reachesLeader: isLed } = controller;
-    const told = new Map<number, Copies>([[nodeId, { recovery, copies: this.#copiesHere() }]]);
+    const told = new Map<number, Copies>([[nodeId, await this.#own()]]);
     // Without a leader the metadata here may be older than a survivor.
     const peers = (peerIds?.() ?? []).filter((peer) => !state.removedNodes.has(peer));
     const members = [...new Set([...state.nodes.keys(), ...peers])];
@@ -255,6 +257,12 @@ export class Recovery {
     const own = { logId: controllerLogId, best };
     const clusterId = state.clusterId ?? "";
     const survivors = [...told.keys()];
+    if (!isLed && best !== null) {
+      const holder = best.replica.nodeId;
+      const { lastNodeId = null } = told.get(holder)!;
+      const refusal = lateSurvivorRefusal(survivors, { nodeId: holder, lastNodeId });
+      if (refusal !== null) return refusal;
+    }
     const plan = {
       ok: true,
       clusterId,
@@ -265,15 +273,21 @@ export class Recovery {
     return { plan, told };
   }
 
+  async #own(): Promise<Copies> {
+    const { controller, journal } = this.#parts;
+    const own = { recovery: this.#latest, copies: this.#copiesHere() };
+    if (controller.reachesLeader) return own;
+    return { ...own, lastNodeId: await lastNodeIdOf(controller, journal) };
+  }
+
   async #ask(to: number): Promise<Copies | null> {
     const { calls } = this.#parts;
     try {
       const asked = { to, verb: verbs.copies, head: null, timeoutMs: askMs };
-      const { recovery, copies } = (await calls.call(asked)).head as {
-        readonly recovery: number;
+      const told = (await calls.call(asked)).head as Omit<Copies, "copies"> & {
         readonly copies: readonly (readonly [string, Copy])[];
       };
-      return { recovery, copies: new Map(copies) };
+      return { ...told, copies: new Map(told.copies) };
     } catch {
       // One that does not answer is no survivor.
       return null;

@@ -27,7 +27,8 @@ export function forgetRefusal(dir: string): void {
   rmSync(refusalFile(dir), { force: true });
 }
 
-/** A node calls that the folder does not know. After a recovery it may be a survivor that had no metadata to offer. */
+/** A node calls that the folder does not know. After a recovery it may be a survivor that had no metadata to offer,
+ *  where cluster/late-survivor.ts could not tell, as with an older program. */
 export function forgottenMember(
   nodeId: number,
   { knowsNobody, isRecovered }: { readonly knowsNobody: boolean; readonly isRecovered: boolean },

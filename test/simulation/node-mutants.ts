@@ -308,6 +308,20 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
+    id: "returned: a recovery goes on with metadata that does not know a survivor",
+    file: "src/cluster/late-survivor.ts",
+    find: "late.length === 0",
+    replace: "true",
+    test: recovery,
+  },
+  {
+    id: "returned: a survivor is unknown though uncommitted metadata names it",
+    file: "src/cluster/late-survivor.ts",
+    find: "last += 1",
+    replace: "last += 0",
+    test: recovery,
+  },
+  {
     id: "returned: a replaced machine takes its name back by old metadata",
     file: "src/node/address-change.ts",
     find: "!(await refreshMetadata(controller))",

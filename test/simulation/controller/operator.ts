@@ -50,11 +50,19 @@ export function heal(scene: Scene, { mayRecover }: { readonly mayRecover: boolea
 }
 
 /** Whether the cluster has taken the command. */
-export function recover({ site, ledger }: Scene): boolean {
+export function recover(scene: Scene): boolean {
+  const { site, ledger } = scene;
   const { brokers } = site;
   const broker = brokers.find(({ controller }) => controller.leads) ?? brokers.at(0);
   if (broker === undefined) return false;
   const plan = site.await(broker.cluster.recoveryPlan());
+  const late = (plan?.ok === false ? plan.members?.["lateSurvivors"] : null) as number[] | null;
+  const running = site.machines.filter(({ nodeId, isOn }) => isOn && late?.includes(nodeId) === true);
+  if (running.length > 0) {
+    for (const machine of running) machine.kill();
+    site.run(roundMs);
+    return recover(scene);
+  }
   if (plan?.ok !== true) return false;
   const rows = plan.controller === null ? plan.partitions : [plan.controller];
   const absent = site.machines.filter(({ nodeId }) => !plan.survivors.includes(nodeId));
