@@ -38,7 +38,7 @@ import type { Log } from "./logs.ts";
 import { PeerEventRouter } from "./peer-event-router.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
-import { forgottenMember, readRefusal, writeRefusal } from "./refused-folder.ts";
+import { forgottenMember, readRefusal, unlessKeyLost, writeRefusal } from "./refused-folder.ts";
 import { SurvivingNode, type SurvivingNodeParts } from "./survivor.ts";
 
 export interface PeerSideNeeds {
@@ -296,10 +296,10 @@ export class PeerSide {
   }
 
   /** With others like it, this node may be a majority by what it knows, and would acknowledge writes that the cluster never sees. */
-  #dismissedBy(peerId: number): void {
+  #dismissedBy(peerId: number, unless = ""): void {
     // A removed node is still called for some seconds, and its word counts no more.
     if (this.#admit(this.#nodeId) !== null || this.#admit(peerId) !== null) return;
-    const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). To join anew, start with an empty data folder and --join`;
+    const detail = `Node ${this.#nodeId} was removed from its cluster, or replaced (node ${peerId} says so). To join anew, start with an empty data folder and --join${unless}`;
     const why = new Fault("policy_violation", detail);
     this.leftBehind ??= why;
     this.refuseFolder(why);
@@ -450,7 +450,8 @@ export class PeerSide {
       onAnswer: (peerId, answer) => {
         const subject = { news: this.#news, cluster: nameOfCluster(this.#identity) };
         const peer = this.#members.peers.find(({ nodeId }) => nodeId === peerId);
-        if (this.#signing.provesReplacement(answer, subject, peer?.key)) this.#dismissedBy(peerId);
+        if (this.#signing.provesReplacement(answer, subject, peer?.key))
+          this.#dismissedBy(peerId, unlessKeyLost);
       },
     });
   }

@@ -27,6 +27,11 @@ export function forgetRefusal(dir: string): void {
   rmSync(refusalFile(dir), { force: true });
 }
 
+/** A member judges by key and address (address-change.ts): a node that has lost its key and moved may look the same. */
+export const unlessKeyLost =
+  ". But if no machine has replaced it, and it has lost its node.key and moved, keep this folder and delete refused.txt in it. " +
+  'Start once with its former address as --advertise-peer, until the log has "Told a peer where this node is"; then start as now';
+
 /** A node calls that the folder does not know. After a recovery it may be a survivor that had no metadata to offer,
  *  where cluster/late-survivor.ts could not tell, as with an older program. */
 export function forgottenMember(

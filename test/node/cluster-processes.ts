@@ -47,9 +47,9 @@ export class ClusterProcesses implements AsyncDisposable {
   }
 
   /** Starts a node again that is to stop by itself, before it is ready or after. Resolves with what it said. */
-  async lastWords(member: ClusterMember): Promise<string> {
+  async lastWords(member: ClusterMember, ...args: readonly string[]): Promise<string> {
     try {
-      await this.restart(member);
+      await this.restart(member, ...args);
     } catch (failure) {
       return String(failure);
     }

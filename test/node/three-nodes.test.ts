@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, rmSync } from "node:fs";
 import {
   ClusterProcesses,
   json,
@@ -226,6 +226,40 @@ describe.concurrent("three nodes", () => {
     await cluster.add("--replace", String((await row()).nodeId));
     expect(await cluster.lastWords(lost)).toContain("or replaced");
   }, 90_000);
+
+  test("tell a node with a new key and address, which they take for a replaced one, how to come back", async () => {
+    await using cluster = await threeNodes();
+    const [first, , moved] = cluster.members;
+    // An older copy of its folder makes it take its metadata anew.
+    await moved.process.stop();
+    cpSync(moved.data, cluster.folder("copy"), { recursive: true });
+    await cluster.restart(moved);
+    await write(first, "kept");
+    await allHave(cluster.members, ["kept"]);
+    await moved.process.stop();
+    rmSync(moved.data, { recursive: true });
+    cpSync(cluster.folder("copy"), moved.data, { recursive: true });
+    await cluster.restart(moved);
+    await allHave(cluster.members, ["kept"]);
+    await moved.process.stop();
+
+    rmSync(join(moved.data, "node.key"));
+    const elsewhere = ["--peer", `127.0.0.1:${await sparePort()}`];
+    const said = await cluster.lastWords(moved, ...elsewhere);
+    expect(said).toContain("Start once with its former address as --advertise-peer");
+
+    rmSync(join(moved.data, "refused.txt"));
+    // Nobody reaches it there, so it does not get ready.
+    cluster.program = { until: "/livez" };
+    await cluster.restart(moved, ...elsewhere, "--advertise-peer", moved.peer);
+    await until("its key to be taken", async () => moved.process.output().includes("Told a peer where"));
+    await moved.process.stop();
+    cluster.program = {};
+    await cluster.restart(moved, ...elsewhere);
+    await write(first, "later");
+    await allHave(cluster.members, ["kept", "later"]);
+    expect(existsSync(join(moved.data, "refused.txt"))).toBe(false);
+  }, 120_000);
 });
 
 describe.concurrent("a node that was alone", () => {
