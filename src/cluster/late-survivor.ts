@@ -11,16 +11,21 @@ import { decodeCommand } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 
 /** No node of a higher id is named by the metadata here, committed or not. Null: that is not known. Cost: reads what is not applied. */
-export async function lastNodeIdOf(controller: Controller, journal: Journal): Promise<number | null> {
+export async function lastNodeIdOf(
+  controller: Controller,
+  journal: Journal,
+): Promise<number | null> {
   if (controller.isBeingReplaced) return null;
   const { state, replica, levels } = controller;
   let last = Math.max(0, ...state.nodes.keys(), ...state.removedNodes.keys());
   const endIndex = logIndex(replica.lastIndex + 1);
   const bounds = { replica: replica.number, endIndex, maxBytes: Infinity, dataOnly: false };
   try {
-    for (let index = logIndex(replica.appliedIndex + 1); index < endIndex; ) {
+    for (let index = logIndex(replica.appliedIndex + 1); index < endIndex;) {
       const page = await journal.read({ ...bounds, from: { index } });
-      const metas = page.entries.flatMap(({ kind, meta }) => (kind === entryKinds.command ? [Uint8Array.from(meta!)] : []));
+      const metas = page.entries.flatMap(({ kind, meta }) =>
+        kind === entryKinds.command ? [Uint8Array.from(meta!)] : [],
+      );
       page.release();
       if (page.entries.length === 0) return null;
       index = logIndex(index + page.entries.length);
@@ -41,7 +46,9 @@ export function lateSurvivorRefusal(
   survivors: readonly number[],
   best: { readonly nodeId: number; readonly lastNodeId: number | null },
 ): Refusal | null {
-  const late = survivors.filter((one) => one !== best.nodeId && one > (best.lastNodeId ?? Infinity));
+  const late = survivors.filter(
+    (one) => one !== best.nodeId && one > (best.lastNodeId ?? Infinity),
+  );
   if (late.length === 0) return null;
   const nodes = `node ${late.join(" and ")}`;
   const detail =

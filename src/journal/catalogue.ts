@@ -184,12 +184,10 @@ export class Catalogue {
 
   files(): FileState[] {
     const columns = `${asBytes("name")}, ${asNumbers("merges, bytes, living_bytes")}`;
-    return this.#db
-      .all(`SELECT ${columns} FROM file ORDER BY name`)
-      .map(([name, ...numbers]) => {
-        const [merges, bytes, livingBytes] = numbers.map(Number);
-        return { name: textOf(name), merges, bytes, livingBytes };
-      });
+    return this.#db.all(`SELECT ${columns} FROM file ORDER BY name`).map(([name, ...numbers]) => {
+      const [merges, bytes, livingBytes] = numbers.map(Number);
+      return { name: textOf(name), merges, bytes, livingBytes };
+    });
   }
 
   contents(file: string): FileContents {
@@ -313,7 +311,10 @@ export class Catalogue {
   }
 
   #delete(table: string, where: string, values: readonly SqlValue[], touched: Set<string>): void {
-    const files = this.#rarelyAny(`SELECT DISTINCT ${asBytes("file")} FROM ${table} WHERE ${where}`, values);
+    const files = this.#rarelyAny(
+      `SELECT DISTINCT ${asBytes("file")} FROM ${table} WHERE ${where}`,
+      values,
+    );
     if (files.length === 0) return;
     for (const [file] of files) touched.add(textOf(file));
     this.#db.run(`DELETE FROM ${table} WHERE ${where}`, values);

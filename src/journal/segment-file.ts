@@ -133,7 +133,8 @@ const insert = {
 } as const;
 
 /** One flipped bit makes text of any column, and text that is no UTF-8 ends the process in libSQL: so none is selected. */
-export const asNumbers = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS NUMERIC)");
+export const asNumbers = (columns: string): string =>
+  columns.replace(/\w+/g, "CAST($& AS NUMERIC)");
 export const asBytes = (columns: string): string => columns.replace(/\w+/g, "CAST($& AS BLOB)");
 const select = {
   block: `SELECT ${asNumbers(`span, ${runColumns}, sum`)}, ${asBytes("entries, batches")} FROM block WHERE id = ?`,

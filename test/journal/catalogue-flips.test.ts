@@ -11,6 +11,7 @@ import { LibsqlFiles } from "../../src/journal/segment-folder.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { pageOf, SegmentReading } from "../../src/journal/segment-reading.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
+import { systemWorld } from "../../src/world.ts";
 import { entriesFrom, flatFile, flatOf, rowsOf } from "./flat-file.ts";
 import { FolderJournal, until } from "./folder-journal.ts";
 
@@ -183,15 +184,23 @@ test("after a bit has flipped, a reader gets what is right or hears that the cat
 });
 
 test("a running journal makes its damaged catalogue again", async () => {
-  await using bench = new FolderJournal({ fileRowsMax: 20 });
+  // Timers wait for it: else one of them might wake the compactor.
+  let timersMayFire = Promise.resolve();
+  const setTimer = (ms: number, fn: () => void) =>
+    systemWorld.setTimer(ms, () => void timersMayFire.then(fn));
+  await using bench = new FolderJournal({ fileRowsMax: 20, world: { ...systemWorld, setTimer } });
   const journal = await bench.open();
   const replica = bench.create("a/0");
   await bench.append(replica, { count: 40 });
   await bench.sealed();
+  const pause = Promise.withResolvers<void>();
+  timersMayFire = pause.promise;
   // What a flipped bit does, by SQLite's own means: the table changes, and its indexes do not.
   const other = openSqlite(join(bench.dir, "catalogue.db"), "rw");
   const [[root, sql]] = other.all("SELECT rootpage, sql FROM sqlite_schema WHERE name = 'segment'");
-  const twin = String(sql).replace("`segment`", "twin").replace(/,\s*PRIMARY KEY\(.*?\)/, "");
+  const twin = String(sql)
+    .replace("`segment`", "twin")
+    .replace(/,\s*PRIMARY KEY\(.*?\)/, "");
   other.exec("BEGIN IMMEDIATE; PRAGMA writable_schema = ON");
   other.run("INSERT INTO sqlite_schema VALUES ('table', 'twin', 'twin', ?, ?)", [root, twin]);
   other.exec(`PRAGMA writable_schema = RESET; UPDATE twin SET file = CAST(x'b0' AS TEXT);
@@ -199,8 +208,7 @@ test("a running journal makes its damaged catalogue again", async () => {
   other.close();
 
   expect(await bench.read(replica, 1)).toEqual(["storage_failed"]);
-  // Nothing else asks for the compactor meanwhile.
-  await until(() => journal.metrics()["compactor_deaths"] === 1);
+  await until(() => journal.metrics()["compactor_deaths"] === 1).finally(pause.resolve);
   await bench.append(replica, { count: 40 });
   const sealedBefore = journal.metrics()["files_sealed"];
   await bench.append(replica, { count: 40 });

@@ -252,7 +252,9 @@ describe.concurrent("three nodes", () => {
     // Nobody reaches it there, so it does not get ready.
     cluster.program = { until: "/livez" };
     await cluster.restart(moved, ...elsewhere, "--advertise-peer", moved.peer);
-    await until("its key to be taken", async () => moved.process.output().includes("Told a peer where"));
+    await until("its key to be taken", async () =>
+      moved.process.output().includes("Told a peer where"),
+    );
     await moved.process.stop();
     cluster.program = {};
     await cluster.restart(moved, ...elsewhere);

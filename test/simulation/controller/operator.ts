@@ -57,7 +57,9 @@ export function recover(scene: Scene): boolean {
   if (broker === undefined) return false;
   const plan = site.await(broker.cluster.recoveryPlan());
   const late = (plan?.ok === false ? plan.members?.["lateSurvivors"] : null) as number[] | null;
-  const running = site.machines.filter(({ nodeId, isOn }) => isOn && late?.includes(nodeId) === true);
+  const running = site.machines.filter(
+    ({ nodeId, isOn }) => isOn && late?.includes(nodeId) === true,
+  );
   if (running.length > 0) {
     for (const machine of running) machine.kill();
     site.run(roundMs);
