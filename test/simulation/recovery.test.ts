@@ -11,51 +11,10 @@ import { forgetRefusal } from "../../src/node/refused-folder.ts";
 import { SurvivingNode } from "../../src/node/survivor.ts";
 import { Stream } from "../world/random.ts";
 import { ProcessWorld } from "../world/virtual-time.ts";
-import { Clients, placesAt } from "./controller/clients.ts";
-import { Ledger } from "./controller/ledger.ts";
+import { formed, topicId } from "./controller/formed.ts";
 import type { Machine } from "./controller/machine.ts";
-import { heal } from "./controller/operator.ts";
 import { Site } from "./controller/site.ts";
 import { demand } from "./controller/upkeep.ts";
-
-const topicId = "a54f83bb-83ec-4c72-8f14-2c369426db7c";
-
-/** So many nodes, and a topic "t" of one partition. The ledger is never told of a loss. */
-function formed(site: Site, nodes: number, replicas: number[]) {
-  const ledger = new Ledger(site);
-  const clients = new Clients(site, ledger);
-  while (site.machines.length < nodes) {
-    const machine = site.add();
-    demand(site, "it joins", () => machine.broker !== null);
-  }
-  site.run(2_000);
-  const node = (nodeId: number): Machine => site.machines[nodeId - 1];
-  // Not by topics.create(), which would wake the partition.
-  const assignments = [replicas.map((nodeId) => ({ nodeId, incarnation: 1 }))];
-  const topic = { name: "t", topicId, assignments, configs: {}, explicitFactor: true } as const;
-  site.await(node(1).broker!.controller.submit({ kind: "createTopic", ...topic }));
-  // A commit index reaches the disk only with a later entry.
-  site.await(node(1).broker!.controller.submit({ kind: "pauseRebalance", paused: true }));
-  site.run(100);
-  const [place] = placesAt(node(1).broker!);
-  return {
-    node,
-    write: (nodeId: number) => clients.write(node(nodeId).broker!, place),
-    move: (nodes: number[]): void => {
-      const moved = site.await(node(1).broker!.cluster.reassign([{ ...place, nodes }]));
-      expect(moved).toEqual([{ ok: true }]);
-    },
-    lose: (nodeIds: number[]): void => {
-      for (const nodeId of nodeIds) node(nodeId).kill();
-      site.run(6_000);
-    },
-    recover: (nodeId: number) => {
-      const { cluster, controller } = node(nodeId).broker!;
-      return cluster.recover(controller.state.clusterId!);
-    },
-    check: () => heal({ site, ledger, clients }, { mayRecover: false }),
-  };
-}
 
 /** Calls `act` in place of sending each call of that verb from the machine's present process. */
 function intercept(site: Site, { nodeId }: Machine, verb: string, act: (to: number) => boolean) {
