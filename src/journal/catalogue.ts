@@ -369,23 +369,24 @@ type Queries = Pick<Connection, "exec" | "run" | "get" | "all" | "scalar" | "rol
 
 /** As storage_damaged it would be taken for the loss of records. */
 function withOwnFaults(db: Connection): Queries {
-  const own = <T>(query: () => T): T => {
-    try {
-      return query();
-    } catch (error) {
-      const isDamage = error instanceof Fault && error.code === "storage_damaged";
-      throw isDamage ? damagedCatalogue(error.message) : error;
-    }
-  };
   return {
-    exec: (sql) => own(() => db.exec(sql)),
-    run: (sql, values) => own(() => db.run(sql, values)),
-    get: (sql, values) => own(() => db.get(sql, values)),
-    all: (sql, values) => own(() => db.all(sql, values)),
-    scalar: (sql, values) => own(() => db.scalar(sql, values)),
+    exec: (sql) => guarded(() => db.exec(sql)),
+    run: (sql, values) => guarded(() => db.run(sql, values)),
+    get: (sql, values) => guarded(() => db.get(sql, values)),
+    all: (sql, values) => guarded(() => db.all(sql, values)),
+    scalar: (sql, values) => guarded(() => db.scalar(sql, values)),
     rollBack: () => db.rollBack(),
     close: () => db.close(),
   };
+}
+
+function guarded<T>(query: () => T): T {
+  try {
+    return query();
+  } catch (error) {
+    const isDamage = error instanceof Fault && error.code === "storage_damaged";
+    throw isDamage ? damagedCatalogue(error.message) : error;
+  }
 }
 
 function damagedCatalogue(why: string): Fault {
