@@ -384,7 +384,7 @@ function servicesOf(
     offsets: new Offsets(topics, logs),
     sessions,
     fences: new Fences(topics),
-    idempotentPlacement: new IdempotentPlacement(world, topics),
+    idempotentPlacement: new IdempotentPlacement(host.clock, topics),
   };
 }
 

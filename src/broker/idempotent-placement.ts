@@ -25,11 +25,12 @@ import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 export const forgetKnownCount = (): Uint8Array => encodeCommand({ kind: "knownCount", count: 0 });
 
 export class IdempotentPlacement {
-  readonly #world: World;
+  readonly #clock: Pick<World, "now">;
   readonly #topics: Topics;
 
-  constructor(world: World, topics: Topics) {
-    this.#world = world;
+  /** `clock`: the one by which partitions forget their keys. */
+  constructor(clock: Pick<World, "now">, topics: Topics) {
+    this.#clock = clock;
     this.#topics = topics;
   }
 
@@ -37,7 +38,7 @@ export class IdempotentPlacement {
   countFor(request: KeyedPlacement): number | Refusal | Promise<number | Refusal> {
     const topic = this.#topics.byName(request.topic);
     if (topic === null) return unknownTopic(request.topic);
-    const since = this.#world.now() - limits.idempotencyKeyAgeMsMax;
+    const since = this.#clock.now() - limits.idempotencyKeyAgeMsMax;
     const counts = topic.state.earlierCounts.filter(({ until }) => until > since);
     return counts.length === 0 ? topic.partitions : this.#search(topic, request, counts);
   }

@@ -96,3 +96,14 @@ test("after a recovery that lost a growth, keyed writes go on", async () => {
   await cluster.until(node.start(), 60_000);
   expect(await cluster.until(send(cluster, 3))).toBe("ok");
 });
+
+test("a retry after new partitions is written once though the clock has leapt ahead", async () => {
+  const cluster = await BrokerCluster.of(1);
+  await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 }));
+  expect(await cluster.until(send(cluster, 1))).toBe("ok");
+  await grow(cluster);
+  cluster.node(1).clockAheadMs = 2 * 86_400_000;
+  expect(await cluster.until(send(cluster, 1))).toBe("ok");
+  const read = [0, 1].map((partition) => cluster.read(1, "t", { partition }));
+  expect(await cluster.until(Promise.all(read))).toEqual([["k"], []]);
+});

@@ -19,6 +19,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/recreated-topics.test.ts",
   },
   {
+    id: "a retry is placed by a clock that has leapt",
+    file: "src/broker/create-broker.ts",
+    find: "new IdempotentPlacement(host.clock,",
+    replace: "new IdempotentPlacement(world,",
+    test: "test/broker/idempotent-placement.test.ts",
+  },
+  {
     id: "an acknowledgement that was not counted is answered",
     file: "src/broker/second-voter.ts",
     find: "if (isCounted) return receipt;",
