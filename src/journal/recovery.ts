@@ -30,7 +30,7 @@ export interface Recovered extends FoundWal {
   readonly lastFrame: number;
   /** Rows of the last frame, to be written again behind the first checkpoint. */
   readonly rows: readonly LogRow[];
-  /** Frames that are not written again may lie in the page cache alone. */
+  /** What the next start relies on may lie in the page cache alone. */
   readonly unsynced: boolean;
   /** What was met and harms nothing, for people. */
   readonly notes: readonly string[];
@@ -97,7 +97,8 @@ class Recovery {
       nextFrame: again ? last.frame.number : nextFrame,
       nextFile: spare.number,
       spareReady: true,
-      unsynced: this.#relaxed || !again,
+      // A power cut may leave nothing of a file whose only frame was never synced, and it would count as lost.
+      unsynced: this.#relaxed || !again || last.frame.position === 0,
       notes: this.#notes,
     };
   }

@@ -161,7 +161,9 @@ export class SegmentKeeper {
 
   /** Merges what is due, a few MB a step; false when nothing was. Writes at most `roomBytes`. */
   *merge(roomBytes: number): Generator<void, boolean, undefined> {
-    const files = this.#catalogue.files().filter(({ name }) => !this.#damaged.has(name));
+    // A dead file that must stay (deadFiles()) would be due again after every merge.
+    const passed = new Set([...this.#damaged, ...this.#catalogue.deadFiles()]);
+    const files = this.#catalogue.files().filter(({ name }) => !passed.has(name));
     const bytesMax = Math.min(roomBytes, mergeBytesMax);
     const due = dueFiles(files, { count: this.#filesPerMerge, bytesMax });
     if (due.length === 0) return false;

@@ -6,9 +6,11 @@ import { Fault } from "../../src/errors.ts";
 import { entryKinds, type Journal } from "../../src/journal/journal.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import type { JournalSettings } from "../../src/journal/settings.ts";
+import { walName } from "../../src/journal/wal.ts";
 import { logIndex, offset, term, type LocalReplicaId } from "../../src/quantities.ts";
+import { sleep } from "../../src/world.ts";
 import { settle } from "../world/real-time.ts";
-import { StillWorld, type VirtualWorld } from "../world/virtual-world.ts";
+import { StillWorld, VirtualWorld } from "../world/virtual-world.ts";
 import { contentOf, entryOf, releaseAll, type EntryPlan } from "./entries.ts";
 import { SimulatedStore } from "./simulated-store.ts";
 import { Unreadable } from "../../src/journal/segment-file.ts";
@@ -505,4 +507,59 @@ test("a flush that a start has found, though it was never synced, survives a pow
     expect(await read(started, replica, 2)).toEqual([2]);
     expect(await read(await rig(started.store.crash("power")), replica, 2)).toEqual([2]);
   }
+});
+
+test("a kill during a start and a power cut during the next one leave a journal that opens", async () => {
+  const first = await rig();
+  const replica = first.journal.createReplica({ logId: "a/0", incarnation: 1 });
+  await write(first, replica, [planAt(1)]);
+  // The first frame of wal-2 is in the page cache alone when the process is killed.
+  const killed = await rig(first.store.crash("process"));
+  const store = killed.store.crash("process");
+  const { disk } = store;
+  const append = disk.append.bind(disk);
+  const cutOff = Promise.withResolvers<void>();
+  let isSynced = false;
+  disk.append = async (given) => {
+    isSynced ||= given.file === walName(2) && given.sync;
+    await append(given);
+    if (given.file !== walName(3)) return;
+    cutOff.resolve();
+    await new Promise(() => undefined);
+  };
+  void rig(store);
+  await cutOff.promise;
+  disk.files.get(walName(3))!.length = 32;
+  if (!isSynced) disk.files.get(walName(2))!.length = 0;
+  expect(await read(await rig(store.crash("power")), replica, 1)).toEqual([1]);
+});
+
+test("a dead segment that cannot be read is not merged again and again, which would hold up compaction", async () => {
+  const world = new VirtualWorld(1);
+  const store = new SimulatedStore({ random: () => world.random(), delay: () => sleep(world, 5) });
+  const slabs = createSlabPool();
+  const settings = { freeBytesMin: 0, fileBytesMax: 300_000 };
+  const journal = await world.until(openJournal({ world, store, slabs, ...settings }));
+  const [dead, other] = ["a/0", "b/0"].map((logId) =>
+    journal.createReplica({ logId, incarnation: 1 }),
+  );
+  const entries = [entryOf(slabs, planAt(1, { bytes: 400_000 }))];
+  const hardState = { term: term(1), vote: 1, commit: logIndex(1) };
+  await world.until(journal.enqueue({ replica: dead, entries, hardState }));
+  await world.run(2_000);
+  const { files } = store.segments;
+  const open = files.open.bind(files);
+  files.open = () => {
+    throw new Unreadable("storage_failed", "the device answers EIO");
+  };
+  await world.until(journal.drop(dead));
+  await world.run(1_000);
+  expect(files.list()).toHaveLength(1);
+  const times = { now: 0, lagMsMin: 0, lagMsMax: 0, tombstoneMs: 0, fewBytesWaitMs: 0 };
+  const policy = { ...times, stableOffset: 0, endIndex: 1, dirtyRatioMin: 0, keyBytesMax: 1_000 };
+  await world.until(journal.cleaner.clean(other, policy), 2_000);
+  files.open = open;
+  await world.until(journal.drop(other));
+  await world.run(1_000);
+  expect(files.list()).toEqual([]);
 });

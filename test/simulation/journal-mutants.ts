@@ -261,6 +261,20 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/journal-faults.test.ts",
   },
   {
+    id: "a start builds on a file whose only frame may not be synced",
+    file: "src/journal/recovery.ts",
+    find: " || last.frame.position === 0",
+    replace: "",
+    test: "test/journal/journal-faults.test.ts",
+  },
+  {
+    id: "a dead segment that must stay is merged for ever",
+    file: "src/journal/segment-keeper.ts",
+    find: ", ...this.#catalogue.deadFiles()]",
+    replace: "]",
+    test: "test/journal/journal-faults.test.ts",
+  },
+  {
     id: "a drop that finds no room is given up",
     file: "src/journal/open-journal.ts",
     find: "if (this.#writer.stopped) return this.drop(replica);",
