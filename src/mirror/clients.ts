@@ -1,12 +1,13 @@
 // What clients need to go on at the target: their committed offsets, the start offsets of share groups, and their ACLs.
 //
-// Promise: an offset never passes the copy's end, never moves back, and is not set while its group has members here. An
-// ACL arrives for one mirrored topic or one of their groups by name, whatever prefix it had; only those that arrived are removed.
+// Promise: an offset never passes the copy's end, and is not set while its group has members here. It never moves back, but for a
+// share group's at a switch. A group that fails does not stop the others. An ACL arrives for one mirrored topic or one of their
+// groups by name, whatever prefix it had; only those that arrived are removed.
 
 import { startConfig } from "../broker/shares.ts";
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, refusalOf, type Code } from "../errors.ts";
 import { aclFault, aclTable, appliesTo, keyOf, type Acl } from "../security/acls.ts";
 import { theNode } from "../security/principals.ts";
 import type { Answer } from "./protocol.ts";
@@ -15,14 +16,22 @@ import { mirroredAclTable, type Mirror } from "./tables.ts";
 
 type Group = Answer<"clients">["groups"][number];
 type Offsets = Group["offsets"];
-/** By name: mirrored topics, with where their copies end. */
+/** By name: mirrored topics, with where their copies end, and whether they are about to be taken over. */
 export type Copies = ReadonlyMap<
   string,
-  { readonly topic: TopicState; readonly ends: readonly number[] }
+  { readonly topic: TopicState; readonly ends: readonly number[]; readonly isReleased: boolean }
 >;
 
 const anywhere = { where: "anywhere" } as const;
 const aclsPerCommand = 100;
+/** No second try mends these, and nobody takes writes while a switch waits. */
+const lastingCodes: ReadonlySet<Code> = new Set([
+  "inconsistent_group_protocol",
+  "invalid_group_id",
+  "non_empty_group",
+  "offset_metadata_too_large",
+  "policy_violation",
+]);
 
 export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
   const request = {
@@ -67,11 +76,12 @@ export async function configsOf(
   return configs.filter(({ isOwn }) => isOwn).map(({ name, value }) => [name, value]);
 }
 
+/** Resolves to why groups cannot be copied, for a person. Rejects where another try may help, once all groups had theirs. */
 export async function copyClients(
   parts: MirrorParts & { readonly mirror: Mirror },
   copies: Copies,
   told: Answer<"clients">,
-): Promise<void> {
+): Promise<string[]> {
   const isCopied = ({ offsets }: Group) => offsets.some(({ topic }) => copies.has(topic));
   const shares = hasShareGroups(parts) ? told.shares : null;
   const [groups, shareGroups] = [
@@ -83,20 +93,33 @@ export async function copyClients(
       topic: new Set(copies.keys()),
       group: new Set([...groups, ...shareGroups].map(({ groupId }) => groupId)),
     });
-  await mapBounded(groups, (group) => copyCommitted(parts, copies, group));
-  await mapBounded(shareGroups, (group) => copyStartOffsets(parts, copies, group));
-  await mapBounded(shares?.fromEarliest ?? [], (groupId) => beginAtEarliest(parts, groupId));
+  const steps = [
+    ...groups.map((group) => () => copyCommitted(parts, copies, group)),
+    ...shareGroups.map((group) => () => copyStartOffsets(parts, copies, group)),
+    ...(shares?.fromEarliest ?? []).map((groupId) => () => beginAtEarliest(parts, groupId)),
+  ];
+  const outcomes = await mapBounded(steps, (step) => step().then(() => null, refusalOf));
+  const refusals = outcomes.filter((refusal) => refusal !== null);
+  const passing = refusals.find(({ code }) => !lastingCodes.has(code));
+  if (passing !== undefined) throw new Fault(passing.code, passing.detail);
+  return refusals.map(({ detail }) => detail);
 }
 
-/** The source's offsets, held back to the copies' ends, where they are then beyond this cluster's. */
-function aheadOf(copies: Copies, { theirs, ours }: Record<"theirs" | "ours", Offsets>): Offsets {
+/** The source's offsets, held back to the copies' ends: those that are then beyond this cluster's, and those before them. */
+function compare(
+  copies: Copies,
+  { theirs, ours }: Record<"theirs" | "ours", Offsets>,
+): Record<"ahead" | "behind", Offsets> {
   const own = new Map(ours.map((one) => [`${one.topic}/${one.partition}`, one.offset]));
-  return theirs
-    .map((one) => ({
-      ...one,
-      offset: Math.min(one.offset, copies.get(one.topic)?.ends[one.partition] ?? -1),
-    }))
-    .filter(({ topic, partition, offset }) => offset > (own.get(`${topic}/${partition}`) ?? -1));
+  const ownOf = ({ topic, partition }: Offsets[number]) => own.get(`${topic}/${partition}`) ?? -1;
+  const held = theirs.flatMap((one) => {
+    const end = copies.get(one.topic)?.ends[one.partition];
+    return end === undefined ? [] : { ...one, offset: Math.min(one.offset, end) };
+  });
+  return {
+    ahead: held.filter((one) => one.offset > ownOf(one)),
+    behind: held.filter((one) => one.offset < ownOf(one)),
+  };
 }
 
 async function copyCommitted(
@@ -104,7 +127,8 @@ async function copyCommitted(
   copies: Copies,
   { groupId, offsets }: Group,
 ): Promise<void> {
-  const moved = aheadOf(copies, { theirs: offsets, ours: await committedOf(parts, groupId) });
+  const ours = await committedOf(parts, groupId);
+  const moved = compare(copies, { theirs: offsets, ours }).ahead;
   if (moved.length === 0) return;
   const topics = [...Map.groupBy(moved, ({ topic }) => topic)].map(([topic, some]) => ({
     topic,
@@ -133,7 +157,11 @@ async function copyStartOffsets(
   copies: Copies,
   { groupId, offsets }: Group,
 ): Promise<void> {
-  const moved = aheadOf(copies, { theirs: offsets, ours: await startOffsetsOf(parts, groupId) });
+  const ours = await startOffsetsOf(parts, groupId);
+  const { ahead, behind } = compare(copies, { theirs: offsets, ours });
+  // That the group is further here does not say that the records between were done: it may have begun at the copy's end.
+  const back = behind.filter(({ topic }) => copies.get(topic)!.isReleased);
+  const moved = [...ahead, ...back];
   if (moved.length === 0) return;
   const shares = await parts.broker.shares();
   const topics = [...new Set(moved.map(({ topic }) => topic))];
@@ -143,8 +171,13 @@ async function copyStartOffsets(
   // setOffsets() begins a new topic at its end. If it failed after that, the group would stay there, past all that waits.
   const begun = await shares.begin({ groupId, topics, from: "earliest" });
   const done = begun.ok ? await shares.setOffsets(groupId, starts) : begun;
-  if (!done.ok && done.code !== "non_empty_group")
-    throw new Fault(done.code, `Cannot copy the offsets of group ${groupId}: ${done.detail}`);
+  if (done.ok) return;
+  const cannot = `Cannot copy the offsets of group ${groupId}: ${done.detail}`;
+  if (done.code !== "non_empty_group") throw new Fault(done.code, cannot);
+  if (back.length === 0) return;
+  const [{ topic, partition, offset }] = back;
+  const where = `in ${topic}-${partition} the source's was at offset ${offset}`;
+  throw new Fault(done.code, `${cannot}, so it skips what they have not done; ${where}`);
 }
 
 /** For topics that a share group has not begun yet. No other value is copied: it could make a group of this cluster skip records. */

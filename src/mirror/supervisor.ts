@@ -28,6 +28,8 @@ import { mirrorTable, reportTable, type Problem } from "./tables.ts";
 const everyMs = { round: 1_000, roundOfSwitch: 100, clients: 5_000, report: 60_000 } as const;
 const near = { offsets: 1_000, rounds: 10 } as const;
 const problemsMax = 20;
+/** They leave room for those of topics. */
+const groupProblemsMax = 10;
 
 /** A topic that follows the source. `isReleased`: the source has given it up, and all of it is here. */
 interface Copy {
@@ -48,6 +50,8 @@ export class Supervisor {
   #copies: ReadonlyMap<string, Copy> = new Map();
   #completeAt = 0;
   #clientsDue = -Infinity;
+  /** Why groups were left out when clients were last copied. */
+  #groupProblems: readonly string[] = [];
 
   constructor(link: Link) {
     this.#link = link;
@@ -93,10 +97,7 @@ export class Supervisor {
         });
     this.#noteProgress({ at, topics }, copies);
     const released = [...copies.values()].filter(({ isReleased }) => isReleased);
-    if (released.length > 0 || (copies.size > 0 && world.monotonic() >= this.#clientsDue)) {
-      await copyClients(link, copies, await remote.ask("clients", { topics: mirror.topics }));
-      this.#clientsDue = world.monotonic() + everyMs.clients;
-    }
+    await this.#copyClients(copies);
     await mapBounded(released, ({ topic }) =>
       this.#attempt(topic.name, () => takeOver(link, topic)),
     );
@@ -107,6 +108,20 @@ export class Supervisor {
       mirror: { name: mirror.name, topics: mirror.topics, acls: mirror.acls, from },
     });
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
+  }
+
+  /** When it is due, and before each takeover. */
+  async #copyClients(copies: ReadonlyMap<string, Copy>): Promise<void> {
+    const { mirror, remote, world } = this.#link;
+    if (copies.size === 0) return;
+    const isLast = copies.values().some(({ isReleased }) => isReleased);
+    if (isLast || world.monotonic() >= this.#clientsDue) {
+      const told = await remote.ask("clients", { topics: mirror.topics });
+      this.#groupProblems = await copyClients(this.#link, copies, told);
+      this.#clientsDue = world.monotonic() + everyMs.clients;
+    }
+    for (const detail of this.#groupProblems.slice(0, groupProblemsMax))
+      this.#problems.push({ topic: null, detail });
   }
 
   async #step(source: SourceTopic): Promise<Copy | void> {

@@ -269,6 +269,13 @@ async function beginAt({ cluster, broker }: Site, groupId: string, value: string
   granted(await cluster.until(broker.groups.ask<"alterConfigs">(request, { where: "anywhere" })));
 }
 
+/** Of the one member of "workers": 0 joins, -1 leaves. */
+async function heartbeat({ cluster, broker }: Site, memberEpoch: number) {
+  const member = { groupId: "workers", memberId: "m", clientId: "", clientHost: "", rackId: null };
+  const request = { kind: "shareHeartbeat", ...member, memberEpoch, topics: ["own"] } as const;
+  granted(await cluster.until(broker.groups.ask<"shareHeartbeat">(request, { where: "anywhere" })));
+}
+
 test("a queue goes on at its oldest unfinished record after a switch, and after the switch back", async () => {
   const { world, a, b } = await mirrored();
   await world.until(addAcls(a.security, theNode, [aclOf("x", "read", "group", "w*")]));
@@ -301,26 +308,71 @@ test("a queue is held back to the copy's end, and does not move back", async () 
 
 test("a queue with members at the target is not moved, nor left at the end", async () => {
   const { world, a, b } = await mirrored();
-  const heartbeat = async (memberEpoch: number) => {
-    const member = {
-      groupId: "workers",
-      memberId: "m",
-      clientId: "",
-      clientHost: "",
-      rackId: null,
-    };
-    const request = { kind: "shareHeartbeat", ...member, memberEpoch, topics: ["own"] } as const;
-    granted(
-      await world.until(b.broker.groups.ask<"shareHeartbeat">(request, { where: "anywhere" })),
-    );
-  };
-  await heartbeat(0);
+  await heartbeat(b, 0);
   await ackNext(a);
   await world.run(7_000);
   expect([await startOffset(b), b.mirrors.list()[0].problems]).toEqual([0, []]);
-  await heartbeat(-1);
+  await heartbeat(b, -1);
   await world.run(7_000);
   expect(await startOffset(b)).toBe(1);
+});
+
+test("a queue that has begun at the end of the copy skips nothing after a switch", async () => {
+  const { a, b } = await mirrored();
+  expect(await lease(b)).toEqual([]);
+  await ackNext(a);
+  await switchTo(b);
+  expect(valuesOf(await lease(b))).toEqual(["b"]);
+});
+
+test("a switch tells of a queue whose members keep it ahead of the source's", async () => {
+  const { a, b } = await mirrored();
+  expect(await lease(b)).toEqual([]);
+  await ackNext(a);
+  await b.cluster.until(b.mirrors.switchOver("m", b.endpoint));
+  await heartbeat(b, 0);
+  await b.cluster.eventually("the report", () => b.mirrors.list()[0].problems.length > 0);
+  expect(b.mirrors.list()[0].problems[0].detail).toMatch(/workers.* skips .*t-0 .*offset 1/);
+  expect(await write(b, "c")).toBe(2);
+});
+
+test("a queue that is behind the copy's log start goes on there", async () => {
+  const { world, a, b } = await mirrored();
+  await write(a, "c");
+  await world.run(1_000);
+  granted(await world.until(logOf(partsOf(b), stateOf(b), 0).here!.deleteRecords(2)));
+  await ackNext(a);
+  await switchTo(b);
+  expect(valuesOf(await lease(b))).toEqual(["c"]);
+});
+
+test("a queue whose id is a consumer group's at the target holds up no other, and no switch", async () => {
+  const { world, a, b } = await mirrored();
+  await commit(b, 0);
+  await lease(a, { groupId: "g", from: "earliest" });
+  await beginAt(a, "workers", "earliest");
+  await world.run(7_000);
+  const { problems } = b.mirrors.list()[0];
+  await switchTo(b);
+  expect(problems).toMatchObject([{ detail: expect.stringContaining("g is not a share group") }]);
+  expect(await write(b, "c")).toBe(2);
+  expect(valuesOf(await lease(b))).toEqual(["a", "b", "c"]);
+  await world.run(3_000);
+  expect(b.mirrors.list()[0].problems).toEqual([]);
+});
+
+test("a switch waits for a queue that cannot be set just now", async () => {
+  const { world, a, b } = await mirrored();
+  await ackNext(a);
+  const away = spyOn(await b.broker.shares(), "setOffsets").mockResolvedValue(
+    refuse("coordinator_not_available", "away"),
+  );
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(7_000);
+  expect(await write(b, "c")).toBe("topic_is_mirrored");
+  away.mockRestore();
+  await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  expect(valuesOf(await lease(b))).toEqual(["b"]);
 });
 
 test("copying a queue ends no lease of the target's own topics", async () => {
