@@ -10,7 +10,7 @@
 
 import { regionsOf, type RegionView } from "../../edge/client/region-view.ts";
 import { partitionName, type ClusterAnswer, type PartitionsAnswer } from "./cluster-answers.ts";
-import type { ConsumerLag, MemberRow, NodeRow } from "./cluster-answers.ts";
+import type { ConsumerLag, GroupRow, MemberRow, NodeRow } from "./cluster-answers.ts";
 
 /** One answer of one node, as it knows things by itself. */
 export interface Sight {
@@ -179,6 +179,7 @@ export class WatchModel {
       const group = this.groups.get(name);
       if (group !== undefined && members.length > 0) group.members = members;
     }
+    for (const one of partitions.items) this.#takeReport(partitionName(one), one);
     this.#forget(new Set(told.map(({ name }) => name)), partitions);
   }
 
@@ -314,6 +315,14 @@ export class WatchModel {
     if (told.members.length > 0) known.members = told.members;
     this.#proven(known, { leader: told.leader, term: told.term, at, isOwn: told.leader === from });
     if (told.leader === from) this.#placed(known, replicasOf(told.members), at);
+  }
+
+  /** A node knows by itself only the leaders of its own replicas. For the others a report must do, until their leader speaks. */
+  #takeReport(name: string, { leader, term }: GroupRow): void {
+    const [group, at] = [this.groups.get(name), this.#awakeAt];
+    if (group === undefined || leader === null || term < group.term) return;
+    if (group.leader === null || this.#isOutOfReach(leader, at))
+      this.#proven(group, { leader, term, at, isOwn: false });
   }
 
   #placed(group: WatchedLog, to: Replicas | null, at: number): void {

@@ -63,7 +63,11 @@ class Watcher {
   }
 
   async begin(): Promise<void> {
-    await this.#askOne(this.#client(this.#first, patience.leaders));
+    const client = this.#client(this.#first, patience.leaders);
+    // Else the first table would show partitions as leaderless that are asleep, or lie on other nodes.
+    const told = await askLeaders(client);
+    await this.#askOne(client);
+    if (told !== null) this.model.sawLags(...told);
     this.#firstOwn = this.model.nodes.get(this.#asked.get(this.#first) ?? 0)?.row.http ?? null;
     this.#ask(this.#first);
     void this.#askLags();
@@ -125,10 +129,7 @@ class Watcher {
       const informed = [...this.#asked].filter(([, id]) => this.model.isInformed(id ?? 0));
       for (const [url] of informed.length > 0 ? informed : this.#asked) {
         const client = this.#client(url, patience.leaders);
-        const told = await Promise.all([
-          client.partitions("leaders"),
-          client.cluster("leaders"),
-        ]).catch(() => null);
+        const told = await askLeaders(client);
         if (told === null) continue;
         this.model.sawLags(...told);
         this.model.consumers = await client.consumers().catch(() => this.model.consumers);
@@ -138,6 +139,10 @@ class Watcher {
     }
   }
 }
+
+/** null: no answer in time. */
+const askLeaders = (client: ClusterClient) =>
+  Promise.all([client.partitions("leaders"), client.cluster("leaders")]).catch(() => null);
 
 /** The table, drawn over the one before. */
 class Table {

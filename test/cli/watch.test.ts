@@ -218,6 +218,24 @@ describe("a watcher", () => {
     expect(gap).toMatchObject({ ms: 1_100, from: 1, to: 2 });
   });
 
+  test("that can ask one node only learns from the leaders' reports what that node lacks", () => {
+    const made = new MadeUp();
+    const { cluster, partitions } = made.told(1);
+    const ledBy = (leader: number | null, term: number) => ({
+      ...partitions,
+      items: partitions.items.map((one) => ({ ...one, leader, term })),
+    });
+    const leaderAfter = (report: PartitionsAnswer) => {
+      for (const end = made.at + 1_000; made.at < end; made.look())
+        made.model.saw({ cluster, partitions: ledBy(null, 0), at: (made.at += 100) });
+      made.model.sawLags(report, cluster);
+      const { leader, lostAt } = [...made.model.groups.values()].at(-1)!;
+      return lostAt === null ? leader : null;
+    };
+    const reports = [ledBy(null, 0), ledBy(2, 4), ledBy(3, 5), ledBy(2, 4)];
+    expect(reports.map(leaderAfter)).toEqual([null, 2, 3, 3]);
+  });
+
   test("tells a node that only it cannot reach from one that is down", () => {
     const cluster = new MadeUp();
     cluster.pass(500);
@@ -315,6 +333,15 @@ describe("rivulet status --watch", () => {
     expect(printed).toMatch(/\n\d\d:\d\d:\d\d\.\d{3} {2}node 1 is down\n/);
     expect(printed).not.toContain("\x1b");
   });
+
+  test("knows from its first table who leads the partitions that the asked node lacks", async () => {
+    await using cluster = await startCluster();
+    const { url } = cluster.node(1);
+    await runLine(`topics create solo --partitions 3 --replication-factor 1 --url ${url}`);
+    const first = { screen: { columns: 100, rows: 30 }, writesMax: 1, onPause: pause };
+    const { out } = await runLine(`status --watch --url ${url}`, first);
+    expect(out).toContain("3 partitions and the controller: everything is led");
+  }, 30_000);
 
   test("follows a node to its new address", async () => {
     const made = new MadeUp();
