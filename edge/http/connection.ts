@@ -74,10 +74,8 @@ const smallHeadBytes = 2_048;
 const smallBytesMax = 16_384;
 /** A body that is longer is not worth reading to keep the connection. */
 const drainBytesMax = 65_536;
-/** A chunk is sent in one piece with its frame up to here; beyond it the copy costs more than two writes. */
-const joinedBytesMax = 16_384;
-/** Likewise a text with its head. */
-const joinedTextBytesMax = 262_144;
+/** A chunk is sent in one piece with its frame up to here, and a text with its head; beyond it the copy costs more than two writes. */
+const joinedBytesMax = { chunk: 16_384, text: 262_144 } as const;
 const crlf = Buffer.from("\r\n");
 
 export class Connection implements Member {
@@ -115,6 +113,8 @@ export class Connection implements Member {
   /** Callers send the same head again and again. */
   #knownText = "";
   #knownHead: RequestHead | null = null;
+  /** Its first read is still to come, and is charged to the crowding budget as a large one. */
+  #isPrepaid: boolean;
   /** Monotonic ms at which it has been silent for too long. */
   dueAt: number;
 
@@ -125,7 +125,8 @@ export class Connection implements Member {
     this.secured = wire.secured;
     this.dueAt = parts.now() + waits.idleMs;
     const budget = this.#readBudget;
-    const cost = budget === parts.crowdingBudget ? costs.crowdingOpen : costs.open;
+    this.#isPrepaid = budget === parts.crowdingBudget;
+    const cost = this.#isPrepaid ? costs.crowdingOpen : costs.open;
     if (budget.isSpent) this.#holdBack(budget, cost);
     else budget.spend(cost);
   }
@@ -140,6 +141,9 @@ export class Connection implements Member {
     if (this.#state !== "open" || this.#isHalfClosed) return freeBytes(bytes);
     this.#input = this.#input === null ? bytes : Buffer.concat([this.#input, bytes]);
     const { length } = bytes;
+    if (this.#isPrepaid && length < smallBytesMax && !this.#isHeldBack)
+      this.#parts.crowdingBudget.refund(costs.crowdingOpen);
+    this.#isPrepaid = false;
     this.#advance();
     if (length < smallBytesMax) return;
     const budget = this.#readBudget;
@@ -431,7 +435,8 @@ export class Connection implements Member {
     (length < smallBytesMax ? this.#budget : this.#parts.dearBudget).spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#writeText(head);
-    else if (isText && length <= joinedTextBytesMax) this.#write(head + body, head.length + length);
+    else if (isText && length <= joinedBytesMax.text)
+      this.#write(head + body, head.length + length);
     else {
       const bytes = isText ? Buffer.from(body) : body;
       this.#writeText(head);
@@ -518,7 +523,7 @@ export class Connection implements Member {
     if (data === null) return this.#writeText("0\r\n\r\n");
     if (data.length === 0) return;
     const size = `${data.length.toString(16)}\r\n`;
-    if (data.length > joinedBytesMax) {
+    if (data.length > joinedBytesMax.chunk) {
       this.#writeText(size);
       this.#write(data, data.length);
       return this.#writeText("\r\n");
@@ -585,7 +590,7 @@ function problemText({ status, detail }: HeadFault): string {
 function rest(input: Buffer, from: number): Buffer | null {
   if (from >= input.length) return null;
   const view = input.subarray(from);
-  return view.byteOffset > Math.max(view.length, joinedBytesMax) ? Buffer.from(view) : view;
+  return view.byteOffset > Math.max(view.length, joinedBytesMax.chunk) ? Buffer.from(view) : view;
 }
 
 /** Empty lines before a request are ignored (RFC 9112 section 2.2). */

@@ -25,7 +25,8 @@ export const costs = {
   request: 1 / 4,
   /** The socket's first read follows, of whatever size. */
   open: 6,
-  /** The same at an address that sends more than can be kept: 128 KB, as much as the kernel takes for a socket that is not read. */
+  /** The same at an address that sends more than can be kept: 128 KB, as much as the kernel takes for a socket that is not read.
+   *  A short first read gets it back: behind a proxy all have one address, and would have 400 connections a second between them. */
   crowdingOpen: 32,
   /** Its head is parsed, and it may begin a tail or a long poll. */
   firstRequest: 8,
@@ -65,6 +66,12 @@ export class TurnBudget {
     this.#defer(this.#renew);
   }
 
+  /** What was spent in advance has not been needed. */
+  refund(cost: number): void {
+    this.#spent = Math.max(0, this.#spent - cost);
+    while (!this.isSpent && !this.#waiting.isEmpty) this.#waiting.take()?.();
+  }
+
   /** Only while `isSpent`. The work is called when it no longer is. */
   later(address: string, work: () => void): void {
     this.#waiting.add(address, work);
@@ -86,7 +93,6 @@ export class TurnBudget {
 
   readonly #renew = (): void => {
     this.#isRenewing = false;
-    this.#spent = 0;
-    while (!this.isSpent && !this.#waiting.isEmpty) this.#waiting.take()?.();
+    this.refund(this.#spent);
   };
 }

@@ -175,6 +175,19 @@ describe.each(runtimes)("on %s", (_, bind) => {
       await until(() => (world.advance(10), begun === 33), "all to be read");
     });
 
+    test("of such an address keeps no short request on a new connection waiting for the clock", async () => {
+      listen(
+        (request) => (request.method === "GET" ? echo(request) : new Promise(() => undefined)),
+        { heldBytesMax: 100_000 },
+      );
+      const large = [line(), line(), line()];
+      for (const one of large) one.socket.write(post("/unread", "x".repeat(40_000)));
+      await until(() => large.some(({ closed }) => closed), "room to be made");
+      const short = Array.from({ length: 30 }, line);
+      for (const one of short) one.socket.write("GET /short HTTP/1.1\r\nHost: x\r\n\r\n");
+      await until(() => short.every((one) => said(one).length === 1), "all answers");
+    });
+
     test("of an address whose large body was refused for want of room is read by the clock too", async () => {
       listen(async (request) => ({ ...(await echo(request)), status: 503, body: "POST ;" }));
       const [sender, other] = [line(), line()];
