@@ -74,8 +74,8 @@ const smallHeadBytes = 2_048;
 const smallBytesMax = 16_384;
 /** A body that is longer is not worth reading to keep the connection. */
 const drainBytesMax = 65_536;
-/** A chunk is sent in one piece with its frame up to here, and a text with its head; beyond it the copy costs more than two writes. */
-const joinedBytesMax = { chunk: 16_384, text: 262_144 } as const;
+/** Bytes up to which a chunk is sent in one piece with its frame, and a text with its head; beyond, the copy costs more than two writes. */
+const joinedMax = { chunk: 16_384, text: 262_144 } as const;
 const crlf = Buffer.from("\r\n");
 
 export class Connection implements Member {
@@ -435,8 +435,7 @@ export class Connection implements Member {
     (length < smallBytesMax ? this.#budget : this.#parts.dearBudget).spend(length * costs.byte);
     const head = headOf(answer, { framing: length, keep, date: this.#parts.date.text });
     if (exchange.method === "HEAD" || body === null) this.#writeText(head);
-    else if (isText && length <= joinedBytesMax.text)
-      this.#write(head + body, head.length + length);
+    else if (isText && length <= joinedMax.text) this.#write(head + body, head.length + length);
     else {
       const bytes = isText ? Buffer.from(body) : body;
       this.#writeText(head);
@@ -523,7 +522,7 @@ export class Connection implements Member {
     if (data === null) return this.#writeText("0\r\n\r\n");
     if (data.length === 0) return;
     const size = `${data.length.toString(16)}\r\n`;
-    if (data.length > joinedBytesMax.chunk) {
+    if (data.length > joinedMax.chunk) {
       this.#writeText(size);
       this.#write(data, data.length);
       return this.#writeText("\r\n");
@@ -590,7 +589,7 @@ function problemText({ status, detail }: HeadFault): string {
 function rest(input: Buffer, from: number): Buffer | null {
   if (from >= input.length) return null;
   const view = input.subarray(from);
-  return view.byteOffset > Math.max(view.length, joinedBytesMax.chunk) ? Buffer.from(view) : view;
+  return view.byteOffset > Math.max(view.length, joinedMax.chunk) ? Buffer.from(view) : view;
 }
 
 /** Empty lines before a request are ignored (RFC 9112 section 2.2). */

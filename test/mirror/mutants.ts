@@ -1,4 +1,4 @@
-// Plants one fault at a time, which the named test of mirror.test.ts must find: bun test/mirror/mutants.ts
+// Plants one fault at a time, which the named test must find: bun test/mirror/mutants.ts
 
 import { join } from "node:path";
 
@@ -43,9 +43,9 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
 
 for (const [test, file, find, replace] of mutants) {
   const preload = join(import.meta.dir, "../levels/edited-source.ts");
-  const victim = join(import.meta.dir, "mirror.test.ts");
+  const victims = ["mirror", "queues"].map((name) => join(import.meta.dir, `${name}.test.ts`));
   const { stderr } = Bun.spawnSync(
-    [process.execPath, "test", "--preload", preload, victim, "-t", test],
+    [process.execPath, "test", "--preload", preload, ...victims, "-t", test],
     {
       env: { ...process.env, EDIT: JSON.stringify({ file: `src/${file}.ts`, find, replace }) },
     },
