@@ -99,6 +99,28 @@ test.each(["was full", "had room"])(
   },
 );
 
+test.each(["has failed", "hangs"])(
+  "records are deleted beside a full follower and one whose disk %s",
+  async (fate) => {
+    const { cluster, leader, followers } = await written(3);
+    const [full, broken] = followers;
+    if (fate === "hangs") broken.diskMs.append = 600_000;
+    else broken.store.disk.failNext("append", "storage_failed");
+    must(await cluster.until(cluster.append(leader.nodeId, "t", ["b"])));
+    await cluster.eventually("the broken disk", () => broken.host.unfit !== null);
+    // Free space is looked at after a write.
+    must(await cluster.until(cluster.append(leader.nodeId, "t", ["b"])));
+    await fill(cluster, [full]);
+    const underWay = cluster.append(leader.nodeId, "t", ["c"]);
+    await cluster.world.run(3_000);
+    const late = cluster.append(leader.nodeId, "t", ["d"]);
+    const deleted = leader.broker.records.deleteRecords("t", 0, 1);
+    expect(await cluster.until(deleted, 120_000)).toMatchObject({ ok: true });
+    expect(await cluster.until(underWay)).toMatchObject({ ok: true });
+    expect(await cluster.until(late)).toMatchObject({ code: "storage_full", sideEffects: "none" });
+  },
+);
+
 test("a topic and records are deleted when all disks are full and one node is dead", async () => {
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, followers);

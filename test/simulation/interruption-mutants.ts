@@ -92,6 +92,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/broker/full-disks.test.ts",
   },
   {
+    id: "a leader counts on the room of a disk that has failed",
+    file: "src/consensus/liveness/node-heartbeats.ts",
+    find: " && this.canLead(nodeId))",
+    replace: ")",
+    test: "test/broker/full-disks.test.ts",
+  },
+  {
     id: "a full follower goes by its own view of who has room",
     file: "src/consensus/liveness/full-disks.ts",
     find: "withRoom.includes(nodeId)",

@@ -22,7 +22,7 @@ export class FullDisks {
   /** By the node that told it, which it does while it knows this one to be full. */
   readonly #toldWithRoom = new Map<number, readonly number[]>();
 
-  /** `answers`: the node is this one, or they hear each other. */
+  /** `answers`: the node is this one, or they hear each other and it is fit: a disk that has failed or hangs takes nothing. */
   constructor(answers: (nodeId: number) => boolean) {
     this.#answers = answers;
   }
@@ -52,7 +52,7 @@ export class FullDisks {
     if (this.#nodes.size === 0 || isQuorum(state, (nodeId) => this.hasRoom(nodeId))) return null;
     if (![...state.voters, ...state.votersOutgoing].some((id) => this.has(nodeOf(id)))) return null;
     const detail =
-      "Cannot append: half or more of the partition's replicas have a full disk or are down";
+      "Cannot append: half or more of the partition's replicas have a full or failing disk, or are down";
     return refuse("storage_full", detail, { retryAfterMs: storageRetryMs });
   }
 

@@ -62,7 +62,7 @@ export class NodeHeartbeats {
   /** Kept current by the host. */
   readonly leaders = new LeaderTable();
   readonly fullDisks = new FullDisks(
-    (nodeId) => nodeId === this.#options.nodeId || this.active(nodeId),
+    (nodeId) => nodeId === this.#options.nodeId || (this.active(nodeId) && this.canLead(nodeId)),
   );
   readonly #options: NodeHeartbeatsOptions;
   readonly #detector: FailureDetector;
