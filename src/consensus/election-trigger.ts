@@ -53,6 +53,8 @@ export class ElectionTrigger {
   #overTerm = 0;
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
+  /** Nodes that were offered the leadership of this term, and have not taken it. */
+  #offered: { readonly term: number; readonly nodeIds: readonly number[] } | null = null;
 
   constructor(parts: ElectionTriggerParts) {
     this.#parts = parts;
@@ -113,11 +115,22 @@ export class ElectionTrigger {
     const { node } = driver;
     const leads = node !== null && node.core.role === "leader";
     if (!leads || configurations.isAlone(raftId)) return "leads not";
-    const to = successorOf(node, canLead);
+    const to = this.#nextSuccessor(node, canLead);
     if (to === 0) return "waits";
     driver.guarded(() => node.transferLeader(to));
     changed();
     return "offered";
+  }
+
+  /** Voters take turns: one may ignore every offer, because it is damaged, or has applied its removal while this leader's disk
+   *  hangs. */
+  #nextSuccessor(node: RawNode<unknown>, canLead: (nodeId: number) => boolean): number {
+    const { term } = node.core;
+    const tried = this.#offered?.term === term ? this.#offered.nodeIds : [];
+    const untried = successorOf(node, (nodeId) => canLead(nodeId) && !tried.includes(nodeId));
+    const to = untried === 0 ? successorOf(node, canLead) : untried;
+    if (to !== 0) this.#offered = { term, nodeIds: [...(to === untried ? tried : []), nodeOf(to)] };
+    return to;
   }
 
   #hearsQuorum(node: RawNode<unknown>): boolean {

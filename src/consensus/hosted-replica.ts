@@ -503,12 +503,12 @@ export class HostedReplica implements Replica, LivenessListener {
     if (leaderId !== 0 && leaderId !== this.identity.nodeId) this.#waiters.ledBy(leaderId);
   }
 
+  /** Not a stand-in's: its role stays the same when it steps down, so heartbeats would name it for ever. */
   #enterLeadership(node: RawNode<Payload>): void {
     this.#enteredAt = this.#log.configurations.index;
     const { liveness } = this.#context;
-    if (liveness === null) return;
-    if (this.#alone) liveness.forget(this, this.logId);
-    else enterLeadership(liveness.leaders, this.logId, node);
+    if (this.#alone || this.#standsIn) liveness?.forget(this, this.logId);
+    else if (liveness !== null) enterLeadership(liveness.leaders, this.logId, node);
   }
 
   /** A new leader may have what was proposed here, or not. */

@@ -5,7 +5,7 @@ import { describe, expect, test } from "bun:test";
 
 import type { ReplicaIdentity } from "../../src/consensus/identity.ts";
 import type { StoredEntry } from "../journal/simulated-store.ts";
-import { TestCluster, record, type TestNode } from "./cluster.ts";
+import { command, TestCluster, record, type TestNode } from "./cluster.ts";
 import { logIndex, offset } from "../../src/quantities.ts";
 
 const words = (from: number, count: number) =>
@@ -434,7 +434,46 @@ describe("a bit that flips in the rows", () => {
     await cluster.heard(words(0, 30));
   });
 
+  test("of a follower does not keep a leader whose disk hangs from handing over", async () => {
+    const cluster = await threeWith(20);
+    const node = cluster.node(2);
+    node.crash();
+    expect(node.store.flip(entriesOf(node)[10])).toBe(true);
+    await node.start();
+    await cluster.eventually("the damage to be met", () => cluster.on(2).replica.damaged);
+    cluster.node(1).diskMs.append = 600_000;
+    const { replica } = cluster.on(1);
+    replica.propose(command(replica, "a"), replica.role.term);
+    await cluster.eventually("a successor", () => cluster.leading("g")?.nodeId === 3, 10_000);
+  });
+
   describe("of the two that have the newest records, while the third is behind", () => {
+    test("leaves no leader in name only when a stand-in changes the members and loses its quorum", async () => {
+      const cluster = await threeWith(5);
+      cluster.node(3).crash();
+      await write(cluster, 5, 20);
+      // It is in the logs of 1 and 2, and not committed. The learner never answers.
+      cluster.network.clog(2, 1);
+      const voters = cluster.nodes.map(({ id }) => id);
+      const learners = [{ nodeId: 9, incarnation: 1 }];
+      void cluster.on(1).replica.changeMembers({ voters, learners });
+      await cluster.world.run(50);
+      await flipBoth(cluster, [[10], [20]]);
+      cluster.network.heal();
+      const hasChanged = (nodeId: number) => cluster.on(nodeId).replica.members.learners.length > 0;
+      await cluster.eventually("the change", () => hasChanged(1) || hasChanged(2));
+      for (const [from, to] of [
+        [1, 2],
+        [1, 3],
+        [2, 3],
+      ])
+        cluster.network.cut(from, to);
+      await cluster.world.run(5_000);
+      cluster.network.heal();
+      expect((await cluster.leader("g", 300_000)).nodeId).toBe(3);
+      await cluster.heard(words(0, 25), [cluster.node(3)]);
+    });
+
     test("loses nothing: they lead by turns until the third has everything, and then that one does", async () => {
       const cluster = await twoFlips([10, 20], [15]);
       expect((await cluster.leader("g", 120_000)).nodeId).toBe(3);

@@ -231,4 +231,18 @@ describe("a node whose disk hangs", () => {
     await cluster.heard(["a", "b"]);
     expect(cluster.node(1).host.unfit).toBeNull();
   });
+
+  test("offers its leadership to the next voter when the first does not take it", async () => {
+    const cluster = await TestCluster.of(4);
+    cluster.group("g");
+    const { replica } = cluster.on(1);
+    await cluster.until(replica.lead());
+    await cluster.world.run(1_000);
+    cluster.node(1).diskMs.append = 600_000;
+    // The others commit and apply this without the leader's disk, so the leader alone takes node 2 for a voter.
+    const voters = [1, 3, 4].map((nodeId) => cluster.node(nodeId).id);
+    void replica.changeMembers({ voters, learners: [] });
+    await cluster.eventually("a successor", () => cluster.leading("g")?.nodeId === 3, 10_000);
+    await cluster.say(cluster.node(3), ["a"]);
+  });
 });

@@ -112,4 +112,18 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "write.usesReserve = false;",
     test: "test/broker/full-disks.test.ts",
   },
+  {
+    id: "a leadership is offered to the same voter for ever",
+    file: "src/consensus/election-trigger.ts",
+    find: " && !tried.includes(nodeId)",
+    replace: "",
+    test: "test/consensus/watched-logs.test.ts",
+  },
+  {
+    id: "heartbeats name a stand-in that has stepped down",
+    file: "src/consensus/hosted-replica.ts",
+    find: "this.#alone || this.#standsIn) liveness?.forget",
+    replace: "this.#alone) liveness?.forget",
+    test: "test/consensus/damage.test.ts",
+  },
 ];
