@@ -29,7 +29,7 @@ import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags, seekLeader } from "./regions/regions.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
-import { reportsAwake, type Topic, type Topics } from "./topics.ts";
+import { electMs, reportsAwake, type Topic, type Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 
 type Done = { readonly ok: true } | Refusal;
@@ -106,7 +106,7 @@ export class ClusterView {
     const isLocal = of.local === true;
     const [controllerGroup, reports] = await Promise.all([
       this.#controllerGroup(isLocal),
-      isLocal ? logs.reportsHere(logIds) : reportsAwake(logs, logIds),
+      isLocal ? logs.reportsHere(logIds) : this.#askLeaders(logIds),
     ]);
     if (!isLocal) logs.noteLeaders(new Map([...reports].filter(([id]) => !logs.isFollowed(id))));
     const leads = this.#leads(all);
@@ -116,7 +116,7 @@ export class ClusterView {
       nodes: this.nodes().map((node) => ({ ...node, leads: leads.get(node.nodeId) ?? 0 })),
       level: upgradeHere(controller),
       controller: controllerGroup,
-      partitions: shown.map((place) => this.#partition(place, reports)),
+      partitions: shown.map((place) => this.#partition(place, reports, of)),
       partitionsTotal: asked.reduce((sum, { partitions }) => sum + partitions, 0),
     };
   }
@@ -231,18 +231,33 @@ export class ClusterView {
     return leads;
   }
 
+  /** A remembered leader that runs and does not tell may have lost its majority, or have restarted: one is looked for anew. */
+  async #askLeaders(logIds: readonly string[]): Promise<PartitionReports> {
+    const { logs } = this.#parts;
+    const told = await reportsAwake(logs, logIds);
+    const doubted = logIds.filter((id) => !told.has(id) && this.#reachedLeader(id) !== null);
+    if (doubted.length === 0) return told;
+    for (const logId of doubted) logs.log(logId).finder.moved(this.#reachedLeader(logId)!, null);
+    await logs.untilLed(doubted, electMs);
+    return new Map([...told, ...(await logs.reports(doubted))]);
+  }
+
   /** A node without a replica remembers the last leader until it hears of another, which it never does if none is elected. */
   #reachedLeader(logId: string): number | null {
     const leader = this.#parts.logs.leaderOf(logId);
     return leader !== null && this.reaches(leader) ? leader : null;
   }
 
-  #partition({ topic, partition }: Place, reports: PartitionReports): PartitionStatus {
+  #partition(
+    { topic, partition }: Place,
+    reports: PartitionReports,
+    of: ClusterQuery,
+  ): PartitionStatus {
     const logId = topic.logId(partition);
     const report = reports.get(logId);
     const bounds = report?.bounds ?? topic.bounds(partition);
     const status: LogStatus = {
-      leader: report?.leader ?? this.#reachedLeader(logId),
+      leader: report?.leader ?? (of.local === true ? this.#reachedLeader(logId) : null),
       term: report?.term ?? bounds.leaderEpoch,
       joint: report?.joint ?? false,
       members: report?.members ?? [],

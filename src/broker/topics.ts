@@ -28,7 +28,7 @@ import type { PartitionLogs } from "./partition-logs.ts";
 import { TopicTraffic } from "./topic-traffic.ts";
 
 /** How long a description waits for leaders, ms. */
-const electMs = 3_000;
+export const electMs = 3_000;
 
 export class Topic {
   /** Written by the node alone. */

@@ -186,6 +186,8 @@ export class Quarantine {
     const voters = votersOf(own.configuration.state);
     const votes = voters.includes(own.raftId);
     if (votes && voters.length <= 2) return others.some((one) => !voters.includes(raftIdOf(one)));
+    // Not while others are named. One of them may be a former voter that missed its removal, and this replica would elect it.
+    // And a learner would get its vote first, in a joint change that the mark stops. Then it takes `cluster recover`.
     if (votes && hasLostVote(stored) && others.length === 1) return this.#hasLost;
     if (!this.#hasLost || (votes && stored !== null && own.lastIndex > 0)) return false;
     // Both come from one counter: a later one was assigned after the loss.

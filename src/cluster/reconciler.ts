@@ -27,6 +27,7 @@ import {
   type ReconfigurationView,
 } from "./reconfiguration-step.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
+import { sparesOf, SpareWatch } from "./spare-replicas.ts";
 import {
   confirm,
   includes,
@@ -79,6 +80,7 @@ export interface ReconcilerParts {
 interface Goal {
   readonly target: ReconfigurationView["target"];
   readonly oneANode: boolean;
+  readonly spares: readonly ReplicaIdentity[];
 }
 
 interface Moving {
@@ -90,6 +92,7 @@ interface Moving {
 export class Reconciler {
   readonly #parts: ReconcilerParts;
   readonly #leaderships: Leaderships;
+  readonly #spares = new SpareWatch();
   /** Logs to look at. */
   readonly #waiting = new Set<string>();
   readonly #busy = new Set<string>();
@@ -285,9 +288,13 @@ export class Reconciler {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
       const { identity: self, members } = replica;
-      const step = nextStep({ self, members, progress: replica.progress(), floor, ...goal });
+      const spares = this.#spares.fit(replica, goal.spares, { floor, now: world.monotonic() });
+      const progress = replica.progress();
+      const step = nextStep({ ...goal, self, members, progress, floor, spares });
       floor = replica.commitIndex;
       if (step.kind === "wait") {
+        // A report may have been lost, and a learner does not begin before the former replica on its node is gone.
+        await this.#report(replica);
         if (!step.active && world.monotonic() > silenceEnd) return;
         await sleep(this.#parts.world, pause);
         pause = Math.min(pause * 1.5, lookMs.max);
@@ -356,12 +363,13 @@ export class Reconciler {
     const { controller, isRecovering } = this.#parts;
     if (logId === controllerLogId) {
       if (controller.alone && isRecovering?.() === true) return null;
-      return { target: controller.state.controllerTarget(), oneANode: false };
+      return { target: controller.state.controllerTarget(), oneANode: false, spares: [] };
     }
     const moving = this.#moving(logId);
     if (moving === null) return null;
-    const voters = moving.topic.assignments[moving.partition];
-    return { target: { voters, learners: moving.move.readers }, oneANode: true };
+    const { topic, partition, move } = moving;
+    const target = { voters: topic.assignments[partition], learners: move.readers };
+    return { target, oneANode: true, spares: sparesOf(controller.state, topic, partition) };
   }
 
   /** null: the log was never moved, so that it is what it was created as. */

@@ -146,7 +146,7 @@ function harmed(move: Reassignment, nodeId: number): Reassignment {
   return { ...move, unharmed: move.unharmed.filter((replica) => replica.nodeId !== nodeId) };
 }
 
-const succeeds = (newer: ReplicaIdentity, older: ReplicaIdentity): boolean =>
+export const succeeds = (newer: ReplicaIdentity, older: ReplicaIdentity): boolean =>
   newer.nodeId === older.nodeId && newer.incarnation > older.incarnation;
 
 /** null: the leader tells nothing new. */

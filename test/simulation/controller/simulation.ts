@@ -9,6 +9,7 @@ import { Stream } from "../../world/random.ts";
 import { Violation } from "../cluster/violation.ts";
 import { roundTripsOf } from "../distances.ts";
 import { breakRecovery } from "./broken-recovery.ts";
+import { cancelMove } from "./cancelled-move.ts";
 import { Clients } from "./clients.ts";
 import { Ledger } from "./ledger.ts";
 import { impatience, upkeep } from "./upkeep.ts";
@@ -27,12 +28,17 @@ const named = {
   ...upkeep,
   breakRecovery,
   fillDisk,
+  cancelMove: (scene: Scene, random: Stream) => {
+    const fault = random.pick([null, null, restore, restore, loseDisk, kill]);
+    cancelMove(scene, random, fault && (() => fault(scene, random)));
+  },
   changeRules: (scene: Scene, random: Stream) =>
     changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
 };
 const all = { ...episodes, ...named };
 export type Episode = keyof typeof all;
 const destructive: readonly Episode[] = ["restore", "restore", "loseDisk", "loseMajority"];
+const mayNeedRecovery = [...destructive, "burnRegion", "breakRecovery", "cancelMove"];
 const mix = [...(Object.keys(anywhere) as Episode[]), ...destructive];
 const regionalMix = [...(Object.keys(episodes) as Episode[]), "cutRegion", "burnRegion"] as const;
 
@@ -79,7 +85,7 @@ export function simulateController(options: ControllerOptions) {
       site.trace(`EPISODE ${name}`);
       scene.clients.pauseMs = 200;
       all[name](scene, random);
-      heal(scene, { mayRecover: [...destructive, "burnRegion", "breakRecovery"].includes(name) });
+      heal(scene, { mayRecover: mayNeedRecovery.includes(name) });
     }
   } finally {
     describe(site);

@@ -1,0 +1,190 @@
+// How many voters a partition has while a move goes back, and what a restore does to two. Whole nodes in virtual time.
+
+import { expect, spyOn, test } from "bun:test";
+
+import { logIdOf } from "../../src/cluster/initial-members.ts";
+import { idsOf } from "../../src/cluster/layout.ts";
+import { stalledMsMax } from "../../src/cluster/spare-replicas.ts";
+import { raftIdOf } from "../../src/consensus/identity.ts";
+import { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { granted, refuse } from "../../src/errors.ts";
+import { batchOf } from "../broker/batches.ts";
+import { afterChanges } from "./controller/cancelled-move.ts";
+import { Clients, placesAt } from "./controller/clients.ts";
+import { Ledger } from "./controller/ledger.ts";
+import { heal, recover } from "./controller/operator.ts";
+import { Site } from "./controller/site.ts";
+import { demand } from "./controller/upkeep.ts";
+
+/** Four nodes, and a partition that takes some seconds to copy. */
+function formed(site: Site, replicas: number[]) {
+  const ledger = new Ledger(site);
+  const scene = { site, ledger, clients: new Clients(site, ledger) };
+  const settings = { "cluster.move.bytes.per.second": "1000000" };
+  site.configure = (node) => ({ ...node, settings });
+  while (site.machines.length < 4) {
+    const machine = site.add();
+    demand(site, "it joins", () => machine.broker !== null);
+  }
+  site.run(1_500);
+  const broker = () => site.brokers[0];
+  site.await(broker().topics.create({ name: "t", replicas: [replicas.slice(0, 2)] }));
+  const place = placesAt(broker()).find(({ topic }) => topic === "t")!;
+  for (let n = 0; n < 6; n += 1) {
+    const appends = [{ ...place, batch: batchOf(String(n).padEnd(500_000)) }];
+    site.await(
+      broker().records.produce({ acks: "all", timeoutMs: 4_000, trusted: false, appends }),
+    );
+  }
+  const check = () => heal(scene, { mayRecover: false });
+  const move = (nodes: number[] | null) =>
+    granted(site.await(broker().cluster.reassign([{ ...place, nodes }]))![0]);
+  move(replicas);
+  check();
+  // What is still in memory is not throttled.
+  for (const machine of site.machines) machine.kill();
+  check();
+  const settle = () => demand(site, "it ends", () => broker().controller.state.unsettled === 0);
+  /** Each new set of voters from now on, as "124". */
+  const watch = () => {
+    const seen = new Set<string>();
+    const end = afterChanges(logIdOf(place), ({ voters }) => {
+      seen.add(
+        idsOf(voters)
+          .toSorted((a, b) => a - b)
+          .join(""),
+      );
+    });
+    return { seen, ...end };
+  };
+  return { scene, place, broker, check, move, settle, watch };
+}
+
+test.each([
+  ["a follower", [1, 2, 3], [1, 2, 4], ["123", "124"]],
+  ["the leader", [3, 1, 2], [1, 2, 4], ["123", "124"]],
+  ["one of two", [1, 2], [1, 4], ["12", "14"]],
+])(
+  "a cancelled move of %s never leaves fewer voters",
+  (_, before, away, expected) => {
+    using site = new Site(1);
+    const { broker, check, move, settle, watch } = formed(site, before);
+    using voters = watch();
+    move(away);
+    site.run(500);
+    move(null);
+    settle();
+    expect([...voters.seen]).toEqual(expected);
+    expect(idsOf(broker().controller.state.topic("t")!.assignments[0])).toContainAllValues(before);
+    check();
+  },
+  60_000,
+);
+
+test.each(["before", "after"])(
+  "a cancel ends though the move's target dies %s it",
+  (when) => {
+    using site = new Site(1);
+    const { check, move, settle, watch } = formed(site, [1, 2, 3]);
+    using voters = watch();
+    move([1, 2, 4]);
+    site.run(300);
+    if (when === "after") move(null);
+    site.machines[3].kill();
+    site.run(2_000);
+    if (when === "before") move(null);
+    settle();
+    expect([...voters.seen]).toEqual(["123", "12"]);
+    check();
+  },
+  60_000,
+);
+
+test("a cancel ends though the move's target runs and never catches up", () => {
+  using site = new Site(1);
+  const { broker, check, move, settle, watch } = formed(site, [1, 2, 3]);
+  const receive = Reflect.get(HostedReplica.prototype, "receive");
+  using voters = watch();
+  move([1, 2, 4]);
+  const deaf = raftIdOf(broker().controller.state.topic("t")!.assignments[0][2]);
+  using _ = spyOn(HostedReplica.prototype, "receive").mockImplementation(function (
+    this: HostedReplica,
+    message,
+  ) {
+    if (message.from !== deaf) receive.call(this, message);
+  });
+  site.run(300);
+  move(null);
+  site.run(stalledMsMax - 1_000);
+  expect([...voters.seen]).toEqual(["123"]);
+  settle();
+  expect([...voters.seen]).toEqual(["123", "12"]);
+  check();
+}, 60_000);
+
+test("a replica gets its successor though the reports that it has left were lost", () => {
+  using site = new Site(1);
+  const { place, broker, check, settle } = formed(site, [1, 2, 3]);
+  const { controller } = broker();
+  const submit = controller.submit.bind(controller);
+  const losses = site.brokers.map((one) =>
+    spyOn(one.controller, "submit").mockResolvedValue(refuse("node_unreachable", "Lost")),
+  );
+  const replica = controller.state.topic("t")!.assignments[0][2];
+  site.await(submit({ kind: "replaceReplica", topicId: place.topicId, partition: 0, replica }));
+  site.run(3_000);
+  for (const loss of losses) loss.mockRestore();
+  settle();
+  check();
+}, 60_000);
+
+/** Node 3 is one of two voters, a third is being added, and its folder comes back from when the voters were `copiedOn`. */
+function restoredInMove(site: Site, copiedOn: number[]) {
+  const whole = formed(site, copiedOn);
+  const { scene, place, broker, move, settle } = whole;
+  const restored = site.machines[2];
+  restored.backUp();
+  const copy = restored.copies.at(-1)!;
+  move([1, 2, 3]);
+  settle();
+  move([1, 3]);
+  settle();
+  expect(site.await(scene.clients.write(broker(), place))).toHaveProperty("offset");
+  site.run(1_000);
+  move([1, 3, 4]);
+  site.run(500);
+  restored.replaceFolder(copy);
+  restored.start();
+  site.run(10_000);
+  return whole;
+}
+
+test("one of two voters that is restored during a move goes on, if it was one of two in the copy", () => {
+  using site = new Site(1);
+  restoredInMove(site, [1, 3]).check();
+}, 60_000);
+
+test("if it was one of three, the status shows no leader, and a recovery loses nothing", () => {
+  using site = new Site(1);
+  const { scene, place, check } = restoredInMove(site, [1, 2, 3]);
+  expect(leadersByStatus(site)).toEqual([null, null, null, null]);
+  scene.ledger.sturdy.delete(logIdOf(place));
+  expect(recover(scene)).toBe(true);
+  check();
+}, 60_000);
+
+test("a partition that only sleeps is led by the status of a node that remembers its last leader", () => {
+  using site = new Site(1);
+  formed(site, [2]);
+  site.machines[1].kill();
+  site.machines[1].start();
+  site.run(3_000);
+  expect(leadersByStatus(site)).toEqual([2, 2, 2, 2]);
+}, 60_000);
+
+/** What `cluster status` says of the partition, through each node. */
+function leadersByStatus(site: Site): readonly (number | null)[] {
+  return site.brokers.map(
+    ({ cluster }) => granted(site.await(cluster.status({ topic: "t" }))!).partitions[0].leader,
+  );
+}
