@@ -53,6 +53,11 @@ export async function readBackwards(
   const bounds = await boundsOf(services, { view, partitions, consistency });
   if ("ok" in bounds) return call.refuse(bounds);
   const beyond = end.positions.findIndex(({ offset }, i) => offset > bounds[i].highWatermark);
+  // A replica that lags, or a leader that is deposed, cannot say that an offset is wrong.
+  if (beyond >= 0 && consistency !== "linearizable") {
+    call.consistency = "linearizable";
+    return await readBackwards(call, request);
+  }
   if (beyond >= 0)
     return call.refuse(
       outOfRange(services, view.name, end.positions[beyond], { ...bounds[beyond] }),

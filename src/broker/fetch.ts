@@ -8,13 +8,13 @@
 //
 // Promise: positions are filled in the order asked for; the first non-empty one returns at least one whole batch,
 // however large, later batches only while they fit; nothing is read twice and nothing polls; a wait holds no
-// descriptor and no open read. Left to others: finding batches (the partition), records inside them (the doors).
+// descriptor and no open read; the bounds of an answer are no older than its batches. Left to others: finding batches (the partition), records inside them (the doors).
 
 import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AbortedTransactions } from "../partition/aborted-transactions.ts";
-import { readEnd } from "../partition/append.ts";
+import { emptyBounds, readEnd, type PartitionBounds } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
@@ -24,7 +24,8 @@ import type { ReadSurvey } from "../cluster/read-survey.ts";
 import type { World } from "../world.ts";
 import type { FetchedPartition, FetchPosition, FetchRequest, FetchResponse } from "./broker.ts";
 import { stopping, type Shutdown } from "./shutdown.ts";
-import { outOfRange, type PartitionLog } from "./partition-log.ts";
+import { latest, outOfRange } from "./log-bounds.ts";
+import type { PartitionLog, Read } from "./partition-log.ts";
 import { lags, type Regions } from "./regions/regions.ts";
 import { deletedTopic, unknownPartition, unknownTopic } from "./unknown-names.ts";
 import type { TopicTraffic } from "./topic-traffic.ts";
@@ -280,6 +281,8 @@ class Position {
   readonly #asked: FetchPosition;
   readonly #request: FetchRequest;
   #next: number;
+  /** The latest that came with its reads and questions. What the log knows may go back: replicas leave, and empty ones come. */
+  #told = emptyBounds;
   /** Bytes that it may still take. */
   room: number;
   readonly #batches: Uint8Array[] = [];
@@ -304,6 +307,10 @@ class Position {
     return homeEndMin !== null && log!.has(homeEndMin) ? "local" : this.#request.consistency;
   }
 
+  get #bounds(): PartitionBounds {
+    return latest(this.log!.bounds(this.consistency), this.#told);
+  }
+
   /** Offsets read so far. */
   get passed(): number {
     return this.#next - this.#asked.offset;
@@ -314,7 +321,7 @@ class Position {
     if (log === null || this.refusal !== null || this.full) return false;
     const { where, isolation } = this.#request;
     if (log.isOver || (where === "here" && !log.isLedHere)) return true;
-    const bounds = log.bounds(this.consistency);
+    const bounds = this.#bounds;
     return readEnd(bounds, isolation) > this.#next || bounds.logStartOffset > this.#next;
   }
 
@@ -328,7 +335,7 @@ class Position {
   }
 
   get hasMore(): boolean {
-    return readEnd(this.log!.bounds(this.consistency), this.#request.isolation) > this.#next;
+    return readEnd(this.#bounds, this.#request.isolation) > this.#next;
   }
 
   /** Asks the leader where the log ends. If the replica of this region does not get there in time, reads go to the leader. */
@@ -340,6 +347,7 @@ class Position {
     if ("ok" in bounds) this.refusal ??= bounds;
     else if (offset < bounds.logStartOffset) this.refusal = outOfRange(offset, bounds);
     else {
+      this.#told = latest(bounds, this.#told);
       const isReached = await log.reaches(bounds.highWatermark, regions.commitWaitMs(log));
       this.homeEndMin = isReached ? bounds.highWatermark : null;
     }
@@ -353,6 +361,7 @@ class Position {
       (await log.admits(this.#request.where)) ??
       (await log.currentBounds(this.consistency, this.#request.isolation));
     if ("ok" in bounds) this.refusal = bounds;
+    else this.#told = latest(bounds, this.#told);
   }
 
   /** Positions are read one after another, and each read in another region is a trip. */
@@ -393,9 +402,7 @@ class Position {
     const { log } = this;
     if (this.refusal !== null) return { ...this.refusal, partition };
     if (log === null || log.isOver) return { ...unknownPartition(topic, partition), partition };
-    const { highWatermark, lastStableOffset, logStartOffset, leaderEpoch } = log.bounds(
-      this.consistency,
-    );
+    const { highWatermark, lastStableOffset, logStartOffset, leaderEpoch } = this.#bounds;
     const aborted = this.#reads.at(-1)?.aborted;
     const isHiding = aborted !== undefined && this.#request.plain === true;
     const batches = isHiding ? emptied({ batches: this.#batches, aborted }) : this.#batches;
@@ -415,10 +422,7 @@ class Position {
     while (this.#reads.length > 0) this.#reads.pop()!.release();
   }
 
-  #read(
-    log: PartitionLog,
-    room: number,
-  ): FetchedBatches | Refusal | Promise<FetchedBatches | Refusal> {
+  #read(log: PartitionLog, room: number): Read | Promise<Read> {
     const { leaderEpoch = -1 } = this.#asked;
     const refusal = leaderEpoch < 0 ? null : refuseEpoch(leaderEpoch, log.bounds().leaderEpoch);
     // A later epoch means that this leader is out of date, or that the topic was made anew: librdkafka keeps the former
@@ -436,8 +440,9 @@ class Position {
     });
   }
 
-  #take(read: FetchedBatches | Refusal, { room, first }: { room: number; first: boolean }): number {
+  #take(read: Read, { room, first }: { room: number; first: boolean }): number {
     if (!read.ok) return this.#refused(read);
+    this.#told = latest(read.bounds ?? this.log!.bounds(this.consistency), this.#told);
     let taken = 0;
     for (const batch of read.batches) {
       const forced = first && taken === 0;

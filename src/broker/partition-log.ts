@@ -13,7 +13,7 @@
 // Nothing here rejects.
 // Left to others: what the leader decides (src/partition), topics, waiting.
 
-import { refuse, refusalOf, type Refusal } from "../errors.ts";
+import { refusalOf, type Refusal } from "../errors.ts";
 import {
   emptyBounds,
   readEnd,
@@ -25,14 +25,19 @@ import {
   type Where,
 } from "../partition/append.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { FetchedBatches, FoundRecord, SoughtRecord } from "../partition/reader.ts";
-import { nextOffsetAt } from "../records/batch-layout.ts";
+import {
+  nothing,
+  type FetchedBatches,
+  type FoundRecord,
+  type SoughtRecord,
+} from "../partition/reader.ts";
 import type { World } from "../world.ts";
 import { AdvanceWatch } from "./advance-watch.ts";
 import type { Assignments } from "./assignments.ts";
 import type { SecondVoter } from "./second-voter.ts";
 import type { Shutdown } from "./shutdown.ts";
 import { LeaderFinder } from "./leader-finder.ts";
+import { isOlder, outOfRange } from "./log-bounds.ts";
 import { OrderedAppends, type ForwardBudget, type LogAppend } from "./ordered-appends.ts";
 import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
 import type { PeerCalls } from "./peer-calls.ts";
@@ -67,7 +72,9 @@ export interface LogParts {
 
 const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
 
-type Read = FetchedBatches | Refusal;
+type Bounds = PartitionBounds | Refusal;
+/** What another node has read comes with the bounds there. */
+export type Read = (FetchedBatches & { readonly bounds?: PartitionBounds }) | Refusal;
 
 export class PartitionLog {
   readonly logId: string;
@@ -85,10 +92,11 @@ export class PartitionLog {
   #stopHearing: (() => void) | null = null;
   /** What a leader elsewhere told last. */
   #leaderBounds: PartitionBounds | null = null;
-  /** The most that has() has promised. A move may put an empty replica in the place of the one that had it. */
+  /** The most that has() has promised. Who has less is passed over: an empty replica that a move has put in the place of the
+   *  one that had it, a neighbour that was restarted, a leader that is deposed or has not counted a second voter yet. */
   #shownEnd = 0;
   /** The question for the leader's bounds that leaves at the end of this turn. */
-  #nextBounds: Promise<PartitionBounds | Refusal> | null = null;
+  #nextBounds: Promise<Bounds> | null = null;
 
   constructor(parts: LogParts, logId: string) {
     this.logId = logId;
@@ -199,10 +207,7 @@ export class PartitionLog {
 
   /** As the leader tells them (with "local": as bounds()); the value itself when that is known here. Who asks
    *  "uncommitted" has no use for the last stable offset. */
-  currentBounds(
-    consistency?: ReadConsistency,
-    isolation?: Isolation,
-  ): PartitionBounds | Refusal | Promise<PartitionBounds | Refusal> {
+  currentBounds(consistency?: ReadConsistency, isolation?: Isolation): Bounds | Promise<Bounds> {
     // Alone: a partition that was never touched is as new as its first append will find it.
     if (this.here === null && this.#parts.assignments.isAlone && !this.#isOver) {
       const known = this.bounds();
@@ -238,9 +243,10 @@ export class PartitionLog {
     if (refusal !== null) return refusal;
     const { here } = this;
     const verb = verbs.findRecord;
-    if (here !== null && consistency === "local") return await verb.run(here, sought);
-    const near = consistency === "local" ? await this.neighbour?.ask(verb, sought) : null;
-    if (near) return near;
+    if (consistency === "local" && (await this.#boundsAtHome()) !== null) {
+      const found = await (here ? verb.run(here, sought) : this.neighbour?.ask(verb, sought));
+      if (found && this.here === here) return found;
+    }
     if (consistency === "linearizable") {
       const bounds = await this.#askBounds(requestMs, consistency);
       if ("ok" in bounds) return bounds;
@@ -363,9 +369,7 @@ export class PartitionLog {
     return null;
   }
 
-  #currentBounds(
-    consistency?: ReadConsistency,
-  ): PartitionBounds | Refusal | Promise<PartitionBounds | Refusal> {
+  #currentBounds(consistency?: ReadConsistency): Bounds | Promise<Bounds> {
     const { here } = this;
     if (consistency === "linearizable") return this.#askBounds(requestMs, consistency);
     if (consistency !== "local")
@@ -373,16 +377,37 @@ export class PartitionLog {
         this.cutOff ??
         (here?.isConfirmedLeader === true ? here.leaderBounds() : this.#askBoundsTogether())
       );
-    if (here !== null) return here.leaderBounds();
-    return Promise.resolve(this.neighbour?.ask(verbs.bounds, { consistency })).then((near) =>
-      near?.ok === true ? near.bounds : this.#askBoundsTogether(),
+    const home = this.#boundsAtHome();
+    if (home instanceof Promise) return home.then((late) => late ?? this.#askBoundsTogether());
+    return home ?? this.#askBoundsTogether();
+  }
+
+  /** Of the replica that a local read uses; null: there is none that has what was promised. */
+  #boundsAtHome(): PartitionBounds | null | Promise<Bounds | null> {
+    const { here } = this;
+    const shownEnd = this.#shownEnd;
+    if (here !== null) return here.replica.highWatermark < shownEnd ? null : here.leaderBounds();
+    const asking = this.neighbour?.ask(verbs.bounds, { consistency: "local" });
+    return Promise.resolve(asking).then((near) =>
+      near?.ok === true && near.bounds.highWatermark >= shownEnd ? near.bounds : null,
     );
   }
 
+  /** A read that a move overtakes begins again: a replica that has left refuses it, and one that has come is empty. */
   #fetch(from: LogFetch): Read | Promise<Read> {
     const { here } = this;
     if (here === null)
       return from.consistency === "local" ? this.#fetchNear(from) : this.#fetchLed(from);
+    const reading = this.#fetchWith(here, from);
+    if (!(reading instanceof Promise)) return reading;
+    return reading.then((read) => {
+      if (this.here === here) return read;
+      if (read.ok) read.release();
+      return this.fetch(from);
+    });
+  }
+
+  #fetchWith(here: Partition, from: LogFetch): Read | Promise<Read> {
     if (from.consistency === "local" && here.replica.highWatermark >= this.#shownEnd)
       return this.#fetchLocal(here, from);
     if (here.isConfirmedLeader)
@@ -391,7 +416,8 @@ export class PartitionLog {
         : here.fetch(from);
     const voting = from.consistency === "linearizable" ? this.#boundsAsVoter(requestMs) : null;
     if (voting !== null) return voting.then((bounds) => this.#fetchVoted(from, bounds));
-    return holds(here, from) ? this.#fetchCopy(from) : this.#fetchLed(from);
+    const isHere = from.offset < readEnd(here.bounds(), from.isolation);
+    return isHere ? this.#fetchCopy(from) : this.#fetchLed(from);
   }
 
   /** The leader may move while the barrier is waited for. */
@@ -402,8 +428,8 @@ export class PartitionLog {
 
   /** Beyond this replica's log end may lie what it has not got yet: then nothing comes, and a wait goes on. */
   #fetchLocal(here: Partition, from: LogFetch): Read | Promise<Read> {
-    const isBeyond = !here.leads && from.offset > here.bounds().logEndOffset;
-    return isBeyond ? this.#lookBeyond(here, from) : this.#read(here, from);
+    if (here.leads || from.offset <= here.bounds().logEndOffset) return this.#read(here, from);
+    return this.#refuseBeyond(from).then((refusal) => refusal ?? this.here?.fetch(from) ?? nothing);
   }
 
   /** Of the replica here; what is damaged in it is whole elsewhere. */
@@ -416,18 +442,13 @@ export class PartitionLog {
   }
 
   async #fetchNear(from: LogFetch): Promise<Read> {
+    const shownEnd = this.#shownEnd;
     const read = await this.neighbour?.ask(verbs.fetch, from);
-    const isBehind = read?.ok === true && read.bounds.highWatermark < this.#shownEnd;
+    const isBehind = read?.ok === true && read.bounds.highWatermark < shownEnd;
     if (isBehind) read.release();
     if (!read || isBehind) return await this.#fetchLed(from);
-    // The neighbour may have left meanwhile, and readers stop at the end that they are told.
-    if (read.ok && !this.neighbour?.bounds) this.#heard(read.bounds);
     const isBeyond = read.ok && from.offset > read.bounds.logEndOffset;
     return (isBeyond ? await this.#refuseBeyond(from) : null) ?? read;
-  }
-
-  async #lookBeyond(here: Partition, from: LogFetch): Promise<Read> {
-    return (await this.#refuseBeyond(from)) ?? (await here.fetch(from));
   }
 
   async #refuseBeyond({ offset }: LogFetch): Promise<Refusal | null> {
@@ -447,22 +468,22 @@ export class PartitionLog {
     if ("ok" in bounds) return bounds;
     const here = from.compacted === true && !this.has(bounds.highWatermark) ? null : this.here;
     if (from.offset < bounds.logStartOffset) return outOfRange(from.offset, bounds);
-    // A move may have put an empty replica here meanwhile.
-    return await (here !== null && holds(here, from)
-      ? this.#read(here, from)
-      : this.#fetchLed(from));
+    return here === null ? await this.#fetchLed(from) : await this.#read(here, from);
   }
 
   async #fetchLed({ consistency, ...from }: LogFetch): Promise<Read> {
     const wanted = consistency === "linearizable" ? "linearizable" : "leader";
+    const shownEnd = wanted === "leader" ? this.#shownEnd : 0;
     const read = await this.atLeader(verbs.fetch, { ...from, consistency: wanted });
-    if (read.ok && !this.isLedHere) this.#heard(reaching(read.bounds, read.batches));
-    return read;
+    if (read.ok && !this.isLedHere) this.#heard(read.bounds);
+    if (!read.ok || read.bounds.highWatermark >= shownEnd) return read;
+    read.release();
+    return await this.#fetchLed({ ...from, consistency: "linearizable" });
   }
 
   /** All readers of one turn of the event loop share one call. Nobody joins a call that has left: its answer may be
    *  older than a write that was acknowledged before the reader came. */
-  #askBoundsTogether(): Promise<PartitionBounds | Refusal> {
+  #askBoundsTogether(): Promise<Bounds> {
     return (this.#nextBounds ??= new Promise((resolve) => {
       this.#parts.world.defer(() => {
         this.#nextBounds = null;
@@ -471,15 +492,14 @@ export class PartitionLog {
     }));
   }
 
-  async #askBounds(
-    timeoutMs: number,
-    consistency: ReadConsistency = "leader",
-  ): Promise<PartitionBounds | Refusal> {
+  async #askBounds(timeoutMs: number, consistency: ReadConsistency = "leader"): Promise<Bounds> {
     const voting = consistency === "linearizable" ? this.#boundsAsVoter(timeoutMs) : null;
     const voted = voting && (await voting);
     if (voted !== null) return voted;
+    const shownEnd = consistency === "leader" ? this.#shownEnd : 0;
     const told = await this.atLeader(verbs.bounds, { consistency }, timeoutMs);
     if (!told.ok) return told;
+    if (told.bounds.highWatermark < shownEnd) return this.#askBounds(timeoutMs, "linearizable");
     if (!this.isLedHere) this.#heard(told.bounds);
     return told.bounds;
   }
@@ -575,25 +595,4 @@ export class PartitionLog {
   #wake(): void {
     for (const wake of this.#wakes) wake();
   }
-}
-
-const holds = (replica: Partition, { offset, isolation }: LogFetch): boolean =>
-  offset < readEnd(replica.bounds(), isolation);
-
-/** A long answer may arrive after a short one that the same leader gave later. */
-function isOlder(one: PartitionBounds, other: PartitionBounds): boolean {
-  return one.leaderEpoch === other.leaderEpoch && one.highWatermark < other.highWatermark;
-}
-
-export function outOfRange(offset: number, bounds: PartitionBounds): Refusal {
-  const { logStartOffset, highWatermark } = bounds;
-  const detail = `Cannot read offset ${offset}: the log holds ${logStartOffset} to ${highWatermark}`;
-  return refuse("offset_out_of_range", detail, { members: { logStartOffset, highWatermark } });
-}
-
-/** What was read is there, whatever the bounds beside it say. */
-function reaching(bounds: PartitionBounds, batches: readonly Uint8Array[]): PartitionBounds {
-  const last = batches.at(-1);
-  const end = last === undefined ? 0 : nextOffsetAt(last, 0);
-  return end <= bounds.highWatermark ? bounds : { ...bounds, highWatermark: end };
 }

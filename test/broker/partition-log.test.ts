@@ -6,7 +6,9 @@ import { verbs } from "../../src/broker/partition-verbs.ts";
 import { Neighbour } from "../../src/broker/regions/neighbour.ts";
 import { PeerCalls } from "../../src/broker/peer-calls.ts";
 import { ClusterState } from "../../src/cluster/cluster-state.ts";
+import { emptyBounds } from "../../src/partition/append.ts";
 import type { Partition } from "../../src/partition/partition.ts";
+import { nothing } from "../../src/partition/reader.ts";
 import { refuse } from "../../src/errors.ts";
 import type { Calls } from "../../src/transport/calls.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -134,7 +136,19 @@ test("a neighbour's end goes back by its restart, but not by an answer that was 
 test("a read asks the leader when a move has put an empty replica here meanwhile", async () => {
   const { log, world } = damagedFollower();
   const reading = Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 }));
-  log.here!.bounds = () => ({ ...bounds, highWatermark: 0, lastStableOffset: 0, logEndOffset: 0 });
-  log.here!.fetch = () => ({ ok: true, batches: [], release: () => undefined });
+  log.host({
+    ...log.here,
+    bounds: () => emptyBounds,
+    fetch: () => nothing,
+  } as unknown as Partition);
   expect(await world.until(reading)).toMatchObject({ batches: [expect.anything()] });
+});
+
+test("a leader that tells less than a session was promised here is asked for a majority's word", async () => {
+  const { log, world } = damagedFollower();
+  Object.assign(log.here!.replica, { highWatermark: confirmed.highWatermark });
+  expect(log.has(confirmed.highWatermark)).toBe(true);
+  expect(await world.until(Promise.resolve(log.currentBounds()))).toEqual(confirmed);
+  const read = await world.until(Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 })));
+  expect(read).toMatchObject({ bounds: confirmed });
 });

@@ -1,12 +1,10 @@
 // A read at home must not take a replica's end, or a deposed leader's, for the log's.
 
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, setDefaultTimeout, test } from "bun:test";
 // Loading it takes real time, in which virtual time would run on.
 import "../../src/transactions/machine.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
-import { Regions } from "../../src/broker/regions/regions.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
-import { must } from "../broker/harness.ts";
 import { at, openDoors } from "./doors.ts";
 
 setDefaultTimeout(60_000);
@@ -142,17 +140,3 @@ test.each([
     if (status === 200) expect(json["partitions"]).toMatchObject([{ highWatermark: 2 }]);
   },
 );
-
-test("a read tells the end of what it brings, though its region's replica has left meanwhile", async () => {
-  const { write, world, cluster } = await openDoors();
-  await write(3);
-  await world.run(1_000);
-  const positions = [{ topic: "t", partition: 0, offset: 0, maxBytes: 1_000 }];
-  const bounds = { maxBytes: 1_000, minBytes: 1, maxWaitMs: 0, consistency: "local" } as const;
-  using neighbours = spyOn(Regions.prototype, "neighboursOf");
-  const fetching = cluster.broker(4).records.fetch({ positions, ...bounds });
-  neighbours.mockReturnValue([]);
-  const fetched = must(await cluster.until(fetching));
-  expect(fetched.partitions).toMatchObject([{ batches: [expect.anything()], highWatermark: 3 }]);
-  fetched.release();
-});

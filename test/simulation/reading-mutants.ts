@@ -3,6 +3,7 @@
 import type { Mutant } from "./mutant-list.ts";
 
 const marks = { file: "src/broker/regions/marks.ts", test: "test/simulation/ages.test.ts" };
+const moving = { file: "src/broker/partition-log.ts", test: "test/regions/moving-reads.test.ts" };
 const test = "test/regions/reading.test.ts";
 
 export const readingMutants: readonly Mutant[] = [
@@ -68,17 +69,29 @@ export const readingMutants: readonly Mutant[] = [
     replace: "isUnconfirmed: false",
   },
   {
+    ...moving,
     id: "at home: a read forgets the end that its replica told",
-    file: "src/broker/partition-log.ts",
-    find: "read.ok && !this.neighbour?.bounds",
-    replace: "false",
-    test: "test/regions/stale-reads.test.ts",
+    file: "src/broker/fetch.ts",
+    find: "read.bounds ?? this.log!",
+    replace: "this.log!",
   },
   {
-    id: "at home: a read that a move overtakes asks the empty replica",
-    file: "src/broker/partition-log.ts",
-    find: "here !== null && holds(here, from)",
-    replace: "here !== null",
+    ...moving,
+    id: "at home: a read that a move overtakes does not begin again",
+    find: "if (this.here === here) return read;",
+    replace: "if (here) return read;",
+  },
+  {
+    ...moving,
+    id: "at home: an empty neighbour tells a session where the log ends",
+    find: " && near.bounds.highWatermark >= shownEnd",
+    replace: "",
+  },
+  {
+    ...moving,
+    id: "at home: a leader that has less than a session is believed",
     test: "test/broker/partition-log.test.ts",
+    find: "told.bounds.highWatermark < shownEnd",
+    replace: "false",
   },
 ];

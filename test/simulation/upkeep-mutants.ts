@@ -116,7 +116,7 @@ export const upkeepMutants: readonly Mutant[] = [
     file: "src/broker/partition-log.ts",
     find: "Math.max(this.#shownEnd, offset)",
     replace: "0",
-    test: whole,
+    test: "test/regions/moving-reads.test.ts",
   },
   {
     id: "upkeep: a drained node and a leaving one pass the leadership back and forth",
