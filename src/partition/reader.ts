@@ -95,7 +95,9 @@ export class Reader {
         ? found.then(
             (read) => this.#batchesOf(read, from, end),
             (thrown: unknown) =>
-              this.#isEvicted(from.offset) ? this.#fetchTiered(from, end) : refusalOf(thrown),
+              this.#isEvicted(from.offset)
+                ? this.#fetchTiered(from, end)
+                : (this.#refuseOffset(from.offset) ?? refusalOf(thrown)),
           )
         : this.#batchesOf(found, from, end);
     } catch (thrown) {

@@ -1,7 +1,7 @@
 // When a request to delete records is answered: once the log start outlives a crash, whoever asked for it. And that what
 // it deleted misleads no search.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
 import { createReplicaHost } from "../../src/consensus/host.ts";
@@ -51,3 +51,22 @@ test("a search by time goes on behind a segment whose only young record was dele
   await host.close();
   expect(found).toEqual({ offset: 240, timestamp: 9_000 });
 }, 30_000);
+
+test("a read from the disk that a deletion overtakes is told the new log start", async () => {
+  const world = new VirtualWorld();
+  const store = new SimulatedStore({ random: () => world.random() });
+  const slabs = createSlabPool();
+  const journal = await world.until(openJournal({ world, store, slabs, freeBytesMin: 0 }));
+  const host = createReplicaHost({ world, journal, nodeId: 1 });
+  const partition = createPartition({ host, journal, slabs, logId: "topic/0" });
+  await world.until(partition.append({ batch: batchOf({ values: ["a", "b"] }), acks: "all" }));
+
+  const turn = Promise.withResolvers<void>();
+  using reads = spyOn(journal, "read");
+  reads.mockImplementationOnce((request) => turn.promise.then(() => journal.read(request)));
+  const reading = partition.fetch({ offset: 0, maxBytes: 1_000 });
+  await world.until(partition.deleteRecords(2));
+  turn.resolve();
+  const members = { logStartOffset: 2, highWatermark: 2 };
+  expect(await reading).toMatchObject({ code: "offset_out_of_range", members });
+});

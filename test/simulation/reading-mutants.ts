@@ -94,4 +94,11 @@ export const readingMutants: readonly Mutant[] = [
     find: "told.bounds.highWatermark < shownEnd",
     replace: "false",
   },
+  {
+    id: "at home: a read that a deletion overtakes is not told the log start",
+    file: "src/partition/reader.ts",
+    test: "test/partition/log-start.test.ts",
+    find: ": (this.#refuseOffset(from.offset) ?? refusalOf(thrown))",
+    replace: ": refusalOf(thrown)",
+  },
 ];
