@@ -5,7 +5,8 @@
 // started without knowing that would create them again, empty. One command at a time, for all that is due; what fails is
 // tried again. Left to others: dropping the replicas (topics.ts).
 
-import { controllerLogId, type Controller } from "../cluster/controller.ts";
+import type { Controller } from "../cluster/controller.ts";
+import { metadataIn } from "../cluster/older-metadata.ts";
 import { committedIn } from "../consensus/committed-index.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import { Fault } from "../errors.ts";
@@ -68,12 +69,13 @@ export class DeletionConfirmer {
     const { controller, journal, topics, nodeId } = this.#parts;
     const { replica, isBeingReplaced } = controller;
     const [due, { commitIndex }] = [controller.state.deletionsAwaiting(nodeId), replica];
-    if (isBeingReplaced) return false;
+    const metadata = metadataIn(journal);
+    if (isBeingReplaced || metadata === undefined) return false;
+    // The commit index may wait behind entries, on a busy controller at every try. An empty write settles behind both.
+    await journal.enqueue({ replica: metadata.replica });
+    if (committedIn(metadata) < commitIndex) return false;
     await Promise.all(due.map((topicId) => topics.dropped(topicId)));
-    const stored = [...journal.replicas()];
-    const metadata = stored.find(({ logId }) => logId === controllerLogId);
-    if (metadata === undefined || committedIn(metadata) < commitIndex) return false;
-    const held = new Set(stored.map(({ logId }) => topicIdOf(logId)));
+    const held = new Set([...journal.replicas()].map(({ logId }) => topicIdOf(logId)));
     const topicIds = due.filter((topicId) => !held.has(topicId));
     if (topicIds.length === 0 || this.#closed) return false;
     await journal.sync();

@@ -125,3 +125,36 @@ test("the deletion is confirmed to the next controller", async () => {
   former.crash();
   await cluster.eventually("the free name", () => controller.state.nameHeld("t") === null);
 });
+
+test("the name is free as soon while the metadata changes without a pause", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await create(cluster, [[2]]));
+  for (const node of cluster.nodes) node.diskMs.write = 20;
+  const stop = new AbortController();
+  const changing = Array.from({ length: 12 }, async (_, i) => {
+    const { controller } = cluster.nodes[i % 3].broker;
+    while (!stop.signal.aborted) await controller.submit({ kind: "pauseRebalance", paused: false });
+  });
+  for (let round = 0; round < 8; round += 1) {
+    must(await remove(cluster));
+    const began = cluster.world.monotonic();
+    must(await create(cluster, [[2]]));
+    expect(cluster.world.monotonic() - began).toBeLessThan(100);
+  }
+  stop.abort();
+  await cluster.until(Promise.all(changing));
+});
+
+test("after a recovery the name waits for the lost nodes, until they are removed", async () => {
+  const cluster = await withTopic(3, [1, 2, 3]);
+  const survivor = cluster.node(1);
+  for (const lost of [2, 3]) cluster.node(lost).crash();
+  await cluster.eventually("no leader", () => !survivor.broker.controller.reachesLeader);
+  must(await cluster.until(survivor.broker.cluster.recover(survivor.broker.controller.state.clusterId!)));
+  survivor.crash();
+  await cluster.until(survivor.start(), 60_000);
+  must(await remove(cluster));
+  expect(await create(cluster)).toMatchObject({ members: { waitingFor: [2, 3] } });
+  for (const lost of [2, 3]) must(await cluster.until(survivor.broker.cluster.removeNode(lost)));
+  must(await create(cluster));
+});

@@ -26,6 +26,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/idempotent-placement.test.ts",
   },
   {
+    id: "a deletion is confirmed only when no write of the metadata is queued",
+    file: "src/broker/deletion-confirmer.ts",
+    find: "await journal.enqueue({ replica: metadata.replica });",
+    replace: "",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+  {
     id: "an acknowledgement that was not counted is answered",
     file: "src/broker/second-voter.ts",
     find: "if (isCounted) return receipt;",

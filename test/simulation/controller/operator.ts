@@ -101,6 +101,8 @@ function troubleOf({ machines }: Site): string | null {
       return `the metadata's voters are not the wanted ones at m${port}`;
     if ([...state.nodes.values()].some((node) => node.quarantined)) return "a quarantine lasts";
     if (state.unsettled > 0) return "a move lasts";
+    if ([...state.deleted.values()].some(({ quorums }) => quorums.length > 0))
+      return "the name of a deleted topic is held";
     if (!isDeepStrictEqual(placesAt(broker), placesAt(machines[0].broker!)))
       return `m${port} knows other topics`;
   }

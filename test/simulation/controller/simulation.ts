@@ -11,6 +11,7 @@ import { roundTripsOf } from "../distances.ts";
 import { breakRecovery } from "./broken-recovery.ts";
 import { cancelMove } from "./cancelled-move.ts";
 import { Clients } from "./clients.ts";
+import { recreate } from "./recreation.ts";
 import { Ledger } from "./ledger.ts";
 import { impatience, upkeep } from "./upkeep.ts";
 import { describe, heal, recover, type Scene } from "./operator.ts";
@@ -32,6 +33,7 @@ const named = {
     const fault = random.pick([null, null, restore, restore, loseDisk, kill]);
     cancelMove(scene, random, fault && (() => fault(scene, random)));
   },
+  recreate,
   changeRules: (scene: Scene, random: Stream) =>
     changeRules(scene, random, () => random.pick([kill, partition])(scene, random)),
 };
