@@ -164,8 +164,12 @@ export class Reconciler {
     const place = placeOf(logId);
     const topic = place === null ? null : controller.state.topicById(place.topicId);
     const assigned = replicasOf(topic, place?.partition ?? 0);
-    if (place === null || assigned.length < 2 || !includes(assigned, replica)) return;
-    await controller.submit({ kind: "replaceReplica", ...place, replica });
+    if (place === null || !includes(assigned, replica)) return;
+    // Those that leave wait for it, and have the records until then, unless it may vote alone already.
+    const { removing = [], sole = [] } = topic?.moves.get(place.partition) ?? {};
+    const others = [...assigned, ...(includes(sole, replica) ? [] : removing)];
+    if (others.some(({ nodeId }) => nodeId !== replica.nodeId))
+      await controller.submit({ kind: "replaceReplica", ...place, replica });
   }
 
   close(): void {

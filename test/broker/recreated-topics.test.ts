@@ -150,7 +150,11 @@ test("after a recovery the name waits for the lost nodes, until they are removed
   const survivor = cluster.node(1);
   for (const lost of [2, 3]) cluster.node(lost).crash();
   await cluster.eventually("no leader", () => !survivor.broker.controller.reachesLeader);
-  must(await cluster.until(survivor.broker.cluster.recover(survivor.broker.controller.state.clusterId!)));
+  must(
+    await cluster.until(
+      survivor.broker.cluster.recover(survivor.broker.controller.state.clusterId!),
+    ),
+  );
   survivor.crash();
   await cluster.until(survivor.start(), 60_000);
   must(await remove(cluster));

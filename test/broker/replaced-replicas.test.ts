@@ -188,3 +188,27 @@ test("a node that was away while its replica moved on and the topic was deleted 
   await cluster.until(node.start());
   await cluster.eventually("only the metadata", () => incarnations(node).length === 1);
 });
+
+test("a damaged replica that is to become the only one is replaced from those that leave", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const { topics, controller } = cluster.node(1).broker;
+  const { topicId } = must(await cluster.until(topics.create({ name: "t", replicas: [[1]] })));
+  const move = async (expected: number[], nodes: number[]) => {
+    const changes = [{ partition: 0, expected, nodes }];
+    must(await cluster.until(controller.submit({ kind: "assignReplicas", topicId, changes })));
+  };
+  const settled = () =>
+    cluster.eventually("the move's end", () => controller.state.unsettled === 0);
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await move([1], [1, 2, 3]);
+  await settled();
+  await cluster.world.run(1_000);
+  await cluster.until(cluster.node(3).loseVote(`${topicId}/0`));
+  cluster.node(3).crash();
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  await cluster.world.run(5_000);
+  await move([1, 2, 3], [3]);
+  await cluster.until(cluster.node(3).start());
+  await settled();
+  expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b"]);
+});

@@ -33,6 +33,13 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
     test: "test/broker/recreated-topics.test.ts",
   },
   {
+    id: "a damaged replica that is to become the only one is not replaced",
+    file: "src/cluster/reconciler.ts",
+    find: "includes(sole, replica) ? [] : removing",
+    replace: "sole",
+    test: "test/broker/replaced-replicas.test.ts",
+  },
+  {
     id: "an acknowledgement that was not counted is answered",
     file: "src/broker/second-voter.ts",
     find: "if (isCounted) return receipt;",

@@ -47,7 +47,11 @@ export function recreate(scene: Scene, random: Stream): void {
     machine.kill();
     site.network.heal();
     const apart = [...cut, machine.nodeId];
-    for (const nodeId of apart) site.network.isolate(nodeId, rest.filter((one) => !apart.includes(one)));
+    for (const nodeId of apart)
+      site.network.isolate(
+        nodeId,
+        rest.filter((one) => !apart.includes(one)),
+      );
     machine.start();
     site.run(5_000);
   }
