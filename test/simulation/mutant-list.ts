@@ -19,6 +19,7 @@ import { registryMutants } from "./registry-mutants.ts";
 import { relayMutants } from "./relay-mutants.ts";
 import { secondVoterMutants } from "./second-voter-mutants.ts";
 import { readingMutants } from "./reading-mutants.ts";
+import { deletionMutants } from "./deletion-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { nodeMutants } from "./node-mutants.ts";
 import { placementMutants } from "./placement-mutants.ts";
@@ -454,6 +455,7 @@ export const mutants: readonly Mutant[] = [
   ...relayMutants,
   ...secondVoterMutants,
   ...testedMutants,
+  ...deletionMutants,
   ...interruptionMutants,
   ...clientMutants,
   ...readingMutants,

@@ -5,32 +5,11 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   {
-    id: "the name of a deleted topic is free at once",
-    file: "src/cluster/deleted-topics.ts",
-    find: "if (former.length === 0) return null;",
-    replace: "if (former.length >= 0) return null;",
-    test: "test/broker/recreated-topics.test.ts",
-  },
-  {
-    id: "a deletion is confirmed before the disk knows that it is committed",
-    file: "src/broker/deletion-confirmer.ts",
-    find: "await journal.sync();",
-    replace: "",
-    test: "test/broker/recreated-topics.test.ts",
-  },
-  {
     id: "a retry is placed by a clock that has leapt",
     file: "src/broker/create-broker.ts",
     find: "new IdempotentPlacement(host.clock,",
     replace: "new IdempotentPlacement(world,",
     test: "test/broker/idempotent-placement.test.ts",
-  },
-  {
-    id: "a deletion is confirmed only when no write of the metadata is queued",
-    file: "src/broker/deletion-confirmer.ts",
-    find: "await journal.enqueue({ replica: metadata.replica });",
-    replace: "",
-    test: "test/broker/recreated-topics.test.ts",
   },
   {
     id: "a damaged replica that is to become the only one is not replaced",

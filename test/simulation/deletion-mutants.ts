@@ -1,0 +1,27 @@
+// Mutants of the rule that a deleted topic's name is free only when it takes no more writes, each with the test that must fail.
+
+import type { Mutant } from "./mutant-list.ts";
+
+export const deletionMutants: readonly (Mutant & { readonly test: string })[] = [
+  {
+    id: "the name of a deleted topic is free at once",
+    file: "src/cluster/deleted-topics.ts",
+    find: "if (former.length === 0) return null;",
+    replace: "if (former.length >= 0) return null;",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+  {
+    id: "a deletion is confirmed before the disk knows that it is committed",
+    file: "src/broker/deletion-confirmer.ts",
+    find: "await journal.sync();",
+    replace: "",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+  {
+    id: "a deletion is confirmed only when no write of the metadata is queued",
+    file: "src/broker/deletion-confirmer.ts",
+    find: "await journal.enqueue({ replica: metadata.replica });",
+    replace: "",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+];
