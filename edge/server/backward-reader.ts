@@ -28,6 +28,8 @@ export class BackwardReader {
   heldBytes = 0;
   /** A window was read. */
   hasBegun = false;
+  /** What a session needs to see its windows again. */
+  seen = 0;
   #held: HeldRecord[] = [];
   /** Of the next window, exclusive. */
   #end: number;

@@ -11,6 +11,7 @@ import { refuse, type Refusal } from "../../src/errors.ts";
 import type { BodyTypes } from "../contract/schemas.ts";
 import type { GroupMember, Held } from "./group-member.ts";
 import { askGroup } from "./group-requests.ts";
+import { logStartBehind } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 
 type From = NonNullable<BodyTypes["GroupJoin"]["from"]>;
@@ -76,10 +77,12 @@ export async function placeAgain(
   const { held, refusal, from } = of;
   const { topic, partition, next: wanted } = held;
   if (from === "none") return refusal;
-  const bounds = await services.broker.records.currentBounds(topic, [partition]);
-  if ("ok" in bounds) return bounds;
-  const [one] = bounds;
-  const offset = wanted < one.logStartOffset ? one.logStartOffset : edgeOf(one, from);
+  let offset = logStartBehind(refusal, wanted);
+  if (offset === null) {
+    const bounds = await services.broker.records.currentBounds(topic, [partition]);
+    if ("ok" in bounds) return bounds;
+    offset = edgeOf(bounds[0], from);
+  }
   member.gaps.push({ topic, partition, wanted, offset });
   const placed = { ...held, start: offset, next: offset };
   member.place([placed]);

@@ -22,7 +22,7 @@ import { costs } from "../http/turn-budget.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { filterAhead, storedBytes } from "./filter-ahead.ts";
 import type { Read } from "./large-reads.ts";
-import { RecordReader } from "./record-reader.ts";
+import { RecordReader, sessionOffset } from "./record-reader.ts";
 import { outOfRange } from "./positions.ts";
 import type { RecordFilter } from "./record-filter.ts";
 import {
@@ -79,6 +79,8 @@ export interface PagePart {
   readonly end: number;
   /** Term of the leader that told. */
   readonly leaderEpoch: number;
+  /** What a session needs to see this page again. */
+  readonly seen: number;
 }
 
 export interface Page {
@@ -333,7 +335,7 @@ export function positionsOf({ parts }: Page): readonly Position[] {
   return parts.map(({ partition, nextOffset }) => ({ partition, offset: nextOffset }));
 }
 
-export function partText(part: Omit<PagePart, "leaderEpoch">): string {
+export function partText(part: Omit<PagePart, "leaderEpoch" | "seen">): string {
   const { partition, nextOffset, highWatermark, logStartOffset, end } = part;
   const stable = end < highWatermark ? `,"lastStableOffset":${end}` : "";
   return `{"partition":${partition},"nextOffset":${nextOffset},"highWatermark":${highWatermark},"logStartOffset":${logStartOffset}${stable}}`;
@@ -390,5 +392,6 @@ function partOf(
 ): PagePart {
   const { highWatermark, logStartOffset, leaderEpoch } = fetched;
   const end = readEnd(fetched, isolation);
-  return { partition, nextOffset: next, end, highWatermark, logStartOffset, leaderEpoch };
+  const seen = sessionOffset(fetched, next, isolation);
+  return { partition, nextOffset: next, end, highWatermark, logStartOffset, leaderEpoch, seen };
 }

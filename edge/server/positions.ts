@@ -241,6 +241,13 @@ export function outOfRange(
   return refuse("offset_out_of_range", detail, { members });
 }
 
+/** The log start that an offset_out_of_range tells; null: the offset does not lie before it. To ask again might be to ask a
+ *  deposed leader, which knows an older one. */
+export function logStartBehind({ members }: Refusal, offset: number): number | null {
+  const logStartOffset = Number(members?.["logStartOffset"]);
+  return logStartOffset > offset ? logStartOffset : null;
+}
+
 /** Bounds only move on: of two tellings the larger number is the newer one. */
 function newest(known: Partial<PartitionBounds>, told: NonNullable<Refusal["members"]>) {
   const later = (name: "logStartOffset" | "highWatermark" | "logEndOffset"): number => {

@@ -9,7 +9,7 @@ import { mediaTypes } from "../contract/names.ts";
 import type { HttpAnswer } from "../http/message.ts";
 import type { Position } from "../../src/records/cursor.ts";
 import { withFetched } from "./page.ts";
-import { RecordReader } from "./record-reader.ts";
+import { RecordReader, sessionOffset } from "./record-reader.ts";
 import { respond } from "./response-headers.ts";
 import type { RouteContext } from "./route-context.ts";
 
@@ -19,6 +19,7 @@ export async function readRawValue(
   position: Position,
 ): Promise<HttpAnswer> {
   const { partition, offset } = position;
+  let seen = offset + 1;
   const value = await withFetched(
     call,
     { view, position, fetchBytes: 1, history: { records: 0 } },
@@ -29,13 +30,14 @@ export async function readRawValue(
           "record_not_found",
           `${view.name}-${partition} has no record at offset ${offset}`,
         );
+      seen = sessionOffset(part, seen, call.isolation);
       // A copy: the log's own memory is released before the caller has read.
       return record.value && new Uint8Array(record.value);
     },
   );
   if (value !== null && "ok" in value) return call.refuse(value);
   call.services.metrics.recordsRead += 1;
-  call.setSessionHeader(view.topicId, [{ partition, offset: offset + 1 }]);
+  call.setSessionHeader(view.topicId, [{ partition, offset: seen }]);
   if (value === null) return respond(call.context, { status: 204, type: null }, null);
   call.setHeader(
     "content-disposition",

@@ -104,11 +104,10 @@ export class ReadAnswer {
 
   /** Says how far the answer shows the topic that begins with this piece: what comes behind it is not known yet. */
   setSessionHeader({ over }: Piece): void {
-    const seen =
-      over || this.#ends === null
-        ? this.#positions
-        : [...this.#ends].map(([partition, offset]) => ({ partition, offset }));
-    this.#call.setSessionHeader(this.#request.view.topicId, seen);
+    const offsets = this.#parts.map(({ partition, seen, highWatermark }) => {
+      return { partition, offset: over ? seen : highWatermark };
+    });
+    this.#call.setSessionHeader(this.#request.view.topicId, offsets);
   }
 
   /** What was made first, and what is behind it, each piece made when it is asked for. The encoder is closed with it.

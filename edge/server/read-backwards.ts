@@ -12,10 +12,11 @@ import { BackwardReader } from "./backward-reader.ts";
 import { CursorWriter } from "../../src/records/cursor.ts";
 import { filterAhead } from "./filter-ahead.ts";
 import { partText, withFetched, type PageRoom } from "./page.ts";
-import { boundsOf, outOfRange, parseTime, type Start, type StartQuery } from "./positions.ts";
+import { boundsOf, logStartBehind, outOfRange, parseTime } from "./positions.ts";
+import type { Start, StartQuery } from "./positions.ts";
 import type { RouteContext } from "./route-context.ts";
 import { decodeAhead } from "./decode-ahead.ts";
-import type { DecodedPartition } from "./record-reader.ts";
+import { sessionOffset, type DecodedPartition } from "./record-reader.ts";
 
 /** Of a page's records, and of those that wait for their turn: the answer is made in one piece. */
 const pageBytesMax = 1_048_576;
@@ -73,7 +74,10 @@ export async function readBackwards(
   const records = await merge(call, request, readers);
   if ("ok" in records) return call.refuse(records);
   services.metrics.recordsRead += records.length;
-  call.setSessionHeader(view.topicId, end.positions);
+  const seen = end.positions.map(({ partition, offset }, i) => {
+    return { partition, offset: Math.max(offset, readers[i].seen) };
+  });
+  call.setSessionHeader(view.topicId, seen);
   const cursors = new CursorWriter(view.topicId, end.all ? "all" : "some", filter?.sum);
   const cursor = cursors.write(
     readers.map((one) => ({ partition: one.partition, offset: one.position })),
@@ -150,13 +154,14 @@ async function readWindow(
       const ranges = [{ ...range, offset: reader.startIn(part) }];
       const scan = { filter: request.filter, address, ranges, maxBytes: Infinity };
       const filter = await filterAhead(call.services, { partitions: [part] }, scan);
+      reader.seen = Math.max(reader.seen, sessionOffset(part, reader.position, call.isolation));
       reader.read(part, { as: request.as, filter });
       return part.batches.reduce((sum, batch) => sum + batch.length, 0);
     },
   );
   if (typeof read === "number" || read.code !== "offset_out_of_range") return read;
-  const logStartOffset = Number(read.members?.["logStartOffset"]);
-  if (!(logStartOffset > position.offset)) return read;
+  const logStartOffset = logStartBehind(read, position.offset);
+  if (logStartOffset === null) return read;
   // Retention has moved the log start meanwhile.
   reader.logStartOffset = logStartOffset;
   return 0;

@@ -33,6 +33,7 @@ import type { Position } from "../../src/records/cursor.ts";
 import { LongPoll } from "./long-poll.ts";
 import { fetchInTurn } from "./page.ts";
 import { outOfRange } from "./positions.ts";
+import { sessionOffset } from "./record-reader.ts";
 import { problemOf, worstOf } from "./problem.ts";
 import { setReachedHeader } from "./reached.ts";
 import { setAgeHeader } from "./request-context.ts";
@@ -278,12 +279,14 @@ async function fetchBatches(
 function tellRead(
   call: RouteContext,
   { view, positions }: BatchesWanted,
-  { batches, aborted, partition, leaderEpoch, highWatermark, logStartOffset }: FetchedPartition,
+  fetched: FetchedPartition,
 ): HttpAnswer {
+  const { batches, aborted, partition, leaderEpoch, highWatermark, logStartOffset } = fetched;
   const last = batches.at(-1);
   const nextOffset = last === undefined ? positions[0].offset : nextOffsetAt(last, 0);
   call.setTermHeader(partition, leaderEpoch);
-  call.setSessionHeader(view.topicId, [{ partition, offset: nextOffset }]);
+  const offset = sessionOffset(fetched, nextOffset, call.isolation);
+  call.setSessionHeader(view.topicId, [{ partition, offset }]);
   call.setHeader(headerNames.nextOffset, String(nextOffset));
   call.setHeader(headerNames.highWatermark, String(highWatermark));
   call.setHeader(headerNames.logStartOffset, String(logStartOffset));

@@ -3,10 +3,11 @@
 // Promise: `next` is always where reading goes on: behind the last record taken, and behind batches that hold nothing
 // for a reader (markers, records passed over). Left to others: releasing the bytes.
 
-import type { FetchedPartition } from "../../src/broker/broker.ts";
+import type { FetchedPartition, Isolation } from "../../src/broker/broker.ts";
 import { Fault } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
-import { nextOffsetAt } from "../../src/records/batch-layout.ts";
+import { baseOffsetAt, nextOffsetAt } from "../../src/records/batch-layout.ts";
+import { isTransactionData } from "../../src/records/control-batch.ts";
 import {
   openRecords,
   type DecodedParts,
@@ -17,6 +18,18 @@ import type { RecordFilter } from "./record-filter.ts";
 export interface DecodedPartition extends FetchedPartition {
   /** By offset (decode-ahead.ts). Reading ends before the first record that is not here. */
   readonly decoded?: Map<number, DecodedParts>;
+}
+
+/** What a replica must have to show again what was read before `next`. A transaction's records need its marker, and those of all
+ *  that were open beside it: only the high watermark is known to lie behind them all. */
+export function sessionOffset(
+  { batches, highWatermark }: FetchedPartition,
+  next: number,
+  isolation: Isolation | undefined,
+): number {
+  if (isolation === "uncommitted" || next >= highWatermark) return next;
+  const needsMarker = batches.some((one) => isTransactionData(one) && baseOffsetAt(one, 0) < next);
+  return needsMarker ? highWatermark : next;
 }
 
 export class RecordReader {

@@ -12,7 +12,7 @@ import { int64At } from "../bytes/big-endian.ts";
 import { crc32c } from "../bytes/crc32c.ts";
 import { joinBytes } from "../bytes/join.ts";
 import { committedBatches } from "../mirror/committed-batches.ts";
-import { AbortedTransactions, isTransactionData } from "../partition/aborted-transactions.ts";
+import { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import {
   baseOffsetAt,
   field,
@@ -21,7 +21,7 @@ import {
   recordCountAt,
   stampBatch,
 } from "../records/batch-layout.ts";
-import { isControlAt, markerAt } from "../records/control-batch.ts";
+import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
 import type { Archive } from "./archive.ts";
 import { splitBatches } from "./batches.ts";
 import type { Cluster } from "./cluster-client.ts";

@@ -1,8 +1,8 @@
 // What a copy keeps of a log's batches, be it a mirror or a backup: transactions end here, and all else leaves a hole.
 
-import { isTransactionData, type AbortedTransactions } from "../partition/aborted-transactions.ts";
+import type { AbortedTransactions } from "../partition/aborted-transactions.ts";
 import { clearProducer, recordCountAt } from "../records/batch-layout.ts";
-import { isControlAt } from "../records/control-batch.ts";
+import { isControlAt, isTransactionData } from "../records/control-batch.ts";
 
 /** Those with records, but for markers and aborted ones. The given bytes are not changed: a committed transaction's batch comes
  *  as a copy without its producer, which costs a CRC; any other as it is. */

@@ -5,8 +5,9 @@
 //
 // Promise: complete for every batch from `completeFrom` on. Left to others: what lies before it (committed-reader.ts).
 
-import { int16At, int64At } from "../bytes/big-endian.ts";
-import { attribute, baseOffsetAt, field } from "../records/batch-layout.ts";
+import { int64At } from "../bytes/big-endian.ts";
+import { baseOffsetAt, field } from "../records/batch-layout.ts";
+import { isTransactionData } from "../records/control-batch.ts";
 
 export interface AbortedTransaction {
   readonly producerId: number;
@@ -74,10 +75,4 @@ export class AbortedTransactions {
     const found = new Set(batches.flatMap((batch) => this.of(batch) ?? []));
     return [...found].sort((a, b) => a.firstOffset - b.firstOffset);
   }
-}
-
-/** Records of a transaction, not its marker. */
-export function isTransactionData(batch: Uint8Array): boolean {
-  const { transactional, control } = attribute;
-  return (int16At(batch, field.attributes) & (transactional | control)) === transactional;
 }

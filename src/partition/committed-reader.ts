@@ -12,12 +12,8 @@ import type { Replica } from "../consensus/replica.ts";
 import { refusalOf, refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { baseOffsetAt, field, nextOffsetAt } from "../records/batch-layout.ts";
-import { isControlAt, markerAt } from "../records/control-batch.ts";
-import {
-  AbortedTransactions,
-  isTransactionData,
-  type AbortedTransaction,
-} from "./aborted-transactions.ts";
+import { isControlAt, markerAt, isTransactionData } from "../records/control-batch.ts";
+import { AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
 import type { LogFetch } from "./append.ts";
 import type { PartitionState } from "./partition-state.ts";
 import type { FetchedBatches, Reader } from "./reader.ts";

@@ -55,6 +55,12 @@ export function isControlAt(bytes: Uint8Array, at: number): boolean {
   return (int16At(bytes, at + field.attributes) & attribute.control) !== 0;
 }
 
+/** Records of a transaction, not its marker. */
+export function isTransactionData(batch: Uint8Array): boolean {
+  const { transactional, control } = attribute;
+  return (int16At(batch, field.attributes) & (transactional | control)) === transactional;
+}
+
 /** The marker in the stored control batch at bytes[at...]. Throws storage_damaged when it holds none. */
 export function markerAt(bytes: Uint8Array, at: number): Marker {
   const cursor = openRecords(bytes, at, { decodedBytesMax: controlBatchBytes });

@@ -1,10 +1,11 @@
 // A read at home must not take a replica's end, or a deposed leader's, for the log's.
 
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 // Loading it takes real time, in which virtual time would run on.
 import "../../src/transactions/machine.ts";
 import type { PartitionBounds } from "../../src/broker/broker.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
+import { mediaTypes } from "../../edge/contract/names.ts";
 import { at, openDoors } from "./doors.ts";
 
 setDefaultTimeout(60_000);
@@ -140,3 +141,70 @@ test.each([
     if (status === 200) expect(json["partitions"]).toMatchObject([{ highWatermark: 2 }]);
   },
 );
+
+test.each([
+  ["a page", "maxRecords=1", "*/*"],
+  ["a page backwards", "before=1&last=1", "*/*"],
+  ["a raw value", "offset=0&as=raw", "*/*"],
+  ["batches", "offset=0&maxBytes=1", mediaTypes.batches],
+])("the session of %s covers the end of the transaction in it", async (_, query, accept) => {
+  const { ask, begin, doors, world, cluster, topicId } = await openDoors();
+  const commit = { records: [1, 2].map(() => ({ topic: "t", value: "z" })) };
+  const writing = begin(1, "POST /v1/transactions", { "idempotency-key": "k" }, commit);
+  const replica = () => cluster.node(2).host.replica(`${topicId}/0`);
+  await cluster.eventually("the records", () => replica()?.highWatermark === 2);
+  cluster.node(2).diskMs.append = 60_000;
+  await cluster.until(writing);
+  await world.run(300);
+  expect<number>(replica()!.highWatermark).toBe(2);
+  const url = `http://localhost/v1/topics/t/partitions/0/records?${query}`;
+  const reading = doors[0].fetch(new Request(url, { headers: { accept } }));
+  const { headers } = await cluster.until(Promise.resolve(reading));
+  const session = { "rivulet-session": headers.get("rivulet-session")! };
+  const { json } = await ask(2, records, { ...session, ...at("local") });
+  expect(json.records).toHaveLength(2);
+});
+
+test("the session of a page without a transaction's records ends where the page does", async () => {
+  const { ask, write, world, topicId } = await openDoors();
+  await write(2);
+  const commit = { records: [1, 2].map(() => ({ topic: "t", value: "z" })) };
+  await ask(1, "POST /v1/transactions", { "idempotency-key": "k" }, commit);
+  await world.run(500);
+  const sessionOf = async (query: string) =>
+    (await ask(1, `${records}?${query}`)).headers.get("rivulet-session");
+  expect(await sessionOf("maxRecords=2")).toBe(`${topicId}.0-2`);
+  expect(await sessionOf("maxRecords=3&isolation=uncommitted")).toBe(`${topicId}.0-3`);
+});
+
+test("a region that is cut off reads on after its replica has crashed", async () => {
+  const { ask, write, world, cluster } = await openDoors();
+  await write(3);
+  await world.run(500);
+  const session = { "rivulet-session": (await ask(4, records)).headers.get("rivulet-session")! };
+  cluster.network.cutOff("us");
+  await world.run(3_100);
+  cluster.node(2).crash();
+  await cluster.until(cluster.node(2).start());
+  await world.run(5_000);
+  for (const headers of [{}, session])
+    for (const node of [4, 2]) {
+      const { json } = await ask(node, records, { ...headers, ...at("local") });
+      expect(json).toMatchObject({ partitions: [{ nextOffset: 3 }] });
+    }
+});
+
+test("a poll that retention has passed goes on at the log start, though a deposed leader tells an older one", async () => {
+  const { ask, write, world, cluster } = await openDoors();
+  const poll = { topics: ["t"], from: "latest" };
+  const { token } = (await ask(2, "POST /v1/groups/g/poll", {}, { ...poll, waitMs: 1_000 })).json;
+  await write(5);
+  await world.run(500);
+  const { records: verbs } = cluster.broker(2);
+  const before = verbs.bounds("t", [0]);
+  await ask(1, "DELETE /v1/topics/t/partitions/0/records?before=2");
+  await world.run(500);
+  using _deposed = spyOn(verbs, "currentBounds").mockReturnValue(before);
+  const { json } = await ask(2, "POST /v1/groups/g/poll", {}, { ...poll, token, waitMs: 1_000 });
+  expect(json.records.map(({ offset }) => offset)).toEqual([2, 3, 4]);
+});

@@ -101,4 +101,18 @@ export const readingMutants: readonly Mutant[] = [
     find: ": (this.#refuseOffset(from.offset) ?? refusalOf(thrown))",
     replace: ": refusalOf(thrown)",
   },
+  {
+    id: "at home: a session does not cover the end of a transaction that it has read",
+    file: "edge/server/record-reader.ts",
+    test: "test/regions/stale-reads.test.ts",
+    find: "needsMarker ? highWatermark : next",
+    replace: "next",
+  },
+  {
+    id: "at home: a cut leaves the last commits in memory",
+    file: "src/broker/regions/regions.ts",
+    test: "test/regions/stale-reads.test.ts",
+    find: "lostCount > this.#lostCount",
+    replace: "false",
+  },
 ];

@@ -55,6 +55,11 @@ export class CutOff {
     return this.#lost.size > 0;
   }
 
+  /** How many regions cannot be reached. */
+  get lostCount(): number {
+    return this.isAnyLost ? this.#lost.size : 0;
+  }
+
   /** null: a majority of the voters may be reached, or a leader in another region, which may reach more than this node. */
   refusal(voters: readonly { readonly nodeId: number }[], leaderId: number): Refusal | null {
     if (!this.isAnyLost) return null;

@@ -56,6 +56,8 @@ interface MarksParts {
   readonly host: Pick<ReplicaHost, "peers" | "led" | "replica">;
   readonly calls: Calls;
   readonly map: RegionMap;
+  /** Called before each round of questions: among regions, every two seconds at least. */
+  readonly onRound: () => void;
 }
 
 export class Marks {
@@ -133,6 +135,7 @@ export class Marks {
     this.#timer?.cancel();
     this.#timer = null;
     if (this.#isClosed) return;
+    this.#parts.onRound();
     const now = world.monotonic();
     const idleMs = map.areSeveral ? periodMs.idle : Infinity;
     let nextMs = idleMs;

@@ -3,6 +3,7 @@
 import type { Controller } from "../../cluster/controller.ts";
 import type { ReplicaHost } from "../../consensus/replica.ts";
 import type { Refusal } from "../../errors.ts";
+import type { Journal } from "../../journal/journal.ts";
 import { limits } from "../../limits.ts";
 import type { Calls } from "../../transport/calls.ts";
 import type { World } from "../../world.ts";
@@ -27,6 +28,7 @@ export interface RegionsParts {
   readonly world: World;
   readonly nodeId: number;
   readonly host: ReplicaHost;
+  readonly journal: Pick<Journal, "sync">;
   readonly calls: Calls;
   readonly controller: Controller;
   readonly assignments: Assignments;
@@ -49,6 +51,8 @@ export class Regions {
   readonly marks: Marks;
   readonly #parts: RegionsParts;
   readonly #logs: PartitionLogs;
+  /** Regions that were not reached at the last look. */
+  #lostCount = 0;
 
   constructor(parts: RegionsParts, logs: PartitionLogs) {
     const { controller, nodeId, calls, assignments } = parts;
@@ -56,7 +60,7 @@ export class Regions {
     this.#logs = logs;
     this.map = new RegionMap(controller, nodeId);
     this.cutOff = new CutOff({ ...parts, map: this.map });
-    this.marks = new Marks({ ...parts, map: this.map });
+    this.marks = new Marks({ ...parts, map: this.map, onRound: () => this.#saveCommits() });
     this.marks.start();
     controller.onChange(() => this.marks.start());
     calls.serve(ageCall.name, async ({ head }) => {
@@ -109,6 +113,15 @@ export class Regions {
   ): Promise<T | Refusal> {
     const check = () => this.cutOff.of(this.#parts.controller.replica);
     return this.cutOff.guard(work, { check, sideEffects });
+  }
+
+  /** A commit index reaches the disk with the next write, and none follows a cut. After a crash the replicas here would have less
+   *  than they have shown, and their readers be sent to a leader that cannot be reached. */
+  #saveCommits(): void {
+    const { lostCount } = this.cutOff;
+    // The journal tells of its faults itself.
+    if (lostCount > this.#lostCount) this.#parts.journal.sync().catch(() => undefined);
+    this.#lostCount = lostCount;
   }
 
   async #ageHere(logs: readonly PartitionLog[]): Promise<number> {

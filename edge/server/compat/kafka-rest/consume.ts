@@ -15,6 +15,7 @@ import type { HttpAnswer } from "../../../http/message.ts";
 import { GroupMember, type Held } from "../../group-member.ts";
 import { placeNew } from "../../group-start.ts";
 import { LongPoll } from "../../long-poll.ts";
+import { logStartBehind } from "../../positions.ts";
 import { respond } from "../../response-headers.ts";
 import { throttle } from "../../throttling.ts";
 import { moved, nowhere, passFault, type Consumer, type Standing } from "./consumer.ts";
@@ -194,12 +195,10 @@ class Polling {
     let mustPause = false;
     for (const { held, refusal } of refused) {
       if (refusal.code === "offset_out_of_range" && from !== "none") {
-        const [start, edge] = await offsetsAt(http, [
-          { ...held, at: "earliest" },
-          { ...held, at: from },
-        ]);
         // Behind retention it goes on with the oldest record that is left, as a group's poll does.
-        offsets.push({ ...held, offset: held.next < start ? start : edge });
+        const start = logStartBehind(refusal, held.next);
+        const offset = start ?? (await offsetsAt(http, [{ ...held, at: from }]))[0];
+        offsets.push({ ...held, offset });
       } else if (records.length === 0) {
         if (this.#leftMs === 0 || !codes[refusal.code].retryable) throw faultOf(refusal);
         mustPause = true;
