@@ -22,6 +22,9 @@ export const maintenanceFields = {
     type: "boolean",
     description: "Silent for so long that its replicas are made anew elsewhere",
   },
+  unconfirmedDeletions: count(
+    "Deleted topics that may still take writes with this node: their names, and its removal unless it is forced, wait for it",
+  ),
 } as const satisfies Readonly<Record<string, Schema>>;
 
 export const maintenanceShapes = {
@@ -31,7 +34,7 @@ export const maintenanceShapes = {
       type: "string",
       enum: ["draining", "removed"],
       description:
-        "draining: its replicas are being moved; it is removed when nothing is left on it",
+        "draining: it is removed when its replicas have moved and it has no unconfirmedDeletions (GET /v1/cluster)",
     },
   }),
   SetMaintenance: {

@@ -85,7 +85,8 @@ export const clusterRoutes: readonly Route[] = [
     headers: {},
     answers: {
       200: {
-        description: "Removed; or it will be, when its replicas have moved",
+        description:
+          "Removed; or it will be, when its replicas have moved and no deletion waits for it",
         shape: "NodeRemoved",
       },
     },

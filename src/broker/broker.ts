@@ -302,6 +302,8 @@ export interface ClusterNode extends Pick<NodeState, "maintenance" | "absent"> {
   readonly registeredAt: number;
   /** Replicas that the cluster's metadata places there, the controller's left out. */
   readonly replicas: number;
+  /** Deleted topics whose names are held, and whose deletion it has not confirmed. */
+  readonly unconfirmedDeletions: number;
   /** Partitions that it leads, as far as the answering node knows. */
   readonly leads: number;
   /** How far its clock is ahead of the nodes' median, ms; null: the answering node has not heard. Beyond a minute
@@ -396,7 +398,7 @@ export interface TopicListQuery {
 /** The verbs about topics. */
 export interface TopicVerbs {
   /** Creates. Refuses: invalid_topic_exception, topic_already_exists, invalid_partitions, invalid_replication_factor,
-   *  invalid_config, storage_full. Resolves when committed and every partition can be written. */
+   *  invalid_config, storage_full, topic_being_deleted. Resolves when committed and every partition can be written. */
   create(topic: NewTopic, options?: CheckOnly): Promise<TopicDescription | Refusal>;
   delete(name: string): Promise<Refusal | { readonly ok: true }>;
   /** null resets a config to its default. All or nothing. */
@@ -558,11 +560,10 @@ export interface ClusterVerbs extends PlacementVerbs, MaintenanceVerbs {
   reassign(
     wanted: readonly WantedReplicas[],
   ): Promise<readonly ({ readonly ok: true } | Refusal)[]>;
-  /** Takes a node out of the cluster for good: its replicas are placed elsewhere, and it may not come back under this
-   *  id.
-   *  Resolves when it is removed, or after some seconds while its replicas still move ("draining"); `force` removes it at
-   *  once, with whatever it alone has. Refuses: invalid_request (no such node), policy_violation (the last one; one that
-   *  is down and alone has records). */
+  /** Takes a node out of the cluster for good: its replicas are placed elsewhere, and its id never comes back.
+   *  Resolves when it is removed, or after some seconds while its replicas still move or it has unconfirmed deletions
+   *  ("draining"); `force` removes it at once, with whatever it alone has. Refuses: invalid_request (no such node),
+   *  policy_violation (the last one; one that is down and alone has records). */
   removeNode(
     nodeId: number,
     options?: { readonly force?: boolean },

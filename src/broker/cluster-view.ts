@@ -214,6 +214,7 @@ export class ClusterView {
         ...shownOf(node),
         state: reachable(node.nodeId) ? ("up" as const) : ("down" as const),
         replicas: state.load(node.nodeId).replicas,
+        unconfirmedDeletions: state.deletionsAwaiting(node.nodeId).size,
         bootId: boots.bootIdOf(node.nodeId),
         tripMs: trips.tripMs(node.nodeId),
         clockAheadMs: node.nodeId === own ? clock.aheadMs : clock.peerAheadMs(node.nodeId),
@@ -273,9 +274,7 @@ export class ClusterView {
   }
 }
 
-function shownOf(
-  node: NodeState,
-): Omit<ClusterNode, "state" | "replicas" | "leads" | "bootId" | "tripMs" | "clockAheadMs"> {
+function shownOf(node: NodeState) {
   const { nodeId, version, levels, http, peer, region, kafka, registeredAt, maintenance, absent } =
     node;
   const address = peer === null ? null : addressText(peer);

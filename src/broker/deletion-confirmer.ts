@@ -49,7 +49,7 @@ export class DeletionConfirmer {
   #look(): void {
     const { world, controller, nodeId } = this.#parts;
     if (this.#timer !== null || this.#closed) return;
-    if (controller.state.deletionsAwaiting(nodeId).length === 0) this.#pauseMs = 0;
+    if (controller.state.deletionsAwaiting(nodeId).size === 0) this.#pauseMs = 0;
     else this.#timer = world.setTimer(this.#pauseMs, () => void this.#try());
   }
 
@@ -68,7 +68,7 @@ export class DeletionConfirmer {
   async #confirm(): Promise<boolean> {
     const { controller, journal, topics, nodeId } = this.#parts;
     const { replica, isBeingReplaced } = controller;
-    const [due, { commitIndex }] = [controller.state.deletionsAwaiting(nodeId), replica];
+    const [due, { commitIndex }] = [[...controller.state.deletionsAwaiting(nodeId)], replica];
     const metadata = metadataIn(journal);
     if (isBeingReplaced || metadata === undefined) return false;
     // The commit index may wait behind entries, on a busy controller at every try. An empty write settles behind both.

@@ -45,6 +45,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     ...nodeTable(nodes),
     ...nodes.flatMap(clockText),
     ...nodes.flatMap(maintenanceText),
+    ...nodes.flatMap(deletionsText),
     ...missingRegions(nodes),
     "",
     ...levelLines(cluster),
@@ -116,6 +117,17 @@ function maintenanceText({
   return absent
     ? [`Node ${nodeId} has been silent for long: other machines take its replicas where they can`]
     : [];
+}
+
+/** Nothing for a node that no deletion waits for. */
+function deletionsText({ nodeId, unconfirmedDeletions: count = 0 }: NodeRow): readonly string[] {
+  if (count === 0) return [];
+  const [topics, names] =
+    count === 1 ? ["1 topic", "its name"] : [`${count} topics`, "their names"];
+  return [
+    `Node ${nodeId} has not confirmed the deletion of ${topics}: ${names} cannot be used yet, nor the node be removed. Bring it back;`,
+    `  if it is lost, stop it and give it up, with all that it alone has: rivulet cluster remove ${nodeId} --force`,
+  ];
 }
 
 /** Nothing for a clock that is right, or of which nothing is known. */
@@ -219,7 +231,7 @@ export async function clusterRemove({
   const path = `/v1/cluster/nodes/${node}${options.force ? "?force=true" : ""}`;
   // Asked again and again: each answer comes when it is removed, or after some seconds.
   while (await isDraining(client, path)) {
-    terminal.say(`The replicas of node ${node} are being moved ...`);
+    terminal.say(obstacleText(node, await asker.cluster("local")));
     await terminal.pause(drainPauseMs);
   }
   if (options.json) await terminal.out(`${JSON.stringify({ removed: node })}\n`);
@@ -228,6 +240,12 @@ export async function clusterRemove({
 }
 
 const drainPauseMs = 1_000;
+
+/** What the removal of that node waits for. */
+function obstacleText(node: number, { nodes }: ClusterAnswer): string {
+  const deletions = nodes.filter(({ nodeId }) => nodeId === node).flatMap(deletionsText);
+  return deletions.join("\n") || `The replicas of node ${node} are being moved ...`;
+}
 
 async function isDraining(client: Client, path: string): Promise<boolean> {
   const { json } = await client.ask(path, { method: "DELETE" });

@@ -466,7 +466,8 @@ const rows: readonly Command[] = [
     about:
       "Takes a node out of the cluster: its replicas are moved to the others first, and it can never come back with the\n" +
       "data that it has. For a node that is lost, or that is no longer wanted; a node that only restarts is not removed.\n" +
-      "Waits until it is removed. One that is down and alone has some records is removed only with --force.",
+      "Waits until it is removed. One that is down and alone has some records, or may still take writes to a deleted topic,\n" +
+      "is removed only with --force: stop it first.",
     options: ["url", "configFile", "yes", "force", "json"],
     examples: [
       ["rivulet cluster remove 3", "a node that is down"],

@@ -125,8 +125,8 @@ export class ClusterState {
   get deleted(): ReadonlyMap<string, DeletedTopic> {
     return this.#deleted.all;
   }
-  /** Ids of the deleted topics whose names are not free before that node, or others, have confirmed. */
-  deletionsAwaiting(nodeId: number): readonly string[] {
+  /** Ids of the deleted topics whose names are not free before that node, or others, have confirmed; borrowed. */
+  deletionsAwaiting(nodeId: number): ReadonlySet<string> {
     return this.#deleted.awaiting(nodeId);
   }
   /** topic_being_deleted while a former topic of that name may still commit; else null. */

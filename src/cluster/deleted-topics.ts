@@ -6,7 +6,8 @@
 // if a new one had its name by then, they would acknowledge records that their writers take for the new one's.
 //
 // Promise: pure; a name is free only when no partition of its former topics can commit, but with nodes that were removed.
-// Left to others: when a node confirms (broker/deletion-confirmer.ts), when it has dropped its data (broker/retention.ts).
+// Left to others: when a node confirms (broker/deletion-confirmer.ts), when it has dropped its data (broker/retention.ts),
+// that a node which is awaited is removed only by force (planner.ts).
 
 import { refuse, type Refusal } from "../errors.ts";
 import type { TopicState } from "./topic-state.ts";
@@ -31,8 +32,9 @@ export interface Quorum {
 
 export class DeletedTopics {
   readonly #all = new Map<string, DeletedTopic>();
-  /** Invariant: those of #all that have quorums. */
-  readonly #unconfirmed = new Map<string, DeletedTopic>();
+  /** Ids of those that have quorums, by name and by each node of these: thousands may wait for a node that is away. */
+  readonly #byName = new Index<string>();
+  readonly #byNode = new Index<number>();
 
   /** By topic id. */
   get all(): ReadonlyMap<string, DeletedTopic> {
@@ -40,32 +42,34 @@ export class DeletedTopics {
   }
 
   add(topic: DeletedTopic): void {
-    this.#all.set(topic.topicId, topic);
-    if (topic.quorums.length > 0) this.#unconfirmed.set(topic.topicId, topic);
-    else this.#unconfirmed.delete(topic.topicId);
+    const { topicId, name } = topic;
+    this.#all.set(topicId, topic);
+    if (topic.quorums.length > 0) this.#byName.add(name, topicId);
+    for (const nodeId of awaitedBy(topic)) this.#byNode.add(nodeId, topicId);
   }
 
   /** topic_being_deleted while a former topic of that name may still commit; else null. */
   nameHeld(name: string): Refusal | null {
-    const former = [...this.#unconfirmed.values()].filter((topic) => topic.name === name);
+    const former = [...this.#byName.get(name)].map((topicId) => this.#all.get(topicId)!);
     if (former.length === 0) return null;
-    const waitingFor = ascending(former.flatMap(({ quorums }) => quorums.flatMap((q) => q.nodes)));
-    const nodes = `node${waitingFor.length === 1 ? "" : "s"} ${waitingFor.join(", ")}`;
-    const detail = `Cannot create topic ${name} yet: the deletion of the former one is not confirmed by ${nodes}, where it may still take writes. Try again when the cluster is whole, or give up a node that is lost: rivulet cluster remove NODE`;
+    const waitingFor = ascending(former.flatMap(awaitedBy));
+    const [nodes, lost] =
+      waitingFor.length === 1
+        ? [`node ${waitingFor[0]}`, waitingFor[0]]
+        : [`nodes ${waitingFor.join(", ")}`, "NODE"];
+    const detail = `Cannot create topic ${name} yet: the deletion of the former one is not confirmed by ${nodes}, where it may still take writes. Try again when the cluster is whole; or stop a node that is lost and give it up, with all that it alone has: rivulet cluster remove ${lost} --force`;
     return refuse("topic_being_deleted", detail, { retryAfterMs: 1_000, members: { waitingFor } });
   }
 
-  /** Ids of the topics whose names wait for that node. */
-  awaiting(nodeId: number): readonly string[] {
-    return [...this.#unconfirmed.values()]
-      .filter(({ quorums }) => quorums.some(({ nodes }) => nodes.includes(nodeId)))
-      .map(({ topicId }) => topicId);
+  /** Ids of the topics whose names wait for that node; borrowed. */
+  awaiting(nodeId: number): ReadonlySet<string> {
+    return this.#byNode.get(nodeId);
   }
 
   /** The node takes no part in the topic's logs ever again. */
   confirm(topicId: string, nodeId: number): void {
-    const topic = this.#unconfirmed.get(topicId);
-    if (topic === undefined) return;
+    if (!this.awaiting(nodeId).has(topicId)) return;
+    const topic = this.#all.get(topicId)!;
     this.#update({ ...topic, quorums: among(topic.quorums, (other) => other !== nodeId) });
   }
 
@@ -86,10 +90,37 @@ export class DeletedTopics {
   }
 
   #update(topic: DeletedTopic): void {
-    this.add(topic);
-    if (topic.holders.length + topic.quorums.length === 0) this.#all.delete(topic.topicId);
+    const { topicId, name, holders, quorums } = topic;
+    this.#byName.delete(name, topicId);
+    for (const nodeId of awaitedBy(this.#all.get(topicId)!)) this.#byNode.delete(nodeId, topicId);
+    if (holders.length + quorums.length === 0) this.#all.delete(topicId);
+    else this.add(topic);
   }
 }
+
+/** Topic ids by key. Invariant: no key has none. */
+class Index<Key> {
+  readonly #ids = new Map<Key, Set<string>>();
+
+  get(key: Key): ReadonlySet<string> {
+    return this.#ids.get(key) ?? none;
+  }
+
+  add(key: Key, topicId: string): void {
+    this.#ids.set(key, (this.#ids.get(key) ?? new Set<string>()).add(topicId));
+  }
+
+  delete(key: Key, topicId: string): void {
+    const ids = this.#ids.get(key);
+    ids?.delete(topicId);
+    if (ids?.size === 0) this.#ids.delete(key);
+  }
+}
+
+const none: ReadonlySet<string> = new Set();
+
+const awaitedBy = ({ quorums }: DeletedTopic): readonly number[] =>
+  quorums.flatMap(({ nodes }) => nodes);
 
 /** The nodes with replicas of the topic, by ascending id. */
 export function holdersOf({ assignments, moves }: TopicState): readonly number[] {

@@ -4,7 +4,7 @@
 //   renew   a member that lost what it held joins as itself: each of its replicas is replaced by a new one, which takes
 //           everything from the others. A new folder at a silent member's address is such a member: its disk was replaced
 //   remove  drained first: its replicas move away, then it is removed. A node that is down is removed likewise, when others
-//           have all that it has
+//           have all that it has and no deletion waits for it (deleted-topics.ts)
 //
 // Promise: nothing that exists on one node alone is given up unless it is forced; the last node and the controller's
 // majority stay; a node of another cluster is refused. Left to others: carrying the question (the transport's peer

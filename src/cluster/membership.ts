@@ -41,7 +41,7 @@ export type JoinAnswer = Joined | Refusal;
 /** What became of a wish to remove a node. */
 export interface Removing {
   readonly ok: true;
-  /** draining: its replicas are being moved; it is removed when nothing is left on it. */
+  /** draining: it is removed when its replicas have moved and no deletion waits for it. */
   readonly state: "draining" | "removed";
 }
 

@@ -137,6 +137,8 @@ export class Planner {
     if (members.joint) return null;
     for (const { nodeId, draining } of state.nodes.values()) {
       if (!draining || state.load(nodeId).replicas > 0) continue;
+      // Cut off, it goes on taking writes to a deleted topic, whose name its removal would free.
+      if (state.deletionsAwaiting(nodeId).size > 0) continue;
       if (state.controllerVoters.includes(nodeId)) continue;
       if (members.voters.some((voter) => voter.nodeId === nodeId)) continue;
       if (!isLeaving(state, nodeId)) return nodeId;

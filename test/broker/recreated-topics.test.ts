@@ -104,14 +104,40 @@ test("the only replica's node frees the name when it is back, even from a snapsh
   await cluster.eventually("the end of the note", () => controller.state.deleted.size === 0);
 });
 
-test("removing the only replica's node frees the name", async () => {
-  const cluster = await withTopic(4, [4]);
-  cluster.node(4).crash();
+/** Node 5 is cut off while it is being removed, and then "t" is deleted. */
+async function deletedWhileDraining(nodes: readonly number[]): Promise<BrokerCluster> {
+  const cluster = await withTopic(5, nodes);
+  await cutOff(cluster, [5]);
+  const { controller } = cluster.node(1).broker;
+  must(await cluster.until(controller.submit({ kind: "drainNode", nodeId: 5 })));
   must(await remove(cluster));
-  expect(await create(cluster)).toMatchObject({ code: "topic_being_deleted" });
-  const { cluster: members, controller } = cluster.node(1).broker;
-  must(await cluster.until(members.removeNode(4, { force: false })));
-  await cluster.eventually("its removal", () => controller.state.removedNodes.has(4));
+  await cluster.world.run(12_000);
+  return cluster;
+}
+
+test("a node that a deletion waits for is removed only by force, which frees the name", async () => {
+  const cluster = await deletedWhileDraining([5]);
+  const members = cluster.broker(1).cluster;
+  expect(await cluster.until(members.removeNode(5))).toMatchObject({ state: "draining" });
+  expect(members.nodes().map((node) => node.unconfirmedDeletions)).toEqual([0, 0, 0, 0, 1]);
+  const detail = expect.stringContaining("rivulet cluster remove 5 --force");
+  expect(await create(cluster)).toMatchObject({ code: "topic_being_deleted", detail });
+  must(await cluster.until(members.removeNode(5, { force: true })));
+  must(await create(cluster));
+});
+
+test("the removal of a node ends when it is back and has confirmed", async () => {
+  const cluster = await deletedWhileDraining([5]);
+  const { controller } = cluster.node(1).broker;
+  expect(controller.state.nodes.has(5)).toBe(true);
+  cluster.network.heal();
+  await cluster.eventually("its removal", () => controller.state.removedNodes.has(5));
+  must(await create(cluster));
+});
+
+test("the removal of a node does not wait for a deletion that enough others have confirmed", async () => {
+  const cluster = await deletedWhileDraining([5, 1, 2]);
+  expect(cluster.node(1).broker.controller.state.removedNodes.has(5)).toBe(true);
   must(await create(cluster));
 });
 
@@ -159,6 +185,7 @@ test("after a recovery the name waits for the lost nodes, until they are removed
   await cluster.until(survivor.start(), 60_000);
   must(await remove(cluster));
   expect(await create(cluster)).toMatchObject({ members: { waitingFor: [2, 3] } });
-  for (const lost of [2, 3]) must(await cluster.until(survivor.broker.cluster.removeNode(lost)));
+  for (const lost of [2, 3])
+    must(await cluster.until(survivor.broker.cluster.removeNode(lost, { force: true })));
   must(await create(cluster));
 });

@@ -172,6 +172,18 @@ describe("cluster remove", () => {
     ]);
   });
 
+  test("says, like the status, that a deletion waits for the node", async () => {
+    const nodes = [node(1), node(2, { state: "down", unconfirmedDeletions: 3 })];
+    const { url } = openDoor({ nodes });
+    const told =
+      /Node 2 has not confirmed the deletion of 3 topics.*\n.*cluster remove 2 --force\n/;
+    expect((await runLine(`cluster status --url ${url}`)).out).toMatch(told);
+    drains = 1;
+    const { err } = await runLine(`cluster remove 2 --url ${url}`);
+    expect(err).toMatch(told);
+    expect(err).not.toContain("being moved");
+  });
+
   test("of the only node is refused by the node", async () => {
     await using broker = await startBroker();
     const { err, code } = await runLine(`cluster remove 1 --yes --url ${broker.url}`);

@@ -11,6 +11,13 @@ export const deletionMutants: readonly (Mutant & { readonly test: string })[] = 
     test: "test/broker/recreated-topics.test.ts",
   },
   {
+    id: "a node that a deletion waits for is removed without force",
+    file: "src/cluster/planner.ts",
+    find: "if (state.deletionsAwaiting(nodeId).size > 0) continue;",
+    replace: "",
+    test: "test/broker/recreated-topics.test.ts",
+  },
+  {
     id: "a deletion is confirmed before the disk knows that it is committed",
     file: "src/broker/deletion-confirmer.ts",
     find: "await journal.sync();",
