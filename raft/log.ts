@@ -208,7 +208,7 @@ export class Log<P> {
     return from > last ? noEntries : this.slice(from, last + 1, maxBytes, to);
   }
 
-  /** Entries [lo, end) within maxBytes, at least one; stable ones first. */
+  /** Entries [lo, end) within maxBytes, at least one unless the storage withholds them; stable ones first. */
   slice(lo: number, end: number, maxBytes: number, to: number): Entries<P> {
     if (lo > end || end > this.lastIndex() + 1) {
       bug(`Cannot slice [${lo}, ${end}): log is [${this.firstIndex()}, ${this.lastIndex()}]`);

@@ -13,6 +13,8 @@ export interface AcknowledgementsParts {
   readonly world: World;
   /** The core, while there is one. */
   readonly node: () => RawNode<unknown> | null;
+  /** That node's disk takes no records. */
+  readonly isFull: (nodeId: number) => boolean;
   /** Asks for a turn. */
   readonly changed: () => void;
 }
@@ -25,11 +27,11 @@ export class Acknowledgements {
     this.#parts = parts;
   }
 
-  /** Leader: for the voter on that node. Null also where that one is being caught up, and would wait long for the entry. */
+  /** Leader: for the voter on that node. Null also where that one is being caught up or is full, and would wait long for the entry. */
   leaderAck(nodeId: number, index: number): LeaderAck | null {
     const node = this.#parts.node();
     const to = node?.core.tracker.configuration.voters.incoming.find((id) => nodeOf(id) === nodeId);
-    if (node === null || to === undefined) return null;
+    if (node === null || to === undefined || this.#parts.isFull(nodeId)) return null;
     return node.core.tracker.progress(to)?.state === "replicate" ? node.leaderAck(to, index) : null;
   }
 

@@ -29,6 +29,18 @@ const pauseMs = 1_000;
 /** Whoever has reached a new term is its leader soon. Who campaigned within this time would take that one's votes away:
  *  a handover with writers at the former leader, whom they made campaign, went back and forth for seconds. */
 const electingTicks = 5;
+/** From the last offer of a round that nobody took to the next round. Each offer refuses proposals for an election timeout, also
+ *  those that would free a full disk. */
+const offersPauseMs = 5_000;
+
+/** Nodes that were offered the leadership of a term, and have not taken it; when the last one was, monotonic ms. */
+interface Offers {
+  readonly term: number;
+  readonly nodeIds: readonly number[];
+  readonly at: number;
+}
+
+const noOffer: Offers = { term: 0, nodeIds: [], at: -Infinity };
 
 export interface ElectionTriggerParts {
   readonly context: ReplicaContext;
@@ -53,8 +65,7 @@ export class ElectionTrigger {
   #overTerm = 0;
   /** Its rank while the liveness lets it wait for its turn: whoever else campaigned meanwhile would split the votes. */
   #paced: number | null = null;
-  /** Nodes that were offered the leadership of this term, and have not taken it. */
-  #offered: { readonly term: number; readonly nodeIds: readonly number[] } | null = null;
+  #offered = noOffer;
 
   constructor(parts: ElectionTriggerParts) {
     this.#parts = parts;
@@ -126,10 +137,13 @@ export class ElectionTrigger {
    *  hangs. */
   #nextSuccessor(node: RawNode<unknown>, canLead: (nodeId: number) => boolean): number {
     const { term } = node.core;
-    const tried = this.#offered?.term === term ? this.#offered.nodeIds : [];
+    const now = this.#parts.context.world.monotonic();
+    const { nodeIds: tried, at } = this.#offered.term === term ? this.#offered : noOffer;
     const untried = successorOf(node, (nodeId) => canLead(nodeId) && !tried.includes(nodeId));
+    if (untried === 0 && now - at < offersPauseMs) return 0;
     const to = untried === 0 ? successorOf(node, canLead) : untried;
-    if (to !== 0) this.#offered = { term, nodeIds: [...(to === untried ? tried : []), nodeOf(to)] };
+    if (to !== 0)
+      this.#offered = { term, nodeIds: [...(to === untried ? tried : []), nodeOf(to)], at: now };
     return to;
   }
 

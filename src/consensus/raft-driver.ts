@@ -25,7 +25,7 @@ import { logIndex, type LogIndex, type LocalReplicaId, type Term } from "../quan
 import { Acknowledgements } from "./acknowledgements.ts";
 import { CatchUpReads } from "./catch-up.ts";
 import type { DurableLog } from "./durable-log.ts";
-import { controllerLogId, replicaOf } from "./identity.ts";
+import { controllerLogId, nodeOf, replicaOf } from "./identity.ts";
 import { decodeChange, leaveJoint } from "./membership-change.ts";
 import { changePayload, draftBytes, noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { RelayRoutes } from "./relay-routes.ts";
@@ -33,7 +33,7 @@ import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaStorage } from "./replica-storage.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { StateSendings } from "./state-sending.ts";
-import { latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
+import { isSameAnswer, latestAcknowledgements, mergedAppends } from "./wire/message-merging.ts";
 
 const seedRange = 2 ** 31;
 /** Snapshots on their way from this node at a time: each is one replica's whole state in memory. */
@@ -97,6 +97,7 @@ export class RaftDriver {
     return (this.#acks ??= new Acknowledgements({
       world: context.world,
       node: () => this.node,
+      isFull: (nodeId) => context.liveness?.fullDisks.has(nodeId) === true,
       changed,
     }));
   }
@@ -238,6 +239,7 @@ export class RaftDriver {
         (to) => this.inTurn((node) => storage.fetched(to, node)),
         () => log.isSoleVoter,
       ),
+      refusesRecords: (to, lastIndex) => this.#refusesRecords(to, lastIndex),
       snapshot: () => this.#takeSnapshot(),
     });
     const config = {
@@ -256,6 +258,16 @@ export class RaftDriver {
     onStarted(node);
     changed();
     return node;
+  }
+
+  /** A full follower takes only a page whose commit waits for it (DurableLog.writeOf). */
+  #refusesRecords(to: number, lastIndex: number): boolean {
+    const { liveness, journal, nodeId } = this.#parts.context;
+    if (liveness?.fullDisks.has(nodeOf(to)) !== true) return false;
+    const { log } = this.node!.core;
+    if (Math.min(lastIndex, log.lastIndex()) <= log.committed) return true;
+    const leader = { nodeId, isFull: journal.healthState === "full" };
+    return !liveness.fullDisks.needsFull(this.#parts.log.configurations.state, leader);
   }
 
   #takeSnapshot(): Snapshot | "unavailable" {
@@ -299,7 +311,9 @@ export class RaftDriver {
   #join(message: Message<Payload>): readonly Message<Payload>[] {
     this.#parts.log.noteCommit(message);
     if (this.#resting === null) return message.responses;
-    this.#resting.push(...message.responses);
+    // Each probe of the leader makes the same answers again, for as long as a write hangs.
+    for (const response of message.responses)
+      if (!this.#resting.some((one) => isSameAnswer(one, response))) this.#resting.push(response);
     return nothing;
   }
 

@@ -33,6 +33,8 @@ export interface ReplicaStorageParts {
   readonly hardState: HardState;
   readonly confState: ConfState;
   readonly reads: CatchUpReads;
+  /** The follower would refuse records in a page that reaches no further than this index. */
+  readonly refusesRecords: (to: NodeId, lastIndex: number) => boolean;
   /** A leader's snapshot for a follower; "unavailable" while it is being made. */
   readonly snapshot: () => Snapshot | "unavailable";
 }
@@ -42,11 +44,22 @@ interface Held {
   release(): void;
 }
 
+/** A page that was not sent. `index` and `term`: an entry in it that holds records. */
+interface RefusedPage {
+  readonly lo: number;
+  /** Infinity: the core would add what is not durable yet. */
+  readonly lastIndex: number;
+  readonly index: number;
+  readonly term: number;
+}
+
 export class ReplicaStorage implements Storage<Payload> {
   readonly #parts: ReplicaStorageParts;
   #held: Held[] = [];
   /** Followers that were sent entries from the disk, and the end of the log at that time. */
   readonly #behind = new Map<NodeId, number>();
+  /** By follower, so that it is not read anew with each tick. */
+  readonly #refused = new Map<NodeId, RefusedPage>();
 
   constructor(parts: ReplicaStorageParts) {
     this.#parts = parts;
@@ -75,8 +88,10 @@ export class ReplicaStorage implements Storage<Payload> {
     to: NodeId,
   ): readonly Entry<Payload>[] | "compacted" | "unavailable" {
     if (lo < this.firstIndex()) return "compacted";
-    const page = this.#inMemory(lo, end, maxBytes, to);
-    return page.length > 0 ? page : this.#fromDisk({ lo, end, maxBytes, to });
+    if (this.#isStillRefused(to, lo)) return [];
+    const near = this.#inMemory(lo, end, maxBytes, to);
+    const page = near.length > 0 ? near : this.#fromDisk({ lo, end, maxBytes, to });
+    return page === "unavailable" || to === 0 ? page : this.#unlessRefused(page, { lo, end, to });
   }
 
   snapshot(): Snapshot | "unavailable" {
@@ -116,6 +131,25 @@ export class ReplicaStorage implements Storage<Payload> {
     if ((node.core.tracker.progress(to)?.match ?? 0) < until) return true;
     this.#behind.delete(to);
     return false;
+  }
+
+  #isStillRefused(to: NodeId, lo: number): boolean {
+    const refused = this.#refused.get(to);
+    if (refused?.lo !== lo || this.term(refused.index) !== refused.term) return false;
+    return this.#parts.refusesRecords(to, refused.lastIndex);
+  }
+
+  /** A page that the follower's disk refuses would end its core, and be sent again with each tick. */
+  #unlessRefused(
+    page: readonly Entry<Payload>[],
+    { lo, end, to }: Pick<EntriesWanted, "lo" | "end" | "to">,
+  ): readonly Entry<Payload>[] {
+    const lastIndex = page.length === end - lo ? Infinity : lo + page.length - 1;
+    if (!this.#parts.refusesRecords(to, lastIndex)) return page;
+    const records = page.find(({ data }) => data!.kind === entryKinds.data);
+    if (records === undefined) return page;
+    this.#refused.set(to, { lo, lastIndex, index: records.index, term: records.term });
+    return [];
   }
 
   #inMemory(lo: number, end: number, maxBytes: number, to: NodeId): readonly Entry<Payload>[] {

@@ -121,6 +121,19 @@ test.each(["has failed", "hangs"])(
   },
 );
 
+test("a topic is deleted beside a dead node and a full one that has missed many records", async () => {
+  const { cluster, leader, followers } = await written(3);
+  await fill(cluster, [followers[0]]);
+  for (let i = 0; i < 15; i++)
+    must(await cluster.until(cluster.append(leader.nodeId, "t", ["b".repeat(100_000)])));
+  followers[1].crash();
+  await cluster.world.run(3_000);
+  void leader.broker.records.deleteRecords("t", 0, 1);
+  await cluster.world.run(1_000);
+  must(await cluster.until(leader.broker.topics.delete("t")));
+  await cluster.eventually("the drop", () => followers[0].host.logIds().length === 1);
+});
+
 test("a topic and records are deleted when all disks are full and one node is dead", async () => {
   const { cluster, leader, followers } = await written(3);
   await fill(cluster, followers);

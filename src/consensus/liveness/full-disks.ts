@@ -1,6 +1,7 @@
 // Which other nodes take no records for want of room, as their heartbeats tell, and what follows for a log.
 //
 //   the leader's disk is full             it hands over to a voter with room, and the writes go on
+//   a follower's disk is full             the leader probes it without entries where those hold records that it would refuse
 //   no majority answers and has room      the leader refuses records; full followers still take those that it has appended
 //
 // Room is made by a log-start entry, which commits only behind everything before it. A single record that a majority
@@ -54,6 +55,16 @@ export class FullDisks {
     const detail =
       "Cannot append: half or more of the partition's replicas have a full or failing disk, or are down";
     return refuse("storage_full", detail, { retryAfterMs: storageRetryMs });
+  }
+
+  /** The leader's side of isRefusedBy(): a log with these voters commits nothing without a full follower. */
+  needsFull(
+    state: ConfState,
+    leader: { readonly nodeId: number; readonly isFull: boolean },
+  ): boolean {
+    return !isQuorum(state, (nodeId) =>
+      nodeId === leader.nodeId ? !leader.isFull : this.hasRoom(nodeId),
+    );
   }
 
   /** A leader on that node refuses records for a log with these voters, and has told this full node so. */

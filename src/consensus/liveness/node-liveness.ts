@@ -36,7 +36,7 @@ export interface LivenessListener {
   /** As good as a heartbeat. */
   leaderTold(row: Leadership): void;
   campaignDue(): void;
-  /** Offers the leadership to a voter whose node can lead. "waits": an offer is under way, or nobody can lead. */
+  /** Offers the leadership to a voter whose node can lead. "waits": an offer is under way, all were just asked, or nobody can lead. */
   handOver(canLead: (nodeId: number) => boolean): "offered" | "waits" | "leads not";
   /** The node table changed. Its rank where it wants to campaign now, as leaderGone() tells it; null: it does not. */
   nodeChanged(nodeId: number): number | null;

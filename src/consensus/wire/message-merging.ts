@@ -16,6 +16,18 @@ const bytesMax = 1024 * 1024;
 
 type RaftMessage = Message<Payload>;
 
+const answerFields = [
+  "index",
+  "type",
+  "to",
+  "term",
+  "logTerm",
+  "reject",
+  "rejectHint",
+  "known",
+  "snapshot",
+] as const;
+
 /** Cost: O(messages and entries); nothing is allocated where nothing merges. */
 export function mergedAppends(messages: readonly RaftMessage[]): readonly RaftMessage[] {
   if (!hasTwo(messages, "MsgApp")) return messages;
@@ -46,6 +58,11 @@ export function latestAcknowledgements(messages: readonly RaftMessage[]): readon
     left.push(message);
   }
   return left.reverse();
+}
+
+/** Of two responses that rest on a write: the second tells nothing new. */
+export function isSameAnswer(a: RaftMessage, b: RaftMessage): boolean {
+  return answerFields.every((field) => a[field] === b[field]);
 }
 
 /** Appends to one peer that follow one another. */

@@ -96,7 +96,7 @@ export const rules: readonly Rule[] = [
       "The node takes no more records, and loses none. It hands its leaderships over. Writes go on where a majority of the replicas has room, but the other disks may be nearly as full.",
     steps: [
       "Grow the volume, or delete something else on it. Never delete a file in the data folder. The node notices room within seconds.",
-      "Or keep less: the console's list of topics shows the largest, and `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good. A replica that has missed records since its disk filled follows only when it has room for those, or when all that it holds is deleted. Old records go only when a majority of a partition's replicas runs and follows: beside a full node that has missed records, first start those that are down, or delete a whole topic. Where most disks have no byte left and `journal/ballast` is used up, only step 1 helps.",
+      "Or keep less: the console's list of topics shows the largest, and `rivulet topics alter TOPIC --set retention.ms=86400000` deletes what is older than a day, for good. A replica that has missed records since its disk filled follows only when it has room for those, or when all that it holds is deleted. Old records go only when a majority of a partition's replicas runs and follows: beside a full node that has missed records, first start those that are down, or delete a whole topic; where the other replica is damaged, delete the topic or make room. Where most disks have no byte left and `journal/ballast` is used up, only step 1 helps.",
       "`rivulet doctor` shows the room on the other nodes.",
     ],
   },
