@@ -12,7 +12,6 @@ import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
-import type { World } from "../world.ts";
 import { logIdOf, type LogPlace } from "./initial-members.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { isSame, replicasOf } from "./topic-state.ts";
@@ -40,7 +39,7 @@ export interface RecoveryOrder {
 /** The host is not open yet. `metadataLost`: the command that each partition gets when the metadata is recovered too. */
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
-  node: { readonly world: World; readonly journal: Journal; readonly nodeId: number },
+  node: { readonly journal: Journal; readonly nodeId: number },
   metadataLost: Uint8Array,
 ): Promise<void> {
   if (obeyed === true) return;
@@ -50,7 +49,7 @@ export async function obeyOrder(
   for (const [logId, incarnation] of alone) {
     const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;
-    await fillUpToState(node.journal, logId, node.world.now());
+    await fillUpToState(node.journal, { logId, records });
     await makeSoleVoter(node.journal, { logId, replica, records });
     if (records && othersStay !== true) await appendCommand(node.journal, logId, metadataLost);
   }

@@ -388,7 +388,7 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
     const { forgetKnownCount } = await import("../broker/idempotent-placement.ts");
-    await obeyOrder(order, { world, journal, nodeId }, forgetKnownCount());
+    await obeyOrder(order, { journal, nodeId }, forgetKnownCount());
     orderObeyed(dir, order);
   }
   if (peers !== null) await refuseEmpty(journal, identity);

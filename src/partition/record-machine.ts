@@ -45,6 +45,11 @@ export function* partsOfBoth(
   yield* machine;
 }
 
+/** The partition's bytes of a whole state, with or without a machine's: its map begins with a set bit, a length never does. */
+export function ownBytesOf(state: Uint8Array): Uint8Array {
+  return state[0] >= 0x80 ? state : state.subarray(lengthBytes, lengthBytes + int32At(state, 0));
+}
+
 /** `own` hears of the partition's bytes, the machine takes the rest. */
 export function sinkOfBoth(own: (bytes: Uint8Array) => void, machine: RecordMachine): StateSink {
   const rest = machine.restore();

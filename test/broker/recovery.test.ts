@@ -109,7 +109,7 @@ test("a topic that the asked survivor has not heard of goes on too", async () =>
   expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual(["a"]);
 });
 
-test("a survivor that has a leader's state, and not yet the entries up to it, takes writes and the retries of lost ones", async () => {
+test.each([0, -10, 60_000])("a survivor that has a leader's state, and not yet the entries up to it, takes writes and the retries of lost ones (its clock is %d minutes ahead)", async (minutes) => {
   const cluster = await BrokerCluster.of(3);
   const node = cluster.node(3);
   must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
@@ -151,7 +151,10 @@ test("a survivor that has a leader's state, and not yet the entries up to it, ta
 
   must(await cluster.until(node.broker.cluster.recover(node.broker.controller.state.clusterId!)));
   node.crash();
+  node.clockAheadMs = minutes * 60_000;
   await cluster.until(node.start(), 60_000);
+  const logs = [...node.journal.replicas()].filter((log) => log.logId === logId);
+  if (minutes > 0) expect(logs.map(({ lastTime }) => lastTime <= cluster.world.now())).toEqual([true]);
   const written = await cluster.until(cluster.append(3, "t", ["a"], { timeoutMs: 5_000 }));
   expect(written).toMatchObject({ ok: true, baseOffset: 1 + offsetsPassedOver });
   node.crash();

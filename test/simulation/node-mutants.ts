@@ -42,6 +42,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a recovery stamps behind the state's time",
+    file: "src/cluster/sole-survivor.ts",
+    find: "Math.max(lastTime, stateTime)",
+    replace: "lastTime",
+    test: "test/broker/recovery.test.ts",
+  },
+  {
     id: "the retry of a record that a recovery lost is a duplicate",
     file: "src/partition/partition-state.ts",
     find: "this.#forgetFrom(entry.baseOffset)",
