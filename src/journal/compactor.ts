@@ -39,6 +39,7 @@ export interface CompactorParts {
   /** Bytes that are free on the disk. */
   readonly freeBytes: () => number;
   readonly onDamage: (log: ReplicaLog, range: DamagedRange) => void;
+  readonly onCatalogueFault: ((fault: Fault) => void) | undefined;
 }
 
 /** What one read of sealed data brings. */
@@ -68,6 +69,7 @@ export class Compactor {
   /** How often the thread that makes segments has died, or was replaced for a damaged catalogue. */
   deaths = 0;
   #opening: Promise<void> | null = null;
+  #finding: Promise<void> | null = null;
   #closed = false;
 
   constructor(parts: CompactorParts) {
@@ -212,9 +214,12 @@ export class Compactor {
   }
 
   /** Damage of the newest flat file may have taken the row `sealed` along, when the file that it speaks of is gone
-   *  already:
-   *  what has no place in flat files may lie in segments. Called at a start, before that counts as lost. */
-  async findSealed(): Promise<void> {
+   *  already: what has no place in flat files may lie in segments. Looked for once, before a start or a seal counts it as lost. */
+  findSealed(): Promise<void> {
+    return (this.#finding ??= this.#findSealed());
+  }
+
+  async #findSealed(): Promise<void> {
     const { files, table } = this.#parts;
     const doubtful = [...table.logs.values()].filter((log) => unplacedEnd(log) > log.rows.first);
     if (doubtful.length === 0) return;
@@ -239,7 +244,7 @@ export class Compactor {
     return index;
   }
 
-  /** One opening at a time: a start looks for sealed data while its first flat file has woken the compactor. */
+  /** One opening at a time: a pass or a peer's blocks may ask for it beside the compactor's own step. */
   #open(): Promise<void> {
     this.#opening ??= this.#openSegments().finally(() => {
       this.#opening = null;
@@ -255,7 +260,10 @@ export class Compactor {
       logs = logs.map((one) => ({ ...one, partialIndex: table.logs.get(one.log)?.partial?.index }));
     for (const log of table.reserved)
       logs.push({ log, logId: "", firstIndex: 1, stateIndex: 0, sealedIndex: 0 });
-    const { bytes, damage } = await segments.open(logs, () => this.wake());
+    const { bytes, damage } = await segments.open(logs, (fault) => {
+      this.#parts.onCatalogueFault?.(fault);
+      this.wake();
+    });
     this.#follow(bytes);
     for (const range of damage) {
       const log = table.sealedAs(range.log);
@@ -268,6 +276,7 @@ export class Compactor {
    *  their Worker would cost a start its time, and an idle node its memory. */
   async #step(): Promise<boolean> {
     const { segments, files, table } = this.#parts;
+    await this.findSealed();
     if (this.#opened && segments.dead) {
       this.#opened = false;
       this.deaths += 1;

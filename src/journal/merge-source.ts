@@ -6,6 +6,7 @@
 // Promise: every sum is compared on the way. Where one fails, the job ends with Fault storage_damaged that names the file: it
 // stays as it is, with all that can still be read of it. Left to others: which files (segment-keeper.ts).
 
+import { Fault } from "../errors.ts";
 import {
   batchOf,
   BlockBuilder,
@@ -17,6 +18,7 @@ import {
 } from "./block.ts";
 import type { Catalogue, PlacedState } from "./catalogue.ts";
 import { damagedSegment, partSum, type Part, type SegmentFiles } from "./segment-file.ts";
+import type { StoredPart } from "./segment-file.ts";
 import type { LogSource } from "./segment-job.ts";
 import { blocksOf, isDamage, type NamedRun } from "./stored-blocks.ts";
 
@@ -37,7 +39,7 @@ export function mergeSources(
       logId,
       bytes: living.reduce((sum, { bytes }) => sum + bytes, 0),
       blocks: () => joinedBlocks(files, runs),
-      parts: () => wholeParts(files, logId, states),
+      parts: () => wholeParts({ files, catalogue }, logId, states),
     };
   });
 }
@@ -60,16 +62,46 @@ function* joinedBlocks(files: SegmentFiles, runs: readonly NamedRun[]): Iterable
   if (!builder.empty) yield builder.finish();
 }
 
-/** Each part once, from the newest file, as readers take it: a seal or a merge that was cut off and done again leaves it twice. */
-function* wholeParts(files: SegmentFiles, logId: string, states: PlacedState[]): Iterable<Part> {
+/** Each part once, and as readers take it. A seal or a merge that was cut off and done again leaves it twice, and a state that
+ *  was begun anew at its index leaves other bytes, which must not get ahead of their successor with the merge's new name. */
+function* wholeParts(
+  { files, catalogue }: { readonly files: SegmentFiles; readonly catalogue: Catalogue },
+  logId: string,
+  states: readonly PlacedState[],
+): Iterable<Part> {
   const taken = new Set<string>();
-  for (const { file, span, index } of states.toSorted((a, b) => (a.file < b.file ? 1 : -1)))
-    for (const part of files.open(file)?.parts(span, index) ?? []) {
-      const key = `${index}/${part.part}`;
+  for (const state of states.toSorted((a, b) => (a.file < b.file ? 1 : -1))) {
+    const { file, log, span, index } = state;
+    const newer = catalogue.stateFiles(log, index).filter((other) => other.file > file);
+    // All first: to open other files may close this one.
+    const numbers = Array.from(files.open(file)?.parts(span, index) ?? [], ({ part }) => part);
+    for (const number of numbers) {
+      const key = `${index}/${number}`;
       if (taken.has(key)) continue;
       taken.add(key);
+      const part = firstPart(files, [...newer, state], number);
+      if (part === null) continue;
       if (partSum(seedOf(logId), part) !== part.sum)
-        throw damagedSegment(file, `part ${part.part} of a state fails its sum`);
+        throw damagedSegment(file, `part ${number} of a state fails its sum`);
       yield part;
     }
+  }
+}
+
+/** From the first of the places that has it. A fault names the last one: that is being merged, and would be due again. */
+function firstPart(
+  files: SegmentFiles,
+  places: readonly PlacedState[],
+  number: number,
+): StoredPart | null {
+  try {
+    for (const { file, span, index } of places) {
+      const part = files.open(file)?.part(span, index, number) ?? null;
+      if (part !== null) return part;
+    }
+    return null;
+  } catch (error) {
+    if (!(error instanceof Fault) || !("file" in error.members)) throw error;
+    throw damagedSegment(places.at(-1)!.file, error.message);
+  }
 }

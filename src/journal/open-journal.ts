@@ -53,6 +53,8 @@ export interface OpenJournalOptions extends Partial<JournalSettings> {
   readonly store: Store;
   /** Where batches live. */
   readonly slabs: SlabPool;
+  /** The catalogue was found damaged while the journal was open, and is being made again. */
+  readonly onCatalogueFault?: (fault: Fault) => void;
 }
 
 /** Recovers what the disk holds and opens for writing. Rejects with Fault storage_damaged when the state cannot be
@@ -93,7 +95,7 @@ class OpenJournal implements Journal {
   #closing: Promise<void> | null = null;
 
   constructor(options: OpenJournalOptions, recovered: Recovered) {
-    const { world, store, slabs } = options;
+    const { world, store, slabs, onCatalogueFault } = options;
     const { disk, segments } = store;
     const settings = journalSettings(options);
     const { table } = recovered;
@@ -134,7 +136,7 @@ class OpenJournal implements Journal {
     const busy = () => writer.queue.bytes > settings.flushBytesMax;
     const freeBytes = () => this.#space.freeBytes;
     const parts = { world, settings, table, wal, writer, reading, segments, space, files };
-    const compactor = new Compactor({ ...parts, busy, freeBytes, onDamage });
+    const compactor = new Compactor({ ...parts, busy, freeBytes, onDamage, onCatalogueFault });
     this.#compactor = compactor;
     const seal = (log: ReplicaLog, index: number) => this.#seal(log, index);
     this.cleaner = new LogCleaner({ ...parts, compactor, seal });

@@ -55,6 +55,9 @@ export class SegmentKeeper {
   readonly #openFlat: (name: string) => FlatFile;
   readonly #filesPerMerge: number;
   #nextJob = 1;
+  /** open() has succeeded: until then `#nextJob` may be the name of a file that lives. */
+  #isOpen = false;
+  #isSealing = false;
   /** Files that a merge reads: they stay until it has ended. */
   #merging: readonly string[] = [];
   /** What was dropped since that merge began, and must not come back with it. */
@@ -94,7 +97,12 @@ export class SegmentKeeper {
     const damage = holes.map((hole) => ({ ...hole, file }));
     // A file without a whole head was never finished, or it is damaged, and may be what is missed.
     if (damage.length === 0) this.#files.remove(broken.filter((name) => !inCatalogue.has(name)));
+    this.#isOpen = true;
     return { bytes: this.#catalogue.allBytes(), damage };
+  }
+
+  #checkOpen(): void {
+    if (!this.#isOpen) throw new Fault("storage_failed", "Cannot write segments: not open yet");
   }
 
   /** Leaves in the catalogue what lives. Returns what the logs lack. */
@@ -139,6 +147,7 @@ export class SegmentKeeper {
 
   /** The first step of the job with this argument; null: the next step of the one that is under way. */
   step(kind: JobKind, argument: unknown): ReturnType<CleanSteps<unknown>["next"]> {
+    this.#checkOpen();
     if (argument !== null) this.jobs.set(kind, this[kind](argument as never));
     const answer = this.jobs.get(kind)!.next();
     if (answer.done === true) this.jobs.delete(kind);
@@ -149,18 +158,22 @@ export class SegmentKeeper {
   *write(job: SealJob): Generator<void, Sealed, undefined> {
     for (const { log } of job.logs) this.#deaths.begins(log);
     const sources = flatSources(job, this.#openFlat);
+    this.#isSealing = true;
     try {
       const { logs, damage } = sources;
       const heads = yield* writeSegments(this.#files, { number: this.#nextJob++, merges: 0, logs });
       this.#enterOrRemove(heads);
       return { logs: this.#catalogue.bytes(job.logs), damage };
     } finally {
+      this.#isSealing = false;
       sources.close();
     }
   }
 
   /** Merges what is due, a few MB a step; false when nothing was. Writes at most `roomBytes`. */
   *merge(roomBytes: number): Generator<void, boolean, undefined> {
+    // Its files would be newer than the seal's, with parts of a state that those replace.
+    if (this.#isSealing) return false;
     // A dead file that must stay (deadFiles()) would be due again after every merge.
     const passed = new Set([...this.#damaged, ...this.#catalogue.deadFiles()]);
     const files = this.#catalogue.files().filter(({ name }) => !passed.has(name));
@@ -201,6 +214,7 @@ export class SegmentKeeper {
 
   /** In one step: a peer waits for it. */
   adopt(name: LogName, blocks: readonly Block[]): void {
+    this.#checkOpen();
     Array.from(this.#replace(name, blocks));
   }
 

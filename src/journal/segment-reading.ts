@@ -144,7 +144,8 @@ export class SegmentReading {
   #hole(name: LogName, place: BlockPlace, lastIndex: number): SegmentDamage {
     const before = this.#catalogue.spanBefore(name.log, lastIndex + 1);
     const first = "index" in place ? place.index : (before?.lastIndex ?? 0) + 1;
-    this.#confirm(`${name.log} entry ${first}`);
+    const behind = this.#catalogue.spanAt(name.log, first);
+    this.#confirm(`${name.log} between ${before?.lastIndex} and ${behind?.firstIndex}`);
     const hole = this.#catalogue.holes(name, first, lastIndex).at(0);
     if (hole !== undefined) return hole;
     const wanted = "index" in place ? `index ${place.index}` : `offset ${place.offset}`;

@@ -53,7 +53,7 @@ export class SegmentStore {
   #closed = false;
   /** Until the next open(). */
   #catalogueFault: Fault | null = null;
-  #onCatalogueFault: (() => void) | undefined;
+  #onCatalogueFault: ((fault: Fault) => void) | undefined;
 
   constructor(threads: SegmentThreads) {
     this.#threads = threads;
@@ -66,8 +66,11 @@ export class SegmentStore {
 
   /** Compares the folder with the catalogue: files that are whole are entered, others and dead ones are deleted. Told
    *  are all logs of the node; spans of any other are dead. Later calls wait for it; a start need not.
-   *  `onCatalogueFault`: reads fail from now on, until it is called again. */
-  async open(logs: readonly LivingLog[], onCatalogueFault?: () => void): Promise<SegmentsFound> {
+   *  `onCatalogueFault`, told once: reads fail from now on, until open() is called again. */
+  async open(
+    logs: readonly LivingLog[],
+    onCatalogueFault?: (fault: Fault) => void,
+  ): Promise<SegmentsFound> {
     if (this.#catalogueFault !== null && !this.#closed) {
       // They would go on with the deleted file.
       await this.#endThreads();
@@ -195,8 +198,9 @@ export class SegmentStore {
       const answer = call(verb, ...args);
       answer.catch((error: unknown) => {
         if (!(error instanceof Fault) || error.members["catalogue"] !== true) return;
+        if (this.#catalogueFault !== null) return;
         this.#catalogueFault = error;
-        this.#onCatalogueFault?.();
+        this.#onCatalogueFault?.(error);
       });
       return answer;
     };

@@ -373,7 +373,8 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const peers = network === null ? null : await openPeers(parts, network);
   const { openJournal } = await import("../journal/open-journal.ts");
   const durability = options.durability ?? "full";
-  const opening = openJournal({ world, store, slabs, durability });
+  const onCatalogueFault = ({ message }: Error): void => log.write("warn", message);
+  const opening = openJournal({ world, store, slabs, durability, onCatalogueFault });
   // While the writer's Worker takes inventory, this thread loads the rest of the program.
   opening.catch(() => undefined);
   const [{ createReplicaHost }] = await Promise.all([

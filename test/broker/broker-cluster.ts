@@ -69,7 +69,11 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     parts: Pick<Process, "world" | "journal" | "slabs">,
   ): Promise<void> {
     if (this.order !== null)
-      await obeyOrder(this.order, { journal: parts.journal, nodeId: this.nodeId }, forgetKnownCount());
+      await obeyOrder(
+        this.order,
+        { journal: parts.journal, nodeId: this.nodeId },
+        forgetKnownCount(),
+      );
   }
 
   protected async boot(process: Process): Promise<LocalBroker> {

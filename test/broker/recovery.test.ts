@@ -109,60 +109,67 @@ test("a topic that the asked survivor has not heard of goes on too", async () =>
   expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual(["a"]);
 });
 
-test.each([0, -10, 60_000])("a survivor that has a leader's state, and not yet the entries up to it, takes writes and the retries of lost ones (its clock is %d minutes ahead)", async (minutes) => {
-  const cluster = await BrokerCluster.of(3);
-  const node = cluster.node(3);
-  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
-  const logId = `${cluster.broker(1).topics.named("t")!.topicId}/0`;
-  await cluster.world.run(1_000);
-  node.crash();
-  must(await cluster.until(cluster.append(1, "t", ["cut"])));
-  await cluster.until(cluster.leaderOf("t")!.cutLogs("t"));
-  await cluster.world.run(2_000);
-  const sendKeyed = async (nodeId: number) => {
-    const idempotency = {
-      principal: "",
-      key: "k",
-      bodyHash: new Uint8Array(16),
-      partitionCount: 1,
+test.each([0, -10, 60_000])(
+  "a survivor that has a leader's state, and not yet the entries up to it, takes writes and the retries of lost ones (its clock is %d minutes ahead)",
+  async (minutes) => {
+    const cluster = await BrokerCluster.of(3);
+    const node = cluster.node(3);
+    must(await cluster.until(cluster.broker(1).topics.create({ name: "t", partitions: 1 })));
+    const logId = `${cluster.broker(1).topics.named("t")!.topicId}/0`;
+    await cluster.world.run(1_000);
+    node.crash();
+    must(await cluster.until(cluster.append(1, "t", ["cut"])));
+    await cluster.until(cluster.leaderOf("t")!.cutLogs("t"));
+    await cluster.world.run(2_000);
+    const sendKeyed = async (nodeId: number) => {
+      const idempotency = {
+        principal: "",
+        key: "k",
+        bodyHash: new Uint8Array(16),
+        partitionCount: 1,
+      };
+      const appends = [{ topic: "t", partition: 0, batch: batchOf("keyed") }];
+      const request = {
+        acks: "all",
+        timeoutMs: 5_000,
+        trusted: false,
+        appends,
+        idempotency,
+      } as const;
+      return (await cluster.until(cluster.broker(nodeId).records.produce(request)))[0];
     };
-    const appends = [{ topic: "t", partition: 0, batch: batchOf("keyed") }];
-    const request = {
-      acks: "all",
-      timeoutMs: 5_000,
-      trusted: false,
-      appends,
-      idempotency,
-    } as const;
-    return (await cluster.until(cluster.broker(nodeId).records.produce(request)))[0];
-  };
-  must(await sendKeyed(1));
-  for (let n = 0; n < 10; n += 1) must(await cluster.until(cluster.append(1, "t", ["lost"])));
-  node.diskMs.append = 20;
-  await cluster.until(node.start());
-  const isStateAhead = (): boolean =>
-    [...node.journal.replicas()].some(
-      (log) => log.logId === logId && log.snapshotIndex > log.lastIndex,
-    );
-  for (let ms = 0; ms < 10_000 && !isStateAhead(); ms += 1) await cluster.world.run(1);
-  for (const one of cluster.nodes) one.crash();
-  await cluster.until(node.start(), 60_000);
-  expect(isStateAhead()).toBe(true);
+    must(await sendKeyed(1));
+    for (let n = 0; n < 10; n += 1) must(await cluster.until(cluster.append(1, "t", ["lost"])));
+    node.diskMs.append = 20;
+    await cluster.until(node.start());
+    const isStateAhead = (): boolean =>
+      [...node.journal.replicas()].some(
+        (log) => log.logId === logId && log.snapshotIndex > log.lastIndex,
+      );
+    for (let ms = 0; ms < 10_000 && !isStateAhead(); ms += 1) await cluster.world.run(1);
+    for (const one of cluster.nodes) one.crash();
+    await cluster.until(node.start(), 60_000);
+    expect(isStateAhead()).toBe(true);
 
-  must(await cluster.until(node.broker.cluster.recover(node.broker.controller.state.clusterId!)));
-  node.crash();
-  node.clockAheadMs = minutes * 60_000;
-  await cluster.until(node.start(), 60_000);
-  const logs = [...node.journal.replicas()].filter((log) => log.logId === logId);
-  if (minutes > 0) expect(logs.map(({ lastTime }) => lastTime <= cluster.world.now())).toEqual([true]);
-  const written = await cluster.until(cluster.append(3, "t", ["a"], { timeoutMs: 5_000 }));
-  expect(written).toMatchObject({ ok: true, baseOffset: 1 + offsetsPassedOver });
-  node.crash();
-  await cluster.until(node.start(), 60_000);
-  const next = await cluster.until(cluster.append(3, "t", ["b"]));
-  expect(next).toMatchObject({ ok: true, baseOffset: 2 + offsetsPassedOver });
-  expect(await sendKeyed(3)).toMatchObject({ duplicate: false, baseOffset: 3 + offsetsPassedOver });
-});
+    must(await cluster.until(node.broker.cluster.recover(node.broker.controller.state.clusterId!)));
+    node.crash();
+    node.clockAheadMs = minutes * 60_000;
+    await cluster.until(node.start(), 60_000);
+    const logs = [...node.journal.replicas()].filter((log) => log.logId === logId);
+    if (minutes > 0)
+      expect(logs.map(({ lastTime }) => lastTime <= cluster.world.now())).toEqual([true]);
+    const written = await cluster.until(cluster.append(3, "t", ["a"], { timeoutMs: 5_000 }));
+    expect(written).toMatchObject({ ok: true, baseOffset: 1 + offsetsPassedOver });
+    node.crash();
+    await cluster.until(node.start(), 60_000);
+    const next = await cluster.until(cluster.append(3, "t", ["b"]));
+    expect(next).toMatchObject({ ok: true, baseOffset: 2 + offsetsPassedOver });
+    expect(await sendKeyed(3)).toMatchObject({
+      duplicate: false,
+      baseOffset: 3 + offsetsPassedOver,
+    });
+  },
+);
 
 test("a damaged folder is not given up while it has the only copy of a partition that is to move", async () => {
   const cluster = await BrokerCluster.of(3);

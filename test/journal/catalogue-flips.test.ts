@@ -188,7 +188,12 @@ test("a running journal makes its damaged catalogue again", async () => {
   let timersMayFire = Promise.resolve();
   const setTimer = (ms: number, fn: () => void) =>
     systemWorld.setTimer(ms, () => void timersMayFire.then(fn));
-  await using bench = new FolderJournal({ fileRowsMax: 20, world: { ...systemWorld, setTimer } });
+  const told: string[] = [];
+  await using bench = new FolderJournal({
+    fileRowsMax: 20,
+    world: { ...systemWorld, setTimer },
+    onCatalogueFault: ({ message }) => told.push(message),
+  });
   const journal = await bench.open();
   const replica = bench.create("a/0");
   await bench.append(replica, { count: 40 });
@@ -215,6 +220,7 @@ test("a running journal makes its damaged catalogue again", async () => {
   await until(() => journal.metrics()["files_sealed"] > sealedBefore);
   expect(await bench.read(replica, 1)).toEqual(Array.from({ length: 120 }, (_, i) => i + 1));
   expect(journal.state(replica).damage).toEqual([]);
+  expect(told).toEqual([expect.stringContaining("catalogue.db")]);
   await bench.restart();
   expect((await bench.read(replica, 1)).length).toBe(120);
 });

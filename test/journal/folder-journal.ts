@@ -23,6 +23,7 @@ export interface FolderSettings {
   /** ... or bytes. */
   readonly fileBytesMax?: number;
   readonly world?: World;
+  readonly onCatalogueFault?: (fault: Error) => void;
 }
 
 export interface AppendPlan {
