@@ -10,6 +10,7 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
+import type { SavedTime } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { logIdOf, type LogPlace } from "./initial-members.ts";
@@ -40,7 +41,7 @@ export interface RecoveryOrder {
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
   node: { readonly journal: Journal; readonly nodeId: number },
-  metadataLost: Uint8Array,
+  { metadataLost, savedTime }: { readonly metadataLost: Uint8Array; readonly savedTime: SavedTime },
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
@@ -49,7 +50,7 @@ export async function obeyOrder(
   for (const [logId, incarnation] of alone) {
     const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;
-    await fillUpToState(node.journal, { logId, records });
+    await fillUpToState(node.journal, logId, records ? savedTime : null);
     await makeSoleVoter(node.journal, { logId, replica, records });
     if (records && othersStay !== true) await appendCommand(node.journal, logId, metadataLost);
   }

@@ -12,10 +12,6 @@ import { entryKinds, type HardState, type Journal } from "../journal/journal.ts"
 import { logIndex, term, type LocalReplicaId } from "../quantities.ts";
 import { encodeConfiguration, nobody, soleVoter } from "../consensus/configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
-import { openFirst, whole } from "../consensus/state-parts.ts";
-import { Fault } from "../errors.ts";
-import { ownBytesOf } from "../partition/record-machine.ts";
-import { PartitionState } from "../partition/partition-state.ts";
 import { emptyEntry } from "../journal/lost-entries.ts";
 
 /** How far the lost copies had come is lost with them, and the one that is left may be days behind. So this is nearly all that
@@ -70,18 +66,22 @@ export async function appendCommand(
   await journal.enqueue({ replica: log.replica, entries: [entry] });
 }
 
+/** Of a replica's saved state, ms. */
+export type SavedTime = (journal: Journal, replica: LocalReplicaId) => Promise<number>;
+
 /** A leader's state arrives ahead of the entries that it covers. If those are lost, no-ops take their indexes: the state
  *  machine would skip new entries there. They have a partition's own time, which later entries must not precede: this
- *  node's clock may be behind it, or days ahead. */
+ *  node's clock may be behind it, or days ahead. `savedTime` null: the state machine has no time. */
 export async function fillUpToState(
   journal: Journal,
-  { logId, records }: { readonly logId: string; readonly records: boolean },
+  logId: string,
+  savedTime: SavedTime | null,
 ): Promise<void> {
   const replica = [...journal.replicas()].findLast((state) => state.logId === logId)?.replica;
   if (replica === undefined) return;
   const known = journal.state(replica);
   if (known.snapshotIndex <= known.lastIndex) return;
-  const stateTime = records ? await timeOfState(journal, replica) : 0;
+  const stateTime = (await savedTime?.(journal, replica)) ?? 0;
   for (;;) {
     const { snapshotIndex, lastIndex, lastTime, nextOffset, hardState } = journal.state(replica);
     const length = Math.min(snapshotIndex - lastIndex, noopsPerWriteMax);
@@ -93,22 +93,4 @@ export async function fillUpToState(
     );
     await journal.enqueue({ replica, entries });
   }
-}
-
-/** Of a partition's saved state, ms; 0 when that is damaged, and so never restored. */
-async function timeOfState(journal: Journal, replica: LocalReplicaId): Promise<number> {
-  const { snapshotIndex: index } = journal.state(replica);
-  const state = new PartitionState();
-  const sink = whole((bytes) => state.restore(ownBytesOf(bytes)));
-  try {
-    for (let number = 0, last = false; !last; number += 1) {
-      const part = (await journal.readState(replica, { index, number }))!;
-      sink.take(number === 0 ? openFirst(part.bytes).rest : part.bytes);
-      last = part.last;
-    }
-    sink.end();
-  } catch (error) {
-    if (!(error instanceof Fault) || error.code !== "storage_damaged") throw error;
-  }
-  return state.time;
 }

@@ -4,6 +4,7 @@ import type { FormatPort } from "../../src/registry/format-jobs.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { createBroker } from "../../src/broker/create-broker.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
+import { savedTime } from "../../src/broker/saved-time.ts";
 import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recovery-order.ts";
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import { isFormed } from "../../src/cluster/voters.ts";
@@ -72,7 +73,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       await obeyOrder(
         this.order,
         { journal: parts.journal, nodeId: this.nodeId },
-        forgetKnownCount(),
+        { metadataLost: forgetKnownCount(), savedTime },
       );
   }
 
