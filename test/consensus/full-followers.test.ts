@@ -117,3 +117,32 @@ test("answers do not pile up behind a write that hangs", async () => {
   const answers = step.mock.calls.filter(([{ type }]) => type === "MsgStorageAppendResp");
   expect(answers.length).toBeLessThan(5);
 });
+
+test.each(["the others have room", "it is needed"])(
+  "a full follower that has every record follows, though its acknowledgements were lost: %s",
+  async (state) => {
+    const cluster = await three();
+    const { replica } = cluster.on(1);
+    const follower = cluster.on(3).replica;
+    await cluster.say(cluster.node(1), ["a"]);
+    // More than a page reaches node 3, and its link breaks before anybody has written it.
+    for (const { diskMs } of cluster.nodes) diskMs.append = 200;
+    for (let i = 0; i < 15; i++) {
+      const draft = record(cluster.node(1), replica, "x".repeat(100_000));
+      expect(replica.propose(draft, replica.role.term).ok).toBe(true);
+      draft.batch!.release();
+    }
+    await cluster.eventually("the records", () => follower.lastIndex === replica.lastIndex);
+    cluster.network.cut(1, 3);
+    for (const { diskMs } of cluster.nodes) diskMs.append = 0;
+    await cluster.world.run(1_000);
+    await fill(cluster, 3);
+    const ends: number[] = [replica.highWatermark, follower.nextOffset, follower.highWatermark];
+    expect(ends).toEqual([15, 15, 0]);
+    cluster.network.heal();
+    await cluster.world.run(2_000);
+    if (state === "it is needed") cluster.node(2).crash();
+    await cluster.say(cluster.node(1), ["b"]);
+    await cluster.eventually("b at node 3", () => cluster.on(3).machine.said.includes("b"));
+  },
+);

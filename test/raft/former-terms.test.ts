@@ -96,6 +96,22 @@ test("a refused snapshot acknowledges what is committed, and not the tail of a f
   expect(node.core.log.lastIndex()).toBe(5);
 });
 
+test.each([0, 2])(
+  "a probe is told of a tail of the leader's term, and not of a former one's: commit index %d",
+  (commit) => {
+    const held = nodeOf(3, [1, 1, 1]);
+    const { node } = held;
+    const probe = from(2, "MsgApp", { term: 2, index: 1, logTerm: 1 });
+    node.step(from(2, "MsgHeartbeat", { term: 2, commit }));
+    node.step(probe);
+    expect(settle(held).sent).toMatchObject([{ index: Math.max(1, commit), reject: false }]);
+    node.step(from(2, "MsgApp", { term: 2, index: 3, logTerm: 1, entries: [entry(4, 2)] }));
+    settle(held);
+    node.step(probe);
+    expect(settle(held).sent).toMatchObject([{ index: 4, reject: false }]);
+  },
+);
+
 test("a write of a former term does not attest an entry that was replaced and came back", () => {
   const { node } = nodeOf(3);
   const written = (leader: number, term: number, of: number): Message<string> => {

@@ -175,4 +175,18 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "",
     test: "test/consensus/full-followers.test.ts",
   },
+  {
+    id: "a probe is not told of entries whose acknowledgements were lost",
+    file: "raft/replication.ts",
+    find: "entries.length === 0 && log.lastTerm() === term",
+    replace: "entries.length < 0 && log.lastTerm() === term",
+    test: "test/consensus/full-followers.test.ts",
+  },
+  {
+    id: "a probe is told of the tail of a former term",
+    file: "raft/replication.ts",
+    find: "log.lastTerm() === term ?",
+    replace: "log.lastTerm() <= term ?",
+    test: "test/raft/former-terms.test.ts",
+  },
 ];
