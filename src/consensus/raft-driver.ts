@@ -188,7 +188,8 @@ export class RaftDriver {
     if (run === null) return;
     const { node, storage } = run;
     if (this.#later.length > 0)
-      for (const tell of this.#later.splice(0)) this.guarded(() => tell(node));
+      for (const tell of this.#later.splice(0))
+        if (this.#run === run) this.guarded(() => tell(node));
     if (this.#run !== run) return;
     const held = storage.takeHeld();
     if (node.hasReady()) this.guarded(() => this.#handle(node));
