@@ -65,6 +65,8 @@ export function lockFolder(
   try {
     // Who comes second is told at once.
     connection.exec("PRAGMA busy_timeout=0");
+    // A journal file would need room, and a node must start on a full disk.
+    connection.exec("PRAGMA journal_mode=MEMORY");
     connection.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     connection.close();

@@ -1,7 +1,7 @@
 // A folder has one holder; kill -9 frees it; the next one is told who holds it.
 
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lockFolder } from "../../src/journal/folder-lock.ts";
@@ -44,6 +44,15 @@ test("a holder that cannot say who it is holds the folder all the same", () => {
   first.lock.announce({ pid: 12, url: "", startedAt: 34 });
   expect(lockFolder(dir)).toEqual({ heldBy: null });
   first.lock.release();
+});
+
+test("the lock takes no room, so that a node starts on a full disk", () => {
+  const dir = join(root, "full");
+  const held = lockFolder(dir);
+  if (!("lock" in held)) throw new Error("expected a lock");
+  const sizes = readdirSync(dir).map((name) => [name, statSync(join(dir, name)).size]);
+  held.lock.release();
+  expect(sizes).toEqual([["lock.db", 0]]);
 });
 
 test("a folder that cannot be made says why", () => {
