@@ -358,7 +358,8 @@ export class Compactor {
   async #mergeAll(): Promise<void> {
     const { segments, freeBytes } = this.#parts;
     try {
-      while (await segments.merge(freeBytes() / 2, () => this.#backgroundTurn()));
+      // An opening may have failed since this was queued: the next one would take a merge's file for a leftover.
+      while (this.#opened && (await segments.merge(freeBytes() / 2, () => this.#backgroundTurn())));
     } catch (error) {
       // No room, or the node stops: it is asked for again when the next file is sealed.
       if (!(error instanceof Fault)) throw error;

@@ -2,19 +2,24 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { createSlabPool } from "../../src/bytes/slab-pool.ts";
+import { Fault } from "../../src/errors.ts";
 import { catalogueOf } from "../../src/journal/catalogue.ts";
 import type { LogRow } from "../../src/journal/frame.ts";
+import { flatFile as flatOn } from "../../src/journal/memory-store.ts";
 import { openJournal } from "../../src/journal/open-journal.ts";
 import { Unreadable } from "../../src/journal/segment-file.ts";
 import { SegmentKeeper } from "../../src/journal/segment-keeper.ts";
 import { SegmentReading } from "../../src/journal/segment-reading.ts";
+import { SegmentStore } from "../../src/journal/segments.ts";
 import { openSqlite } from "../../src/journal/sqlite.ts";
 import { walName } from "../../src/journal/wal.ts";
+import { localPort, type Port } from "../../src/journal/worker-port.ts";
 import { logIndex, term } from "../../src/quantities.ts";
 import { sleep } from "../../src/world.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { entriesFrom, flatFile, flatOf, oneEntry, partRow, rowsOf } from "./flat-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
+import { SimulatedDisk } from "./simulated-disk.ts";
 import { SimulatedStore } from "./simulated-store.ts";
 
 const [kept, gone] = [
@@ -133,4 +138,53 @@ test("a start with two full files finds what was sealed before it seals more", a
   await world.run(5_000);
   expect(again.metrics()["files"]).toBe(1);
   expect(again.state(replica).damage).toEqual([]);
+});
+
+/** Unlike SimulatedStore it keeps a keeper that is opened again, as a real node does. A step of a merge takes 4 s. */
+function storeWithSlowMerges(world: VirtualWorld) {
+  const disk = new SimulatedDisk({ random: () => world.random() });
+  const [files, catalogue] = [new MemoryFiles(), catalogueOf(openSqlite(":memory:", "rw"))];
+  const faults = { deaths: 0, removals: 0 };
+  const openFlat = (name: string) => flatOn(disk, name);
+  const keeper = (): Port<SegmentKeeper> => {
+    const port = localPort(new SegmentKeeper({ files, catalogue, openFlat, filesPerMerge: 3 }));
+    const { deaths } = faults;
+    const call: typeof port.call = async (verb, ...args) => {
+      if (faults.deaths > deaths || (verb === "deadFiles" && faults.removals-- > 0))
+        throw new Fault("storage_failed", `Cannot call ${verb}: the test says so`);
+      const answer = await port.call(verb, ...args);
+      if (args[0] === "merge" && (answer as { done: boolean }).done === false)
+        await sleep(world, 4_000);
+      return answer;
+    };
+    return {
+      ...port,
+      call,
+      get dead() {
+        return faults.deaths > deaths;
+      },
+    };
+  };
+  const reader = () => localPort(new SegmentReading(files, catalogue));
+  return { disk, segments: new SegmentStore({ keeper, reader }), files, catalogue, faults };
+}
+
+test("no merge begins before an opening that failed is repeated, which would delete its file", async () => {
+  const world = new VirtualWorld(1);
+  const store = storeWithSlowMerges(world);
+  const settings = { world, slabs: createSlabPool(), freeBytesMin: 0, fileBytesMax: 300_000 };
+  const journal = await world.until(openJournal({ ...settings, store }));
+  const replica = journal.createReplica({ logId: "a/0", incarnation: 1 });
+  for (const index of [1, 2, 3, 4, 5]) {
+    // One merge is under way, and the next is queued.
+    if (index === 5) Object.assign(store.faults, { deaths: 1, removals: 2 });
+    const hardState = { term: term(1), vote: 1, commit: logIndex(index) };
+    const entries = [oneEntry({ index, bytes: 2_200_000 })];
+    await world.until(journal.enqueue({ replica, entries, hardState }));
+    await world.run(500);
+  }
+  await world.run(60_000);
+  const known = store.catalogue.files();
+  expect(known.map(({ name }) => name)).toEqual(store.files.list());
+  expect(known.some(({ merges }) => merges > 0)).toBe(true);
 });

@@ -296,6 +296,20 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/journal/job-order.test.ts",
   },
   {
+    id: "a merge begins while an opening is still to be repeated",
+    file: "src/journal/compactor.ts",
+    find: "while (this.#opened && (await",
+    replace: "while (true && (await",
+    test: "test/journal/job-order.test.ts",
+  },
+  {
+    id: "the folder's lock needs room on the disk",
+    file: "src/journal/folder-lock.ts",
+    find: "journal_mode=MEMORY",
+    replace: "journal_mode=DELETE",
+    test: "test/journal/folder-lock.test.ts",
+  },
+  {
     id: "a keeper takes jobs before it is open",
     file: "src/journal/segment-keeper.ts",
     find: "!this.#isOpen",
