@@ -4,6 +4,7 @@
 //   a node that was removed        for a while more: the removal comes to it over the very connections that would be cut
 //   nodes that others know         while its own metadata does not name them: it may be behind, and then the leader may be
 //                                  a node that joined meanwhile, to which nobody here could answer
+//   nodes that say who they are    while no leader is reached: all members that it knows may have been removed
 //   keys that others know          if they are newer: the leader may have got a new disk meanwhile
 //   addresses that were hinted     for a member that is not reached, and then for as long as it is reached there
 //
@@ -80,10 +81,17 @@ export class PeerList {
       const isNews = known.some(
         (one) => one.nodeId === nodeId && (one.host !== host || one.port !== port),
       );
-      if (isNews && !reached.includes(nodeId) && port >= 1 && port <= 65_535)
+      if (isNews && !reached.includes(nodeId) && isPort(port))
         this.#hints.set(nodeId, { address: { host, port }, until: world.monotonic() + hintMs });
     }
     this.#tell();
+  }
+
+  /** A node that is not known here says that it is a member, and has proven that it could join. It tells of the others. */
+  introduce(peer: Peer): void {
+    const isKnown = this.peers.some(({ nodeId }) => nodeId === peer.nodeId);
+    if (!isKnown && !this.#parts.leaderKnown() && isPeer(peer) && isPort(peer.port))
+      this.#learn([peer]);
   }
 
   close(): void {
@@ -192,3 +200,5 @@ function isPeer(value: unknown): value is Peer {
     Number.isSafeInteger(port)
   );
 }
+
+const isPort = (port: number): boolean => port >= 1 && port <= 65_535;

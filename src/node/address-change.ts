@@ -5,8 +5,9 @@
 //   it    --POST /peer/v1/join: "node 3 is here now"-->  any of them  --registerNode-->  everybody calls it here
 //
 // So it asks by the one question whose answer comes back the same way, until it hears a leader. Promise: nothing is
-// asked where a leader is known; a node that is no member, or of another cluster, changes nothing. A member whose key
-// the others do not know tells them the same way. Left to others: who may say so (peer-side.ts).
+// asked where a leader is known; a node that is no member, or of another cluster, changes no metadata. A member whose key
+// the others do not know tells them the same way, and so does one that a peer has never heard of.
+// Left to others: who may say so (peer-side.ts).
 
 import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
@@ -30,6 +31,8 @@ export interface AddressChange {
   };
   /** It wants to hear where the others are, and nothing written down (peer-search.ts). */
   readonly searches?: boolean;
+  /** The asked node does not know it, and it introduces itself: its cluster's name between nodes, with the recovery number. */
+  readonly memberOf?: string;
   /** Of the controller's replica with which its folder joined. */
   readonly incarnation?: number;
   /** Of its process, so that no signed answer serves twice. */

@@ -18,7 +18,6 @@ import type { Host, HostOptions } from "../consensus/host.ts";
 import { controllerLogId } from "../consensus/identity.ts";
 import { packetKinds } from "../consensus/wire/packet-kinds.ts";
 import type { Change, ClusterState } from "../cluster/cluster-state.ts";
-import { renamed } from "../broker/metrics.ts";
 import { PeerList } from "../cluster/peer-list.ts";
 import { codes, Fault, refuse, type Refusal } from "../errors.ts";
 import type { Levels } from "../levels.ts";
@@ -36,6 +35,7 @@ import {
 } from "./address-change.ts";
 import type { Log } from "./logs.ts";
 import { PeerEventRouter } from "./peer-event-router.ts";
+import { peerMetrics } from "./peer-metrics.ts";
 import { searchPeers } from "./peer-search.ts";
 import type { PeerNetwork } from "./peering.ts";
 import { forgottenMember, readRefusal, unlessKeyLost, writeRefusal } from "./refused-folder.ts";
@@ -55,24 +55,6 @@ export interface PeerSideNeeds {
   /** null: nothing is remembered on disk. */
   readonly dir: string | null;
 }
-
-/** The transport's and the calls' own names -> ours. `_total` marks what only grows. */
-export const peerMetricNames = {
-  packets_sent: "peer_packets_sent_total",
-  packets_received: "peer_packets_received_total",
-  bytes_sent: "peer_bytes_sent_total",
-  bytes_received: "peer_bytes_received_total",
-  lanes_broken: "peer_lanes_broken_total",
-  links: "peers",
-  links_connected: "peers_connected",
-  queued_bytes: "peer_queued_bytes",
-  append_stalled_ms: "peer_append_stalled_seconds",
-  calls_made: "peer_calls_made_total",
-  calls_failed: "peer_calls_failed_total",
-  calls_served: "peer_calls_served_total",
-  calls_refused: "peer_calls_refused_total",
-  calls_outgoing: "peer_calls_under_way",
-} as const;
 
 /** What this side needs of the broker, which comes later. */
 export interface Owner {
@@ -209,14 +191,7 @@ export class PeerSide {
 
   /** Under the names that /metrics shows. */
   metrics(): Readonly<Record<string, number>> {
-    const links = this.transport.links();
-    const stalled = Math.max(0, ...links.map(({ appendStalledMs }) => appendStalledMs));
-    const numbers = {
-      ...this.transport.metrics(),
-      ...this.calls.metrics(),
-      append_stalled_ms: stalled,
-    };
-    return renamed(numbers, peerMetricNames);
+    return peerMetrics(this.transport, this.calls);
   }
 
   /** Opens the peer port; from now on packets come in. Rejects with Fault policy_violation if an earlier start refused the
@@ -438,12 +413,12 @@ export class PeerSide {
     return this.survivor?.isHalted === true && head[0] === packetKinds.message;
   }
 
-  #announce(peers: readonly Peer[], isHeard: () => boolean): Promise<void> {
+  #announce(peers: readonly Peer[], isHeard: () => boolean, news = this.#news): Promise<void> {
     return announceAddress({
       world: this.#world,
       log: this.#log,
       network: this.#network,
-      news: this.#news,
+      news,
       key: this.#key,
       peers,
       isOver: () => this.#closed || this.#removed || isHeard(),
@@ -505,16 +480,20 @@ export class PeerSide {
   #onRefused(peerId: number, why: Fault): void {
     if (why instanceof Dismissal) this.#dismissedBy(peerId);
     this.#refusals.set(peerId, why);
-    if (why.members.key === "other" && why.members.nodeId === this.#nodeId)
+    if (why.members.key !== undefined && why.members.nodeId === this.#nodeId)
       void this.#tellKey(peerId);
   }
 
-  /** The peer knows this node by another key: node.key was lost, or one of both folders is an older copy. */
+  /** The peer knows this node by another key (node.key was lost, or one of both folders is an older copy), or not at all. */
   async #tellKey(peerId: number): Promise<void> {
     const peer = this.#members.peers.find(({ nodeId }) => nodeId === peerId);
     if (peer === undefined || this.#telling.has(peerId)) return;
     this.#telling.add(peerId);
-    await this.#announce([peer], () => !this.#refusals.has(peerId));
+    const refused = () => this.#refusals.get(peerId)?.members.key;
+    const why = refused();
+    const introduction = { ...this.#news, searches: true, memberOf: nameOfCluster(this.#identity) };
+    const news = why === "unknown" ? introduction : this.#news;
+    await this.#announce([peer], () => refused() !== why, news);
     this.#telling.delete(peerId);
   }
 
@@ -536,11 +515,19 @@ export class PeerSide {
     const owner = this.#owner;
     if (owner === null) return starting;
     if (!isAddressChange(request)) return await owner.join(request);
+    if (request.memberOf === nameOfCluster(this.#identity)) return this.#introduce(request, asker);
     const fault = addressChangeFault(request, owner.state());
     return (
       fault ??
       (request.searches === true ? this.#meet(request) : await this.#move(request, isKnown))
     );
+  }
+
+  /** By the key that it has proven, which never counts as newer than one of the metadata. */
+  #introduce({ moved: { nodeId, peer } }: AddressChange, { key }: Asker): null {
+    const { host, port } = peer;
+    this.#peers!.introduce({ nodeId, host, port, ...(key === null ? {} : { key }) });
+    return null;
   }
 
   #meet(other: AddressChange): { readonly peers: readonly Peer[] } {

@@ -4,16 +4,21 @@ import { expect, spyOn, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { idsOf } from "../../src/cluster/layout.ts";
 import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
 import { DiskMemory } from "../../src/consensus/liveness/disk-memory.ts";
 import { refuse } from "../../src/errors.ts";
 import { SimulatedStore } from "../journal/simulated-store.ts";
+import { Stream } from "../world/random.ts";
+import { ProcessWorld } from "../world/virtual-time.ts";
 import { Clients, placesAt } from "./controller/clients.ts";
+import { formed } from "./controller/formed.ts";
 import { Ledger } from "./controller/ledger.ts";
 import { heal } from "./controller/operator.ts";
 import { simulateController } from "./controller/simulation.ts";
 import { Site } from "./controller/site.ts";
+import { demand } from "./controller/upkeep.ts";
 
 test("a seed keeps every promise, and gives the same course twice", () => {
   const result = simulateController({ seed: 1 });
@@ -203,6 +208,52 @@ test("a restored voter waits for the warning of a member that joined after the c
     ["t"],
     ["t"],
   ]);
+}, 60_000);
+
+test.each(["was switched off", "is restored"])(
+  "a node that %s finds its cluster though all members that it knows were removed",
+  (how) => {
+    using site = new Site(1);
+    const { node, write, check } = formed(site, 3, [2]);
+    const [away, former] = [node(2), [node(1), node(3)]];
+    expect(site.await(write(2))).toHaveProperty("offset");
+    site.run(500);
+    away.backUp();
+    const copy = away.copies.at(-1)!;
+    if (how === "was switched off") away.kill();
+    for (const machine of former) {
+      const successor = site.add();
+      demand(site, "it joins", () => successor.broker !== null);
+      site.await(successor.broker!.cluster.removeNode(machine.nodeId));
+      const { controller } = successor.broker!;
+      demand(site, "it is removed", () => controller.state.removedNodes.has(machine.nodeId));
+      site.run(6_000);
+      machine.kill();
+      site.machines = site.machines.filter((other) => other !== machine);
+    }
+    if (how === "is restored") away.replaceFolder(copy);
+    away.start();
+    expect(site.waitFor(() => away.broker?.controller.reachesLeader === true, 9_000)).toBe(true);
+    check();
+  },
+  60_000,
+);
+
+test("an introduction counts only at a node without a leader, and of the same recovery", () => {
+  using site = new Site(1);
+  const { node, lose } = formed(site, 3, [1]);
+  const clusterId = node(1).broker!.controller.state.clusterId!;
+  const stranger = site.network.forProcess(9, new ProcessWorld(site.time, new Stream(1, "")), null);
+  const peersAfter = (memberOf: string) => {
+    const moved = { nodeId: 9, clusterId, version: "0.1.0", peer: { host: "memory", port: 9 } };
+    void stranger.join({ host: "memory", port: 1 }, { moved, searches: true, memberOf }, null);
+    site.run(100);
+    return idsOf(site.network.at(1)!.links());
+  };
+  expect(peersAfter(clusterId)).toEqual([2, 3]);
+  lose([2, 3]);
+  expect(peersAfter(`${clusterId}+1`)).toEqual([2, 3]);
+  expect(peersAfter(clusterId)).toEqual([2, 3, 9]);
 }, 60_000);
 
 test("a voter does not wait for a removed node that still calls", () => {

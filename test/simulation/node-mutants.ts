@@ -294,6 +294,20 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a member does not introduce itself to a node that has never heard of it",
+    file: "src/node/peer-side.ts",
+    find: "why.members.key !== undefined &&",
+    replace: 'why.members.key === "other" &&',
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a node that has a leader believes an introduction",
+    file: "src/cluster/peer-list.ts",
+    find: "!isKnown && !this.#parts.leaderKnown()",
+    replace: "!isKnown",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a voter waits for a removed node",
     file: "src/node/peer-side.ts",
     find: "this.#host?.recollection?.onRemoved(nodeId);",

@@ -1,5 +1,6 @@
 // The network in memory, with the handshake of the real one: nodes of different clusters, or of different recoveries of one,
-// do not connect, and neither does a node that was removed, or that is called at an address where it is no longer.
+// do not connect, and neither does a node that was removed, that is called at an address where it is no longer,
+// or that the callee does not know.
 
 import { Fault } from "../../../src/errors.ts";
 import type { PeerNetwork, PeerSelf } from "../../../src/node/peering.ts";
@@ -18,6 +19,9 @@ interface Listener {
 const proven = { key: null, unproven: null };
 const joinMsMax = 15_000;
 
+const knows = ({ peers }: Listener, nodeId: number): boolean =>
+  peers.some((peer) => peer.nodeId === nodeId);
+
 export class Network extends MemoryNetwork {
   /** The addresses to which --join leads. */
   published: readonly number[] = [];
@@ -35,7 +39,13 @@ export class Network extends MemoryNetwork {
         this.locate(self.identity.nodeId, region);
         const transport = this.transport(self.identity.nodeId);
         const setPeers = transport.setPeers.bind(transport);
-        transport.setPeers = (peers) => setPeers((listener.peers = peers));
+        transport.setPeers = (peers) => {
+          const isNews = peers.some(({ nodeId }) => !knows(listener, nodeId));
+          self.members.set(peers);
+          setPeers((listener.peers = peers));
+          // Those that were refused try again.
+          if (isNews) this.after(0, () => this.changed());
+        };
         return transport;
       },
       discover: () => Promise.resolve(this.published.map((one) => ({ host: "memory", port: one }))),
@@ -49,10 +59,18 @@ export class Network extends MemoryNetwork {
     if (![from, to].every((nodeId) => this.#listeners.get(nodeId)!.world.alive)) return false;
     const caller = this.#listeners.get(from)!;
     const { clusterId } = caller.self.identity;
-    const { self, world, port } = this.#listeners.get(to)!;
+    const callee = this.#listeners.get(to)!;
+    const { self, world, port } = callee;
     if (caller.peers.some((peer) => peer.nodeId === to && peer.port !== port)) return false;
     const isStranger = clusterId !== self.identity.clusterId;
-    if (!isStranger && self.admit(from) === null) return true;
+    if (!isStranger && self.admit(from) === null) {
+      if (knows(callee, from)) return true;
+      const members = { key: "unknown", nodeId: from };
+      const why = new Fault("peer_authentication_failed", "Not known", { members });
+      world.act(() => self.onUnknown(from, ""));
+      caller.world.act(() => caller.self.onRefused(to, why));
+      return false;
+    }
     world.act(() => {
       if (isStranger && !self.onStranger(from, clusterId, proven)) return;
       caller.world.act(() => caller.self.onRefused(to, new Dismissal("policy_violation", "Gone")));
