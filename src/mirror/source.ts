@@ -109,7 +109,9 @@ async function ifSameLog(asked: Asked, position: Position, page: Page): Promise<
   try {
     return (await differs(asked, position, position.sample)) ? noPage(sourceHasLost) : page;
   } catch (thrown) {
-    return noPage(refusalOf(thrown).detail);
+    const { code, detail } = refusalOf(thrown);
+    // Only the record before the page has left the disk. A store that is down must not stop the copying.
+    return code === "tier_unavailable" ? page : noPage(detail);
   }
 }
 

@@ -5,6 +5,7 @@ import type { Broker } from "../../src/broker/broker.ts";
 import { createBroker } from "../../src/broker/create-broker.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
 import { savedTime } from "../../src/broker/saved-time.ts";
+import type { BrokerTier } from "../../src/broker/tiering.ts";
 import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recovery-order.ts";
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
 import { isFormed } from "../../src/cluster/voters.ts";
@@ -24,6 +25,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
   static formats: FormatPort | undefined;
   /** What a recovery wants of its next start. */
   order: RecoveryOrder | null = null;
+  /** From its next start on. */
+  tier: BrokerTier | undefined;
   readonly region: string | null;
   readonly #settings: ConfigValues;
   readonly #initialMembers: InitialMembers | null;
@@ -106,6 +109,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
         version: "0.1.0",
         told: { http: `http://node-${nodeId}`, peer: { host: "memory", port: nodeId }, region },
         settings: this.#settings,
+        tier: this.tier,
         openFormats: () => BrokerNode.formats!,
       },
     });

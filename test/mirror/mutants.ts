@@ -29,6 +29,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["is behind", "mirror/supervisor", "lagOf(ends, { ends: final }) === 0", "true"],
   ["has lost", "mirror/divergence", "timestamp !== sample.timestamp", "false"],
   ["has lost", "mirror/supervisor", "!hasLost &&", ""],
+  ["store is down", "mirror/source", 'code === "tier_unavailable"', "false"],
   ["promotion", "mirror/ownership", "from < end", "false"],
   ["slept", "partition/seal", "seal.sealed ? ownedElsewhere : null", "null"],
   ["slept", "partition/seal", "seal.sealed && seal.epoch === copiedIn", "true"],
@@ -43,7 +44,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
 
 for (const [test, file, find, replace] of mutants) {
   const preload = join(import.meta.dir, "../levels/edited-source.ts");
-  const victims = ["mirror", "queues"].map((name) => join(import.meta.dir, `${name}.test.ts`));
+  const victims = ["mirror", "queues", "tiered-source"].map((name) => join(import.meta.dir, `${name}.test.ts`));
   const { stderr } = Bun.spawnSync(
     [process.execPath, "test", "--preload", preload, ...victims, "-t", test],
     {

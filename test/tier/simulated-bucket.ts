@@ -18,11 +18,11 @@ export class SimulatedBucket implements ObjectStore {
   mode: Mode = "healthy";
   /** Without those about claims. */
   requests = 0;
-  readonly #time: VirtualTime;
+  readonly #time: Pick<VirtualTime, "sleep">;
   readonly #random: Stream;
   readonly #holds = new Map<string, () => Promise<void>>();
 
-  constructor(time: VirtualTime, random: Stream) {
+  constructor(time: Pick<VirtualTime, "sleep">, random: Stream) {
     this.#time = time;
     this.#random = random;
   }
