@@ -94,7 +94,9 @@ export const metricRows: Readonly<Record<string, MetricRow>> = {
   rivulet_tier_downloaded_bytes_total: counter("Bytes read from the tier"),
   rivulet_tier_request_failures_total: counter("Requests to the tier that failed"),
   rivulet_tier_task_failures_total: counter("Uploads, evictions and deletions to be tried again"),
-  rivulet_retention_failures_total: counter("Partitions at which a round of retention failed"),
+  rivulet_retention_failures_total: counter(
+    "Partitions at which retention failed, and rounds left out",
+  ),
   rivulet_transactions_open: gauge("Transactions coordinated here that hold up committed readers"),
   rivulet_transactions_oldest_open_seconds: gauge(
     "Age of the oldest open transaction coordinated here",

@@ -1,7 +1,8 @@
 // Rounds of log compaction over this node's replicas of topics whose cleanup.policy has compact.
 //
 // Promise: one round and one partition at a time; a partition that is not due is not even opened; one that fails does not
-// stop the round. Nothing is cleaned by a clock that is off, nor before the cluster's level has compaction.
+// stop the round. Nothing is cleaned by a clock that is off, by configs that were changed before it was written, nor before the
+// cluster's level has compaction.
 // Left to others: how far Raft allows it (consensus/replica-cleaning.ts), the work (journal/cleaning).
 
 import { cleanReplica } from "../consensus/replica-cleaning.ts";
@@ -56,7 +57,7 @@ export class Compaction {
 
   /** All ends are found before the first pass, so that one new flat file serves the whole round. */
   async #round(): Promise<void> {
-    const { journal, logs, host } = this.#parts;
+    const { journal, logs, host, sessions } = this.#parts;
     this.#rounds += 1;
     const due = new Map<Candidate, number>();
     for (const candidate of this.#candidates())
@@ -65,6 +66,8 @@ export class Compaction {
         if (endIndex === null) this.#backoffs.delete(candidate.state);
         else due.set(candidate, endIndex);
       });
+    // A replica gets records also while its node hears nothing of the metadata, and the topic may be compacted no more.
+    if (due.size > 0 && !(await sessions.catchUp()).ok) return void (this.failures += due.size);
     for (const [candidate, endIndex] of due)
       await this.#attempt(candidate, async (policy) => {
         const partition = await logs.host(candidate.state.logId);

@@ -60,10 +60,10 @@ import { Offsets } from "./offsets.ts";
 import { PartitionLogs } from "./partition-logs.ts";
 import { PartitionServer } from "./partition-server.ts";
 import { Producing } from "./produce.ts";
-import { Compaction } from "./compaction.ts";
+import { Compaction, type CompactionParts } from "./compaction.ts";
 import type { RegistryParts } from "./registry/lazy-registry.ts";
 import { DeletionConfirmer } from "./deletion-confirmer.ts";
-import { Retention } from "./retention.ts";
+import { Retention, type RetentionParts } from "./retention.ts";
 import { startTiering, type BrokerTier } from "./tiering.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { Sessions } from "./sessions.ts";
@@ -301,7 +301,7 @@ async function build(needs: BuildNeeds): Promise<{
     ...services,
     shutdown,
     topics,
-    ...startCleanup(needs, topics, tier?.purged),
+    ...startCleanup({ ...needs, ...markers, nodeId, purged: tier?.purged }),
     cluster,
     stats,
     calls,
@@ -333,9 +333,9 @@ function watchCoordinators(parts: MarkerParts, listen: Listen): CoordinatorWatch
 }
 
 /** The rounds of both cleanup policies. */
-function startCleanup(needs: BuildNeeds, topics: Topics, purged?: ReadonlySet<string>) {
-  const retention = new Retention({ ...needs, topics, purged, nodeId: needs.options.nodeId });
-  const compaction = new Compaction({ ...needs, topics });
+function startCleanup(parts: RetentionParts & CompactionParts) {
+  const retention = new Retention(parts);
+  const compaction = new Compaction(parts);
   retention.start();
   compaction.start();
   return { retention, compaction };

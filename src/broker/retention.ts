@@ -1,7 +1,8 @@
 // Retention: drops the oldest entries of every partition by age and size, and tidies up after deleted topics.
 //
 // Promise: one round at a time; a partition that has nothing to drop is not even opened; a failed partition does not
-// stop the round. Kafka's rule of age: an entry goes when its youngest record is older than retention.ms.
+// stop the round. Nothing goes by configs that were changed before the round began. Kafka's rule of age: an entry goes when
+// its youngest record is older than retention.ms.
 // Left to others: where to cut (the journal), freeing files (its compactor).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
@@ -13,12 +14,14 @@ import type { Journal } from "../journal/journal.ts";
 import type { Timer, World } from "../world.ts";
 import type { Keep } from "../partition/partition.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
+import type { Sessions } from "./sessions.ts";
 import type { Topic, Topics } from "./topics.ts";
 
 export interface RetentionParts {
   readonly world: World;
   readonly settings: BrokerSettings;
   readonly controller: Controller;
+  readonly sessions: Pick<Sessions, "catchUp">;
   readonly topics: Topics;
   readonly logs: PartitionLogs;
   readonly journal: Journal;
@@ -34,7 +37,7 @@ export class Retention {
   #round: Promise<void> | null = null;
   #stopped = false;
   rounds = 0;
-  /** Partitions that could not be looked at or cut. */
+  /** Partitions that could not be looked at or cut, and rounds that were left out. */
   failures = 0;
 
   constructor(parts: RetentionParts) {
@@ -66,7 +69,9 @@ export class Retention {
   }
 
   async #runOnce(): Promise<void> {
-    const { topics } = this.#parts;
+    const { topics, sessions } = this.#parts;
+    // A node may lead partitions while it hears nothing of the metadata, and so of a longer retention.
+    if (!(await sessions.catchUp()).ok) return void (this.failures += 1);
     for (const name of topics.names()) {
       const topic = topics.byName(name);
       if (this.#stopped) return;

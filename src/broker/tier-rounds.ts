@@ -8,7 +8,7 @@ import type { Controller } from "../cluster/controller.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isTiered } from "../cluster/tier-settings.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
-import { Fault } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import { tieredEnd } from "../partition/tier-manifest.ts";
@@ -133,7 +133,7 @@ export class TierRounds {
     this.#tierings.set(partition, tiering);
     const steps = isTiered(topic.settings)
       ? [
-          () => this.#expire(topic, tiering),
+          () => this.#expire(topic, partition, tiering),
           () => this.#upload(topic, tiering),
           () => this.#evict(topic, tiering),
         ]
@@ -142,9 +142,16 @@ export class TierRounds {
       if (tiering.isCurrent) await this.#attempt(step);
   }
 
-  async #expire({ settings }: Topic, tiering: PartitionTiering): Promise<void> {
-    const keep = keepOf(settings, this.#parts.host.clock);
-    if (keep !== null) await tiering.expire(keep);
+  /** This node's metadata may be from before retention was made longer. */
+  async #expire(topic: Topic, partition: Partition, tiering: PartitionTiering): Promise<void> {
+    const expiredEnd = (): number | null => {
+      const keep = keepOf(topic.settings, this.#parts.host.clock);
+      return keep && tiering.expiredEnd(keep);
+    };
+    if (expiredEnd() === null) return;
+    granted(await this.#parts.sessions.catchUp());
+    const end = expiredEnd();
+    if (end !== null && tiering.isCurrent) granted(await partition.deleteRecords(end));
   }
 
   async #upload(topic: Topic, tiering: PartitionTiering): Promise<void> {

@@ -60,8 +60,8 @@ export class PartitionTiering {
     return ready && role.term === this.#term;
   }
 
-  /** Deletes the records of the oldest objects, by age and size. What is not uploaded yet does not count. */
-  async expire({ timestampMin, bytesMax }: Keep): Promise<void> {
+  /** The offset behind the oldest objects that may go, by age and size; null: none may. What is not uploaded yet does not count. */
+  expiredEnd({ timestampMin, bytesMax }: Keep): number | null {
     let bytes = this.#objects.reduce((sum, object) => sum + object.bytes, 0);
     let end: number | null = null;
     for (const object of this.#objects) {
@@ -70,7 +70,7 @@ export class PartitionTiering {
         break;
       end = object.nextOffset;
     }
-    if (end !== null) granted(await this.#partition.deleteRecords(end));
+    return end;
   }
 
   /** Uploads one object, if `waiting` does not cover all that the tier lacks. Returns whether it was full, so that more may wait. */

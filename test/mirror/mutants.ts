@@ -44,7 +44,9 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
 
 for (const [test, file, find, replace] of mutants) {
   const preload = join(import.meta.dir, "../levels/edited-source.ts");
-  const victims = ["mirror", "queues", "tiered-source"].map((name) => join(import.meta.dir, `${name}.test.ts`));
+  const victims = ["mirror", "queues", "tiered-source"].map((name) =>
+    join(import.meta.dir, `${name}.test.ts`),
+  );
   const { stderr } = Bun.spawnSync(
     [process.execPath, "test", "--preload", preload, ...victims, "-t", test],
     {

@@ -4,6 +4,20 @@ import type { Mutant } from "./mutant-list.ts";
 
 export const compactionMutants: readonly Mutant[] = [
   {
+    id: "a replica is cleaned by configs that have changed",
+    file: "src/broker/compaction.ts",
+    find: "due.size > 0 && !(await sessions.catchUp()).ok",
+    replace: "false",
+    test: "test/broker/stale-configs.test.ts",
+  },
+  {
+    id: "retention cleans up by configs that have changed",
+    file: "src/broker/retention.ts",
+    find: "!(await sessions.catchUp()).ok",
+    replace: "false",
+    test: "test/broker/stale-configs.test.ts",
+  },
+  {
     id: "a leader cleans what a follower needs right after its copy",
     file: "src/consensus/replica-cleaning.ts",
     find: "Math.min(behindMs, snapshotAgeMs)",

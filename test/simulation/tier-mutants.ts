@@ -153,6 +153,13 @@ export const tierMutants: readonly Mutant[] = [
     test,
   },
   {
+    id: "tier: objects expire by configs that have changed",
+    file: "src/broker/tier-rounds.ts",
+    find: "granted(await this.#parts.sessions.catchUp());",
+    replace: "",
+    test,
+  },
+  {
     id: "tier: placement.only binds no bucket",
     file: "src/broker/tier-rounds.ts",
     find: "only?.includes(region) ?? true",

@@ -176,6 +176,22 @@ test("old records on the disk do not take younger tiered ones along; retention b
   expect([site.offset("earliest"), site.keys]).toEqual([16, 0]);
 });
 
+test("a leader that has not heard of a longer retention lets no object expire", () => {
+  using site = new TieredSite(1, 3, { "retention.ms": "20000" });
+  const controller = site.machines.find(({ broker }) => broker!.controller.leads)!;
+  const others = [1, 2, 3].filter((nodeId) => nodeId !== controller.nodeId);
+  site.await(site.broker.cluster.reassign([{ ...place, nodes: [...others, controller.nodeId] }]));
+  site.await(site.write(site.broker, epochMs));
+  site.until("another node leads", () => (site.leader ?? controller) !== controller);
+  site.untilEvicted();
+  site.network.cut(controller.nodeId, site.leader!.nodeId);
+  site.await(controller.broker!.topics.alterConfigs("t", { "retention.ms": "-1" }));
+  site.run(25_000);
+  site.network.heal();
+  site.run(3_000);
+  site.readAll();
+});
+
 test("a deleted topic is remembered until its objects are gone", () => {
   using site = evicted();
   site.eu.mode = "down";

@@ -1,0 +1,51 @@
+// A node that has lost only its line to the controller's leader still replicates and leads partitions, with the configs of before.
+
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { granted } from "../../src/errors.ts";
+import { keyedBatch } from "../mirror/sites.ts";
+import { BrokerCluster } from "./broker-cluster.ts";
+import { produce } from "./requests.ts";
+
+setDefaultTimeout(60_000);
+
+const settings = { "log.cleaner.backoff.ms": "1000", "log.retention.check.interval.ms": "1000" };
+
+/** Topic t on three nodes: the controller's leader, the partition's leader, and one that leads neither. */
+async function threeRoles(configs: Record<string, string>) {
+  const cluster = await BrokerCluster.of(3, { settings });
+  const controller = cluster.leading("controller")!.nodeId;
+  const [leader, follower] = [1, 2, 3].filter((nodeId) => nodeId !== controller);
+  const { topics } = cluster.broker(controller);
+  const replicas = [[leader, follower, controller]];
+  granted(await cluster.until(topics.create({ name: "t", replicas, configs })));
+  const write = async (...values: string[]) => {
+    const request = produce("t", keyedBatch(values));
+    granted((await cluster.until(cluster.broker(leader).records.produce(request)))[0]);
+  };
+  await write("z0");
+  await cluster.world.run(2_000);
+  /** Changes the configs behind that node's back, writes, and lets it go on so for a while. */
+  const changeWithout = async (nodeId: number, changes: Record<string, string>) => {
+    cluster.network.cut(controller, nodeId);
+    granted(await cluster.until(topics.alterConfigs("t", changes)));
+    await write("a1", "a2");
+    await cluster.world.run(20_000);
+    cluster.network.heal();
+    await cluster.world.run(5_000);
+  };
+  const readAt = (nodeId: number) =>
+    cluster.until(cluster.read(nodeId, "t", { consistency: "local" }));
+  return { leader, follower, changeWithout, readAt };
+}
+
+test("a follower that has not heard that a topic is compacted no more keeps every record", async () => {
+  const { follower, changeWithout, readAt } = await threeRoles({ "cleanup.policy": "compact" });
+  await changeWithout(follower, { "cleanup.policy": "delete" });
+  expect(await readAt(follower)).toEqual(["z0", "a1", "a2"]);
+});
+
+test("a leader that has not heard of a longer retention deletes nothing", async () => {
+  const { leader, changeWithout, readAt } = await threeRoles({ "retention.ms": "15000" });
+  await changeWithout(leader, { "retention.ms": "-1" });
+  expect(await readAt(leader)).toEqual(["z0", "a1", "a2"]);
+});
