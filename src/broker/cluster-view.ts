@@ -259,7 +259,7 @@ export class ClusterView {
     const bounds = report?.bounds ?? topic.bounds(partition);
     const status: LogStatus = {
       leader: report?.leader ?? (of.local === true ? this.#reachedLeader(logId) : null),
-      term: report?.term ?? bounds.leaderEpoch,
+      term: report?.term ?? this.#parts.logs.termOf(logId) ?? bounds.leaderEpoch,
       joint: report?.joint ?? false,
       members: report?.members ?? [],
     };

@@ -123,6 +123,11 @@ export class PartitionLogs {
     return assignments.isAlone ? nodeId : null;
   }
 
+  /** Of the replica here; null: none is open. Ahead of the leader epoch until a new leader has committed. */
+  termOf(logId: string): number | null {
+    return this.#parts.partitions.opened(logId)?.replica.role.term ?? null;
+  }
+
   /** This node hears by itself who leads the log. */
   isFollowed(logId: string): boolean {
     return this.#parts.assignments.isAlone || this.#parts.partitions.opened(logId) !== null;

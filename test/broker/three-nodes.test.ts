@@ -68,6 +68,26 @@ describe("three nodes", () => {
     expect(nodes.map(({ leads }) => leads)).toEqual([0, 0, 0]);
   });
 
+  test("never tell a new leader with the term of the one before", async () => {
+    // For one trip the winner of the election has not committed yet.
+    const cluster = await BrokerCluster.of(3, { regions: ["eu", "us", "ap"], roundTripMs: 60 });
+    must(await cluster.until(cluster.broker(1).topics.create({ name: "t" })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    const dead = cluster.leaderOf("t")!;
+    const [before] = must(await cluster.until(dead.broker.cluster.status())).partitions;
+    dead.crash();
+    const looks: ReturnType<typeof dead.broker.cluster.status>[] = [];
+    await cluster.eventually("another leader", () => {
+      for (const { broker } of cluster.living) looks.push(broker.cluster.status({ local: true }));
+      return cluster.leaderOf("t")?.broker.cluster.leaderOf("t", 0)?.leaderEpoch === before.term + 1;
+    });
+    const told = (await Promise.all(looks)).flatMap((status) => must(status).partitions);
+    const terms = told.flatMap(({ leader, term }) =>
+      leader === null || leader === dead.nodeId ? [] : term,
+    );
+    expect(new Set(terms)).toEqual(new Set([before.term + 1]));
+  });
+
   test("go on without the leader: nothing acknowledged is lost, nothing is written twice", async () => {
     const cluster = await clusterWith();
     const leader = cluster.leaderOf("t")!;
