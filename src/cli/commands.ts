@@ -511,8 +511,8 @@ const rows: readonly Command[] = [
     about:
       "Asks a node that is left, and shows the best copy of each partition, how old it is, and from when on answered writes\n" +
       "may be missing. With --accept-loss, and the cluster's id typed or given, the cluster goes on with these copies. Offsets\n" +
-      "jump by two billion, so that none is used twice. A lost node that comes back after all joins anew; what it had\n" +
-      "is kept in its data folder under set-aside/, for rivulet verify. While the cluster has a leader it shows the partitions\n" +
+      "jump by two billion, past those of the lost records. A lost node that comes back after all joins anew; what it had\n" +
+      "is kept in its folder under set-aside/, for rivulet consume --file. While the cluster has a leader it shows the partitions\n" +
       "that can have none any more, because too many of their replicas are damaged or were removed, and goes on with those.",
     options: ["url", "configFile", "acceptLoss", "clusterId", "json"],
     examples: [

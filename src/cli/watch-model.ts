@@ -320,7 +320,10 @@ export class WatchModel {
   /** A node knows by itself only the leaders of its own replicas. For the others a report must do, until their leader speaks. */
   #takeReport(name: string, { leader, term }: GroupRow): void {
     const [group, at] = [this.groups.get(name), this.#awakeAt];
-    if (group === undefined || leader === null || term < group.term) return;
+    if (group === undefined || leader === null) return;
+    // Nobody claims the higher term any more: the topic was made again, or recovered from an older copy.
+    if (group.lostAt !== null) group.term = Math.min(group.term, term);
+    if (term < group.term) return;
     if (group.leader === null || this.#isOutOfReach(leader, at))
       this.#proven(group, { leader, term, at, isOwn: false });
   }

@@ -79,7 +79,9 @@ describe("three nodes", () => {
     const looks: ReturnType<typeof dead.broker.cluster.status>[] = [];
     await cluster.eventually("another leader", () => {
       for (const { broker } of cluster.living) looks.push(broker.cluster.status({ local: true }));
-      return cluster.leaderOf("t")?.broker.cluster.leaderOf("t", 0)?.leaderEpoch === before.term + 1;
+      return (
+        cluster.leaderOf("t")?.broker.cluster.leaderOf("t", 0)?.leaderEpoch === before.term + 1
+      );
     });
     const told = (await Promise.all(looks)).flatMap((status) => must(status).partitions);
     const terms = told.flatMap(({ leader, term }) =>

@@ -236,6 +236,18 @@ describe("a watcher", () => {
     expect(reports.map(leaderAfter)).toEqual([null, 2, 3, 3]);
   });
 
+  test("follows a log that begins anew with a lower term, as a topic does that is made again", () => {
+    const cluster = new MadeUp();
+    cluster.pass(500);
+    [cluster.leader, cluster.term] = [2, 1];
+    cluster.pass(1_000);
+    expect(cluster.screen()).toMatch(/NO LEADER: .*orders-0/);
+    const { partitions, cluster: told } = cluster.told(3);
+    cluster.model.sawLags(partitions, told);
+    cluster.pass(1_000);
+    expect(cluster.screen()).toMatch(/^orders-0 +2 +1 /m);
+  });
+
   test("tells a node that only it cannot reach from one that is down", () => {
     const cluster = new MadeUp();
     cluster.pass(500);
