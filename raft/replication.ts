@@ -159,7 +159,7 @@ export function handleAppend<P>(core: Core<P>, message: Message<P>): void {
   const known = log.committed - message.index;
   if (known > 0 && known >= message.entries.length) {
     // What is committed matches for certain: say so instead of comparing entries that may be compacted.
-    response.index = acknowledged(core, message, log.committed);
+    response.index = acknowledge(core, message, log.committed);
     core.send(response);
     return;
   }
@@ -180,16 +180,20 @@ export function handleAppend<P>(core: Core<P>, message: Message<P>): void {
     response.rejectHint = hint.index;
     response.logTerm = hint.term;
   } else {
-    response.index = acknowledged(core, message, last);
+    response.index = acknowledge(core, message, last);
   }
   core.send(response);
 }
 
 /** A log that ends with an entry of the leader's term equals the leader's up to there (paper 5.3), and a probe is told so.
  *  etcd repeats the probe's index, and finds out by sending the entries again; here the storage may withhold those, and a
- *  follower whose acknowledgements were lost would never get what comes behind them. */
-function acknowledged<P>({ log, term }: Core<P>, { entries }: Message<P>, matched: number): number {
-  return entries.length === 0 && log.lastTerm() === term ? log.lastIndex() : matched;
+ *  follower whose acknowledgements were lost would never get what comes behind them. The leader takes its commit index for
+ *  told, and may come to rest: so that counts as far as the answer reaches. Returns the index of the answer. */
+function acknowledge<P>({ log, term }: Core<P>, message: Message<P>, matched: number): number {
+  const { entries, commit } = message;
+  const index = entries.length === 0 && log.lastTerm() === term ? log.lastIndex() : matched;
+  log.commitTo(Math.min(commit, index));
+  return index;
 }
 
 /** Throws PartedLog where the leader has another entry than the committed one here. Entries that are compacted away

@@ -141,6 +141,8 @@ test.each(["the others have room", "it is needed"])(
     expect(ends).toEqual([15, 15, 0]);
     cluster.network.heal();
     await cluster.world.run(2_000);
+    // The log is at rest: no heartbeat would tell it later.
+    expect<number>(follower.highWatermark).toBe(15);
     if (state === "it is needed") cluster.node(2).crash();
     await cluster.say(cluster.node(1), ["b"]);
     await cluster.eventually("b at node 3", () => cluster.on(3).machine.said.includes("b"));

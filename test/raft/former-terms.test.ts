@@ -112,6 +112,17 @@ test.each([0, 2])(
   },
 );
 
+test.each([0, 2])("a probe commits as far as its answer reaches: commit index %d", (commit) => {
+  const { node } = nodeOf(3, [1, 1, 1]);
+  const probe = from(2, "MsgApp", { term: 2, index: 1, logTerm: 1, commit: 9 });
+  node.step(from(2, "MsgHeartbeat", { term: 2, commit }));
+  node.step(probe);
+  expect(node.core.log.committed).toBe(Math.max(1, commit));
+  node.step(from(2, "MsgApp", { term: 2, index: 3, logTerm: 1, entries: [entry(4, 2)] }));
+  node.step(probe);
+  expect(node.core.log.committed).toBe(4);
+});
+
 test("a write of a former term does not attest an entry that was replaced and came back", () => {
   const { node } = nodeOf(3);
   const written = (leader: number, term: number, of: number): Message<string> => {

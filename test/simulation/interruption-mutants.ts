@@ -189,4 +189,18 @@ export const interruptionMutants: readonly Mutant[] = [
     replace: "log.lastTerm() <= term ?",
     test: "test/raft/former-terms.test.ts",
   },
+  {
+    id: "a probe's commit index does not count for the entries behind it",
+    file: "raft/replication.ts",
+    find: "  log.commitTo(Math.min(commit, index));\n",
+    replace: "",
+    test: "test/consensus/full-followers.test.ts",
+  },
+  {
+    id: "a probe's commit index counts for the tail of a former term",
+    file: "raft/replication.ts",
+    find: "Math.min(commit, index)",
+    replace: "Math.min(commit, log.lastIndex())",
+    test: "test/raft/former-terms.test.ts",
+  },
 ];
