@@ -10,7 +10,7 @@
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { appendCommand, fillUpToState, makeSoleVoter, standAside } from "./sole-survivor.ts";
-import type { SavedTime } from "./sole-survivor.ts";
+import type { SavedStateOf } from "./sole-survivor.ts";
 import { granted } from "../errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { logIdOf, type LogPlace } from "./initial-members.ts";
@@ -41,7 +41,10 @@ export interface RecoveryOrder {
 export async function obeyOrder(
   { alone, othersStay, obeyed }: RecoveryOrder,
   node: { readonly journal: Journal; readonly nodeId: number },
-  { metadataLost, savedTime }: { readonly metadataLost: Uint8Array; readonly savedTime: SavedTime },
+  {
+    metadataLost,
+    savedStateOf,
+  }: { readonly metadataLost: Uint8Array; readonly savedStateOf: SavedStateOf },
 ): Promise<void> {
   if (obeyed === true) return;
   const chosen = new Set(alone.map(([logId]) => logId));
@@ -50,7 +53,7 @@ export async function obeyOrder(
   for (const [logId, incarnation] of alone) {
     const replica = { nodeId: node.nodeId, incarnation };
     const records = logId !== controllerLogId;
-    await fillUpToState(node.journal, logId, records ? savedTime : null);
+    await fillUpToState(node.journal, logId, records ? savedStateOf : null);
     await makeSoleVoter(node.journal, { logId, replica, records });
     if (records && othersStay !== true) await appendCommand(node.journal, logId, metadataLost);
   }

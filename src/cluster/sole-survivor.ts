@@ -8,8 +8,14 @@
 // passes over. Promise: durable when it resolves; done twice it only jumps twice. Left to others: whether it may be
 // done at all.
 
-import { entryKinds, type HardState, type Journal } from "../journal/journal.ts";
-import { logIndex, term, type LocalReplicaId } from "../quantities.ts";
+import {
+  entryKinds,
+  type EntryPlace,
+  type HardState,
+  type Journal,
+  type LogEntry,
+} from "../journal/journal.ts";
+import { logIndex, offset, term, type LocalReplicaId } from "../quantities.ts";
 import { encodeConfiguration, nobody, soleVoter } from "../consensus/configuration.ts";
 import { raftIdOf, type ReplicaIdentity } from "../consensus/identity.ts";
 import { emptyEntry } from "../journal/lost-entries.ts";
@@ -66,31 +72,49 @@ export async function appendCommand(
   await journal.enqueue({ replica: log.replica, entries: [entry] });
 }
 
-/** Of a replica's saved state, ms. */
-export type SavedTime = (journal: Journal, replica: LocalReplicaId) => Promise<number>;
+export interface SavedState {
+  /** Ms; no later entry may be stamped behind it. */
+  readonly time: number;
+  /** Entries that end the transactions which are over in the state, and perhaps not in the log. */
+  markersAt(place: EntryPlace): readonly LogEntry[];
+}
+
+export type SavedStateOf = (journal: Journal, replica: LocalReplicaId) => Promise<SavedState>;
 
 /** A leader's state arrives ahead of the entries that it covers. If those are lost, no-ops take their indexes: the state
  *  machine would skip new entries there. They have a partition's own time, which later entries must not precede: this
- *  node's clock may be behind it, or days ahead. `savedTime` null: the state machine has no time. */
+ *  node's clock may be behind it, or days ahead. `savedStateOf` null: the log is no partition's. */
 export async function fillUpToState(
   journal: Journal,
   logId: string,
-  savedTime: SavedTime | null,
+  savedStateOf: SavedStateOf | null,
 ): Promise<void> {
   const replica = [...journal.replicas()].findLast((state) => state.logId === logId)?.replica;
   if (replica === undefined) return;
   const known = journal.state(replica);
   if (known.snapshotIndex <= known.lastIndex) return;
-  const stateTime = (await savedTime?.(journal, replica)) ?? 0;
+  const saved = await savedStateOf?.(journal, replica);
+  const stateTime = saved?.time ?? 0;
   for (;;) {
     const { snapshotIndex, lastIndex, lastTime, nextOffset, hardState } = journal.state(replica);
     const length = Math.min(snapshotIndex - lastIndex, noopsPerWriteMax);
     if (length <= 0) return;
     const time = Math.max(lastTime, stateTime);
-    const noop = { term: hardState.term, baseOffset: nextOffset, offsetCount: 0, time };
+    const place = { term: hardState.term, baseOffset: nextOffset, time };
     const entries = Array.from({ length }, (_, i) =>
-      emptyEntry({ ...noop, index: logIndex(lastIndex + 1 + i) }),
+      emptyEntry({ ...place, offsetCount: 0, index: logIndex(lastIndex + 1 + i) }),
     );
+    // In one write with the last no-op: behind that, a start that does all again would not see that anything was lost.
+    if (saved !== undefined && lastIndex + length === snapshotIndex)
+      entries.push(...markersBehindJump(saved, { ...place, index: logIndex(snapshotIndex + 1) }));
     await journal.enqueue({ replica, entries });
   }
+}
+
+/** They need a jump of their own, for the next offsets are those of lost records. */
+function markersBehindJump(saved: SavedState, place: EntryPlace): readonly LogEntry[] {
+  const baseOffset = offset(place.baseOffset + offsetsPassedOver);
+  const markers = saved.markersAt({ ...place, index: logIndex(place.index + 1), baseOffset });
+  if (markers.length === 0) return [];
+  return [emptyEntry({ ...place, offsetCount: offsetsPassedOver }), ...markers];
 }

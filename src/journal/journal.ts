@@ -50,6 +50,9 @@ export interface LogEntry {
   readonly firstIndex?: LogIndex;
 }
 
+/** Where and when an entry stands in its log. */
+export type EntryPlace = Pick<LogEntry, "index" | "term" | "baseOffset" | "time">;
+
 export const isCleaned = ({ firstIndex }: LogEntry): boolean => firstIndex !== undefined;
 
 /** The first entry that is there as it was appended: where the log begins for Raft. Readers begin at the log start. */

@@ -389,8 +389,8 @@ async function openCore(parts: Parts, network: PeerNetwork | null): Promise<Core
   const { nodeId } = identity;
   if (order !== null && dir !== null) {
     const { forgetKnownCount } = await import("../broker/idempotent-placement.ts");
-    const { savedTime } = await import("../broker/saved-time.ts");
-    await obeyOrder(order, { journal, nodeId }, { metadataLost: forgetKnownCount(), savedTime });
+    const { savedStateOf } = await import("../broker/saved-state.ts");
+    await obeyOrder(order, { journal, nodeId }, { metadataLost: forgetKnownCount(), savedStateOf });
     orderObeyed(dir, order);
   }
   if (peers !== null) await refuseEmpty(journal, identity);

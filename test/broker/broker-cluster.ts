@@ -4,7 +4,7 @@ import type { FormatPort } from "../../src/registry/format-jobs.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { createBroker } from "../../src/broker/create-broker.ts";
 import type { LocalBroker } from "../../src/broker/local-broker.ts";
-import { savedTime } from "../../src/broker/saved-time.ts";
+import { savedStateOf } from "../../src/broker/saved-state.ts";
 import type { BrokerTier } from "../../src/broker/tiering.ts";
 import { endOrder, obeyOrder, type RecoveryOrder } from "../../src/cluster/recovery-order.ts";
 import type { ConfigValues } from "../../src/cluster/topic-settings.ts";
@@ -76,7 +76,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
       await obeyOrder(
         this.order,
         { journal: parts.journal, nodeId: this.nodeId },
-        { metadataLost: forgetKnownCount(), savedTime },
+        { metadataLost: forgetKnownCount(), savedStateOf },
       );
   }
 

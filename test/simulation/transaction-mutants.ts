@@ -74,6 +74,27 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/partition.test.ts",
   },
   {
+    id: "transactions: a recovery leaves lost markers lost",
+    file: "src/cluster/sole-survivor.ts",
+    find: "if (markers.length === 0) return [];",
+    replace: "return [];",
+    test: "test/transactions/recovery.test.ts",
+  },
+  {
+    id: "transactions: a recovery commits what was aborted",
+    file: "src/partition/lost-markers.ts",
+    find: "type = aborting.has(producerId) || ",
+    replace: "type = ",
+    test: "test/transactions/recovery.test.ts",
+  },
+  {
+    id: "transactions: a recovery ends what is still open",
+    file: "src/partition/lost-markers.ts",
+    find: "if (firstOffset >= 0 && firstOffset < end) return [];",
+    replace: "",
+    test: "test/transactions/recovery.test.ts",
+  },
+  {
     id: "transactions: aborts that memory has forgotten count as commits",
     file: "src/partition/committed-reader.ts",
     find: "from.offset < aborted.completeFrom",

@@ -99,7 +99,7 @@ export class Site implements Disposable {
 /** A start loads modules on demand, which takes real time the first time: so one cluster is formed with real pauses. */
 async function loadModules(): Promise<void> {
   // Only a start for a recovery asks for it.
-  await import("../../../src/broker/saved-time.ts");
+  await import("../../../src/broker/saved-state.ts");
   using site = new Site(0);
   while (site.machines.length < 2) {
     const machine = site.add();
