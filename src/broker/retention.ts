@@ -1,8 +1,8 @@
 // Retention: drops the oldest entries of every partition by age and size, and tidies up after deleted topics.
 //
-// Promise: one round at a time; a partition that has nothing to drop is not even opened; a failed partition does not
-// stop the round. Nothing goes by configs that were changed before the round began. Kafka's rule of age: an entry goes when
-// its youngest record is older than retention.ms.
+// Promise: one round at a time; a partition that has nothing to drop is not even opened; one that fails, or has no majority,
+// does not stop the round. Nothing goes by configs that were changed before the round began. Kafka's rule of age: an entry goes
+// when its youngest record is older than retention.ms.
 // Left to others: where to cut (the journal), freeing files (its compactor).
 
 import type { BrokerSettings } from "../cluster/broker-settings.ts";
@@ -16,6 +16,9 @@ import type { Keep } from "../partition/partition.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Topic, Topics } from "./topics.ts";
+
+/** How long a round waits for one partition, ms. Without a majority a cut lasts until there is one. */
+const cutWaitMsMax = 3_000;
 
 export interface RetentionParts {
   readonly world: World;
@@ -35,6 +38,8 @@ export class Retention {
   readonly #parts: RetentionParts;
   #timer: Timer | null = null;
   #round: Promise<void> | null = null;
+  /** Logs whose cut is under way, perhaps since an earlier round. */
+  readonly #cutting = new Set<string>();
   #stopped = false;
   rounds = 0;
   /** Partitions that could not be looked at or cut, and rounds that were left out. */
@@ -86,19 +91,27 @@ export class Retention {
       // The settings may change between two partitions: each takes the newest.
       const keep = keepOf(topic.settings, this.#parts.host.clock);
       if (keep === null || topic.deleted || this.#stopped) return;
-      if (topic.bytes(partition) > 0 && !(await this.#cut(topic, partition, keep)))
-        this.failures += 1;
+      if (topic.bytes(partition) === 0) continue;
+      const isCut = await this.#cut(topic.logId(partition), keep);
+      if (!isCut && !topic.deleted) this.failures += 1;
     }
   }
 
-  /** False when the partition could not be cut. */
-  async #cut(topic: Topic, partition: number, keep: Keep): Promise<boolean> {
-    try {
-      return (await this.#parts.logs.cut(topic.logId(partition), keep)) || topic.deleted;
-    } catch {
+  /** False when the partition could not be cut, or not in time. */
+  #cut(logId: string, keep: Keep): Promise<boolean> {
+    const { world, logs } = this.#parts;
+    if (this.#cutting.has(logId)) return Promise.resolve(false);
+    this.#cutting.add(logId);
+    return new Promise((resolve) => {
+      const timer = world.setTimer(cutWaitMsMax, () => resolve(false));
+      const end = (isCut: boolean): void => {
+        timer.cancel();
+        this.#cutting.delete(logId);
+        resolve(isCut);
+      };
       // The disk's fault shows in the journal's health; the next round tries again.
-      return topic.deleted;
-    }
+      logs.cut(logId, keep).then(end, () => end(false));
+    });
   }
 }
 

@@ -185,3 +185,26 @@ test("a node that stops does not get its leaderships back from a full one", asyn
   await cluster.world.run(1_000);
   expect(Array.from(leader.host.led(), ({ logId }) => logId)).toEqual([]);
 });
+
+test.each([1, 2, 3])("retention goes on when all of %d disks are full", async (count) => {
+  const { cluster, leader, followers } = await written(count);
+  await fill(cluster, cluster.nodes);
+  must(await cluster.until(leader.broker.topics.alterConfigs("t", { "retention.ms": "1" })));
+  await cluster.until(leader.broker.runRetention());
+  for (const node of [leader, ...followers])
+    await cluster.eventually("the cut", () => replicaOn(node).logStart.offset === 1);
+});
+
+test("retention goes on beside a controller's leader whose disk hangs", async () => {
+  const { cluster } = await written(3);
+  const hung = cluster.leading("controller")!;
+  const [leader, other] = cluster.nodes.filter((node) => node !== hung);
+  const replicas = [[leader.nodeId, other.nodeId, hung.nodeId]];
+  const configs = { "retention.ms": "1" };
+  must(await cluster.until(hung.broker.topics.create({ name: "u", replicas, configs })));
+  hung.diskMs.append = 600_000;
+  must(await cluster.until(cluster.append(leader.nodeId, "u", ["a"])));
+  await cluster.world.run(20_000);
+  await cluster.until(leader.broker.runRetention());
+  expect(await cluster.until(cluster.read(leader.nodeId, "u"))).toBe("offset_out_of_range");
+});

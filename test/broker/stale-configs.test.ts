@@ -3,6 +3,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { granted } from "../../src/errors.ts";
 import { keyedBatch } from "../mirror/sites.ts";
+import { batchOf } from "./batches.ts";
 import { BrokerCluster } from "./broker-cluster.ts";
 import { produce } from "./requests.ts";
 
@@ -48,4 +49,20 @@ test("a leader that has not heard of a longer retention deletes nothing", async 
   const { leader, changeWithout, readAt } = await threeRoles({ "retention.ms": "15000" });
   await changeWithout(leader, { "retention.ms": "-1" });
   expect(await readAt(leader)).toEqual(["z0", "a1", "a2"]);
+});
+
+test("a partition without a majority does not stop the retention of others", async () => {
+  const cluster = await BrokerCluster.of(3, { settings });
+  const { topics } = cluster.broker(1);
+  const configs = { "retention.ms": "10000" };
+  granted(await cluster.until(topics.create({ name: "a", replicas: [[1, 3]], configs })));
+  granted(await cluster.until(topics.create({ name: "b", replicas: [[1, 2, 3]], configs })));
+  for (const name of ["a", "b"])
+    granted((await cluster.until(cluster.broker(1).records.produce(produce(name, batchOf({ value: "x", timestamp: cluster.world.now() })))))[0]);
+  cluster.node(3).crash();
+  await cluster.world.run(30_000);
+  expect(await cluster.until(cluster.read(1, "b"))).toBe("offset_out_of_range");
+  await cluster.until(cluster.node(3).start());
+  await cluster.world.run(10_000);
+  expect(await cluster.until(cluster.read(1, "a"))).toBe("offset_out_of_range");
 });

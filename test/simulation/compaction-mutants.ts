@@ -18,6 +18,13 @@ export const compactionMutants: readonly Mutant[] = [
     test: "test/broker/stale-configs.test.ts",
   },
   {
+    id: "retention waits for a partition without a majority",
+    file: "src/broker/retention.ts",
+    find: "() => resolve(false));",
+    replace: "() => undefined);",
+    test: "test/broker/stale-configs.test.ts",
+  },
+  {
     id: "a leader cleans what a follower needs right after its copy",
     file: "src/consensus/replica-cleaning.ts",
     find: "Math.min(behindMs, snapshotAgeMs)",
