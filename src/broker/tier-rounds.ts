@@ -8,7 +8,7 @@ import type { Controller } from "../cluster/controller.ts";
 import { rulesOf } from "../cluster/placement-rules.ts";
 import { isTiered } from "../cluster/tier-settings.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
-import { Fault, granted } from "../errors.ts";
+import { Fault, granted, type Refusal } from "../errors.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Partitions } from "../partition/partitions.ts";
 import { tieredEnd } from "../partition/tier-manifest.ts";
@@ -63,6 +63,8 @@ export class TierRounds {
   /** Logs with more to upload. Only they are visited before the interval is over: others would get many small objects. */
   readonly #backlog = new Set<string>();
   #allVisitedAt = 0;
+  /** Why the last question for the metadata got no answer; null: it got one. */
+  #unanswered: Refusal | null = null;
   #failures = 0;
   #toldAt = -Infinity;
 
@@ -149,7 +151,7 @@ export class TierRounds {
       return keep && tiering.expiredEnd(keep);
     };
     if (expiredEnd() === null) return;
-    granted(await this.#parts.sessions.catchUp());
+    await this.#catchUp();
     const end = expiredEnd();
     if (end !== null && tiering.isCurrent) granted(await partition.deleteRecords(end));
   }
@@ -168,22 +170,39 @@ export class TierRounds {
       this.#backlog.add(tiering.logId);
   }
 
-  async #evict({ settings: { tier } }: Topic, tiering: PartitionTiering): Promise<void> {
-    const local = { deletes: true, retentionMs: tier.localMs, retentionBytes: tier.localBytes };
-    const keep = keepOf(local, this.#parts.host.clock);
-    if (keep !== null) await tiering.evict(keep);
+  /** This node's metadata may be from before tiering was turned off, which deletes what only the tier has. */
+  async #evict(topic: Topic, tiering: PartitionTiering): Promise<void> {
+    const evictionPoint = () => {
+      const { localMs, localBytes } = topic.settings.tier;
+      const local = { deletes: true, retentionMs: localMs, retentionBytes: localBytes };
+      const keep = keepOf(local, this.#parts.host.clock);
+      return keep && tiering.evictionPoint(keep);
+    };
+    if ((await evictionPoint()) === null) return;
+    await this.#catchUp();
+    const start = tiering.isCurrent ? await evictionPoint() : null;
+    if (start !== null) await tiering.evict(start);
   }
 
   /** This node's metadata may be from before tiering was turned on, and after a recovery so may everybody's. */
   async #clear(topic: Topic, { manifest }: Partition, tiering: PartitionTiering): Promise<void> {
     if (tieredEnd(manifest) === null) return;
-    const caughtUp = await this.#parts.sessions.catchUp();
-    if (!caughtUp.ok || isTiered(topic.settings)) return;
+    await this.#catchUp();
+    if (isTiered(topic.settings)) return;
     if (topic.settings.tier.mode === "deleted") return await tiering.clear();
     throw new Fault(
       "invalid_config",
       `${topic.name} has tiered records: set remote.storage.enable=true to keep them, or remote.log.delete.on.disable=true`,
     );
+  }
+
+  /** Throws refusals: at once until a question is answered again, or uploads would wait seconds for each partition. */
+  async #catchUp(): Promise<void> {
+    const asked = this.#parts.sessions.catchUp().then((caught) => {
+      this.#unanswered = caught.ok ? null : caught;
+      return caught;
+    });
+    granted(this.#unanswered ?? (await asked));
   }
 
   /** Those whose buckets may hold the topic, the best first: this node's own, then the one for all. Throws where none may. */

@@ -108,14 +108,20 @@ export class PartitionTiering {
     return true;
   }
 
-  /** Frees the disks of all replicas of what is tiered and need not stay. */
-  async evict(keep: Keep): Promise<void> {
+  /** Where the disks may start without what is tiered and need not stay; null: where they do. */
+  async evictionPoint(keep: Keep): Promise<LogStart | null> {
+    const { replica } = this.#partition;
+    const end = this.#nextOffset;
+    if (end <= replica.logStart.offset) return null;
+    const start = await this.#localStart(keep, end);
+    if (start === null || start.offset > end) return null;
+    return start.offset > replica.logStart.offset ? start : null;
+  }
+
+  /** Frees the disks of all replicas up to an evictionPoint(). */
+  async evict(start: LogStart): Promise<void> {
     const { buckets } = this.#parts;
     const { replica, logId } = this.#partition;
-    const end = this.#nextOffset;
-    if (end <= replica.logStart.offset) return;
-    const start = await this.#localStart(keep, end);
-    if (start === null || start.offset > end || start.offset <= replica.logStart.offset) return;
     // Days may have passed since the upload, or it went to a bucket that only another node has under this name.
     for (const object of this.#objects)
       if (object.nextOffset > replica.logStart.offset && object.firstOffset < start.offset)

@@ -155,8 +155,22 @@ export const tierMutants: readonly Mutant[] = [
   {
     id: "tier: objects expire by configs that have changed",
     file: "src/broker/tier-rounds.ts",
-    find: "granted(await this.#parts.sessions.catchUp());",
-    replace: "",
+    find: "await this.#catchUp();\n    const end",
+    replace: "const end",
+    test,
+  },
+  {
+    id: "tier: disks are freed by configs that have changed",
+    file: "src/broker/tier-rounds.ts",
+    find: "await this.#catchUp();\n    const start",
+    replace: "const start",
+    test,
+  },
+  {
+    id: "tier: each partition waits for metadata that does not answer",
+    file: "src/broker/tier-rounds.ts",
+    find: "this.#unanswered ?? (await asked)",
+    replace: "await asked",
     test,
   },
   {

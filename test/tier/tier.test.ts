@@ -178,6 +178,16 @@ test("old records on the disk do not take younger tiered ones along; retention b
 
 test("a leader that has not heard of a longer retention lets no object expire", () => {
   using site = new TieredSite(1, 3, { "retention.ms": "20000" });
+  const controller = cutFromController(site);
+  site.await(controller.broker!.topics.alterConfigs("t", { "retention.ms": "-1" }));
+  site.run(25_000);
+  site.network.heal();
+  site.run(3_000);
+  site.readAll();
+});
+
+/** Two records are tiered, and the partition's leader loses its line to the controller's, which is returned. */
+function cutFromController(site: TieredSite): Machine {
   const controller = site.machines.find(({ broker }) => broker!.controller.leads)!;
   const others = [1, 2, 3].filter((nodeId) => nodeId !== controller.nodeId);
   site.await(site.broker.cluster.reassign([{ ...place, nodes: [...others, controller.nodeId] }]));
@@ -185,11 +195,42 @@ test("a leader that has not heard of a longer retention lets no object expire", 
   site.until("another node leads", () => (site.leader ?? controller) !== controller);
   site.untilEvicted();
   site.network.cut(controller.nodeId, site.leader!.nodeId);
-  site.await(controller.broker!.topics.alterConfigs("t", { "retention.ms": "-1" }));
-  site.run(25_000);
+  return controller;
+}
+
+test("a leader that has not heard that tiering is off keeps new records on the disks", () => {
+  using site = new TieredSite(1, 3);
+  const controller = cutFromController(site);
+  const leader = site.leader!.broker!;
+  const off = { "remote.storage.enable": "false", "remote.log.delete.on.disable": "true" };
+  granted(site.await(controller.broker!.topics.alterConfigs("t", off))!);
+  site.deleted.asked = 2;
+  site.await(site.write(leader));
+  site.run(8_000);
   site.network.heal();
-  site.run(3_000);
+  site.run(5_000);
+  expect([site.offset("earliest"), site.offset("latest")]).toEqual([2, 4]);
   site.readAll();
+});
+
+test("uploads do not wait for the metadata once for each partition", () => {
+  using site = new TieredSite(1, 3);
+  const controller = site.machines.find(({ broker }) => broker!.controller.leads)!;
+  const [leader, other] = site.machines.filter((one) => one !== controller);
+  const replicas = Array.from({ length: 24 }, () => [leader.nodeId, other.nodeId]);
+  const configs = { ...tiered, "retention.ms": "1000" };
+  granted(site.await(controller.broker!.topics.create({ name: "u", replicas, configs }))!);
+  const write = () => {
+    const appends = replicas.map((_, partition) => {
+      return { topic: "u", partition, batch: batchOf({ value: "x", timestamp: epochMs + 3_600_000 }) };
+    });
+    site.await(leader.broker!.records.produce({ acks: "all", timeoutMs: 3_000, trusted: false, appends }));
+  };
+  site.run(2_000);
+  site.network.cut(controller.nodeId, leader.nodeId);
+  write();
+  site.run(10_000);
+  expect(site.keys).toBe(2 * replicas.length);
 });
 
 test("a deleted topic is remembered until its objects are gone", () => {
