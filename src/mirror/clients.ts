@@ -1,7 +1,7 @@
 // What clients need to go on at the target: their committed offsets, the start offsets of share groups, and their ACLs.
 //
-// Promise: an offset never passes the copy's end, and is not set while its group has members here. It never moves back, but for a
-// share group's at a switch. A group that fails does not stop the others. An ACL arrives for one mirrored topic or one of their
+// Promise: an offset never passes the copy's end, and is not set while its group has members here. It never moves back, but at a
+// switch. A group that fails does not stop the others. An ACL arrives for one mirrored topic or one of their
 // groups by name, whatever prefix it had; only those that arrived are removed.
 
 import { startConfig } from "../broker/shares.ts";
@@ -105,21 +105,32 @@ export async function copyClients(
   return refusals.map(({ detail }) => detail);
 }
 
-/** The source's offsets, held back to the copies' ends: those that are then beyond this cluster's, and those before them. */
-function compare(
+/** The source's offsets, held back to the copies' ends, that are to be set here; and those of them that move the group back. That it
+ *  is further here does not say that the records between are done: it may have been reset there, or have begun at the copy's end. */
+function movesOf(
   copies: Copies,
   { theirs, ours }: Record<"theirs" | "ours", Offsets>,
-): Record<"ahead" | "behind", Offsets> {
+): Record<"moved" | "back", Offsets> {
   const own = new Map(ours.map((one) => [`${one.topic}/${one.partition}`, one.offset]));
   const ownOf = ({ topic, partition }: Offsets[number]) => own.get(`${topic}/${partition}`) ?? -1;
   const held = theirs.flatMap((one) => {
     const end = copies.get(one.topic)?.ends[one.partition];
     return end === undefined ? [] : { ...one, offset: Math.min(one.offset, end) };
   });
-  return {
-    ahead: held.filter((one) => one.offset > ownOf(one)),
-    behind: held.filter((one) => one.offset < ownOf(one)),
-  };
+  const ahead = held.filter((one) => one.offset > ownOf(one));
+  const back = held.filter((one) => one.offset < ownOf(one) && copies.get(one.topic)!.isReleased);
+  return { moved: [...ahead, ...back], back };
+}
+
+/** For a group that has members here, and so stays where it is. Throws if it should have moved back. */
+function checkSkipsNothing(groupId: string, back: Offsets): void {
+  if (back.length === 0) return;
+  const [{ topic, partition, offset }] = back;
+  const where = `in ${topic}-${partition} the source's was at offset ${offset}`;
+  throw new Fault(
+    "non_empty_group",
+    `Cannot copy the offsets of group ${groupId}: it has members here, so it skips what they have not done; ${where}`,
+  );
 }
 
 async function copyCommitted(
@@ -128,7 +139,7 @@ async function copyCommitted(
   { groupId, offsets }: Group,
 ): Promise<void> {
   const ours = await committedOf(parts, groupId);
-  const moved = compare(copies, { theirs: offsets, ours }).ahead;
+  const { moved, back } = movesOf(copies, { theirs: offsets, ours });
   if (moved.length === 0) return;
   const topics = [...Map.groupBy(moved, ({ topic }) => topic)].map(([topic, some]) => ({
     topic,
@@ -146,7 +157,7 @@ async function copyCommitted(
     { kind: "commitOffsets", groupId, topics, ...nobody },
     anywhere,
   );
-  if (!done.ok && done.code === "unknown_member_id") return;
+  if (!done.ok && done.code === "unknown_member_id") return checkSkipsNothing(groupId, back);
   for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
     if (code !== null)
       throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${code}`);
@@ -158,10 +169,7 @@ async function copyStartOffsets(
   { groupId, offsets }: Group,
 ): Promise<void> {
   const ours = await startOffsetsOf(parts, groupId);
-  const { ahead, behind } = compare(copies, { theirs: offsets, ours });
-  // That the group is further here does not say that the records between were done: it may have begun at the copy's end.
-  const back = behind.filter(({ topic }) => copies.get(topic)!.isReleased);
-  const moved = [...ahead, ...back];
+  const { moved, back } = movesOf(copies, { theirs: offsets, ours });
   if (moved.length === 0) return;
   const shares = await parts.broker.shares();
   const topics = [...new Set(moved.map(({ topic }) => topic))];
@@ -172,12 +180,8 @@ async function copyStartOffsets(
   const begun = await shares.begin({ groupId, topics, from: "earliest" });
   const done = begun.ok ? await shares.setOffsets(groupId, starts) : begun;
   if (done.ok) return;
-  const cannot = `Cannot copy the offsets of group ${groupId}: ${done.detail}`;
-  if (done.code !== "non_empty_group") throw new Fault(done.code, cannot);
-  if (back.length === 0) return;
-  const [{ topic, partition, offset }] = back;
-  const where = `in ${topic}-${partition} the source's was at offset ${offset}`;
-  throw new Fault(done.code, `${cannot}, so it skips what they have not done; ${where}`);
+  if (done.code === "non_empty_group") return checkSkipsNothing(groupId, back);
+  throw new Fault(done.code, `Cannot copy the offsets of group ${groupId}: ${done.detail}`);
 }
 
 /** For topics that a share group has not begun yet. No other value is copied: it could make a group of this cluster skip records. */

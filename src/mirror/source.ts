@@ -110,9 +110,15 @@ async function ifSameLog(asked: Asked, position: Position, page: Page): Promise<
     return (await differs(asked, position, position.sample)) ? noPage(sourceHasLost) : page;
   } catch (thrown) {
     const { code, detail } = refusalOf(thrown);
-    // Only the record before the page has left the disk. A store that is down must not stop the copying.
-    return code === "tier_unavailable" ? page : noPage(detail);
+    // A store that is down must not stop the copying of what is on the disk.
+    const goesOn = code === "tier_unavailable" && (await isOnDisk(asked, position));
+    return goesOn ? page : noPage(detail);
   }
+}
+
+async function isOnDisk({ broker }: Asked, { topic, partition, offset }: Position) {
+  const [start] = await broker.records.listOffsets([{ topic, partition, at: "earliestLocal" }]);
+  return start.ok && start.offset <= offset;
 }
 
 export async function compare(

@@ -58,7 +58,17 @@ test("a partition without a majority does not stop the retention of others", asy
   granted(await cluster.until(topics.create({ name: "a", replicas: [[1, 3]], configs })));
   granted(await cluster.until(topics.create({ name: "b", replicas: [[1, 2, 3]], configs })));
   for (const name of ["a", "b"])
-    granted((await cluster.until(cluster.broker(1).records.produce(produce(name, batchOf({ value: "x", timestamp: cluster.world.now() })))))[0]);
+    granted(
+      (
+        await cluster.until(
+          cluster
+            .broker(1)
+            .records.produce(
+              produce(name, batchOf({ value: "x", timestamp: cluster.world.now() })),
+            ),
+        )
+      )[0],
+    );
   cluster.node(3).crash();
   await cluster.world.run(30_000);
   expect(await cluster.until(cluster.read(1, "b"))).toBe("offset_out_of_range");

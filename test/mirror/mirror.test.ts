@@ -183,6 +183,46 @@ test("offsets are held back to the copy's end, and ACLs to its names", async () 
   expect(findAcls(b.security, {})).toMatchObject([{ principal: "User:y" }]);
 });
 
+test("a group that was rewound at the source goes on there after a switch", async () => {
+  const { world, a, b } = await mirrored();
+  await commit(a, 2);
+  await world.run(7_000);
+  expect(await committed(b)).toBe(2);
+  await commit(a, 0);
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  expect(await committed(b)).toBe(0);
+  await commit(b, 1);
+  await world.run(7_000);
+  expect(await committed(b)).toBe(1);
+});
+
+test("a switch tells of a rewound group that has members at the target", async () => {
+  const { world, a, b } = await mirrored();
+  await commit(a, 0);
+  await commit(b, 2);
+  const member = { groupId: "g", memberId: "m", clientId: "", clientHost: "", memberEpoch: 0 };
+  const unset = { instanceId: null, rackId: null, pattern: null, assignor: null };
+  const times = { rebalanceTimeoutMs: 60_000, sessionTimeoutMs: -1 };
+  const joined = b.broker.groups.ask<"consumerHeartbeat">(
+    {
+      kind: "consumerHeartbeat",
+      ...member,
+      ...unset,
+      ...times,
+      topics: ["t"],
+      owned: [],
+      wantsAssignment: false,
+    },
+    { where: "anywhere" },
+  );
+  granted(await world.until(joined));
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await b.cluster.eventually("the report", () => b.mirrors.list()[0].problems.length > 0);
+  expect(b.mirrors.list()[0].problems[0].detail).toMatch(/group g.* skips .*t-0 .*offset 0/);
+  expect([await write(b, "c"), await committed(b)]).toEqual([2, 2]);
+});
+
 test("a switch waits for an open transaction, and a third cluster follows through it", async () => {
   const { sites, world, a, b } = await mirrored();
   const c = await sites.add("c");

@@ -3,30 +3,41 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 // A start loads it on demand, which takes real time.
 import "../../src/broker/tier-rounds.ts";
+import { verbs } from "../../src/broker/partition-verbs.ts";
 import { granted } from "../../src/errors.ts";
+import { appendPage } from "../../src/mirror/pages.ts";
+import { logOf } from "../../src/mirror/site.ts";
 import { sleep } from "../../src/world.ts";
+import { batchOf } from "../broker/batches.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
 import { Stream } from "../world/random.ts";
-import { twoSites, write } from "./two-sites.ts";
+import { partsOf, stateOf, twoSites, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
+
+async function tieredSource() {
+  const { world, a, b } = await twoSites();
+  const bucket = new SimulatedBucket({ sleep: (ms) => sleep(world, ms) }, new Stream(1));
+  const [node] = a.cluster.nodes;
+  node.tier = { stores: new Map([["", bucket]]), onFault: () => undefined };
+  a.kill(node);
+  await world.until(a.start(node));
+  const { topics } = a.broker;
+  const tiered = { "remote.storage.enable": "true", "local.retention.bytes": "0" };
+  granted(await world.until(topics.alterConfigs("t", tiered)));
+  return { world, a, b, bucket };
+}
 
 test.each(["down", "silent"] as const)(
   "what is on the source's disk is copied while its store is %s",
   async (mode) => {
-    const { world, a, b } = await twoSites();
-    const bucket = new SimulatedBucket({ sleep: (ms) => sleep(world, ms) }, new Stream(1));
-    const [node] = a.cluster.nodes;
-    node.tier = { stores: new Map([["", bucket]]), onFault: () => undefined };
-    a.kill(node);
-    await world.until(a.start(node));
-    const { topics, records } = a.broker;
-    const tiered = { "remote.storage.enable": "true", "local.retention.bytes": "0" };
-    granted(await world.until(topics.alterConfigs("t", tiered)));
+    const { world, a, b, bucket } = await tieredSource();
     await write(a, "a", "b");
     await b.mirror(a);
     await world.run(35_000);
-    const localStart = records.listOffsets([{ topic: "t", partition: 0, at: "earliestLocal" }]);
+    const localStart = a.broker.records.listOffsets([
+      { topic: "t", partition: 0, at: "earliestLocal" },
+    ]);
     expect(await world.until(localStart)).toMatchObject([{ offset: 2 }]);
     bucket.mode = mode;
     await write(a, "c");
@@ -34,3 +45,25 @@ test.each(["down", "silent"] as const)(
     expect(await b.read()).toEqual(["0 a", "1 b", "2 c"]);
   },
 );
+
+test("a source that has lost a record is not followed while its store fails for some objects", async () => {
+  const { world, a, b, bucket } = await tieredSource();
+  await b.mirror(a);
+  await world.run(3_000);
+  a.isCutOff = true;
+  await world.run(2_000);
+  const { bytes } = batchOf({ value: "lost", timestamp: 1_700_000_000_001 });
+  const log = logOf(partsOf(b), stateOf(b), 0);
+  granted(await world.until(log.atLeader(verbs.setSeal, { epoch: 0, sealed: true })));
+  const page = { problem: null, batches: [bytes], nextOffset: 1, logStartOffset: 0 };
+  await world.until(appendPage(partsOf(b), { log, epoch: 0, offset: 0 }, page));
+  await write(a, "other");
+  await world.run(35_000);
+  const first = [...bucket.objects.keys()];
+  await write(a, "next");
+  await world.run(35_000);
+  for (const key of first) bucket.objects.delete(key);
+  a.isCutOff = false;
+  await world.run(10_000);
+  expect(await b.read()).toEqual(["0 lost"]);
+});

@@ -222,9 +222,15 @@ test("uploads do not wait for the metadata once for each partition", () => {
   granted(site.await(controller.broker!.topics.create({ name: "u", replicas, configs }))!);
   const write = () => {
     const appends = replicas.map((_, partition) => {
-      return { topic: "u", partition, batch: batchOf({ value: "x", timestamp: epochMs + 3_600_000 }) };
+      return {
+        topic: "u",
+        partition,
+        batch: batchOf({ value: "x", timestamp: epochMs + 3_600_000 }),
+      };
     });
-    site.await(leader.broker!.records.produce({ acks: "all", timeoutMs: 3_000, trusted: false, appends }));
+    site.await(
+      leader.broker!.records.produce({ acks: "all", timeoutMs: 3_000, trusted: false, appends }),
+    );
   };
   site.run(2_000);
   site.network.cut(controller.nodeId, leader.nodeId);
