@@ -275,11 +275,10 @@ export class Host implements ReplicaHost {
     const { logId, message } = decoded;
     if (asksForVote(message) && this.#hasLeft(logId, replicaOf(message.from))) return;
     const replica = this.#addressee(logId, message.to);
-    const early = replica === null || (asksForVote(message) && this.#waits(replica));
-    if (!early) {
-      replica.receive(message);
-      return;
-    }
+    // Nor does it follow while it waits: if it has forgotten an election, it would give the deposed leader a majority.
+    const early =
+      replica === null || (this.#waits(replica) && (asksForVote(message) || !replica.role.leader));
+    if (!early) return replica.receive(message);
     this.#early.keep(logId, message, this.#context.world.monotonic());
     releaseBatches(message.entries);
   }

@@ -1,7 +1,7 @@
 // The replicas that this node found on its disk when it started, and what its peers know better
 // (liveness/disk-memory.ts).
 //
-//   found --> peers have answered, or a second has passed: they vote
+//   found --> peers have answered, or a second has passed: they take part
 //         --> a peer remembers that the disk had more: those whose vote could do harm are damaged, and replaced
 //
 // Harm takes three voters: with two the other has everything that was committed, and nobody is elected without it; a
@@ -58,7 +58,7 @@ export class Recollection {
     return this.#disks.waits;
   }
 
-  /** The replica may not vote or campaign yet. */
+  /** The replica may not vote, follow or campaign yet. */
   waits(replica: LocalReplicaId): boolean {
     return this.#disks.waits && this.#found.has(replica) && this.#mayHarm(replica);
   }

@@ -78,6 +78,13 @@ export const interruptionMutants: readonly Mutant[] = [
     test: "test/broker/full-disks.test.ts",
   },
   {
+    id: "a restored replica follows before its peers could warn it",
+    file: "src/consensus/host.ts",
+    find: " || !replica.role.leader",
+    replace: "",
+    test: "test/consensus/restored-follower.test.ts",
+  },
+  {
     id: "a leader takes records for a majority that is full",
     file: "src/consensus/liveness/full-disks.ts",
     find: "this.#nodes.size === 0 ||",

@@ -73,7 +73,7 @@ export class DiskMemory {
     if (holds) this.#waitFor(waitMs);
   }
 
-  /** What was found at the start must not vote yet. */
+  /** What was found at the start must not vote or follow yet. */
   get waits(): boolean {
     return this.#waits;
   }
