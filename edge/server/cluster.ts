@@ -51,7 +51,7 @@ export const clusterRoutes: readonly Route[] = [
     resource: "cluster",
     answers: { 200: { description: "As the node that was asked sees it", shape: "Cluster" } },
     async handle(call) {
-      const of = { ...knowledge(call), limit: 0 };
+      const of = { ...knowledge(call), limit: 0, countsLeads: true };
       const status = await call.services.broker.cluster.status(of);
       return "ok" in status ? call.refuse(status) : call.json(200, clusterJson(status));
     },

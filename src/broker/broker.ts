@@ -366,6 +366,8 @@ export interface ClusterQuery {
   readonly limit?: number;
   /** What this node knows by itself; nobody is asked, nothing is waited for (members only where it leads). */
   readonly local?: boolean;
+  /** Unless `local`: for the nodes' `leads`, the leaders of partitions without a replica here are asked too. */
+  readonly countsLeads?: boolean;
 }
 
 /** A partition's log, or the controller's. */

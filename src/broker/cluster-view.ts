@@ -29,7 +29,7 @@ import type { PartitionReports } from "./leader-reports.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import { lags, seekLeader } from "./regions/regions.ts";
 import { describeControllerCall, verbs } from "./partition-verbs.ts";
-import { electMs, reportsAwake, type Topic, type Topics } from "./topics.ts";
+import { reportsAwake, type Topic, type Topics } from "./topics.ts";
 import { unknownPartition, unknownTopic } from "./unknown-names.ts";
 
 type Done = { readonly ok: true } | Refusal;
@@ -106,9 +106,10 @@ export class ClusterView {
     const isLocal = of.local === true;
     const [controllerGroup, reports] = await Promise.all([
       this.#controllerGroup(isLocal),
-      isLocal ? logs.reportsHere(logIds) : this.#askLeaders(logIds),
+      isLocal ? logs.reportsHere(logIds) : reportsAwake(logs, logIds),
+      !isLocal && of.countsLeads === true ? this.#learnLeaders(all) : null,
     ]);
-    if (!isLocal) logs.noteLeaders(new Map([...reports].filter(([id]) => !logs.isFollowed(id))));
+    if (!isLocal) logs.noteLeaders(reports);
     const leads = this.#leads(all);
     return {
       clusterId: controller.state.clusterId ?? "",
@@ -232,15 +233,15 @@ export class ClusterView {
     return leads;
   }
 
-  /** A remembered leader that runs and does not tell may have lost its majority, or have restarted: one is looked for anew. */
-  async #askLeaders(logIds: readonly string[]): Promise<PartitionReports> {
+  /** Asks who leads the logs of which this node does not hear by itself. Of more than a page only those without a known
+   *  leader: a watcher asks each second. */
+  async #learnLeaders(topics: readonly Topic[]): Promise<void> {
     const { logs } = this.#parts;
-    const told = await reportsAwake(logs, logIds);
-    const doubted = logIds.filter((id) => !told.has(id) && this.#reachedLeader(id) !== null);
-    if (doubted.length === 0) return told;
-    for (const logId of doubted) logs.log(logId).finder.moved(this.#reachedLeader(logId)!, null);
-    await logs.untilLed(doubted, electMs);
-    return new Map([...told, ...(await logs.reports(doubted))]);
+    const unheard = topics
+      .flatMap((topic) => topic.state.assignments.map((_, partition) => topic.logId(partition)))
+      .filter((logId) => !logs.isFollowed(logId));
+    const isFew = unheard.length <= limits.listPageMax;
+    await logs.learnLeaders(unheard.filter((id) => isFew || this.#reachedLeader(id) === null));
   }
 
   /** A node without a replica remembers the last leader until it hears of another, which it never does if none is elected. */

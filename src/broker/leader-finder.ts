@@ -136,6 +136,11 @@ export class LeaderFinder {
     if (leader !== null && leader !== from) this.#leaderHint = leader;
   }
 
+  /** That node has just told that it leads. */
+  confirmed(leader: number): void {
+    this.#leaderHint = leader;
+  }
+
   /** For a request that only this node may answer: who leads. */
   elsewhere(leader: number): Refusal {
     const { role } = this.here?.replica ?? {};

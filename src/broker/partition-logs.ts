@@ -138,13 +138,21 @@ export class PartitionLogs {
     if (!this.#shutdown.isOver) this.noteLeaders(await this.reports(logIds));
   }
 
+  /** Remembers those of which this node does not hear by itself. */
   noteLeaders(reports: PartitionReports): void {
-    for (const [logId, { leader }] of reports) {
-      const [preferred] = this.#parts.assignments.of(logId);
-      const believed = this.leaderOf(logId) ?? preferred?.nodeId;
-      if (preferred !== undefined && believed !== leader)
-        this.log(logId).finder.moved(believed, leader);
-    }
+    for (const [logId, { leader }] of reports)
+      if (!this.isFollowed(logId) && this.#parts.assignments.of(logId).length > 0)
+        this.log(logId).finder.confirmed(leader);
+  }
+
+  /** The leader that is remembered has not told of the log. If it runs, it may have lost its majority, or have restarted:
+   *  it is passed over. False: it does not run, and there is no use in looking for one now. */
+  doubtLeader(logId: string): boolean {
+    const leader = this.leaderOf(logId);
+    if (leader === null) return true;
+    if (leader !== this.#parts.nodeId && !this.#parts.reachable(leader)) return false;
+    this.log(logId).finder.moved(leader, null);
+    return true;
   }
 
   /** Of those that the journal holds. */

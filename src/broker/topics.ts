@@ -28,7 +28,7 @@ import type { PartitionLogs } from "./partition-logs.ts";
 import { TopicTraffic } from "./topic-traffic.ts";
 
 /** How long a description waits for leaders, ms. */
-export const electMs = 3_000;
+const electMs = 3_000;
 
 export class Topic {
   /** Written by the node alone. */
@@ -236,7 +236,7 @@ async function withAsleep(
   logIds: readonly string[],
   told: PartitionReports,
 ): Promise<PartitionReports> {
-  const asleep = logIds.filter((logId) => !told.has(logId) && logs.leaderOf(logId) === null);
+  const asleep = logIds.filter((logId) => !told.has(logId) && logs.doubtLeader(logId));
   if (asleep.length === 0) return told;
   await logs.untilLed(asleep, electMs);
   return new Map([...told, ...(await logs.reports(asleep))]);

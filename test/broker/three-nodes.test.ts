@@ -68,6 +68,37 @@ describe("three nodes", () => {
     expect(nodes.map(({ leads }) => leads)).toEqual([0, 0, 0]);
   });
 
+  test("count the leaderships of partitions of which they have no replica, also after a move", async () => {
+    const cluster = await clusterWith({ partitions: 6, replicationFactor: 2 });
+    const expectCounted = async () => {
+      const leaders = Array.from({ length: 6 }, (_, p) => cluster.leaderOf("t", p)?.nodeId);
+      const led = all.map((nodeId) => leaders.filter((leader) => leader === nodeId).length);
+      for (const { broker } of cluster.living) {
+        const status = broker.cluster.status({ limit: 0, countsLeads: true });
+        expect(must(await cluster.until(status)).nodes.map(({ leads }) => leads)).toEqual(led);
+      }
+    };
+    await expectCounted();
+    const { cluster: view } = cluster.leaderOf("t")!.broker;
+    const [{ assigned, leader }] = must(await cluster.until(view.status())).partitions;
+    const other = assigned.find((nodeId) => nodeId !== leader)!;
+    must(await cluster.until(view.transferLeadership({ topic: "t", partition: 0 }, other)));
+    await cluster.eventually("the move", () => cluster.leaderOf("t")?.nodeId === other);
+    await expectCounted();
+  });
+
+  test("describe a partition whose remembered leader has restarted", async () => {
+    const cluster = await clusterWith({ replicationFactor: 1 });
+    for (const one of all) must(await cluster.until(cluster.append(one, "t", ["a"])));
+    const { nodeId } = cluster.leaderOf("t")!;
+    const asker = all.find((one) => one !== nodeId)!;
+    cluster.node(nodeId).crash();
+    await cluster.until(cluster.node(nodeId).start());
+    await cluster.eventually("its return", () => cluster.broker(asker).cluster.reaches(nodeId));
+    const told = must(await cluster.until(cluster.broker(asker).topics.describePartitions("t")));
+    expect(told).toMatchObject([{ leader: nodeId, inSyncReplicas: [nodeId], highWatermark: 3 }]);
+  });
+
   test("never tell a new leader with the term of the one before", async () => {
     // For one trip the winner of the election has not committed yet.
     const cluster = await BrokerCluster.of(3, { regions: ["eu", "us", "ap"], roundTripMs: 60 });
