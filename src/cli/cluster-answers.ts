@@ -2,6 +2,7 @@
 
 import type { Maintenance } from "../cluster/commands.ts";
 import type { MaintenanceStatus } from "../cluster/membership.ts";
+import { isInternalTopic } from "../cluster/topic-names.ts";
 import type { World } from "../world.ts";
 import { Client, isObject, type Ask, type Target } from "./client.ts";
 import { Failure, WrongUsage } from "./failure.ts";
@@ -161,6 +162,11 @@ export function partitionName({
   partition,
 }: Pick<PartitionRow, "topic" | "partition">): string {
   return `${topic}-${partition}`;
+}
+
+/** For sorting. By name the node's own topics, with a hundred partitions, would come before those that a person looks for. */
+export function internalLast(a: { readonly topic: string }, b: { readonly topic: string }): number {
+  return Number(isInternalTopic(a.topic)) - Number(isInternalTopic(b.topic));
 }
 
 /** A node as a person names it. Throws WrongUsage. */

@@ -6,7 +6,7 @@
 import { systemWorld } from "../world.ts";
 import { tableLines, timeText } from "./format.ts";
 import { Client, isObject } from "./client.ts";
-import { partitionName } from "./cluster-answers.ts";
+import { internalLast, partitionName } from "./cluster-answers.ts";
 import type { Invocation } from "./commands.ts";
 import { Failure, WrongUsage } from "./failure.ts";
 import { lineGroups } from "./lines.ts";
@@ -82,7 +82,7 @@ function scopeOf({ nodes, controller, partitions }: Plan): string {
 function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly string[] {
   const head = ["", "best copy", "offsets up to", "last entry", "answered writes may be missing"];
   const metadata = controller === null ? [] : [rowOf("nodes and topics", controller).with(2, "-")];
-  const { whole = [], damaged = [] } = Object.groupBy(partitions, ({ intact }) =>
+  const { whole = [], damaged = [] } = Object.groupBy(partitions.toSorted(internalLast), ({ intact }) =>
     intact === true ? "whole" : "damaged",
   );
   const rows = damaged.map((one) => rowOf(partitionName(one), one));

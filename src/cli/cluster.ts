@@ -7,6 +7,7 @@ import { tableLines, timeText } from "./format.ts";
 import { Client, isObject } from "./client.ts";
 import {
   ClusterClient,
+  internalLast,
   nodeIdOf,
   partitionName,
   type ClusterAnswer,
@@ -28,21 +29,12 @@ export async function clusterStatus({ options, terminal }: Invocation): Promise<
   const client = new ClusterClient(options, { world: systemWorld, patienceMs });
   // First, since partitions that nobody has used yet are given their leaders by it.
   const partitions = await client.partitions("leaders");
-  const cluster = withLeads(await client.cluster("leaders"), partitions);
+  const cluster = await client.cluster("leaders");
   const told = { ...cluster, regions: regionsOf(cluster), partitionList: partitions.items };
   if (options.json) await terminal.out(`${JSON.stringify(told)}\n`);
   else await terminal.out(`${describe(cluster, partitions).join("\n")}\n`);
   const leaderless = partitions.items.some(({ leader }) => leader === null);
   return cluster.controller.leader === null || leaderless ? 1 : 0;
-}
-
-/** A node's own count may leave out partitions of which it has no replica; the list may be only a first page. */
-function withLeads(cluster: ClusterAnswer, { items }: PartitionsAnswer): ClusterAnswer {
-  const nodes = cluster.nodes.map((node) => {
-    const listed = items.filter(({ leader }) => leader === node.nodeId).length;
-    return { ...node, leads: Math.max(node.leads, listed) };
-  });
-  return { ...cluster, nodes };
 }
 
 function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonly string[] {
@@ -62,6 +54,7 @@ function describe(cluster: ClusterAnswer, partitions: PartitionsAnswer): readonl
     `partitions  ${partitionsText(partitions)}`,
     ...partitions.items
       .filter((one) => one.leader === null || one.members.some(isBehind) || isCopying(one))
+      .sort(internalLast)
       .slice(0, 20)
       .map((one) => `  ${partitionName(one)}: ${groupText(one)}`),
   ];

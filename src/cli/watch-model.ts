@@ -50,6 +50,8 @@ export interface Gap {
 export interface WatchedLog {
   /** "controller", "orders-0" */
   readonly name: string;
+  /** Empty for the controller. */
+  readonly topic: string;
   leader: number | null;
   term: number;
   /** Newest proof that it is led. */
@@ -159,7 +161,7 @@ export class WatchModel {
       this.#takeNodes(nodes, at);
       this.#takeRegions(regions, at);
     }
-    this.#take({ ...controller, name: controllerName, assigned: [] }, nodeId, at);
+    this.#take({ ...controller, name: controllerName, topic: "", assigned: [] }, nodeId, at);
     for (const one of partitions.items)
       this.#take({ ...one, name: partitionName(one) }, nodeId, at);
   }
@@ -180,6 +182,8 @@ export class WatchModel {
       if (group !== undefined && members.length > 0) group.members = members;
     }
     for (const one of partitions.items) this.#takeReport(partitionName(one), one);
+    // Without members it is only what a follower believes.
+    if (cluster.controller.members.length > 0) this.#takeReport(controllerName, cluster.controller);
     this.#forget(new Set(told.map(({ name }) => name)), partitions);
   }
 
@@ -283,6 +287,7 @@ export class WatchModel {
   #take(
     told: {
       readonly name: string;
+      readonly topic: string;
       readonly leader: number | null;
       readonly term: number;
       readonly members: readonly MemberRow[];
@@ -293,10 +298,11 @@ export class WatchModel {
   ): void {
     const known = this.groups.get(told.name);
     if (known === undefined) {
-      const { name, leader, term, members, assigned } = told;
+      const { name, topic, leader, term, members, assigned } = told;
       const provenAt = at;
       this.groups.set(name, {
         name,
+        topic,
         leader,
         term,
         provenAt,
@@ -321,7 +327,7 @@ export class WatchModel {
   #takeReport(name: string, { leader, term }: GroupRow): void {
     const [group, at] = [this.groups.get(name), this.#awakeAt];
     if (group === undefined || leader === null) return;
-    // Nobody claims the higher term any more: the topic was made again, or recovered from an older copy.
+    // Nobody claims the higher term any more: the topic was made again, or the log recovered from an older copy.
     if (group.lostAt !== null) group.term = Math.min(group.term, term);
     if (term < group.term) return;
     if (group.leader === null || this.#isOutOfReach(leader, at))

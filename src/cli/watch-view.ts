@@ -7,6 +7,7 @@
 // Promise: pure; the worst comes first, so that what does not fit is what is well. Left to others: what is known
 // (watch-model.ts), where it goes (watch.ts).
 
+import { internalLast } from "./cluster-answers.ts";
 import { unreachable } from "../assert.ts";
 import { plural, tableLines, timeText, waitingText } from "./format.ts";
 import type { MemberRow } from "./cluster-answers.ts";
@@ -200,7 +201,7 @@ function membersText({ members, assigned }: WatchedLog, down: ReadonlySet<number
 }
 
 function worstFirst(a: WatchedLog, b: WatchedLog): number {
-  return rank(a) - rank(b) || (b.gap?.at ?? 0) - (a.gap?.at ?? 0) || (a.name < b.name ? -1 : 1);
+  return rank(a) - rank(b) || internalLast(a, b) || (b.gap?.at ?? 0) - (a.gap?.at ?? 0) || (a.name < b.name ? -1 : 1);
 }
 
 /** The controller, what has no leader, what is behind, what had a gap, the rest. */

@@ -41,3 +41,18 @@ test("intact partitions are named apart from those that may have lost writes", a
   expect(err.match(/^t-\d/gm)).toEqual(["t-1"]);
   expect(err).toMatch(/^Intact.*: t-0$/m);
 });
+
+test("the user's partitions are named before the node's own", async () => {
+  const copy = { node: 1, nextOffset: 7, lastTimestamp: 1 };
+  const partitions = ["__consumer_offsets", "t"].flatMap((topic) =>
+    [true, false].map((intact, partition) => ({ topic, partition, intact, ...copy })),
+  );
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json({ clusterId: "c", nodes: [1], controller: copy, partitions }),
+  });
+  const { err } = await runLine(`cluster recover --url ${door.url.origin}`);
+  expect(err.match(/^\w+-\d/gm)).toEqual(["t-1", "__consumer_offsets-1"]);
+  expect(err).toMatch(/^Intact.*: t-0, __consumer_offsets-0$/m);
+});

@@ -98,12 +98,14 @@ describe("cluster status", () => {
     expect(code).toBe(1);
   });
 
-  test("counts the leaderships of partitions that the node which was asked has no replica of", async () => {
-    const row = { topic: "a", leader: 2, term: 7, assigned: [2], members: [] };
-    const items = [0, 1, 2].map((partition) => ({ ...row, partition }));
-    const nodes = [node(1, { leads: 0 }), node(2, { leads: 0 })];
-    const { out } = await runLine(`cluster status --url ${openDoor({ nodes, items }).url}`);
-    expect(out).toMatch(/^1 +up +0 +7 .*\n2 +up +3 +7 /m);
+  test("names the user's partitions before the node's own", async () => {
+    const row = { leader: null, term: 7, assigned: [2], members: [] };
+    const items = ["__consumer_offsets", "orders"].flatMap((topic) =>
+      Array.from({ length: 19 }, (_, partition) => ({ ...row, topic, partition })),
+    );
+    const { out } = await runLine(`cluster status --url ${openDoor({ items }).url}`);
+    expect(out).toContain("leader\n  orders-0: NO LEADER");
+    expect(out).toEndWith("  orders-18: NO LEADER\n  __consumer_offsets-0: NO LEADER\n");
   });
 
   test("shows a replica that does not vote yet, and no reader", async () => {

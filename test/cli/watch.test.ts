@@ -248,6 +248,29 @@ describe("a watcher", () => {
     expect(cluster.screen()).toMatch(/^orders-0 +2 +1 /m);
   });
 
+  test("follows a controller that was recovered with a lower term, on its leader's word alone", () => {
+    const cluster = new MadeUp();
+    cluster.pass(500);
+    [cluster.leader, cluster.term] = [2, 1];
+    cluster.pass(1_000);
+    const screenAfter = (members: readonly MemberRow[]) => {
+      const { partitions, cluster: told } = cluster.told(3);
+      cluster.model.sawLags(partitions, { ...told, controller: { ...told.controller, members } });
+      cluster.pass(1_000);
+      return cluster.screen();
+    };
+    expect(screenAfter([])).toContain("NO LEADER: controller");
+    expect(screenAfter([member(2)])).toMatch(/^controller +2 +1 /m);
+  });
+
+  test("shows the user's partitions before the node's own", () => {
+    const made = new MadeUp();
+    const { cluster, partitions } = made.told(1);
+    const items = ["__jobs", "orders"].map((topic) => ({ ...partitions.items[0], topic }));
+    made.model.saw({ cluster, partitions: { items, total: 2 }, at: 0 });
+    expect(made.screen().match(/^\w+-0/gm)).toEqual(["orders-0", "__jobs-0"]);
+  });
+
   test("tells a node that only it cannot reach from one that is down", () => {
     const cluster = new MadeUp();
     cluster.pass(500);
