@@ -82,8 +82,9 @@ function scopeOf({ nodes, controller, partitions }: Plan): string {
 function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly string[] {
   const head = ["", "best copy", "offsets up to", "last entry", "answered writes may be missing"];
   const metadata = controller === null ? [] : [rowOf("nodes and topics", controller).with(2, "-")];
-  const { whole = [], damaged = [] } = Object.groupBy(partitions.toSorted(internalLast), ({ intact }) =>
-    intact === true ? "whole" : "damaged",
+  const { whole = [], damaged = [] } = Object.groupBy(
+    partitions.toSorted(internalLast),
+    ({ intact }) => (intact === true ? "whole" : "damaged"),
   );
   const rows = damaged.map((one) => rowOf(partitionName(one), one));
   const names = whole.slice(0, namesMax).map(partitionName).join(", ");

@@ -201,7 +201,12 @@ function membersText({ members, assigned }: WatchedLog, down: ReadonlySet<number
 }
 
 function worstFirst(a: WatchedLog, b: WatchedLog): number {
-  return rank(a) - rank(b) || internalLast(a, b) || (b.gap?.at ?? 0) - (a.gap?.at ?? 0) || (a.name < b.name ? -1 : 1);
+  return (
+    rank(a) - rank(b) ||
+    internalLast(a, b) ||
+    (b.gap?.at ?? 0) - (a.gap?.at ?? 0) ||
+    (a.name < b.name ? -1 : 1)
+  );
 }
 
 /** The controller, what has no leader, what is behind, what had a gap, the rest. */

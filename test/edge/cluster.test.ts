@@ -96,8 +96,8 @@ test("Rivulet-Consistency: local asks nobody but the node itself", async () => {
   for (const line of ["GET /v1/cluster", "GET /v1/cluster/partitions?topic=t"])
     for (const headers of [local, {}]) await node.ask(line, undefined, headers);
   expect(asked).toEqual([
-    { local: true, limit: 0 },
-    { limit: 0 },
+    { local: true, limit: 0, countsLeads: true },
+    { limit: 0, countsLeads: true },
     { local: true, topic: "t", limit: 101 },
     { topic: "t", limit: 101 },
   ]);

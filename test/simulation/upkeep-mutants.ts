@@ -197,9 +197,9 @@ export const upkeepMutants: readonly Mutant[] = [
   },
   {
     id: "the status does not wake a partition whose last leader is remembered",
-    file: "src/broker/cluster-view.ts",
-    find: "doubted.length === 0",
-    replace: "true",
+    file: "src/broker/topics.ts",
+    find: "logs.doubtLeader(logId)",
+    replace: "logs.leaderOf(logId) === null",
     test: "test/simulation/fewer-voters.test.ts",
   },
   {
