@@ -8,6 +8,7 @@ import type { AtomicVerbs } from "./atomic/atomic.ts";
 import type { Slice } from "../bytes/slab.ts";
 import type { Upgrade } from "../cluster/committed-level.ts";
 import type { PlacementVerbs } from "./cluster-placement.ts";
+import type { ClusterQuery } from "./cluster-view.ts";
 import type { MaintenanceVerbs } from "./maintenance.ts";
 import type { NodeState } from "../cluster/node-registry.ts";
 import type { LevelChange } from "../cluster/level-rise.ts";
@@ -352,22 +353,6 @@ export interface ClusterStatus {
   readonly partitions: readonly PartitionStatus[];
   /** All that there are of the topics asked for. */
   readonly partitionsTotal: number;
-}
-
-/** What of the cluster is asked for. */
-export interface ClusterQuery {
-  /** Only this topic's partitions. */
-  readonly topic?: string;
-  /** Left out: every topic. */
-  readonly shows?: (topic: string) => boolean;
-  /** Only partitions behind this one, by topic name and partition. */
-  readonly after?: { readonly topic: string; readonly partition: number };
-  /** Partitions at most; limits.listPageMax when left out. */
-  readonly limit?: number;
-  /** What this node knows by itself; nobody is asked, nothing is waited for (members only where it leads). */
-  readonly local?: boolean;
-  /** Unless `local`: for the nodes' `leads`, the leaders of partitions without a replica here are asked too. */
-  readonly countsLeads?: boolean;
 }
 
 /** A partition's log, or the controller's. */

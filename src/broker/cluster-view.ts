@@ -16,7 +16,6 @@ import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type {
   ClusterNode,
-  ClusterQuery,
   ClusterStatus,
   ControllerStatus,
   LogPlace,
@@ -41,6 +40,22 @@ const transferMs = 10_000;
 
 /** Readers are sent to a replica that is no further behind, ms. */
 const freshMs = 1_000;
+
+/** What of the cluster is asked for. */
+export interface ClusterQuery {
+  /** Only this topic's partitions. */
+  readonly topic?: string;
+  /** Left out: every topic. */
+  readonly shows?: (topic: string) => boolean;
+  /** Only partitions behind this one, by topic name and partition. */
+  readonly after?: { readonly topic: string; readonly partition: number };
+  /** Partitions at most; limits.listPageMax when left out. */
+  readonly limit?: number;
+  /** What this node knows by itself; nobody is asked, nothing is waited for (members only where it leads). */
+  readonly local?: boolean;
+  /** Unless `local`: for the nodes' `leads`, the leaders of partitions without a replica here are asked too. */
+  readonly countsLeads?: boolean;
+}
 
 export interface ClusterViewParts {
   readonly controller: Controller;
