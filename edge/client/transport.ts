@@ -8,6 +8,7 @@
 // may have had an effect; an answer has at least what this client has seen before, whichever node gives it. Left to
 // others: what is asked.
 
+import { headerNames } from "../contract/names.ts";
 import { Attempt, connectionFailed, isUntrusted, LinkedSignal } from "./attempt.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { pause, type Environment } from "./environment.ts";
@@ -226,7 +227,8 @@ export class Transport {
   /** Adds the cluster's nodes to the given ones. The credential never goes from https to http. */
   async #discover(at: Node): Promise<void> {
     this.#discoverAt = this.environment.monotonic() + discoverEveryMs;
-    const ask = get("/v1/cluster");
+    // Else the node would ask leaders in every region.
+    const ask = { ...get("/v1/cluster"), headers: { [headerNames.consistency]: "local" } };
     const { nodes } = (await this.#whole(ask, at, this.#begin(ask, at))).json as ClusterView;
     const scheme = new URL(at.url).protocol;
     const told = nodes.flatMap(({ http }) => (http?.startsWith(scheme) ? http : []));

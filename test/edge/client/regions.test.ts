@@ -171,6 +171,9 @@ describe("the node that is asked", () => {
     const regions = new Regions();
     const client = regions.connect({ discover: true }, ["ap1"]);
     expect((await regions.write(client, 6)).at(-1)).toBe("us1");
+    // The node that names them asks nobody for it.
+    const levels = regions.asked.flatMap(({ headers }) => headers.get("rivulet-consistency") ?? []);
+    expect(levels).toEqual(["local"]);
   });
 });
 
