@@ -100,7 +100,13 @@ export async function follow(link: Link, known: TopicState, source: SourceTopic)
     end,
   }));
   const hasDiverged = tails.some(({ from, end }) => from < end);
-  if (hasDiverged) await keepTails(link, topic, tails);
+  if (hasDiverged) {
+    // Another node may have done this step, and then the logs have grown by the new owner's own records.
+    granted(await link.broker.cluster.catchUp());
+    const current = link.broker.controller.state.topicById(topic.topicId);
+    if (current?.owner?.revision !== topic.owner!.revision) return;
+    await keepTails(link, topic, tails);
+  }
   if (hasDiverged || ends.length > source.partitions) await createCopy(link, source, topic);
   else await changeOwner(link, topic, { other, history });
 }

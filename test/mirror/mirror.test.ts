@@ -1,8 +1,10 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { follow, type Link } from "../../src/mirror/ownership.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
 import { changeOwner, logOf, setSeals } from "../../src/mirror/site.ts";
+import { mirrorTable } from "../../src/mirror/tables.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
@@ -221,6 +223,21 @@ test("a switch tells of a rewound group that has members at the target", async (
   await b.cluster.eventually("the report", () => b.mirrors.list()[0].problems.length > 0);
   expect(b.mirrors.list()[0].problems[0].detail).toMatch(/group g.* skips .*t-0 .*offset 0/);
   expect([await write(b, "c"), await committed(b)]).toEqual([2, 2]);
+});
+
+test("a node that is late to follow the new owner takes what was copied since for no tail", async () => {
+  const { world, a, b } = await mirrored();
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await a.cluster.eventually("the release", () => a.owner?.other);
+  const released = stateOf(a);
+  await world.run(4_000);
+  await write(b, "c");
+  await world.run(2_000);
+  expect(await a.read()).toEqual(["0 a", "1 b", "2 c"]);
+  const link = { ...partsOf(a), mirror: a.security.rows(mirrorTable).get("m")! } as unknown as Link;
+  const source = { ...b.owner!, name: "t", partitions: 2, configs: [], ends: null };
+  await world.until(follow(link, released, source).catch(String));
+  expect(a.broker.topics.named("t.diverged-1")).toBeNull();
 });
 
 test("a switch waits for an open transaction, and a third cluster follows through it", async () => {

@@ -32,6 +32,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["has lost", "mirror/supervisor", "!hasLost &&", ""],
   ["store is down", "mirror/source", 'code === "tier_unavailable"', "false"],
   ["some objects", "mirror/source", "(await isOnDisk(asked, position))", "true"],
+  ["late to follow", "mirror/ownership", "!== topic.owner!.revision", "=== -1"],
   ["promotion", "mirror/ownership", "from < end", "false"],
   ["slept", "partition/seal", "seal.sealed ? ownedElsewhere : null", "null"],
   ["slept", "partition/seal", "seal.sealed && seal.epoch === copiedIn", "true"],
