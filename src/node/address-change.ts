@@ -48,8 +48,8 @@ export interface Telling {
   readonly network: PeerNetwork;
   readonly news: AddressChange;
   readonly key: NodeKey | null;
-  /** The others, where this node last knew them. */
-  readonly peers: readonly Peer[];
+  /** Whom to tell, and where they are now. None: it is over. */
+  readonly peers: () => readonly Peer[];
   /** A leader is heard, or the node stops. */
   readonly isOver: () => boolean;
   /** What came back from that peer's address; anybody may have said it. */
@@ -60,10 +60,11 @@ export interface Telling {
 export async function announceAddress(telling: Telling): Promise<void> {
   const { world, log, network, news, key, peers, isOver } = telling;
   let isSaid = false;
-  for (let turn = 0; peers.length > 0; turn += 1) {
+  for (let turn = 0; peers().length > 0; turn += 1) {
     await sleep(world, pauseMs);
-    if (isOver()) return;
-    const { nodeId, host, port } = peers[turn % peers.length];
+    const known = peers();
+    if (isOver() || known.length === 0) return;
+    const { nodeId, host, port } = known[turn % known.length];
     const answer = await network.join({ host, port }, news, key).catch((fault: unknown) => fault);
     const { ok, code, detail, message } = (answer ?? {}) as Partial<Record<string, unknown>>;
     const taken = ok === true;

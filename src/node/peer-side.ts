@@ -377,7 +377,8 @@ export class PeerSide {
       known: this.#first,
       set,
     });
-    void this.#announce(this.#first, () => owner.leaderKnown());
+    const first = () => this.#first;
+    void this.#announce(first, () => owner.leaderKnown());
     void searchPeers({
       world,
       network: this.#network,
@@ -413,7 +414,7 @@ export class PeerSide {
     return this.survivor?.isHalted === true && head[0] === packetKinds.message;
   }
 
-  #announce(peers: readonly Peer[], isHeard: () => boolean, news = this.#news): Promise<void> {
+  #announce(peers: () => readonly Peer[], isHeard: () => boolean, news = this.#news): Promise<void> {
     return announceAddress({
       world: this.#world,
       log: this.#log,
@@ -486,14 +487,15 @@ export class PeerSide {
 
   /** The peer knows this node by another key (node.key was lost, or one of both folders is an older copy), or not at all. */
   async #tellKey(peerId: number): Promise<void> {
-    const peer = this.#members.peers.find(({ nodeId }) => nodeId === peerId);
-    if (peer === undefined || this.#telling.has(peerId)) return;
+    if (this.#telling.has(peerId)) return;
     this.#telling.add(peerId);
+    // It may move or be removed before it has listened.
+    const peer = () => this.#members.peers.filter(({ nodeId }) => nodeId === peerId);
     const refused = () => this.#refusals.get(peerId)?.members.key;
     const why = refused();
     const introduction = { ...this.#news, searches: true, memberOf: nameOfCluster(this.#identity) };
     const news = why === "unknown" ? introduction : this.#news;
-    await this.#announce([peer], () => refused() !== why, news);
+    await this.#announce(peer, () => refused() !== why, news);
     this.#telling.delete(peerId);
   }
 

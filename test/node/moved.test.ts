@@ -67,7 +67,7 @@ test("the peers are told in turn until a leader is heard, whatever they answer",
       },
     },
     news: { moved },
-    peers: [
+    peers: () => [
       { nodeId: 1, host: "a", port: 1 },
       { nodeId: 3, host: "c", port: 3 },
     ],
@@ -91,7 +91,7 @@ test("where a leader is heard nobody is asked", async () => {
       throw new Error("Not to be asked");
     },
   };
-  const peers = [{ nodeId: 1, host: "a", port: 1 }];
+  const peers = () => [{ nodeId: 1, host: "a", port: 1 }];
   const telling = announceAddress({
     key: null,
     world,
