@@ -77,6 +77,15 @@ export async function otherCluster(joining: Joining, clusterId: string): Promise
   return null;
 }
 
+/** Peer addresses of that cluster's members, as far as the URLs tell them now. Never rejects. */
+export async function membersOf(joining: Joining, clusterId: string): Promise<readonly PeerPlace[]> {
+  const behind = async (url: string): Promise<readonly PeerPlace[]> => {
+    const told = await askForCluster(joining, url);
+    return told.clusterId === clusterId && Array.isArray(told.nodes) ? placesOf(told.nodes) : [];
+  };
+  return (await Promise.all(joining.urls.map((url) => behind(url).catch(() => [])))).flat();
+}
+
 /** Asks the members in turn until one lets this node in. Rejects with Fault: what they refused it for. */
 export async function askMembers(
   joining: Joining,
@@ -146,13 +155,17 @@ async function askForPeers(
     const code = status === 503 ? "node_unreachable" : "invalid_config";
     throw new Fault(code, `${url} answered ${status} and is no Rivulet node that can be joined`);
   }
-  const places = nodes.flatMap(({ peer }: { readonly peer?: unknown }) => {
-    const address = typeof peer === "string" ? parseAddress(peer) : null;
-    return address === null ? [] : [{ host: address.host, port: address.port }];
-  });
+  const places = placesOf(nodes);
   if (places.length > 0) return places;
   const detail = `The node at ${url} runs without a peer port; start it with --peer HOST:PORT first, on the same folder`;
   throw new Fault("invalid_config", detail);
+}
+
+function placesOf(nodes: readonly { readonly peer?: unknown }[]): readonly PeerPlace[] {
+  return nodes.flatMap(({ peer }) => {
+    const address = typeof peer === "string" ? parseAddress(peer) : null;
+    return address === null ? [] : [{ host: address.host, port: address.port }];
+  });
 }
 
 /** What the node's door tells of its cluster; nothing when it is no Rivulet node. */

@@ -10,7 +10,8 @@
 //   member          yes     any     itself: --join is for the first start
 //   member, but the journal or the identity is gone or damaged
 //                   yes     any     itself with new replicas, which take everything from the others; asked are those that
-//                                   it knew, else --join. What the folder held is set aside (former-data.ts)
+//                                   it knew, and --join if that names its cluster or it knew nobody. What the folder held
+//                                   is set aside (former-data.ts)
 //   member          no              itself while it is the only one; else refused, for nobody could reach it
 //
 // With durability "os" only who is alone and never was a member: after a power cut a voter would have forgotten what it
@@ -22,6 +23,7 @@
 // Promise: an identity is on the disk before anybody is told of it; a node that was refused leaves none behind; nothing
 // is set aside before the others have agreed.
 
+import { addressText } from "../address.ts";
 import { Fault } from "../errors.ts";
 import type { LevelRange } from "../levels.ts";
 import { uuidV4 } from "../cluster/uuid.ts";
@@ -43,6 +45,7 @@ import {
   forgetRequest,
   joinAdvice,
   joinRequestId,
+  membersOf,
   otherCluster,
   type Joining,
   type PeerPlace,
@@ -101,8 +104,11 @@ export async function placesToJoin(
   }
   const invited = peer.invitation?.peer;
   if (invited !== undefined) return [{ host: invited.host, port: invited.port }, ...peers];
-  if (peers.length > 0) return peers;
-  return peer.join.length === 0 ? null : await findMembers(joining);
+  if (peers.length === 0) return peer.join.length === 0 ? null : await findMembers(joining);
+  // All those that it knew may have moved, or been removed.
+  const clusterId = identity?.clusterId ?? null;
+  const present = clusterId === null ? [] : await membersOf(joining, clusterId);
+  return [...new Map([...present, ...peers].map((place) => [addressText(place), place])).values()];
 }
 
 /** A member passes --join over. But whoever is alone in its cluster and names another one believes that it joins that:

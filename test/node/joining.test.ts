@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fault, refuse } from "../../src/errors.ts";
+import { becomeMember } from "../../src/node/data-folder.ts";
 import {
   askMembers,
   findMembers,
@@ -16,6 +17,7 @@ import {
 } from "../../src/node/joining.ts";
 import { readPeers, writePeers } from "../../src/node/known-peers.ts";
 import type { Log } from "../../src/node/logs.ts";
+import { placesToJoin } from "../../src/node/membership.ts";
 import { StillWorld, type VirtualWorld } from "../world/virtual-world.ts";
 
 let dir = "";
@@ -122,6 +124,30 @@ describe("findMembers()", () => {
       { host: "a", port: 1 },
     ]);
     expect(asked[1]).toBe("http://127.0.0.1:7481/v1/cluster");
+  });
+});
+
+describe("placesToJoin() for a member that begins anew", () => {
+  const clusterId = "a54f83bb-83ec-4c72-8f14-2c369426db7c";
+  const door = (id: string) => () =>
+    Response.json({ clusterId: id, nodes: ["new:1", "old:1"].map(member) });
+
+  test.each([
+    ["leads to its cluster", door(clusterId), ["new", "old"]],
+    ["leads to another cluster", door("other"), ["old"]],
+    ["does not answer", nobody, ["old"]],
+  ])("when --join %s", async (_what, answer, hosts) => {
+    becomeMember(dir, { nodeId: 2, clusterId, controllerIncarnation: 2 });
+    writePeers(dir, [{ nodeId: 1, host: "old", port: 1 }]);
+    const { world, log, fetch } = setting(answer).joining;
+    const listen = { host: "own", port: 1, loopback: true };
+    const unset = { advertisePeer: null, advertiseHttp: null, region: null, secret: null };
+    const peer = { ...unset, listen, join: [url], fetch, tls: null };
+    const lost = new Fault("storage_damaged", "The journal is damaged");
+    const program = { version: "0.1.0", levels: [1, 1], durability: "full" } as const;
+    const needs = { ...program, world, log, peer, lost, network: null, http: null };
+    const places = await placesToJoin({ dir }, needs);
+    expect(places?.map(({ host }) => host)).toEqual(hosts);
   });
 });
 
