@@ -231,7 +231,8 @@ export class Recovery {
     const members = [...new Set([...state.nodes.keys(), ...peers])];
     for (const other of members) {
       const copies = other !== nodeId && reachable(other) ? await this.#ask(other) : null;
-      if (copies !== null) told.set(other, copies);
+      if (copies === "late" && !isLed && reachable(other)) return slowSurvivor(other);
+      if (copies !== null && copies !== "late") told.set(other, copies);
     }
     const silent = new Set(members.filter((member) => !told.has(member)));
     const partitions: RecoveryRow[] = [];
@@ -280,7 +281,8 @@ export class Recovery {
     return { ...own, lastNodeId: await lastNodeIdOf(controller, journal) };
   }
 
-  async #ask(to: number): Promise<Copies | null> {
+  /** Null: it is gone, starting or stopping, and so no survivor. */
+  async #ask(to: number): Promise<Copies | "late" | null> {
     const { calls } = this.#parts;
     try {
       const asked = { to, verb: verbs.copies, head: null, timeoutMs: askMs };
@@ -288,9 +290,8 @@ export class Recovery {
         readonly copies: readonly (readonly [string, Copy])[];
       };
       return { ...told, copies: new Map(told.copies) };
-    } catch {
-      // One that does not answer is no survivor.
-      return null;
+    } catch (thrown) {
+      return thrown instanceof Fault && thrown.code === "request_timed_out" ? "late" : null;
     }
   }
 
@@ -358,6 +359,12 @@ const stillLed = new Fault(
 function changedMeanwhile(what: string): Refusal {
   const detail = `Cannot recover: ${what} has changed meanwhile; run the command again`;
   return refuse("policy_violation", detail);
+}
+
+/** Its answer may need its disk. To go on would give up what it alone has. */
+function slowSurvivor(nodeId: number): Refusal {
+  const detail = `Cannot recover: node ${nodeId} is running, but has not answered within ${askMs / 1_000} s. Run the command again; or stop that node, so that it counts as lost`;
+  return refuse("policy_violation", detail, { members: { nodeId } });
 }
 
 function copiesOf(told: Told, logId: string): readonly Copy[] {

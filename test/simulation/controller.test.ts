@@ -4,6 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import * as lateSurvivor from "../../src/cluster/late-survivor.ts";
 import { idsOf } from "../../src/cluster/layout.ts";
 import { Recovery } from "../../src/cluster/recovery.ts";
 import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
@@ -210,34 +211,96 @@ test("a restored voter waits for the warning of a member that joined after the c
   ]);
 }, 60_000);
 
+/** Node 2 has a record, and is off while nodes 1 and 3 give way to 4 and 5. */
+function outlived(site: Site, how = "was switched off") {
+  const cluster = formed(site, 3, [2]);
+  const { node, write } = cluster;
+  const [away, former] = [node(2), [node(1), node(3)]];
+  expect(site.await(write(2))).toHaveProperty("offset");
+  site.run(500);
+  away.backUp();
+  const copy = away.copies.at(-1)!;
+  if (how === "was switched off") away.kill();
+  for (const machine of former) {
+    const successor = site.add();
+    demand(site, "it joins", () => successor.broker !== null);
+    site.await(successor.broker!.cluster.removeNode(machine.nodeId));
+    const { controller } = successor.broker!;
+    demand(site, "it is removed", () => controller.state.removedNodes.has(machine.nodeId));
+    site.run(6_000);
+    machine.kill();
+    site.machines = site.machines.filter((other) => other !== machine);
+  }
+  if (how === "is restored") away.replaceFolder(copy);
+  return { away, check: cluster.check };
+}
+
 test.each(["was switched off", "is restored"])(
   "a node that %s finds its cluster though all members that it knows were removed",
   (how) => {
     using site = new Site(1);
-    const { node, write, check } = formed(site, 3, [2]);
-    const [away, former] = [node(2), [node(1), node(3)]];
-    expect(site.await(write(2))).toHaveProperty("offset");
-    site.run(500);
-    away.backUp();
-    const copy = away.copies.at(-1)!;
-    if (how === "was switched off") away.kill();
-    for (const machine of former) {
-      const successor = site.add();
-      demand(site, "it joins", () => successor.broker !== null);
-      site.await(successor.broker!.cluster.removeNode(machine.nodeId));
-      const { controller } = successor.broker!;
-      demand(site, "it is removed", () => controller.state.removedNodes.has(machine.nodeId));
-      site.run(6_000);
-      machine.kill();
-      site.machines = site.machines.filter((other) => other !== machine);
-    }
-    if (how === "is restored") away.replaceFolder(copy);
+    const { away, check } = outlived(site, how);
     away.start();
     expect(site.waitFor(() => away.broker?.controller.reachesLeader === true, 9_000)).toBe(true);
     check();
   },
   60_000,
 );
+
+test("introductions follow a node to its new address", () => {
+  using site = new Site(1);
+  const { away, check } = outlived(site);
+  away.start();
+  site.run(1_000);
+  away.kill();
+  away.address = 20;
+  site.network.published = [4];
+  away.start();
+  expect(site.waitFor(() => away.broker?.controller.reachesLeader === true, 20_000)).toBe(true);
+  check();
+}, 60_000);
+
+test("introductions end when the node that refused is removed", () => {
+  using site = new Site(1);
+  const asked: number[] = [];
+  site.configure = (options) => {
+    const network = options.network!;
+    const ask: typeof network.join = (place, ...rest) => {
+      asked.push(place.port);
+      return network.join(place, ...rest);
+    };
+    return { ...options, network: { ...network, join: ask } };
+  };
+  const { away } = outlived(site);
+  away.start();
+  site.run(1_000);
+  away.kill();
+  site.await(site.brokers[0].cluster.removeNode(2, { force: true }));
+  site.run(10_000);
+  asked.length = 0;
+  site.run(10_000);
+  expect(asked).toEqual([]);
+}, 60_000);
+
+test("a survivor whose disk is slow does not count as lost", () => {
+  using site = new Site(1);
+  const { node, write, lose, recover, check } = formed(site, 4, [4]);
+  expect(site.await(write(4))).toHaveProperty("offset");
+  lose([2, 3]);
+  const { lastNodeIdOf } = lateSurvivor;
+  const slow = node(4).broker!.controller;
+  using read = spyOn(lateSurvivor, "lastNodeIdOf").mockImplementation(async (of, journal) => {
+    if (of === slow) await site.time.sleep(6_000);
+    return await lastNodeIdOf(of, journal);
+  });
+  const detail = expect.stringContaining("node 4 is running");
+  expect(site.await(recover(1))).toMatchObject({ ok: false, detail });
+  read.mockRestore();
+  expect(site.await(recover(1))).toMatchObject({ survivors: [1, 4] });
+  site.run(10_000);
+  for (const lost of [2, 3]) node(lost).start();
+  check();
+}, 60_000);
 
 test("an introduction counts only at a node without a leader, and of the same recovery", () => {
   using site = new Site(1);

@@ -308,6 +308,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a survivor that answers late counts as lost",
+    file: "src/cluster/recovery.ts",
+    find: "return slowSurvivor(other);",
+    replace: "continue;",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a voter waits for a removed node",
     file: "src/node/peer-side.ts",
     find: "this.#host?.recollection?.onRemoved(nodeId);",
