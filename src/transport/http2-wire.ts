@@ -28,7 +28,8 @@ export class Http2Wire implements PeerClient {
   readonly protocol = "HTTP/2";
   readonly #target: WireTarget;
   readonly #defer: (fn: () => void) => void;
-  readonly #session: ClientHttp2Session;
+  /** Null: it could not begin, and has ended. */
+  readonly #session: ClientHttp2Session | null = null;
   /** Ends of what is under way, by the connection's end. */
   readonly #ends = new Set<(why: Fault) => void>();
   #ended: Fault | null = null;
@@ -38,8 +39,14 @@ export class Http2Wire implements PeerClient {
     this.#target = target;
     this.#defer = defer;
     const { tls } = target;
-    const session = connect(originOf(target), tls === null ? {} : clientTls(tls));
-    this.#session = session;
+    try {
+      this.#session = connect(originOf(target), tls === null ? {} : clientTls(tls));
+    } catch (why) {
+      // No URL can name the host. One mistyped address in the metadata must not end every member, at every start.
+      this.#ended = unreachable(target, why);
+      return;
+    }
+    const session = this.#session;
     session.on("connect", () => {
       this.#reached = true;
     });
@@ -126,7 +133,7 @@ export class Http2Wire implements PeerClient {
       return null;
     }
     this.#ends.add(onEnd);
-    const stream = this.#session.request({ ":method": "POST", ":path": path, ...headers });
+    const stream = this.#session!.request({ ":method": "POST", ":path": path, ...headers });
     const end = (why: unknown): void => {
       this.#ends.delete(onEnd);
       onEnd(unreachable(this.#target, why));
@@ -156,7 +163,7 @@ export class Http2Wire implements PeerClient {
     // Never from within one of its events: on Deno 2.9 that aborts the process (an assertion of nghttp2's, when the
     // event is a GOAWAY).
     this.#defer(() => {
-      if (!this.#session.destroyed) this.#session.destroy();
+      if (this.#session?.destroyed === false) this.#session.destroy();
     });
   }
 }

@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { connect as connectSocket } from "node:net";
+import { askToJoin } from "../../src/transport/ask-to-join.ts";
 import type { Http2TransportOptions } from "../../src/transport/http2-transport.ts";
 import { PeerServer, type PeerServerOptions } from "../../src/transport/peer-server.ts";
 import { Line } from "../edge/line.ts";
@@ -11,7 +12,7 @@ import { systemWorld } from "../../src/world.ts";
 import { settle, until } from "../world/real-time.ts";
 import { StillWorld } from "../world/virtual-world.ts";
 import { addressed, pattern } from "./conformance.ts";
-import { type LoggedMember, startNode } from "./http2-nodes.ts";
+import { codeOf, type LoggedMember, startNode } from "./http2-nodes.ts";
 import { Proxy } from "./proxy.ts";
 import { textPacket } from "./recorder.ts";
 
@@ -233,3 +234,19 @@ test.each([
   await line.until(() => line.closed);
   expect(asked).toBeLessThanOrEqual(256);
 });
+
+test.each(["10.0.0.256", "%H", "a b", ""])(
+  "a peer at %p, which no URL can name, is only unreachable",
+  async (host) => {
+    const [a, b] = [await startNode(1), await startNode(2)];
+    ends.push(
+      () => a.transport.close(),
+      () => b.transport.close(),
+    );
+    const address = { host, port: 7490 };
+    a.transport.setPeers([{ nodeId: 3, ...address }, addressed(b)]);
+    await until(() => a.told.events.includes("up 2"), "node 2 to be up");
+    const asked = askToJoin({ world: systemWorld, address, request: null });
+    expect(await codeOf(asked)).toBe("node_unreachable");
+  },
+);
