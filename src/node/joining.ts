@@ -78,7 +78,10 @@ export async function otherCluster(joining: Joining, clusterId: string): Promise
 }
 
 /** Peer addresses of that cluster's members, as far as the URLs tell them now. Never rejects. */
-export async function membersOf(joining: Joining, clusterId: string): Promise<readonly PeerPlace[]> {
+export async function membersOf(
+  joining: Joining,
+  clusterId: string,
+): Promise<readonly PeerPlace[]> {
   const behind = async (url: string): Promise<readonly PeerPlace[]> => {
     const told = await askForCluster(joining, url);
     return told.clusterId === clusterId && Array.isArray(told.nodes) ? placesOf(told.nodes) : [];

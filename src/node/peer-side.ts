@@ -414,7 +414,11 @@ export class PeerSide {
     return this.survivor?.isHalted === true && head[0] === packetKinds.message;
   }
 
-  #announce(peers: () => readonly Peer[], isHeard: () => boolean, news = this.#news): Promise<void> {
+  #announce(
+    peers: () => readonly Peer[],
+    isHeard: () => boolean,
+    news = this.#news,
+  ): Promise<void> {
     return announceAddress({
       world: this.#world,
       log: this.#log,
