@@ -127,10 +127,11 @@ describe("findMembers()", () => {
   });
 });
 
+const door = (clusterId: string) => () =>
+  Response.json({ clusterId, nodes: ["new:1", "old:1"].map(member) });
+
 describe("placesToJoin() for a member that begins anew", () => {
   const clusterId = "a54f83bb-83ec-4c72-8f14-2c369426db7c";
-  const door = (id: string) => () =>
-    Response.json({ clusterId: id, nodes: ["new:1", "old:1"].map(member) });
 
   test.each([
     ["leads to its cluster", door(clusterId), ["new", "old"]],

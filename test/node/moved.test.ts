@@ -91,14 +91,14 @@ test("where a leader is heard nobody is asked", async () => {
       throw new Error("Not to be asked");
     },
   };
-  const peers = () => [{ nodeId: 1, host: "a", port: 1 }];
+  const peers = [{ nodeId: 1, host: "a", port: 1 }];
   const telling = announceAddress({
     key: null,
     world,
     log: silentLog,
     network,
     news: { moved },
-    peers,
+    peers: () => peers,
     isOver: () => true,
   });
   world.advance(2_000);
