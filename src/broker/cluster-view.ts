@@ -189,9 +189,11 @@ export class ClusterView {
     const away = voters.filter((nodeId) => !reachable(nodeId));
     const majority = Math.floor(voters.length / 2) + 1;
     const here = voters.length - away.length;
-    if (here >= majority)
+    if (away.length === 0)
       return "the controller has no leader; an election is under way. If this lasts, too many voters are damaged: rivulet cluster recover shows what is left";
     const named = away.join(" and ");
+    if (here >= majority)
+      return `the controller has no leader; an election is under way, or its leader is out of reach (no connection to node ${named})`;
     return `the controller has no leader: ${here} of its ${voters.length} voters can be reached, ${majority} are needed (no connection to node ${named})`;
   }
 

@@ -33,6 +33,8 @@ export interface FinderParts {
   readonly shutdown: Shutdown;
   readonly peers: PeerCalls;
   readonly assignments: Assignments;
+  /** Whether packets reach another node now. */
+  readonly reachable: (nodeId: number) => boolean;
   /** Opens the replica here, if one belongs here: null, or a promise of that, or of why nobody can lead. */
   readonly open: () => Promise<Refusal | null> | null;
   /** Why no leader can be reached from this region; null: one may be. */
@@ -217,9 +219,15 @@ export class LeaderFinder {
 
   #nobody(timeoutMs: number): Refusal {
     this.#isMissed = true;
-    const { assignments } = this.#parts;
+    const { assignments, reachable } = this.#parts;
     const nodes = assignments.of(this.logId).map(({ nodeId }) => nodeId);
-    const detail = `Partition ${assignments.nameOf(this.logId)} has no leader that could be reached within ${Math.round(timeoutMs)} ms; its replicas are on node ${nodes.join(", ")}, and a majority of them must run. If they do, too many replicas are damaged: rivulet cluster recover shows what is left`;
+    const away = nodes.filter((nodeId) => nodeId !== this.#nodeId && !reachable(nodeId));
+    // One that is out of reach may well lead the others: no reason to give up data.
+    const hint =
+      away.length > 0
+        ? `Node ${this.#nodeId} has no connection to node ${away.join(" and ")}`
+        : "All can be reached. If this lasts, too many replicas are damaged: rivulet cluster recover shows what is left";
+    const detail = `Partition ${assignments.nameOf(this.logId)} has no leader that could be reached within ${Math.round(timeoutMs)} ms; its replicas are on node ${nodes.join(", ")}, and a majority of them must run. ${hint}`;
     return refuse("not_leader_or_follower", detail, { retryAfterMs: 1_000 });
   }
 }

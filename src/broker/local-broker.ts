@@ -295,7 +295,7 @@ function leaderlessWarning([first, ...more]: readonly string[]): readonly string
   if (first === undefined) return [];
   const named = more.length === 0 ? first : `${first} and ${more.length} more partitions`;
   return [
-    `${named} ${more.length === 0 ? "has" : "have"} no leader. If the nodes of most replicas run (rivulet cluster status), too many are damaged: rivulet cluster recover shows what is left`,
+    `${named} ${more.length === 0 ? "has" : "have"} no leader. If this node reaches the nodes of all replicas (rivulet cluster status), too many are damaged: rivulet cluster recover shows what is left`,
   ];
 }
 

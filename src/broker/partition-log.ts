@@ -59,6 +59,7 @@ export interface LogParts {
   readonly shutdown: Shutdown;
   readonly assignments: Assignments;
   readonly peers: PeerCalls;
+  readonly reachable: (nodeId: number) => boolean;
   readonly budget: ForwardBudget;
   /** Left out: it is switched off. */
   readonly secondVoter?: SecondVoter;
@@ -101,10 +102,11 @@ export class PartitionLog {
   constructor(parts: LogParts, logId: string) {
     this.logId = logId;
     this.#parts = parts;
-    const { world, nodeId, shutdown, peers, assignments, budget, secondVoter } = parts;
+    const { world, nodeId, shutdown, peers, reachable, assignments, budget, secondVoter } = parts;
     const open = (): Promise<Refusal | null> | null => this.open();
     const cutOff = (): Refusal | null => this.cutOff;
-    this.finder = new LeaderFinder({ world, shutdown, peers, assignments, open, cutOff }, logId);
+    const finderParts = { world, shutdown, peers, reachable, assignments, open, cutOff };
+    this.finder = new LeaderFinder(finderParts, logId);
     this.#appends = new OrderedAppends({
       world,
       nodeId,

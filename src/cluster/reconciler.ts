@@ -21,6 +21,7 @@ import type { Command } from "./commands.ts";
 import { controllerLogId, type Controller } from "./controller.ts";
 import { Leaderships } from "./leaderships.ts";
 import {
+  caughtUpMsMax,
   nextStep,
   progressOf,
   type ReconfigurationStep,
@@ -287,7 +288,7 @@ export class Reconciler {
     const isController = replica.logId === controllerLogId;
     const silenceEnd = world.monotonic() + (isController ? newcomerMsMax : 0);
     let pause: number = lookMs.first;
-    let floor = replica.commitIndex;
+    let [floor, floorAt] = [replica.commitIndex, world.monotonic()];
     while (!this.#closed && replica.ready && world.monotonic() < end) {
       const goal = this.#goal(replica.logId);
       if (goal === null) return;
@@ -295,7 +296,9 @@ export class Reconciler {
       const spares = this.#spares.fit(replica, goal.spares, { floor, now: world.monotonic() });
       const progress = replica.progress();
       const step = nextStep({ ...goal, self, members, progress, floor, spares });
-      floor = replica.commitIndex;
+      // Renewed at each look, it would outrun a replica that keeps up from afar, or with a slow disk.
+      const isAwaited = step.kind === "wait" && world.monotonic() - floorAt < caughtUpMsMax;
+      if (!isAwaited) [floor, floorAt] = [replica.commitIndex, world.monotonic()];
       if (step.kind === "wait") {
         // A report may have been lost, and a learner does not begin before the former replica on its node is gone.
         await this.#report(replica);

@@ -71,6 +71,8 @@ interface Copies {
   readonly copies: ReadonlyMap<string, Copy>;
   /** See lastNodeIdOf(); left out by older programs. */
   readonly lastNodeId?: number | null;
+  /** It reaches a leader of the controller; left out by older programs, which refuse only when they are to halt. */
+  readonly isLed?: true;
 }
 
 /** By node id. */
@@ -234,6 +236,8 @@ export class Recovery {
       if (copies === "late" && !isLed && reachable(other)) return slowSurvivor(other);
       if (copies !== null && copies !== "late") told.set(other, copies);
     }
+    const witness = members.find((member) => told.get(member)?.isLed === true);
+    if (!isLed && witness !== undefined) return ledElsewhere(witness);
     const silent = new Set(members.filter((member) => !told.has(member)));
     const partitions: RecoveryRow[] = [];
     for (const name of state.names) {
@@ -277,7 +281,7 @@ export class Recovery {
   async #own(): Promise<Copies> {
     const { controller, journal } = this.#parts;
     const own = { recovery: this.#latest, copies: this.#copiesHere() };
-    if (controller.reachesLeader) return own;
+    if (controller.reachesLeader) return { ...own, isLed: true };
     return { ...own, lastNodeId: await lastNodeIdOf(controller, journal) };
   }
 
@@ -355,6 +359,11 @@ const stillLed = new Fault(
   "policy_violation",
   "Cannot recover the cluster: its controller has a leader",
 );
+
+function ledElsewhere(witness: number): Refusal {
+  const detail = `${stillLed.message}, which node ${witness} reaches. Ask there, and check this node's connections`;
+  return refuse("policy_violation", detail);
+}
 
 function changedMeanwhile(what: string): Refusal {
   const detail = `Cannot recover: ${what} has changed meanwhile; run the command again`;

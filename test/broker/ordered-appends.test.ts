@@ -52,7 +52,7 @@ class Bench {
     const calls: Calls = { call: (request) => this.#call(request), serve: () => undefined };
     const peers = new PeerCalls(calls, new AbortController().signal);
     const finder = new LeaderFinder(
-      { world, peers, assignments, shutdown, open: nothingToOpen },
+      { world, peers, assignments, shutdown, reachable: () => true, open: nothingToOpen },
       `${topicId}/0`,
     );
     this.line = new OrderedAppends({

@@ -48,7 +48,7 @@ function damagedFollower(boundsHere = bounds): {
   const peers = new PeerCalls(calls, new AbortController().signal);
   const parts = { world, nodeId: 1, shutdown: new Shutdown(), assignments, peers };
   const none = { budget: { bytes: 0 }, host: () => null, peek: () => null };
-  const log = new PartitionLog({ ...parts, ...none }, "t/0");
+  const log = new PartitionLog({ ...parts, ...none, reachable: () => true }, "t/0");
   const hosted = {
     isConfirmedLeader: false,
     leads: false,

@@ -91,6 +91,23 @@ test("a partition that alone has lost its majority goes on with its best copy, a
   expect(cluster.broker(1).status().warnings).toEqual([]);
 });
 
+test("a node that is cut off from the leader alone names it, and neither advises nor plans a recovery", async () => {
+  const cluster = await BrokerCluster.of(3);
+  must(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1, 2, 3]] })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  cluster.network.cut(1, 3);
+  await cluster.world.run(10_000);
+  expect(await cluster.until(cluster.append(3, "t", ["b"], { timeoutMs: 5_000 }))).toMatchObject({
+    detail: expect.stringMatching(/must run\. Node 3 has no connection to node 1$/),
+  });
+  expect(cluster.broker(3).status().reason).toEndWith("(no connection to node 1)");
+  expect(await cluster.until(cluster.broker(3).cluster.recoveryPlan())).toMatchObject({
+    code: "policy_violation",
+    detail: expect.stringContaining("has a leader, which node 2 reaches"),
+  });
+  must(await cluster.until(cluster.append(2, "t", ["c"])));
+});
+
 test("a topic that the asked survivor has not heard of goes on too", async () => {
   const cluster = await BrokerCluster.of(5);
   cluster.network.isolate(2);

@@ -363,4 +363,25 @@ export const nodeMutants: readonly Mutant[] = [
     replace: "refreshMetadata ? look()",
     test: "test/simulation/upkeep.test.ts",
   },
+  {
+    id: "the floor outruns a slow learner",
+    file: "src/cluster/reconciler.ts",
+    find: "if (!isAwaited) [floor",
+    replace: "[floor",
+    test: "test/broker/slow-learners.test.ts",
+  },
+  {
+    id: "a recovery is planned beside a leader that another node reaches",
+    file: "src/cluster/recovery.ts",
+    find: "!isLed && witness !== undefined",
+    replace: "false",
+    test: "test/broker/recovery.test.ts",
+  },
+  {
+    id: "a leader out of reach is taken for damage",
+    file: "src/broker/leader-finder.ts",
+    find: "away.length > 0",
+    replace: "false",
+    test: "test/broker/recovery.test.ts",
+  },
 ];
