@@ -21,7 +21,7 @@ export interface DeletionConfirmerParts {
   readonly world: World;
   readonly controller: Controller;
   readonly journal: Journal;
-  readonly topics: Topics;
+  readonly topics: Pick<Topics, "dropped">;
   readonly nodeId: number;
 }
 

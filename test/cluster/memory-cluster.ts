@@ -1,5 +1,6 @@
 // Nodes as far as metadata goes: controller, planner, reconciler, peers, and logs whose machine is a list of words.
 
+import { DeletionConfirmer } from "../../src/broker/deletion-confirmer.ts";
 import { serveCopies } from "../../src/cluster/peer-copies.ts";
 import { Quarantine } from "../../src/cluster/quarantine.ts";
 import { initialMembersOf } from "../../src/cluster/initial-members.ts";
@@ -33,6 +34,7 @@ interface Life {
   readonly quarantine: Quarantine;
   readonly planner: Planner;
   readonly reconciler: Reconciler;
+  readonly confirmer: DeletionConfirmer;
   readonly peers: PeerList;
   readonly members: MemberService;
 }
@@ -128,6 +130,9 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       for (const logId of this.logIds())
         if (logId.startsWith(`${change.topic.topicId}/`)) void this.remove(logId);
     });
+    // It tries again until the replicas have left the journal.
+    const topics = { dropped: () => Promise.resolve() };
+    const confirmer = new DeletionConfirmer({ world, controller, journal, topics, nodeId });
     const planner = new Planner({ ...settingsOrFault(), world, controller });
     const damaged = [...journal.replicas()]
       .filter((replica) => replica.damage.length > 0)
@@ -142,12 +147,12 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       reachable,
       recovery: 0,
     });
-    return { controller, members, planner, reconciler, peers, quarantine };
+    return { controller, members, planner, reconciler, confirmer, peers, quarantine };
   }
 
   override crash(): void {
-    const { planner, reconciler, peers, quarantine } = this.app ?? {};
-    for (const mover of [planner, reconciler, peers, quarantine]) mover?.close();
+    const { planner, reconciler, confirmer, peers, quarantine } = this.app ?? {};
+    for (const mover of [planner, reconciler, confirmer, peers, quarantine]) mover?.close();
     super.crash();
     this.#opening.clear();
     this.machines.clear();

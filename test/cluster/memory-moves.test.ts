@@ -190,7 +190,10 @@ test("a node that was away while the log was cut hears of everything that change
   }
   cluster.network.heal();
   await cluster.agreed();
-  const kinds = changes.map((change) => change.kind).filter((kind) => kind !== "producerIds");
+  // The nodes confirm the deletion, which is no change that anybody hears of.
+  const kinds = changes
+    .map(({ kind }) => kind)
+    .filter((kind) => kind !== "producerIds" && kind !== "none");
   expect(kinds.toSorted()).toEqual(["topicChanged", "topicCreated", "topicDeleted"]);
   expect(third.state.topicById(made)).not.toBeNull();
   expect(third.state.topicById(kept)?.configs).toEqual(alter);
