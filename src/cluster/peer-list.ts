@@ -37,7 +37,7 @@ export interface PeerListParts {
   readonly state: () => ClusterState;
   /** Hears of every change from now on. */
   readonly onChange: (listener: (change: Change) => void) => void;
-  /** Whether the controller's leader is known, and reached from here. */
+  /** Whether the controller's leader is known, and reached and followed from here. */
   readonly leaderKnown: () => boolean;
   /** Node ids that packets reach now. */
   readonly connected: () => readonly number[];

@@ -370,7 +370,8 @@ export class PeerSide {
       world: this.#world,
       state: () => owner.state(),
       onChange: (listener) => owner.onChange(listener),
-      leaderKnown: () => owner.leaderKnown(),
+      // A replica that waits for a warning hears who leads, but does not follow: it would not learn of the member that it waits for.
+      leaderKnown: () => owner.leaderKnown() && this.#host?.recollection?.isWaiting !== true,
       connected: () => this.#connected(),
       nodeId: this.#nodeId,
       calls: this.calls,

@@ -373,6 +373,18 @@ test("a restored voter waits for each member that it does not know, not only for
   expect(awaited.mock.calls.flat()).toEqual(nodeIds);
 }, 60_000);
 
+test("a node that was down while another joined asks who that is, and does not wait ten seconds", () => {
+  using site = new Site(1);
+  const [, , third] = [site.add(), site.add(), site.add()];
+  site.run(3_000);
+  third.kill();
+  const fourth = site.add();
+  site.run(1_500);
+  third.start();
+  site.run(4_000);
+  expect(third.broker!.controller.state.nodes.has(fourth.nodeId)).toBe(true);
+}, 60_000);
+
 test("a restored voter of two that has become one of three since the copy waits for the warning too", () => {
   using site = new Site(1);
   const ledger = new Ledger(site);

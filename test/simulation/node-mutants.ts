@@ -98,6 +98,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a node that waits for an unknown member does not ask who that is",
+    file: "src/node/peer-side.ts",
+    find: " && this.#host?.recollection?.isWaiting !== true",
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a survivor gets no notice of its order",
     file: "src/cluster/recovery.ts",
     find: "await this.#tell(to, verbs.notice, orders.get(to));",
