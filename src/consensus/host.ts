@@ -275,9 +275,9 @@ export class Host implements ReplicaHost {
     const { logId, message } = decoded;
     if (asksForVote(message) && this.#hasLeft(logId, replicaOf(message.from))) return;
     const replica = this.#addressee(logId, message.to);
-    // Nor does it follow while it waits: if it has forgotten an election, it would give the deposed leader a majority.
-    const early =
-      replica === null || (this.#waits(replica) && (asksForVote(message) || !replica.role.leader));
+    // Nor does it follow at first: if it has forgotten an election, it would give the deposed leader a majority.
+    const isHeld = asksForVote(message) || this.#context.recollection?.isFirstWait === true;
+    const early = replica === null || (isHeld && this.#waits(replica));
     if (!early) return replica.receive(message);
     this.#early.keep(logId, message, this.#context.world.monotonic());
     releaseBatches(message.entries);

@@ -58,7 +58,13 @@ export class Recollection {
     return this.#disks.waits;
   }
 
-  /** The replica may not vote, follow or campaign yet. */
+  /** The wait has lasted since the start. A later one holds up votes alone: a leader that was answered once does not repeat
+   *  its commit index. */
+  get isFirstWait(): boolean {
+    return this.#disks.waits && !this.#disks.wasGreeted;
+  }
+
+  /** The replica may not vote or campaign yet. */
   waits(replica: LocalReplicaId): boolean {
     return this.#disks.waits && this.#found.has(replica) && this.#mayHarm(replica);
   }

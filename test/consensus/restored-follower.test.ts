@@ -37,3 +37,18 @@ test.each([100, 600])(
     expect(cluster.on(next.nodeId).machine.said).toEqual(["a", "x"]);
   },
 );
+
+test("a replica that has begun to follow goes on when an unknown member calls", async () => {
+  const cluster = await TestCluster.of(3, 13);
+  cluster.group("g");
+  await cluster.until(cluster.on(1).replica.lead());
+  await cluster.say(cluster.node(1), ["a"]);
+  await cluster.heard(["a"]);
+  cluster.node(3).crash();
+  await cluster.node(3).start();
+  await cluster.world.run(2_000);
+  cluster.node(3).host.recollection!.onUnknown(9);
+  await cluster.say(cluster.node(1), ["b"]);
+  await cluster.world.run(500);
+  expect(cluster.on(3).machine.said).toEqual(["a", "b"]);
+});

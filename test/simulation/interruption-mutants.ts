@@ -80,7 +80,14 @@ export const interruptionMutants: readonly Mutant[] = [
   {
     id: "a restored replica follows before its peers could warn it",
     file: "src/consensus/host.ts",
-    find: " || !replica.role.leader",
+    find: " || this.#context.recollection?.isFirstWait === true",
+    replace: "",
+    test: "test/consensus/restored-follower.test.ts",
+  },
+  {
+    id: "a replica that has followed stops when an unknown member calls",
+    file: "src/consensus/recollection.ts",
+    find: " && !this.#disks.wasGreeted",
     replace: "",
     test: "test/consensus/restored-follower.test.ts",
   },

@@ -63,6 +63,8 @@ export class DiskMemory {
   #patience: Timer | null = null;
   #waits: boolean;
   #lost = false;
+  /** A wait has ended since the start. */
+  wasGreeted = false;
 
   constructor(options: DiskMemoryOptions) {
     this.#options = options;
@@ -73,7 +75,7 @@ export class DiskMemory {
     if (holds) this.#waitFor(waitMs);
   }
 
-  /** What was found at the start must not vote or follow yet. */
+  /** What was found at the start must not vote yet. */
   get waits(): boolean {
     return this.#waits;
   }
@@ -161,6 +163,7 @@ export class DiskMemory {
     this.#patience?.cancel();
     if (!this.#waits) return;
     this.#waits = false;
+    this.wasGreeted = true;
     this.#options.onGreeted();
   }
 
