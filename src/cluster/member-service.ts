@@ -17,7 +17,7 @@ import type { ClusterState, NodeState } from "./cluster-state.ts";
 import type { Command } from "./commands.ts";
 import type { Controller } from "./controller.ts";
 import type { JoinAnswer, JoinRequest, Removing } from "./membership.ts";
-import { registrationOf } from "./node-registry.ts";
+import { admissionOf, malformedNode, registrationOf } from "./node-registry.ts";
 import { soleHoldings } from "./placement.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
 import { regionOf } from "./regions.ts";
@@ -53,15 +53,8 @@ export class MemberService {
   /** Makes the asking node a member. Never rejects. */
   async join(request: JoinRequest): Promise<JoinAnswer> {
     const { controller } = this.#parts;
-    const {
-      clusterId,
-      renews = null,
-      replaces = null,
-      holds = false,
-      recovery = 0,
-      ...told
-    } = request;
-    const stranger = this.#joinFault(clusterId, recovery);
+    const { clusterId, renews = null, replaces = null, recovery = 0 } = request;
+    const stranger = this.#joinFault(clusterId, recovery) ?? malformedNode("join", request);
     if (stranger !== null) return stranger;
     // A replica that the metadata here does not know yet would keep its name, and vote with an empty log.
     const returns = replaces !== null || this.#former(request, renews) !== null;
@@ -72,11 +65,8 @@ export class MemberService {
     if (!cut.ok) return cut;
     const former = this.#former(request, renews ?? replaces);
     if (former !== null)
-      return (
-        this.#regionFault(former, request) ??
-        (await this.#renew(former, { ...told, holds }, isCurrent))
-      );
-    const applied = await controller.submit({ ...told, kind: "joinNode" });
+      return this.#regionFault(former, request) ?? (await this.#renew(former, request, isCurrent));
+    const applied = await controller.submit(admissionOf(request));
     if (!applied.ok) return applied;
     const { state } = controller;
     const node = state.nodeOfRequest(request.requestId);

@@ -273,9 +273,26 @@ function controllerReplica({ nodeId, controllerIncarnation }: NodeState): Replic
 
 /** The command that gives the node this row. Nothing else that the object holds gets into the log. */
 export function registrationOf(node: NodeInfo & { readonly nodeId: number }): Command {
-  const { nodeId, key = null } = node;
+  return { kind: "registerNode", nodeId: node.nodeId, ...knownFields(node) };
+}
+
+/** The command that makes the node a member. Nothing else that the object holds gets into the log. */
+export function admissionOf(node: NodeInfo & { readonly requestId: string }): Command {
+  return { kind: "joinNode", requestId: node.requestId, ...knownFields(node) };
+}
+
+/** Why what came from the peer port must not be proposed; null: it may. A command that throws when it is applied stops
+ *  the metadata of every member, at every start. */
+export function malformedNode(action: string, node: NodeInfo): Refusal | null {
+  const { peer, levels = firstRange } = node;
+  if (typeof peer?.host === "string" && typeof peer.port === "number" && Array.isArray(levels))
+    return toldFault(action, node);
+  return refuse("invalid_request", `Cannot ${action} a node: its peer or its levels are malformed`);
+}
+
+function knownFields(node: NodeInfo): NodeInfo {
   const peer = node.peer ? { host: node.peer.host, port: node.peer.port } : null;
-  return { kind: "registerNode", nodeId, ...told(node), peer, key };
+  return { ...told(node), peer, key: node.key ?? null };
 }
 
 function told({ version, levels, ...place }: NodeInfo): Required<Omit<NodeInfo, "key">> {

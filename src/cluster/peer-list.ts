@@ -4,7 +4,8 @@
 //   a node that was removed        for a while more: the removal comes to it over the very connections that would be cut
 //   nodes that others know         while its own metadata does not name them: it may be behind, and then the leader may be
 //                                  a node that joined meanwhile, to which nobody here could answer
-//   nodes that say who they are    while no leader is reached: all members that it knows may have been removed
+//   nodes that say who they are    while no leader is reached: all members that it knows may have been removed. They, and
+//                                  whom they tell of, are provisional: forgotten unless current metadata names them
 //   keys that others know          if they are newer: the leader may have got a new disk meanwhile
 //   addresses that were hinted     for a member that is not reached, and then for as long as it is reached there
 //
@@ -39,6 +40,8 @@ export interface PeerListParts {
   readonly onChange: (listener: (change: Change) => void) => void;
   /** Whether the controller's leader is known, and reached and followed from here. */
   readonly leaderKnown: () => boolean;
+  /** See refreshMetadata(). */
+  readonly refresh: () => Promise<boolean>;
   /** Node ids that packets reach now. */
   readonly connected: () => readonly number[];
   /** Peers as they were known before the metadata was: it may be behind them. */
@@ -87,8 +90,10 @@ export class PeerList {
     this.#tell();
   }
 
-  /** A node that is not known here says that it is a member, and has proven that it could join. It tells of the others. */
-  introduce(peer: Peer): void {
+  /** A node that is not known here says that it is a member, and has proven that it could join. It tells of the others.
+   *  Its key never counts as newer than another. */
+  introduce({ nodeId: id, host, port, key }: Peer): void {
+    const peer: Peer = { nodeId: id, host, port, ...(key && { key }), provisional: true };
     const isKnown = this.peers.some(({ nodeId }) => nodeId === peer.nodeId);
     if (!isKnown && !this.#parts.leaderKnown() && isPeer(peer) && isPort(peer.port))
       this.#learn([peer]);
@@ -150,7 +155,7 @@ export class PeerList {
     const { world, leaderKnown } = this.#parts;
     if (this.#closed) return;
     this.#expireHints();
-    if (!leaderKnown()) void this.#ask();
+    void (leaderKnown() ? this.#forgetProvisional() : this.#ask());
     this.#timer = world.setTimer(askMs, () => this.#askWhenLost());
   }
 
@@ -160,7 +165,23 @@ export class PeerList {
     const others = this.#parts.connected().filter((other) => other !== nodeId);
     if (others.length === 0) return;
     const to = others[this.#asked++ % others.length];
-    this.#learn(await askForPeers(calls, to));
+    const isProvisional = this.#provisional.includes(to);
+    const peers = await askForPeers(calls, to);
+    if (isProvisional) for (const peer of peers) this.introduce(peer);
+    else this.#learn(peers);
+  }
+
+  /** Node ids. One that the metadata here names is provisional no more. */
+  get #provisional(): readonly number[] {
+    return this.peers.flatMap(({ nodeId, provisional }) => (provisional === true ? [nodeId] : []));
+  }
+
+  /** A node that never was a member cannot be removed, and would keep its connections for ever. */
+  async #forgetProvisional(): Promise<void> {
+    const asked = this.#provisional;
+    if (asked.length === 0 || !(await this.#parts.refresh())) return;
+    for (const nodeId of asked) this.#told.delete(nodeId);
+    this.#tell();
   }
 
   #learn(peers: readonly Peer[]): void {

@@ -13,7 +13,7 @@ import type { NodeInfo, PeerAddress } from "../cluster/commands.ts";
 import type { ClusterState } from "../cluster/cluster-state.ts";
 import type { Controller } from "../cluster/controller.ts";
 import { isAt } from "../cluster/member-service.ts";
-import { registrationOf } from "../cluster/node-registry.ts";
+import { malformedNode, registrationOf } from "../cluster/node-registry.ts";
 import { refreshMetadata } from "../cluster/refresh-metadata.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import type { NodeKey } from "../node-key.ts";
@@ -100,7 +100,7 @@ export async function registerAddress(
 ): Promise<{ readonly ok: true } | Refusal> {
   if (!(await refreshMetadata(controller)))
     return refuse("not_leader_or_follower", "Cannot take the news: the metadata here may be old");
-  const fault = addressChangeFault(news, controller.state);
+  const fault = addressChangeFault(news, controller.state) ?? malformedNode("register", news.moved);
   return fault ?? (await controller.submit(registrationOf(news.moved)));
 }
 

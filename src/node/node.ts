@@ -30,7 +30,6 @@ import type { LocalBroker } from "../broker/local-broker.ts";
 import { createSlabPool } from "../bytes/slab-pool.ts";
 import type { SlabPool } from "../bytes/slab.ts";
 import { settingsOrFault } from "../cluster/broker-settings.ts";
-import type { JoinRequest } from "../cluster/membership.ts";
 import type { ConfigValues } from "../cluster/topic-settings.ts";
 import type { Host } from "../consensus/host.ts";
 import { obeyOrder, type RecoveryOrder } from "../cluster/recovery-order.ts";
@@ -46,7 +45,6 @@ import type { Security } from "../security/security.ts";
 import type { NodeKey } from "../node-key.ts";
 import type { ServerTls } from "../sockets/tls.ts";
 import { systemWorld, withWallClock, type World } from "../world.ts";
-import { registerAddress, replacementOf } from "./address-change.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 import { openDoors, reachedAt } from "./doors.ts";
 import type { Founding } from "./founding.ts";
@@ -72,6 +70,7 @@ import { readPeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import type { MonitoringOptions } from "./monitoring.ts";
+import { ownerOf } from "./peer-owner.ts";
 import { PeerSide, type Ending } from "./peer-side.ts";
 import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } from "./peering.ts";
 import type { RegistryPortOptions } from "./registry-port.ts";
@@ -436,17 +435,7 @@ async function openBroker(parts: Parts, core: Core, begun: Begun): Promise<Local
     const needs = { world, journal, host, slabs, options: brokerOptions, ...access };
     const broker = await createBroker(needs);
     begun.broker = broker;
-    peers?.follow({
-      state: () => broker.controller.state,
-      onChange: (listener) => void broker.controller.onChange(listener),
-      misfit: () => broker.controller.misfit,
-      decidesAlone: () => decidesAlone(broker.controller),
-      leaderKnown: () => broker.controller.reachesLeader,
-      join: (request) => broker.join(request as JoinRequest),
-      moved: (news) => registerAddress(broker.controller, news),
-      replacement: (news) => replacementOf(broker.controller, news),
-      wanted: (logId, incarnation) => broker.wanted(logId, incarnation),
-    });
+    peers?.follow(ownerOf(broker));
     return broker;
   } catch (fault) {
     await host.close();
@@ -593,8 +582,4 @@ async function killAll({ served, kafka, broker, peers, opened }: Ends): Promise<
   await broker.abandon();
   await closeStore(opened.store);
   opened.lock?.release();
-}
-
-function decidesAlone({ replica: { ready, members } }: LocalBroker["controller"]): boolean {
-  return ready && !members.joint && members.voters.length === 1;
 }

@@ -64,6 +64,7 @@ export interface Owner {
   misfit(): string | null;
   /** Of the controller. */
   leaderKnown(): boolean;
+  refresh(): Promise<boolean>;
   /** It leads the metadata as its only voter, so its state lacks nothing that is committed. */
   decidesAlone(): boolean;
   join(request: unknown): Promise<unknown>;
@@ -372,6 +373,7 @@ export class PeerSide {
       onChange: (listener) => owner.onChange(listener),
       // A replica that waits for a warning hears who leads, but does not follow: it would not learn of the member that it waits for.
       leaderKnown: () => owner.leaderKnown() && this.#host?.recollection?.isWaiting !== true,
+      refresh: () => owner.refresh(),
       connected: () => this.#connected(),
       nodeId: this.#nodeId,
       calls: this.calls,

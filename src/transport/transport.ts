@@ -20,6 +20,8 @@ export interface Peer {
   /** Its public key, and since when it has it (ms); left out: it has told none. */
   readonly key?: string;
   readonly keySince?: number;
+  /** Known by an introduction alone (cluster/peer-list.ts). */
+  readonly provisional?: true;
 }
 
 export interface OutPacket {

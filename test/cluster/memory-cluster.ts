@@ -12,6 +12,7 @@ import { MemberService, peersOf } from "../../src/cluster/member-service.ts";
 import type { JoinAnswer } from "../../src/cluster/membership.ts";
 import { place } from "../../src/cluster/placement.ts";
 import { PeerList } from "../../src/cluster/peer-list.ts";
+import { refreshMetadata } from "../../src/cluster/refresh-metadata.ts";
 import { settingsOrFault } from "../../src/cluster/broker-settings.ts";
 import { Planner } from "../../src/cluster/planner.ts";
 import { Reconciler, type OwnedLogs } from "../../src/cluster/reconciler.ts";
@@ -117,6 +118,7 @@ export class MemoryNode extends VirtualNode<Life> implements OwnedLogs {
       nodeId,
       calls,
       leaderKnown: () => controller.reachesLeader,
+      refresh: () => refreshMetadata(controller),
       connected: () => transport.links().flatMap((link) => (link.connected ? [link.nodeId] : [])),
       known: [],
       set: (list) => {

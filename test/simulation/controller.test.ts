@@ -319,6 +319,57 @@ test("an introduction counts only at a node without a leader, and of the same re
   expect(peersAfter(clusterId)).toEqual([2, 3, 9]);
 }, 60_000);
 
+test("an introduced node outlasts a restart, and is forgotten when current metadata lacks it", () => {
+  using site = new Site(1);
+  const { node, lose } = formed(site, 3, [1]);
+  const clusterId = node(1).broker!.controller.state.clusterId!;
+  const linked = () => [1, 2].map((nodeId) => idsOf(site.network.at(nodeId)?.links() ?? []));
+  lose([2, 3]);
+  const moved = { nodeId: 9, clusterId, version: "0.1.0", peer: { host: "memory", port: 9 } };
+  askAsStranger(site, { moved, searches: true, memberOf: clusterId });
+  node(1).kill();
+  node(1).start();
+  site.run(10_000);
+  expect(linked()[0]).toEqual([2, 3, 9]);
+  node(2).start();
+  site.run(10_000);
+  expect(linked()).toEqual([
+    [2, 3],
+    [1, 3],
+  ]);
+}, 60_000);
+
+test("a malformed request on the peer port does not get into the metadata", () => {
+  using site = new Site(1);
+  const { node, check } = formed(site, 3, [1]);
+  const { state, levels } = node(1).broker!.controller;
+  const peer = { host: "memory", port: 9 };
+  const sound = { version: "0.1.0", levels: levels.range, peer };
+  const joining = { ...sound, requestId: "12345678", clusterId: null };
+  const odd = { valueOf: 1, toString: 1 };
+  for (const request of [
+    { ...joining, levels: 3 },
+    { ...joining, levels: [odd, odd] },
+    { ...joining, version: odd, levels: [1, 1] },
+    { ...joining, peer: null },
+    { ...joining, peer: { port: 9 } },
+    { ...joining, peer: { ...peer, port: odd } },
+    { moved: { ...sound, nodeId: 3, clusterId: state.clusterId, levels: [odd, odd] } },
+  ])
+    expect(askAsStranger(site, request)).toMatchObject({ code: "invalid_request" });
+  check();
+  // "v" is the field in which a command carries its level.
+  const excess = { ...joining, v: 99, peer: { ...peer, nodeId: 2 } };
+  expect(askAsStranger(site, excess)).toMatchObject({ ok: true, nodeId: 4 });
+  expect(node(1).broker!.controller.state.nodes.get(4)!.peer).toEqual(peer);
+}, 60_000);
+
+/** What node 1 answers on its peer port. */
+function askAsStranger(site: Site, request: unknown): unknown {
+  const stranger = site.network.forProcess(9, new ProcessWorld(site.time, new Stream(1, "")), null);
+  return site.await(stranger.join({ host: "memory", port: 1 }, request, null));
+}
+
 test("a voter does not wait for a removed node that still calls", () => {
   using site = new Site(1);
   const [first, second, third, fourth] = [site.add(), site.add(), site.add(), site.add()];

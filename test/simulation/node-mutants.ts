@@ -315,6 +315,20 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "an introduced node that is no member is kept",
+    file: "src/cluster/peer-list.ts",
+    find: "for (const nodeId of asked) this.#told.delete(nodeId);",
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
+    id: "a malformed request to join is proposed",
+    file: "src/cluster/member-service.ts",
+    find: ' ?? malformedNode("join", request)',
+    replace: "",
+    test: "test/simulation/controller.test.ts",
+  },
+  {
     id: "a survivor that answers late counts as lost",
     file: "src/cluster/recovery.ts",
     find: "return slowSurvivor(other);",
