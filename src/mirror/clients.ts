@@ -122,6 +122,20 @@ function movesOf(
   return { moved: [...ahead, ...back], back };
 }
 
+/** Another node may have ended the switch while this one waited for the source, and groups have gone on here since. */
+async function checkNotTakenOver(
+  { broker }: MirrorParts,
+  copies: Copies,
+  moved: Offsets,
+): Promise<void> {
+  granted(await broker.cluster.catchUp());
+  for (const { topic: name } of moved) {
+    const { topicId, owner } = copies.get(name)!.topic;
+    if (broker.controller.state.topicById(topicId)?.owner?.epoch !== owner!.epoch)
+      throw new Fault("precondition_failed", `Cannot copy offsets: ${name} has another owner now`);
+  }
+}
+
 /** For a group that has members here, and so stays where it is. Throws if it should have moved back. */
 function checkSkipsNothing(groupId: string, back: Offsets): void {
   if (back.length === 0) return;
@@ -141,6 +155,7 @@ async function copyCommitted(
   const ours = await committedOf(parts, groupId);
   const { moved, back } = movesOf(copies, { theirs: offsets, ours });
   if (moved.length === 0) return;
+  await checkNotTakenOver(parts, copies, moved);
   const topics = [...Map.groupBy(moved, ({ topic }) => topic)].map(([topic, some]) => ({
     topic,
     topicId: copies.get(topic)!.topic.topicId,
@@ -171,6 +186,7 @@ async function copyStartOffsets(
   const ours = await startOffsetsOf(parts, groupId);
   const { moved, back } = movesOf(copies, { theirs: offsets, ours });
   if (moved.length === 0) return;
+  await checkNotTakenOver(parts, copies, moved);
   const shares = await parts.broker.shares();
   const topics = [...new Set(moved.map(({ topic }) => topic))];
   const starts = moved.map(({ topic, partition, offset: startOffset }) => {

@@ -1,4 +1,5 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { unpack } from "msgpackr";
 import { granted, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
 import { follow, type Link } from "../../src/mirror/ownership.ts";
@@ -16,7 +17,7 @@ import { nextTurn, sleep } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { simulate } from "./simulation.ts";
-import { beginTransaction, keyedBatch, type Site } from "./sites.ts";
+import { beginTransaction, keyedBatch, Sites, type Site } from "./sites.ts";
 import { commit, committed, mirrored, partsOf, stateOf, twoSites, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
@@ -197,6 +198,39 @@ test("a group that was rewound at the source goes on there after a switch", asyn
   await commit(b, 1);
   await world.run(7_000);
   expect(await committed(b)).toBe(1);
+});
+
+test("a deposed controller that hears the source's offsets late moves no group back at the new owner", async () => {
+  const sites = new Sites();
+  const { world } = sites;
+  const [a, b] = [await sites.add("a"), await sites.add("b", 3)];
+  granted(await world.until(a.broker.topics.create({ name: "t", partitions: 1 })));
+  await write(a, "a", "b");
+  await commit(a, 0);
+  await b.mirror(a);
+  await world.run(3_000);
+  const arrival = Promise.withResolvers<void>();
+  const answer = a.mirrors.answer.bind(a.mirrors);
+  let isHeld = false;
+  spyOn(a.mirrors, "answer").mockImplementation(async (route, body, by) => {
+    const bytes = await answer(route, body, by);
+    if (isHeld || !a.owner?.other || !("groups" in unpack(bytes))) return bytes;
+    isHeld = true;
+    await arrival.promise;
+    return bytes;
+  });
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await b.cluster.eventually("the last question for offsets", () => isHeld);
+  const { leading, others } = Object.groupBy(b.cluster.nodes, ({ broker }) =>
+    broker.controller.leads ? "leading" : "others",
+  );
+  const { replica } = leading![0].broker.controller;
+  granted(await world.until(replica.transferLeadership(others![0].nodeId)));
+  await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  await commit(b, 2);
+  arrival.resolve();
+  await world.run(3_000);
+  expect(await committed(b)).toBe(2);
 });
 
 test("a switch tells of a rewound group that has members at the target", async () => {

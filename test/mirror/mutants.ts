@@ -19,6 +19,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["has begun at the end", "mirror/clients", "[...ahead, ...back]", "ahead"],
   ["not move back", "mirror/clients", "copies.get(one.topic)!.isReleased", "true"],
   ["rewound", "mirror/clients", "[...ahead, ...back]", "ahead"],
+  ["offsets late", "mirror/clients", "!== owner!.epoch", "=== -1"],
   ["keep it ahead", "mirror/clients", "back.length === 0", "true"],
   ["holds up no other", "mirror/clients", "!lastingCodes.has(code)", "true"],
   ["just now", "mirror/clients", "!lastingCodes.has(code)", "false"],
