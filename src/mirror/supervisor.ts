@@ -36,6 +36,8 @@ interface Copy {
   readonly topic: TopicState;
   readonly ends: readonly number[];
   readonly sourceEnds: SourceTopic["ends"];
+  /** The source's ends of this round or an earlier one, kept until the copy is that far. */
+  readonly goal: SourceTopic["ends"];
   readonly isReleased: boolean;
 }
 
@@ -181,7 +183,10 @@ export class Supervisor {
     const before = known?.topic.topicId === topic.topicId ? known : undefined;
     const ends = await endsOf(link, name);
     if (ends === null) throw conflict("A partition has no leader here");
-    const isReady = wanted === "switch" && before !== undefined && isNear(source, ends, before);
+    // However little is left, nobody could write for as long as it does not come.
+    const isMoving = hasReachedGoal(source, ends, before);
+    const goal = isMoving ? source.ends : (before?.goal ?? source.ends);
+    const isReady = wanted === "switch" && isMoving && isNear(source, ends, before);
     const isSuspect = (isReady && source.other === null) || isStalled(ends, before);
     const hasLost = isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
     if (hasLost) this.#problems.push({ topic: name, detail: sourceHasLost });
@@ -190,7 +195,7 @@ export class Supervisor {
     // Configs and partitions are final only in a description that was made behind the release.
     const isReleased =
       final !== null && source.other !== null && lagOf(ends, { ends: final }) === 0;
-    return { topic, ends, sourceEnds: source.ends, isReleased };
+    return { topic, ends, sourceEnds: source.ends, goal, isReleased };
   }
 
   async #differs(topic: string, ends: readonly number[]): Promise<boolean> {
@@ -252,6 +257,10 @@ const isShorter = ({ ends }: SourceTopic, before?: Copy): boolean =>
 /** A partition got nothing for a round, though the source had more before it. */
 const isStalled = (ends: readonly number[], before?: Copy): boolean =>
   ends.some((end, at) => end === before?.ends[at] && end < (before.sourceEnds?.[at] ?? 0));
+
+/** Records that the source has lost since are not waited for. */
+const hasReachedGoal = (source: SourceTopic, ends: readonly number[], before?: Copy): boolean =>
+  before?.goal?.every((end, at) => ends[at] >= Math.min(end, source.ends?.[at] ?? end)) ?? false;
 
 /** Writers wait while the rest is copied, so it must be small, or take some seconds at the pace of the last round. */
 function isNear({ ends: theirs }: SourceTopic, ends: readonly number[], before?: Copy): boolean {

@@ -32,6 +32,7 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["has lost", "mirror/divergence", "timestamp !== sample.timestamp", "false"],
   ["has lost", "mirror/supervisor", "!hasLost &&", ""],
   ["store is down", "mirror/source", 'code === "tier_unavailable"', "false"],
+  ["lacks records", "mirror/supervisor", "isMoving && isNear", "isNear"],
   ["some objects", "mirror/source", "(await isOnDisk(asked, position))", "true"],
   ["late to follow", "mirror/ownership", "!== topic.owner!.revision", "=== -1"],
   ["promotion", "mirror/ownership", "from < end", "false"],

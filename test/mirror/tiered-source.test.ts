@@ -67,3 +67,19 @@ test("a source that has lost a record is not followed while its store fails for 
   await world.run(10_000);
   expect(await b.read()).toEqual(["0 lost"]);
 });
+
+test("the source takes writes while a switch lacks records that lie in a store that is down", async () => {
+  const { world, a, b, bucket } = await tieredSource();
+  await write(a, "a", "b");
+  await world.run(35_000);
+  const { mode } = bucket;
+  bucket.mode = "down";
+  await b.mirror(a);
+  await world.run(3_000);
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await world.run(10_000);
+  expect(await write(a, "c")).toBe(2);
+  bucket.mode = mode;
+  await world.run(10_000);
+  expect(await write(b, "d")).toBe(3);
+});
