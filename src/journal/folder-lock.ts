@@ -76,6 +76,27 @@ export function lockFolder(
   return { lock: new FolderLock(dir, connection) };
 }
 
+/** For who only reads the folder, also on a read-only mount: no node starts on it until release(). Or who holds it. lock.db exists. */
+export function shareFolder(
+  dir: string,
+): { readonly release: () => void } | { readonly heldBy: LockOwner | null } {
+  const connection = openSqlite(join(dir, "lock.db"), "ro");
+  const release = (): void => {
+    connection.rollBack();
+    connection.close();
+  };
+  try {
+    connection.exec("PRAGMA busy_timeout=0");
+    // The first read takes SQLite's shared lock.
+    connection.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+  } catch (error) {
+    release();
+    if (error instanceof Fault && error.code === "overloaded") return { heldBy: readOwner(dir) };
+    throw error;
+  }
+  return { release };
+}
+
 /** Asks for the right to write before SQLite does, which says no more than a number. */
 function makeFolder(dir: string): void {
   attempt(`make the data folder ${dir}`, () => mkdirSync(dir, { recursive: true, mode: 0o700 }));

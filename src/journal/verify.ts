@@ -9,7 +9,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Fault } from "../errors.ts";
-import { lockFolder, type LockOwner } from "./folder-lock.ts";
+import { shareFolder, type LockOwner } from "./folder-lock.ts";
 import type { Damage } from "./journal.ts";
 import { logIndex, offset, localReplicaId } from "../quantities.ts";
 import { seedOf } from "./block.ts";
@@ -56,12 +56,12 @@ export function verifyFolder(
   if (!existsSync(journal))
     throw new Fault("storage_failed", `Cannot verify ${dir}: there is no journal in it`);
   // A folder that no node ever locked (a copy) is not given a lock file.
-  const locked = existsSync(join(dir, "lock.db")) ? lockFolder(dir) : null;
+  const locked = existsSync(join(dir, "lock.db")) ? shareFolder(dir) : null;
   if (locked !== null && "heldBy" in locked) return locked;
   try {
     return { dir, ...new Verification(journal, onProgress).run() };
   } finally {
-    locked?.lock.release();
+    locked?.release();
   }
 }
 

@@ -4,7 +4,7 @@ import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { lockFolder } from "../../src/journal/folder-lock.ts";
+import { lockFolder, shareFolder } from "../../src/journal/folder-lock.ts";
 
 // Real files and processes on a machine that others use too.
 setDefaultTimeout(20_000);
@@ -53,6 +53,23 @@ test("the lock takes no room, so that a node starts on a full disk", () => {
   const sizes = readdirSync(dir).map((name) => [name, statSync(join(dir, name)).size]);
   held.lock.release();
   expect(sizes).toEqual([["lock.db", 0]]);
+});
+
+test("a reader is told of the holder, keeps the next one out, and writes nothing", () => {
+  const dir = join(root, "shared");
+  const first = lockFolder(dir);
+  if (!("lock" in first)) throw new Error("expected a lock");
+  expect(shareFolder(dir)).toEqual({ heldBy: null });
+  first.lock.release();
+  writeFileSync(join(dir, "lock.json"), "left by a node that was killed");
+  const reader = shareFolder(dir);
+  if (!("release" in reader)) throw new Error("expected a share");
+  expect(lockFolder(dir)).toEqual({ heldBy: null });
+  reader.release();
+  expect(readdirSync(dir).sort()).toEqual(["lock.db", "lock.json"]);
+  const next = lockFolder(dir);
+  expect("lock" in next).toBe(true);
+  if ("lock" in next) next.lock.release();
 });
 
 test("a folder that cannot be made says why", () => {
