@@ -3,7 +3,7 @@
 //   flat files that are left --seal--> segments --read--> each log's start, terms, end and newest whole state
 //                                                         --> one frame in a new flat file: checkpoint, a jump of offsets
 //
-// Promise: no record that can still be read is lost, and offsets and terms go on far behind those that are left. Until that one frame is
+// Promise: no record that can still be read is lost, unless it had been deleted, and offsets and terms go on far behind those that are left. Until that one frame is
 // whole the journal refuses to open as before, so a crash means no more than doing it again. Only for logs that never had
 // peers: votes and configurations are gone. Left to others: whether it is wanted (node/accept-loss.ts).
 
@@ -11,7 +11,7 @@ import { Fault } from "../errors.ts";
 import { localReplicaId, logIndex, term } from "../quantities.ts";
 import type { World } from "../world.ts";
 import { entriesOf, seedOf } from "./block.ts";
-import { catalogueOf, type Catalogue } from "./catalogue.ts";
+import { catalogueOf, type Catalogue, type PlacedSpan } from "./catalogue.ts";
 import { checkpointRows, followCheckpoint } from "./checkpoint.ts";
 import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.ts";
 import type { Disk } from "./disk.ts";
@@ -40,9 +40,26 @@ export const offsetsSkipped = 100_000_000;
 /** Kafka's clients refuse a leader epoch below one that they have seen. */
 const termsSkipped = 1_000;
 
-interface StateCopy {
+/** A state at `index`, with the log start that goes with it. */
+export interface StateCopy {
+  readonly index: number;
   readonly start: LogStart;
   readonly parts: readonly Omit<StatePart, "index">[];
+}
+
+/** What is left of a log. */
+export interface LogRemains extends Pick<
+  ReplicaLog,
+  "logId" | "logStart" | "lastIndex" | "lastTerm" | "nextOffset"
+> {
+  /** Reads the parts of its newest whole state; null: it has none. */
+  readonly state: (() => Uint8Array[]) | null;
+  /** The entries behind this index are whole, and the state has not seen them. */
+  readonly replayAfter: number;
+  /** The last run had let go of all its entries. */
+  readonly wasFreed: boolean;
+  /** From its start on, anew at every call. */
+  readonly entries: () => Iterable<LogEntry>;
 }
 
 export interface SalvageParts {
@@ -56,6 +73,12 @@ export interface SalvageParts {
   readonly logIds: Iterable<string>;
   /** A state of the metadata that leads up to `start`, kept elsewhere. It is used unless the journal has one as new. */
   readonly metadataCopy?: StateCopy | null;
+  /** The catalogue of the last run, which knows what had been deleted. It is closed here. */
+  readonly lastCatalogue?: Catalogue;
+  /** False for a log whose entries make up a state that is wanted: all that is left of it counts, also if it had been cut off. */
+  readonly holdsRecords?: (logId: string) => boolean;
+  /** Asked for each log that holds records: a better state, at its end or behind it. Null: there is none. */
+  readonly findState?: (log: LogRemains) => Promise<StateCopy | null>;
   /** Called before the journal becomes usable. `logs` reads each log's id and entries, anew at every call. */
   readonly onRead?: (logs: () => Iterable<readonly [string, Iterable<LogEntry>]>) => void;
   /** Told of each log that lacks entries between its newest whole state and its end. */
@@ -71,19 +94,16 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
     .filter((name) => walNumber(name) !== null);
   const left = new FlatRemains(headsOf(files));
   left.seal(flat, parts);
-  const table = tableOf(parts, left.dropped);
-  const byId = new Map([...table.logs.values()].map((log) => [log.logId, log]));
-  const metadata = byId.get(metadataLogId);
+  const table = await tableOf(parts, left.dropped);
   if (!hasMetadata(table, metadataLogId)) {
     const detail =
       "Cannot go on with what is left: the list of topics is lost too. Restore the folder from a copy, or start with an empty one";
     throw new Fault("storage_damaged", detail);
   }
-  for (const logId of parts.logIds) if (!byId.has(logId)) addLog(table, table.nextLog, logId);
   const logs = [...table.logs.values()];
   for (const log of logs)
     log.hardState = { term: term(log.lastTerm + termsSkipped), vote: 0, commit: log.lastIndex };
-  const partitions = logs.filter((log) => log !== metadata);
+  const partitions = logs.filter((log) => log.logId !== metadataLogId);
   // It has forgotten what died by rows that are lost now, and is made again from the segments.
   await disk.remove(["catalogue.db", "catalogue.db-wal", "catalogue.db-shm"]);
   // A gap in the numbers keeps the journal closed while the new file is empty.
@@ -150,13 +170,15 @@ function writeNow(files: SegmentFiles, logs: readonly LogSource[]): void {
   while (steps.next().done !== true);
 }
 
-/** Writes the state into a segment. The log then starts behind it. */
-function restoreState(log: ReplicaLog, { start, parts }: StateCopy, files: SegmentFiles): void {
-  const index = start.index - 1;
-  if (index <= log.snapshotIndex || start.index < log.logStart.index) return;
+/** Writes the state into a segment. The log then has its start. */
+function restoreState(
+  log: ReplicaLog,
+  { index, start, parts }: StateCopy,
+  files: SegmentFiles,
+): void {
   const stored = parts.map(({ number, last, bytes }) => ({ index, part: number, last, bytes }));
   writeNow(files, [{ ...log.sealedName, bytes: 0, blocks: () => [], parts: () => stored }]);
-  if (index >= log.lastIndex) log.reset(start);
+  if (start.index > log.lastIndex) log.reset(start);
   else log.advanceLogStart(start);
   log.durableStart = start;
   log.state = { index, parts: parts.map(() => null) };
@@ -166,8 +188,10 @@ const headsOf = (files: SegmentFiles): SegmentHead[] =>
   files.list().flatMap((name) => wholeHead(files, name) ?? []);
 
 /** All logs that segments hold. What is missing between their entries is named as damage when the journal opens. */
-function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): LogTable {
-  const { files, metadataLogId, metadataCopy = null, onRead, onHole } = parts;
+async function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): Promise<LogTable> {
+  const { files, metadataLogId, metadataCopy = null, lastCatalogue, onRead, onHole } = parts;
+  const holdsRecords = (logId: string) =>
+    logId !== metadataLogId && parts.holdsRecords?.(logId) === true;
   const catalogue = catalogueOf(openSqlite(":memory:", "rw"));
   catalogue.enter(headsOf(files));
   const all = catalogue.files().flatMap(({ name }) => catalogue.contents(name).states);
@@ -179,7 +203,11 @@ function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): LogTable {
   for (const number of catalogue.logs()) {
     const log = addLog(table, number, catalogue.logId(number));
     let lastMissingIndex = 0;
-    for (const entry of wholeEntries(log, { files, catalogue })) {
+    const firstIndex =
+      lastCatalogue !== undefined && holdsRecords(log.logId)
+        ? indexBehindDeleted(catalogue.spans(number, 0), lastCatalogue)
+        : 0;
+    for (const entry of wholeEntries(log, { files, catalogue }, firstIndex)) {
       const before = (entry.firstIndex ?? entry.index) - 1;
       if (before > log.lastIndex) lastMissingIndex = before;
       extend(log, entry);
@@ -187,19 +215,65 @@ function tableOf(parts: SalvageParts, dropped: ReadonlySet<number>): LogTable {
     log.seal(log.lastIndex, 0);
     for (const { index } of states.get(number) ?? [])
       log.state ??= wholeState(log, index, { files, catalogue });
-    if (log.logId === metadataLogId && metadataCopy !== null)
+    if (log.logId === metadataLogId && metadataCopy !== null && isNewer(metadataCopy, log))
       restoreState(log, metadataCopy, files);
     if (lastMissingIndex > log.snapshotIndex) onHole?.(log.logId);
     if (dropped.has(number)) table.logs.delete(number);
   }
   const logs = [...table.logs.values()];
-  if (metadataCopy !== null && logs.every(({ logId }) => logId !== metadataLogId))
+  const known = new Set(logs.map(({ logId }) => logId));
+  if (metadataCopy !== null && !known.has(metadataLogId))
     restoreState(addLog(table, table.nextLog, metadataLogId), metadataCopy, files);
-  if (hasMetadata(table, metadataLogId))
+  for (const logId of parts.logIds) if (!known.has(logId)) addLog(table, table.nextLog, logId);
+  try {
+    if (!hasMetadata(table, metadataLogId)) return table;
+    for (const log of table.logs.values().filter(({ logId }) => holdsRecords(logId))) {
+      const found =
+        (await parts.findState?.(remainsOf(log, { files, catalogue }, lastCatalogue))) ?? null;
+      if (found !== null) restoreState(log, found, files);
+    }
     onRead?.(() => logs.map((log) => [log.logId, wholeEntries(log, { files, catalogue })]));
-  catalogue.close();
-  files.forget(files.list());
-  return table;
+    return table;
+  } finally {
+    catalogue.close();
+    lastCatalogue?.close();
+    files.forget(files.list());
+  }
+}
+
+const isNewer = ({ index, start }: StateCopy, log: ReplicaLog): boolean =>
+  index > log.snapshotIndex && start.index >= log.logStart.index;
+
+/** The index behind the last hole that a deletion has made; 0: there is none. Deleted entries stay in a segment that other logs share,
+ *  while later ones go with their files. A hole alone proves nothing, for a segment may be lost. */
+function indexBehindDeleted(spans: readonly PlacedSpan[], last: Catalogue): number {
+  const behind = spans.findLast(
+    ({ firstIndex }, i) =>
+      i > 0 && firstIndex > spans[i - 1].lastIndex + 1 && wasFreed(spans[i - 1], last),
+  );
+  return behind?.firstIndex ?? 0;
+}
+
+/** The last run knew the span's file, and counted nothing up to its end as living. */
+function wasFreed({ log, file, lastIndex }: PlacedSpan, last: Catalogue): boolean {
+  const firstLiving = last.spanAt(log, 0)?.firstIndex ?? Infinity;
+  return firstLiving > lastIndex && last.files().some(({ name }) => name === file);
+}
+
+function remainsOf(log: ReplicaLog, sealed: SealedRemains, last?: Catalogue): LogRemains {
+  const newest = sealed.catalogue.spanAt(log.replica, log.lastIndex);
+  const { logId, logStart, lastIndex, lastTerm, nextOffset, snapshotIndex } = log;
+  return {
+    logId,
+    logStart,
+    lastIndex,
+    lastTerm,
+    nextOffset,
+    state: log.state && (() => wholeParts(log, snapshotIndex, sealed)!),
+    replayAfter: Math.max(snapshotIndex, firstWholeIndex(log) - 1),
+    wasFreed: last !== undefined && newest !== null && wasFreed(newest, last),
+    entries: () => wholeEntries(log, sealed, logStart.index),
+  };
 }
 
 function hasMetadata({ logs }: LogTable, metadataLogId: string): boolean {
@@ -212,8 +286,12 @@ interface SealedRemains {
   readonly catalogue: Catalogue;
 }
 
-function* wholeEntries({ replica, logId }: ReplicaLog, { files, catalogue }: SealedRemains) {
-  for (const span of catalogue.spans(replica, 0))
+function* wholeEntries(
+  { replica, logId }: ReplicaLog,
+  { files, catalogue }: SealedRemains,
+  firstIndex = 0,
+) {
+  for (const span of catalogue.spans(replica, firstIndex))
     for (const item of blocksOf(files, { ...span, logId }, { index: span.firstIndex }))
       if (!isDamage(item)) yield* entriesOf(item);
 }
@@ -241,22 +319,29 @@ function extend(log: ReplicaLog, entry: LogEntry): void {
 }
 
 /** Null: a part is lost, or the log does not reach from there to its end. */
-function wholeState(
-  log: ReplicaLog,
+function wholeState(log: ReplicaLog, index: number, sealed: SealedRemains): StoredState | null {
+  if (index < firstWholeIndex(log) - 1 || index > log.lastIndex) return null;
+  const parts = wholeParts(log, index, sealed);
+  return parts && { index, parts: parts.map(() => null) };
+}
+
+/** Each from the newest file that has it, as readers take it. Null: one is lost. */
+function wholeParts(
+  { replica, logId }: ReplicaLog,
   index: number,
   { files, catalogue }: SealedRemains,
-): StoredState | null {
-  const { replica, logId, lastIndex } = log;
-  if (index < firstWholeIndex(log) - 1 || index > lastIndex) return null;
-  const whole = new Set<number>();
+): Uint8Array[] | null {
+  const whole = new Map<number, Uint8Array>();
   let count = -1;
   for (const { file, span } of catalogue.stateFiles(replica, index))
     for (const part of files.open(file)!.parts(span, index)) {
       if (partSum(seedOf(logId), part) !== part.sum) return null;
-      whole.add(part.part);
-      if (part.last) count = part.part + 1;
+      if (whole.has(part.part)) continue;
+      whole.set(part.part, new Uint8Array(part.bytes));
+      if (part.last && count < 0) count = part.part + 1;
     }
-  return whole.size === count ? { index, parts: Array.from(whole, () => null) } : null;
+  const parts = Array.from({ length: Math.max(count, 1) }, (_, number) => whole.get(number));
+  return count > 0 && parts.every((part) => part !== undefined) ? parts : null;
 }
 
 function jumpOf({ replica, lastIndex, nextOffset, lastTime, hardState }: ReplicaLog): LogRow {

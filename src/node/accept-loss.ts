@@ -5,13 +5,17 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Broker } from "../broker/broker.ts";
+import { manifestFinder } from "../broker/manifest-after-loss.ts";
 import { outcomesOf, type Outcome } from "../broker/outcomes-after-loss.ts";
+import type { BrokerTier } from "../broker/tiering.ts";
 import { endTransactions } from "../broker/transactions-after-loss.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
+import { isInternalTopic } from "../cluster/topic-names.ts";
 import { partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { Fault } from "../errors.ts";
+import { openCatalogue } from "../journal/catalogue.ts";
 import { openFlatFile } from "../journal/flat-file.ts";
 import { recover } from "../journal/recovery.ts";
 import { offsetsSkipped, salvage } from "../journal/salvage.ts";
@@ -25,15 +29,21 @@ import { storedTopics } from "./topic-names.ts";
 
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
+const foreignObjects =
+  "The bucket holds other records than the disk at the same offsets: objects that the log does not name are not served";
 const outcomeUnknown = "How a transaction ended cannot be known: check its records";
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
 
-/** Before the journal is opened. Rejects with invalid_config for a member of a cluster, and as salvage() does. */
+/** Before the journal is opened. Rejects with invalid_config for a member of a cluster, with tier_unavailable,
+ *  and as salvage() does: it can then be done again. */
 export async function acceptLoss(
   { dir, identity, store: { disk } }: Opened,
-  world: World,
-  log: Log,
+  {
+    world,
+    log,
+    tier,
+  }: { readonly world: World; readonly log: Log; readonly tier?: BrokerTier | undefined },
 ): Promise<void> {
   if (identity !== null && isMember(identity))
     throw new Fault(
@@ -47,12 +57,19 @@ export async function acceptLoss(
   }
   const metadataCopy = copyOf(dir, identity?.clusterId ?? null);
   const names = new Map<string, string>();
+  const withRecords = new Set<string>();
   for (const { topicId, name, partitions } of [
     ...storedTopics(dir),
     ...(metadataCopy?.topics ?? []),
   ])
-    for (let partition = 0; partition < partitions; partition++)
-      names.set(logIdOf({ topicId, partition }), `${name}-${partition}`);
+    for (let partition = 0; partition < partitions; partition++) {
+      const logId = logIdOf({ topicId, partition });
+      names.set(logId, `${name}-${partition}`);
+      if (!isInternalTopic(name)) withRecords.add(logId);
+    }
+  const clusterId = identity?.clusterId ?? metadataCopy?.clusterId ?? null;
+  const findManifest =
+    tier === undefined || clusterId === null ? null : manifestFinder(tier, world, clusterId);
   const folder = journalFolder(dir);
   const ends = await salvage({
     world,
@@ -62,6 +79,14 @@ export async function acceptLoss(
     metadataLogId: controllerLogId,
     logIds: names.keys(),
     metadataCopy,
+    lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
+    holdsRecords: (logId) => withRecords.has(logId),
+    findState: async (remains) => {
+      const found = findManifest && (await findManifest(remains));
+      if (found !== "foreign") return found;
+      log.write("error", foreignObjects, { partition: names.get(remains.logId)! });
+      return null;
+    },
     onRead: (logs) => writeWhole(dir, lossFile(dir), JSON.stringify(outcomesOf(logs))),
     onHole: (logId) => {
       if (logId === controllerLogId) log.write("error", olderMetadataLost);
@@ -85,7 +110,8 @@ function copyOf(dir: string, clusterId: string | null) {
   const data = decodeState(state).data();
   if (clusterId !== null && data.clusterId !== clusterId) return null;
   const topics = data.topics.map((topic) => ({ ...topic, partitions: topic.assignments.length }));
-  return { start, parts: [...partsToStore(start, partsOf(state))], topics };
+  const parts = [...partsToStore(start, partsOf(state))];
+  return { index: start.index - 1, start, parts, topics, clusterId: data.clusterId };
 }
 
 /** When the broker runs, and before clients come. After a refused step the next start does it all again. */

@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
-import { readOrNull, writeWhole } from "./data-folder.ts";
+import { readHint, writeWhole } from "./data-folder.ts";
 import type { KafkaOptions } from "./kafka-options.ts";
 
 const portFile = (dir: string): string => join(dir, "kafka-port.json");
@@ -63,6 +63,6 @@ export function writePort(file: string, port: number): void {
 }
 
 export function readPort(file: string): number | null {
-  const port = Number(readOrNull(file) ?? 0);
+  const port = Number(readHint(file) ?? 0);
   return Number.isInteger(port) && port > 0 && port < 65_536 ? port : null;
 }

@@ -11,7 +11,7 @@ import { readOrNull, writeWhole } from "./data-folder.ts";
 
 const peersFile = (dir: string): string => join(dir, "peers.json");
 
-/** The other members as they were known; empty when nothing is. */
+/** The other members as they were known; empty when nothing is. Throws Fault storage_failed. */
 export function readPeers(dir: string): readonly Peer[] {
   const text = readOrNull(peersFile(dir));
   if (text === null) return [];

@@ -148,7 +148,7 @@ export async function settleMembership(
   const { peer, network, durability } = needs;
   if (durability === "os" && (peer !== null || isMember(known))) throw needsFull(dir);
   if (peer === null || network === null) {
-    if (peers.length > 0) throw needsPeer(known);
+    if (peers.length > 0 || opened.hasUnknownPeers === true) throw needsPeer(known);
     return { identity: dir === null ? known : openIdentity(dir), joined: false, peers: [] };
   }
   const isSettled = isMember(known) && (places === null || !isFounder(known));

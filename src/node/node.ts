@@ -66,7 +66,6 @@ import { advertisedKafka, kafkaPortsTried, type KafkaOptions } from "./kafka-opt
 import type { KafkaPort } from "./kafka-port.ts";
 import { withKnownPort } from "./known-kafka-port.ts";
 import { followFolder, writeLevel } from "./known-level.ts";
-import { readPeers } from "./known-peers.ts";
 import { silentLog, type Log } from "./logs.ts";
 import { placesToJoin, settleMembership, type Membership } from "./membership.ts";
 import type { MonitoringOptions } from "./monitoring.ts";
@@ -76,7 +75,7 @@ import { advertisedHttp, processNetwork, type PeerNetwork, type PeerOptions } fr
 import type { RegistryPortOptions } from "./registry-port.ts";
 import { setAsideIn } from "./set-aside.ts";
 import { orderObeyed, takeOrder } from "./recovering.ts";
-import { openStorage, type FolderHeld, type Opened, type Storage } from "./storage.ts";
+import { openStorage, peek, type FolderHeld, type Opened, type Storage } from "./storage.ts";
 
 export interface NodeOptions extends Pick<BrokerOptions, "tier"> {
   /** The data folder, or a store in memory. */
@@ -209,7 +208,8 @@ async function startOnce(
   const begun: Begun = { peers: null, broker: null };
   let membership: Membership | null = null;
   try {
-    if (options.acceptLoss === true) await (await loadLoss()).acceptLoss(opened, world, log);
+    if (options.acceptLoss === true)
+      await (await loadLoss()).acceptLoss(opened, { ...options, world, log });
     const key = await keyOf(options, opened);
     const settled = await settleMembership(opened, places, { ...needs, key });
     const { identity: known, order } = takeOrder(opened.dir, settled.identity);
@@ -272,7 +272,7 @@ async function openCertificates(
 ): Promise<void> {
   await options.clusterTls?.open({
     nodeId: membership.identity.nodeId,
-    peers: () => (dir === null ? [] : readPeers(dir)),
+    peers: () => (dir === null ? [] : peek({ dir }).peers),
     ask: async (peer, question) => await network?.join(peer, question, key),
   });
 }

@@ -10,7 +10,14 @@ import type { FolderLock, LockOwner } from "../journal/folder-lock.ts";
 import { Fault } from "../errors.ts";
 import type { Peer } from "../transport/transport.ts";
 import type { World } from "../world.ts";
-import { journalFolder, newcomer, readIdentity, type Identity } from "./data-folder.ts";
+import {
+  isFounder,
+  isMember,
+  journalFolder,
+  newcomer,
+  readIdentity,
+  type Identity,
+} from "./data-folder.ts";
 import { readPeers } from "./known-peers.ts";
 
 /** The data folder; or a store in memory, and who the node and its peers were when it last ran on it. `through`: for tests, what
@@ -33,6 +40,8 @@ export interface Opened {
   readonly damage?: Fault | null;
   /** Where the other members were last. */
   readonly peers: readonly Peer[];
+  /** There are some, and their file cannot be read. */
+  readonly hasUnknownPeers?: boolean;
   /** null: in memory. */
   readonly dir: string | null;
 }
@@ -46,8 +55,16 @@ export function peek(storage: Storage): Pick<Opened, "identity" | "peers" | "dam
 }
 
 /** A damaged identity is no end where others can tell who this node is. */
-function who(dir: string): Pick<Opened, "identity" | "peers" | "damage"> {
-  const peers = readPeers(dir);
+function who(dir: string): Pick<Opened, "identity" | "peers" | "damage" | "hasUnknownPeers"> {
+  let peers: readonly Peer[];
+  try {
+    peers = readPeers(dir);
+  } catch (fault) {
+    // To any other folder the file is more than a hint: it keeps the node from founding a second cluster.
+    const identity = readIdentity(dir);
+    if (identity === null || !isMember(identity) || isFounder(identity)) throw fault;
+    return { identity, peers: [], damage: null, hasUnknownPeers: true };
+  }
   try {
     return { identity: readIdentity(dir), peers, damage: null };
   } catch (fault) {

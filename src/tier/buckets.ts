@@ -18,6 +18,10 @@ import type { ByteRange, KeyPage, ObjectStore } from "./object-store.ts";
 const timeoutsMs = { read: 4_000, write: 120_000, list: 30_000, delete: 30_000 } as const;
 /** Of one listing: a store that never ends it must not hold up the rounds for ever. */
 const pagesMax = 10_000;
+/** Far more than any has: a block takes about 100 bytes. */
+const indexBytesMax = 1024 * 1024;
+
+export type ListedObject = ObjectOrigin & { readonly region: string };
 
 export interface BucketsParts {
   readonly world: World;
@@ -50,6 +54,15 @@ export class Buckets {
     this.#claims = new Map(this.regions.map((region) => [region, this.#claim(region)]));
   }
 
+  /** For reading before the node runs: it takes no claim, so it deletes nothing. */
+  static unclaimed(parts: Pick<BucketsParts, "world" | "stores" | "clusterId">): Buckets {
+    const journal = { sync: () => Promise.resolve() };
+    const nobody = { nodeId: 0, recovery: 0, leadsController: () => false, reachable: () => false };
+    const buckets = new Buckets({ ...parts, ...nobody, journal, intervalMs: 1, onFault() {} });
+    for (const claim of buckets.#claims.values()) claim.close();
+    return buckets;
+  }
+
   get regions(): readonly string[] {
     return [...this.#parts.stores.keys()];
   }
@@ -57,20 +70,11 @@ export class Buckets {
   /** Writes a new object of the log. After a failure parts of it may be there. */
   async upload(
     logId: string,
-    at: ObjectOrigin & { readonly region: string },
+    at: ListedObject,
     { log, blocks }: ObjectContent,
   ): Promise<TierObject> {
     const index = encodeIndex(blocks);
-    const object = {
-      name: objectName(at),
-      region: at.region,
-      firstOffset: at.firstOffset,
-      nextOffset: blocks.at(-1)!.nextOffset,
-      maxTimestamp: Math.max(...blocks.map(({ maxTimestamp }) => maxTimestamp)),
-      bytes: log.length,
-      indexBytes: index.length,
-      indexSum: crc32c(index),
-    };
+    const object = objectOf(at, index);
     for (const [suffix, bytes] of Object.entries({ log, index })) {
       const key = `${this.#prefixOf(logId)}${object.name}.${suffix}`;
       await this.#request({ action: "write", region: at.region, key }, async (store, signal) => {
@@ -81,6 +85,28 @@ export class Buckets {
       this.counters.uploadedBytes += bytes.length;
     }
     return object;
+  }
+
+  /** The log's objects in all buckets that have an index, which is written last. */
+  async list(logId: string): Promise<(ListedObject & { readonly name: string })[]> {
+    const objects = [];
+    for (const region of this.regions)
+      for await (const key of this.#keys({ region, prefix: this.#prefixOf(logId) })) {
+        const origin = key.endsWith(".index") ? parseKey(key) : null;
+        if (origin !== null) objects.push({ ...origin, region });
+      }
+    return objects;
+  }
+
+  /** As upload() answered. No sum of the index is known, so it is read twice. */
+  describe(logId: string, at: ListedObject): Promise<TierObject> {
+    const key = `${this.#prefixOf(logId)}${objectName(at)}.index`;
+    return this.#request({ action: "read", region: at.region, key }, async (store, signal) => {
+      const read = () => store.get(key, { position: 0, bytes: indexBytesMax }, signal);
+      const [index, again] = await Promise.all([read(), read()]);
+      if (Buffer.compare(index, again) !== 0) throw new Error("it reads as other bytes each time");
+      return objectOf(at, index);
+    });
   }
 
   index(logId: string, object: TierObject): Promise<Uint8Array> {
@@ -224,6 +250,21 @@ export class Buckets {
   #prefixOf(id: string): string {
     return `${this.#parts.clusterId()}/${id}/`;
   }
+}
+
+function objectOf(at: ListedObject, index: Uint8Array): TierObject {
+  const blocks = decodeIndex(index);
+  const { nextOffset, position, bytes } = blocks.at(-1)!;
+  return {
+    name: objectName(at),
+    region: at.region,
+    firstOffset: at.firstOffset,
+    nextOffset,
+    maxTimestamp: Math.max(...blocks.map(({ maxTimestamp }) => maxTimestamp)),
+    bytes: position + bytes,
+    indexBytes: index.length,
+    indexSum: crc32c(index),
+  };
 }
 
 type IsDead = (object: ObjectOrigin & { readonly name: string }) => boolean;

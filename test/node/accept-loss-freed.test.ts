@@ -1,0 +1,202 @@
+// A node that runs alone loses the flat file which tells why older entries are gone: they were deleted, or tiered.
+
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { offsetsSkipped } from "../../src/journal/salvage.ts";
+import { verifyFolder } from "../../src/journal/verify.ts";
+import { startNode, type RunningNode } from "../../src/node/node.ts";
+import { PartitionState } from "../../src/partition/partition-state.ts";
+import type { TierObject } from "../../src/partition/tier-manifest.ts";
+import { batchOf } from "../broker/batches.ts";
+import { until } from "../journal/folder-journal.ts";
+import { SimulatedBucket } from "../tier/simulated-bucket.ts";
+import { Stream } from "../world/random.ts";
+
+setDefaultTimeout(90_000);
+
+const root = mkdtempSync(join(tmpdir(), "rivulet-freed-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const place = { topic: "t", partition: 0 };
+const tiered = { "remote.storage.enable": "true", "retention.ms": "-1" };
+const evicting = { ...tiered, "local.retention.bytes": "0" };
+const upTo = (end: number, first = 0) => Array.from({ length: end - first }, (_, i) => first + i);
+
+class Site {
+  readonly dir = mkdtempSync(join(root, "node-"));
+  readonly journal = join(this.dir, "journal");
+  readonly bucket = new SimulatedBucket({ sleep: () => Promise.resolve() }, new Stream(1, "b"));
+  readonly errors: string[] = [];
+
+  /** One run, which begins when the file of the last one is sealed. */
+  async live(life: (node: RunningNode) => Promise<unknown>, more = {}): Promise<void> {
+    const node = (await startNode({
+      storage: { dir: this.dir },
+      http: { host: "127.0.0.1", port: 0, loopback: true },
+      version: "0",
+      settings: { "remote.log.manager.task.interval.ms": "100" },
+      tier: { stores: new Map([["", this.bucket]]), onFault: () => undefined },
+      log: {
+        level: "error",
+        write: (level, text) => void (level === "error" && this.errors.push(text)),
+      },
+      ...more,
+    })) as RunningNode;
+    try {
+      await until(() => this.#flat().length <= 2);
+      await life(node);
+    } finally {
+      await node.stop({ graceMs: 0 });
+    }
+  }
+
+  /** Segments that hold the records of one log alone. */
+  ownSegments(): string[] {
+    const folder = join(this.journal, "segments");
+    return readdirSync(folder)
+      .filter((name) => !name.endsWith("-0.db"))
+      .map((name) => join(folder, name));
+  }
+
+  /** The last is the empty next one. */
+  loseNewest(): void {
+    rmSync(join(this.journal, this.#flat().at(-2)!));
+  }
+
+  #flat(): string[] {
+    return readdirSync(this.journal)
+      .filter((name) => name.startsWith("wal-"))
+      .sort();
+  }
+}
+
+async function write({ broker }: RunningNode, count: number, bytes = 100): Promise<void> {
+  for (let i = 0; i < count; i++) {
+    const batch = batchOf({ value: randomBytes(bytes / 2).toString("hex"), timestamp: Date.now() });
+    const request = { acks: "all", timeoutMs: 30_000, trusted: false } as const;
+    const [outcome] = await broker.records.produce({ ...request, appends: [{ ...place, batch }] });
+    expect(outcome).toMatchObject({ ok: true });
+  }
+}
+
+async function offsetAt({ broker }: RunningNode, at: "earliestLocal" | "latest"): Promise<number> {
+  const [found] = await broker.records.listOffsets([{ ...place, at }]);
+  return "offset" in found ? Number(found.offset) : NaN;
+}
+
+async function evict(node: RunningNode): Promise<void> {
+  await node.broker.topics.alterConfigs("t", evicting);
+  while ((await offsetAt(node, "earliestLocal")) !== (await offsetAt(node, "latest")))
+    await Bun.sleep(20);
+}
+
+/** The offsets from the earliest on, and the code of what stops the reader. */
+async function read({ url }: RunningNode): Promise<unknown[]> {
+  const offsets: number[] = [];
+  for (let from = "from=earliest"; ; from = `offset=${offsets.at(-1)! + 1}`) {
+    const answer = await fetch(`${url}/v1/topics/t/partitions/0/records?${from}`);
+    const page = (await answer.json()) as { records?: { offset: number }[]; code: string };
+    if (page.records === undefined) return [...offsets, page.code];
+    if (page.records.length === 0) return offsets;
+    offsets.push(...page.records.map(({ offset }) => offset));
+  }
+}
+
+/** Offsets 0 and 1 share a segment with the metadata, 2 to 11 have one of their own, 12 and 13 a third. */
+async function threeSegments(configs: Record<string, string> = {}): Promise<Site> {
+  const site = new Site();
+  await site.live(async (node) => {
+    await node.broker.topics.create({ name: "t", partitions: 1, configs });
+    await write(node, 2);
+  });
+  await site.live((node) => write(node, 10, 900_000));
+  await site.live((node) => write(node, 2));
+  return site;
+}
+
+test("a deletion that is lost leaves no hole", async () => {
+  const site = await threeSegments();
+  await site.live(async (node) => {
+    await offsetAt(node, "latest");
+    await node.broker.records.deleteRecords("t", 0, 13);
+    await until(() => site.ownSegments().length === 0);
+  });
+  site.loseNewest();
+  await site.live(async (node) => expect(await read(node)).toEqual([12, 13]), { acceptLoss: true });
+  expect(verifyFolder(site.dir)).toMatchObject({ damage: [] });
+});
+
+test("the records before a segment that is lost are not taken for deleted", async () => {
+  const site = await threeSegments();
+  await site.live(() => Promise.resolve());
+  site.loseNewest();
+  rmSync(site.ownSegments()[0]);
+  await site.live(async (node) => expect(await read(node)).toEqual([0, 1, "storage_damaged"]), {
+    acceptLoss: true,
+  });
+});
+
+test.each([
+  ["behind the log that is left", 2, 0],
+  ["within it", 0, 0],
+  ["behind it, and the oldest have expired", 2, 14],
+])("tiered records are found again where they end %s", async (_, more, first) => {
+  const site = await threeSegments(tiered);
+  await site.live(async (node) => {
+    await evict(node);
+    await write(node, more);
+    await evict(node);
+    await node.broker.records.deleteRecords("t", 0, first);
+    const isSwept = (key: string) => Number(/\/(\d{20})\./.exec(key)![1]) >= first;
+    await until(() => site.ownSegments().length === 0 && site.bucket.objects.keys().every(isSwept));
+  });
+  site.loseNewest();
+  site.bucket.mode = "down";
+  await expect(site.live(read, { acceptLoss: true })).rejects.toMatchObject({
+    code: "tier_unavailable",
+  });
+  site.bucket.mode = "healthy";
+  const all = [...upTo(14 + more, first), 14 + more + offsetsSkipped];
+  const goOn = async (node: RunningNode): Promise<void> => {
+    await write(node, 1);
+    expect(await read(node)).toEqual(all);
+    await evict(node);
+  };
+  await site.live(goOn, { acceptLoss: true });
+  await site.live(async (node) => expect(await read(node)).toEqual(all));
+  expect(verifyFolder(site.dir)).toMatchObject({ damage: [] });
+});
+
+test.each([
+  ["at the same offsets", 0],
+  ["behind them", 4],
+])("records on the disk do not give way to objects of a former history %s", async (_, first) => {
+  const site = new Site();
+  const copy = mkdtempSync(join(root, "copy-"));
+  await site.live(({ broker }) =>
+    broker.topics.create({ name: "t", partitions: 1, configs: tiered }),
+  );
+  cpSync(site.dir, copy, { recursive: true });
+  await site.live(async (node) => {
+    for (let i = 0; i < 2; i++) await write(node, 4).then(() => evict(node));
+  });
+  for (const key of site.bucket.objects.keys())
+    if (Number(/\/(\d{20})\./.exec(key)![1]) < first) site.bucket.objects.delete(key);
+  rmSync(site.dir, { recursive: true });
+  cpSync(copy, site.dir, { recursive: true });
+  await site.live((node) => write(node, 2));
+  await site.live(() => Promise.resolve());
+  site.loseNewest();
+  await site.live(async (node) => expect(await read(node)).toEqual([0, 1]), { acceptLoss: true });
+  expect(site.errors).toEqual([expect.stringContaining("The bucket holds other records")]);
+});
+
+test("a state that takes objects does not claim to know their aborted transactions", () => {
+  const [state, restored] = [new PartitionState(), new PartitionState()];
+  state.takeObjects([{ firstOffset: 0, nextOffset: 9 } as TierObject], 0);
+  restored.restore(state.snapshot());
+  expect(restored.aborted.completeFrom).toBe(9);
+});
