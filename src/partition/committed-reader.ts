@@ -118,7 +118,25 @@ export class CommittedReader {
 }
 
 function listing(read: FetchedBatches, known: AbortedTransactions): FetchedBatches {
-  const aborted = known.among(read.batches);
-  if (aborted.length <= listedMax) return { ...read, aborted };
-  return listing({ ...read, batches: read.batches.slice(0, listedMax) }, known);
+  const { batches } = read;
+  const aborted = known.among(batches);
+  if (aborted.length === 0) return { ...read, aborted };
+  const count = aborted.length > listedMax ? listedMax : countReadRight(batches, known);
+  if (count === batches.length) return { ...read, aborted };
+  return listing({ ...read, batches: batches.slice(0, count) }, known);
+}
+
+/** Kafka's clients drop a listed producer's batches until they meet its abort marker, or the page ends. Where a sole voter's
+ *  disk has lost that marker (journal/lost-entries.ts), the page must end before the producer's next committed batch. */
+function countReadRight(batches: readonly Uint8Array[], known: AbortedTransactions): number {
+  const dropped = new Set<number>();
+  for (const [at, batch] of batches.entries()) {
+    const producerId = int64At(batch, field.producerId);
+    if (known.of(batch) !== null) dropped.add(producerId);
+    else if (!dropped.has(producerId)) continue;
+    else if (isTransactionData(batch)) return at;
+    else if (isControlAt(batch, 0) && markerAt(batch, 0).type === "abort")
+      dropped.delete(producerId);
+  }
+  return batches.length;
 }

@@ -81,6 +81,13 @@ export const transactionMutants: readonly Mutant[] = [
     test: "test/transactions/recovery.test.ts",
   },
   {
+    id: "transactions: a page goes on behind a lost marker",
+    file: "src/partition/committed-reader.ts",
+    find: "(isTransactionData(batch)) return at;",
+    replace: "(isTransactionData(batch)) continue;",
+    test: "test/transactions/recovery.test.ts",
+  },
+  {
     id: "transactions: a recovery commits what was aborted",
     file: "src/partition/lost-markers.ts",
     find: "type = aborting.has(producerId) || ",

@@ -1,4 +1,5 @@
-// Transactions of a partition that `cluster recover` finds with a leader's state, and without the markers that it covers.
+// Transactions of a partition that `cluster recover` finds with a leader's state, and without the markers that it covers;
+// and of one whose only disk has lost a marker.
 
 import { expect, test } from "bun:test";
 
@@ -8,7 +9,7 @@ import { visibleBatches } from "../../src/broker/fetch.ts";
 import { lostMarkers, markerEntries } from "../../src/partition/lost-markers.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { logIndex, offset, term } from "../../src/quantities.ts";
-import { baseOffsetAt, field } from "../../src/records/batch-layout.ts";
+import { baseOffsetAt, field, nextOffsetAt } from "../../src/records/batch-layout.ts";
 import { isControlAt, isTransactionData, markerAt } from "../../src/records/control-batch.ts";
 import { valuesIn } from "../broker/batches.ts";
 import { BrokerCluster } from "../broker/broker-cluster.ts";
@@ -110,6 +111,45 @@ test("transactions whose markers a recovery has lost end as they did, for every 
     wanted,
     wanted,
   ]);
+}, 60_000);
+
+test("a marker that a sole voter has lost hides nothing that its producer commits later", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const [{ broker }, heir, node] = cluster.nodes;
+  const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
+  cluster.journal.cacheBytesMax = 0;
+  node.crash();
+  await cluster.until(node.start());
+  must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]] })));
+  const logId = `${broker.topics.named(topic)!.topicId}/0`;
+  const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
+  await done(writer.init());
+  // So a new replica gets the state, which has seen the marker.
+  await done(cluster.append(1, topic, ["cut"]));
+  await cluster.until(node.cutLogs(topic));
+  await done(writer.send("aborted"));
+  await done(writer.end("abort"));
+  await cluster.world.run(1_000);
+  const { number: log, lastIndex: index } = node.host.replica(logId)!;
+  await done(writer.send("committed"));
+  await done(writer.end("commit"));
+  await cluster.world.run(1_000);
+  expect(node.store.flip({ log, index })).toBe(true);
+  await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: [heir.nodeId] }]));
+  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+
+  const read: string[] = [];
+  for (let next = 1; next < 5;) {
+    const positions = [{ topic, partition: 0, offset: next, maxBytes: 1 << 20 }];
+    const request = { positions, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0 };
+    const fetched = await cluster.until(heir.broker.records.fetch(request));
+    if ("ok" in fetched) throw new Error(fetched.detail);
+    const [page] = fetched.partitions;
+    if (!page.ok) throw new Error(page.detail);
+    read.push(...asKafkaReads(page));
+    next = nextOffsetAt(page.batches.at(-1)!, 0);
+  }
+  expect(read).toEqual(["committed"]);
 }, 60_000);
 
 test("a lost marker aborts where the state has forgotten aborts that came behind the log's end", () => {
