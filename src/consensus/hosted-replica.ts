@@ -32,17 +32,8 @@ import { Membership } from "./membership.ts";
 import { noopPayload, releaseBatches, type Payload } from "./payload.ts";
 import { ReadBarriers } from "./read-barriers.ts";
 import type { ReplicaContext } from "./replica-context.ts";
-import type {
-  InitialMembers,
-  EntryDraft,
-  MemberProgress,
-  Members,
-  MembersTarget,
-  Proposed,
-  Replica,
-  Role,
-  StateMachine,
-} from "./replica.ts";
+import type { EntryDraft, Proposed, Replica, Role, StateMachine } from "./replica.ts";
+import type { InitialMembers, MemberProgress, Members, MembersTarget } from "./replica.ts";
 import type { StateStore } from "./state-store.ts";
 import { deposed, notLeader, otherLeader, type FoundDamage } from "./replica-faults.ts";
 import type { LivenessListener } from "./liveness/node-liveness.ts";
@@ -342,8 +333,17 @@ export class HostedReplica implements Replica, LivenessListener {
 
   /** Stored data may have been found damaged since this was asked last. */
   lookForDamage(): void {
-    const damage = this.#findDamage();
-    if (damage !== null) this.#stepAside(damage);
+    this.#stepAside(this.#findDamage());
+  }
+
+  /** While it is damaged: with no leader to replace it, it fetches what it lacks, and may then lead like any other. */
+  async mend(): Promise<void> {
+    const { mending } = this.#context;
+    if (!this.#takesPart || !(await mending.lastResort(this, this.#log, this.#elections))) return;
+    if (!this.#takesPart || this.#findDamage() !== null) return;
+    if (this.#standsIn) this.#lose(this.#damage!.fault);
+    this.#damage = null;
+    this.#elections.use();
   }
 
   /** Commits what the last run of a sole voter left uncommitted; nothing to do for most. Resolves also when the disk takes
@@ -589,8 +589,8 @@ export class HostedReplica implements Replica, LivenessListener {
   }
 
   /** Others have what is not whole here: until this replica is replaced it does not lead, and votes only if it may. */
-  #stepAside(damage: FoundDamage): void {
-    if (!this.#takesPart || (this.#damage !== null && damage.votes)) return;
+  #stepAside(damage: FoundDamage | null): void {
+    if (damage === null || !this.#takesPart || (this.#damage !== null && damage.votes)) return;
     const { fault } = (this.#damage = damage);
     this.#lose(fault);
     this.#waiters.failed(fault);

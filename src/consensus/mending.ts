@@ -4,8 +4,11 @@
 //                       nobody has them, or for too long nobody answers --> the replica is damaged, and is replaced
 //
 // Meanwhile the replica goes on, also as leader, as it did before anybody noticed: it never sends or serves what it cannot
-// read. Promise: one attempt at a time for a log, none after a failed one. Left to others: which ranges can be mended, and
-// whether the blocks are this log's (journal/log-copies.ts).
+// read. A small log, and one whose replay needs the entries, is replaced at once. But only a leader replaces, and where every
+// copy is damaged somewhere there is none: so a damaged replica that stays without a leader is mended after all.
+//
+// Promise: one attempt at a time for a log; after a failed one only that last resort. Left to others: which ranges can be
+// mended, and whether the blocks are this log's (journal/log-copies.ts).
 
 import { Fault } from "../errors.ts";
 import type { Block } from "../journal/block.ts";
@@ -14,6 +17,8 @@ import type { LocalReplicaId } from "../quantities.ts";
 import type { World } from "../world.ts";
 import { raftIdOf } from "./identity.ts";
 import { damageOf, type FoundDamage } from "./replica-faults.ts";
+import type { Replica } from "./replica.ts";
+import type { StandIn } from "./stand-in.ts";
 import { decodeBlocks, encodeBlocks } from "./wire/block-pages.ts";
 import type { MessageSender } from "./wire/message-sender.ts";
 import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
@@ -21,6 +26,8 @@ import { encodeStatePacket, type StateMark } from "./wire/state-packets.ts";
 const answerMsMax = 2_000;
 /** How often a silent peer is asked for one page: after a start it may not be connected yet. */
 const roundsMax = 3;
+/** Before the last resort, and between its attempts. A whole replica that runs has led or asked for votes by then. */
+const leaderlessMsMax = 15_000;
 
 /** What is needed of an open log (durable-log.ts). */
 interface OpenLog {
@@ -45,6 +52,8 @@ interface Asker extends Pick<StateMark, "logId" | "from"> {
 export class Mending {
   readonly #parts: MendingParts;
   readonly #attempts = new WeakMap<OpenLog, "under way" | "failed">();
+  /** Since when a damaged replica has heard of no whole one and made no attempt, ms. */
+  readonly #leaderlessAt = new WeakMap<OpenLog, number>();
   /** By the number of their question. */
   readonly #waiting = new Map<number, (page: Uint8Array | null) => void>();
   #questions = 0;
@@ -63,9 +72,27 @@ export class Mending {
     // A replay cannot wait for them.
     const applied = Math.max(snapshotIndex, log.feed.applied);
     if (damage.some(({ lastIndex }) => (lastIndex ?? 0) > applied)) return found;
-    if (!journal.copies.isMendable(replica)) return found;
+    if (journal.copies.isSmall(replica) || !journal.copies.isMendable(replica)) return found;
     if (attempt === undefined) void this.#mend(replica, log);
     return null;
+  }
+
+  /** To be asked again and again for a replica that waits to be replaced. True: this call has mended it. */
+  async lastResort(
+    { number: replica, role }: Pick<Replica, "number" | "role">,
+    log: OpenLog,
+    { standIn }: { readonly standIn: StandIn },
+  ): Promise<boolean> {
+    const { world, journal } = this.#parts;
+    if (role.leaderId !== 0 || standIn.isAsked || this.#attempts.get(log) === "under way") {
+      this.#leaderlessAt.delete(log);
+      return false;
+    }
+    if (!this.#leaderlessAt.has(log)) this.#leaderlessAt.set(log, world.monotonic());
+    if (world.monotonic() - this.#leaderlessAt.get(log)! < leaderlessMsMax) return false;
+    this.#leaderlessAt.delete(log);
+    if (damageOf(this.#parts, replica)?.votes !== true) return false;
+    return journal.copies.isMendable(replica) && (await this.#mend(replica, log));
   }
 
   /** A peer's answer; the bytes are borrowed. */
@@ -83,7 +110,8 @@ export class Mending {
     sender.sendState(from, encodeStatePacket(mark, encodeBlocks(logId, blocks)));
   }
 
-  async #mend(replica: LocalReplicaId, log: OpenLog): Promise<void> {
+  /** False: some range is still damaged. */
+  async #mend(replica: LocalReplicaId, log: OpenLog): Promise<boolean> {
     const { journal, nodeId, onEnd } = this.#parts;
     const { logId, incarnation } = journal.state(replica);
     const from = raftIdOf({ nodeId, incarnation });
@@ -96,7 +124,9 @@ export class Mending {
       if (!(error instanceof Fault)) throw error;
       this.#attempts.set(log, "failed");
     }
+    const isMended = !this.#attempts.has(log);
     onEnd(replica);
+    return isMended;
   }
 
   async #fetch({ logId, from, peers }: Asker, { index, endIndex }: IndexRange): Promise<Block[]> {

@@ -36,6 +36,11 @@ export class StandIn {
     this.#world = world;
   }
 
+  /** A replica that is behind wants to lead. */
+  get isAsked(): boolean {
+    return this.#askedAt !== null;
+  }
+
   /** It may campaign. */
   get isDue(): boolean {
     return this.#askedAt !== null && this.#world.monotonic() - this.#askedAt >= this.#patienceMs;

@@ -270,7 +270,9 @@ export interface Copies {
   receive(replica: LocalReplicaId, head: CopyHead): IncomingCopy;
   /** About a MiB of blocks from the range's first entry on, as they were appended; none if that is not here so. Never rejects. */
   readRange(replica: LocalReplicaId, range: IndexRange): Promise<readonly Block[]>;
-  /** All its damaged entries are committed and not cleaned, and the log is large enough to be worth mending. */
+  /** A whole copy of it costs no more than mending. */
+  isSmall(replica: LocalReplicaId): boolean;
+  /** All its damaged entries are committed and not cleaned. */
   isMendable(replica: LocalReplicaId): boolean;
   /** Puts what `fetch` brings, a peer's readRange(), in the place of the damaged entries. Rejects with a Fault. */
   mend(

@@ -67,9 +67,13 @@ export class LogCopies implements Copies {
     }
   }
 
+  isSmall(replica: LocalReplicaId): boolean {
+    return this.#log(replica).liveBytes < this.#parts.settings.mendedLogBytesMin;
+  }
+
   isMendable(replica: LocalReplicaId): boolean {
-    const { damagedRanges, cleaned, hardState, liveBytes, isBeingCleaned } = this.#log(replica);
-    if (isBeingCleaned || liveBytes < this.#parts.settings.mendedLogBytesMin) return false;
+    const { damagedRanges, cleaned, hardState, isBeingCleaned } = this.#log(replica);
+    if (isBeingCleaned) return false;
     return damagedRanges.every(
       ({ firstIndex, lastIndex }) => firstIndex > cleaned.index && lastIndex <= hardState.commit,
     );

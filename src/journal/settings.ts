@@ -18,7 +18,7 @@ export interface JournalSettings {
   readonly fileMsMax: number;
   /** Batch bytes that compaction, or a copy from a peer, gathers in memory for one segment. */
   readonly cleanedFileBytes: number;
-  /** A smaller log is not mended: replacing its replica costs no more. */
+  /** A smaller log is mended only where it has no leader: replacing its replica costs no more. */
   readonly mendedLogBytesMin: number;
 }
 

@@ -144,6 +144,13 @@ export const compactionMutants: readonly Mutant[] = [
     test: "test/compaction/copies.test.ts",
   },
   {
+    id: "replicas that are all damaged wait for a leader to replace them",
+    file: "src/consensus/host.ts",
+    find: "if (one.damaged) void one.mend();",
+    replace: "void one;",
+    test: "test/broker/damaged-copies.test.ts",
+  },
+  {
     id: "Raft sends cleaned entries",
     file: "src/consensus/replica-storage.ts",
     find: "firstWholeIndex(this.#parts.journal.state(this.#parts.replica))",

@@ -27,7 +27,7 @@ export interface DiskSettings {
   /** Older copies may be put back: some are kept. */
   readonly copies: boolean;
   readonly cacheBytesMax: number;
-  /** Also tiny logs are mended; else a damaged replica is always replaced. */
+  /** Also tiny logs are mended; else a damaged replica that has a leader is always replaced. */
   readonly mends: boolean;
 }
 
