@@ -100,7 +100,7 @@ function planLines({ clusterId, nodes, controller, partitions }: Plan): readonly
 }
 
 function rowOf(name: string, { node, nextOffset, lastTimestamp }: BestCopy): readonly string[] {
-  if (node === null) return [name, "NONE", "-", "-", "all: delete the topic to use its name again"];
+  if (node === null) return [name, "NONE", "-", "-", "all: it goes on empty"];
   const age = lastTimestamp === null ? null : systemWorld.now() - lastTimestamp;
   const last = age === null ? "never written" : `${timeText(Math.max(0, age))} ago`;
   const since = lastTimestamp === null ? "all" : `after ${new Date(lastTimestamp).toISOString()}`;

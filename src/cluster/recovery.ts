@@ -48,7 +48,7 @@ export interface RecoveryRow {
   readonly logId: string;
   readonly topic: string;
   readonly partition: number;
-  /** null: no survivor has one. */
+  /** null: no survivor has one, and it goes on empty. */
   readonly best: Copy | null;
   /** The survivors are its majority: nothing that was committed is missing. */
   readonly isIntact: boolean;
@@ -186,8 +186,9 @@ export class Recovery {
   async #recoverPartitions(plan: RecoveryPlan): Promise<RecoveryPlan | Refusal> {
     if (!(await this.#isStillLost(plan))) return changedMeanwhile("a partition");
     const { nodeId, recovery, survivor } = this.#parts;
-    const orders = partitionOrders(plan, recovery);
-    await this.#replaceOthers(plan);
+    const stay = keptOf(plan.partitions, nodeId);
+    const orders = partitionOrders(plan, stay, recovery);
+    await this.#replaceOthers(stay);
     for (const [to, order] of orders) if (to !== nodeId) await this.#tell(to, verbs.order, order);
     const own = orders.get(nodeId);
     if (own !== undefined) survivor.obey(own);
@@ -218,10 +219,9 @@ export class Recovery {
 
   /** Entries tell changes of voters, not their outcome: a copy that followed the new sole voter would apply them to the voters
    *  that it knows, and could find itself the only one. */
-  async #replaceOthers({ partitions }: RecoveryPlan): Promise<void> {
-    const { controller } = this.#parts;
-    for (const { logId, best } of partitions)
-      if (best !== null) await replaceBeside(controller, placeOf(logId)!, best.replica);
+  async #replaceOthers(stay: Kept): Promise<void> {
+    for (const [logId, kept] of Object.entries(stay))
+      await replaceBeside(this.#parts.controller, placeOf(logId)!, kept);
   }
 
   async #survey(): Promise<{ readonly plan: RecoveryPlan; readonly told: Told } | Refusal> {
@@ -414,13 +414,15 @@ function nothingLost(silent: ReadonlySet<number>): Refusal {
 
 /** By node id. */
 type Orders = ReadonlyMap<number, RecoveryOrder>;
+/** The replicas that go on, by log id. */
+type Kept = Readonly<Record<string, ReplicaIdentity>>;
 
 function clusterOrders(
   { controller, partitions }: RecoveryPlan,
   told: Told,
   recovery: number,
 ): Orders {
-  const stay = keptOf([controller!, ...partitions]);
+  const stay = keptOf([controller!, ...partitions], controller!.best!.replica.nodeId);
   const orders = new Map<number, RecoveryOrder>();
   for (const [nodeId, { copies }] of told) {
     const own = { recovery, survivors: [...told.keys()], alone: keptOn(nodeId, stay) };
@@ -431,8 +433,7 @@ function clusterOrders(
   return orders;
 }
 
-function partitionOrders({ partitions, survivors }: RecoveryPlan, recovery: number): Orders {
-  const stay = keptOf(partitions);
+function partitionOrders({ survivors }: RecoveryPlan, stay: Kept, recovery: number): Orders {
   const orders = new Map<number, RecoveryOrder>();
   for (const nodeId of survivors) {
     const alone = keptOn(nodeId, stay);
@@ -441,16 +442,14 @@ function partitionOrders({ partitions, survivors }: RecoveryPlan, recovery: numb
   return orders;
 }
 
-/** By log id. */
-function keptOf(
-  rows: readonly Pick<RecoveryRow, "logId" | "best">[],
-): Record<string, ReplicaIdentity> {
-  return Object.fromEntries(
-    rows.flatMap(({ logId, best }) => (best === null ? [] : [[logId, best.replica]])),
-  );
+/** A log without a copy begins empty on `nodeId`. The metadata takes that replica in as it takes back one that it had given up, and
+ *  never gives the first incarnation to a later one. */
+function keptOf(rows: readonly Pick<RecoveryRow, "logId" | "best">[], nodeId: number): Kept {
+  const empty = { nodeId, incarnation: 1 };
+  return Object.fromEntries(rows.map(({ logId, best }) => [logId, best?.replica ?? empty]));
 }
 
-function keptOn(nodeId: number, stay: Record<string, ReplicaIdentity>): RecoveryOrder["alone"] {
+function keptOn(nodeId: number, stay: Kept): RecoveryOrder["alone"] {
   const own = Object.entries(stay).filter(([, replica]) => replica.nodeId === nodeId);
   return own.map(([logId, { incarnation }]) => [logId, incarnation] as const);
 }

@@ -5,8 +5,8 @@
 //
 // Answered writes may be lost with the others, and their offsets are known to consumers: so offsets go on far behind,
 // and none ever means two records. The jump is a batch without records, as compaction leaves it, which every reader
-// passes over. Promise: durable when it resolves; done twice it only jumps twice. Left to others: whether it may be
-// done at all.
+// passes over. Promise: durable when it resolves; done twice it only jumps twice; it is taken below the free-space mark
+// too, for a node that cannot start can delete nothing. Left to others: whether it may be done at all.
 
 import {
   entryKinds,
@@ -53,7 +53,7 @@ export async function makeSoleVoter(
   const configuration = encodeConfiguration({ state, index, changes: [] });
   const jump = { index, term: at, baseOffset: nextOffset, offsetCount: offsetsPassedOver };
   const entries = records ? [emptyEntry({ ...jump, time: lastTime })] : [];
-  await journal.enqueue({ replica, entries, hardState, configuration });
+  await journal.enqueue({ replica, entries, hardState, configuration, usesReserve: true });
 }
 
 /** After makeSoleVoter(): an entry for the state machine. */
@@ -107,7 +107,7 @@ export async function fillUpToState(
     // In one write with the last no-op: behind that, a start that does all again would not see that anything was lost.
     if (saved !== undefined && lastIndex + length === snapshotIndex)
       entries.push(...markersBehindJump(saved, { ...place, index: logIndex(snapshotIndex + 1) }));
-    await journal.enqueue({ replica, entries });
+    await journal.enqueue({ replica, entries, usesReserve: true });
   }
 }
 

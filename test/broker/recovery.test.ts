@@ -108,6 +108,29 @@ test("a node that is cut off from the leader alone names it, and neither advises
   must(await cluster.until(cluster.append(2, "t", ["c"])));
 });
 
+test("a survivor whose disk is full recovers, serves reads, and takes writes when it has room", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const node = cluster.node(1);
+  must(await cluster.until(node.broker.topics.create({ name: "t", partitions: 1 })));
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  for (const lost of [2, 3]) cluster.node(lost).crash();
+  await cluster.eventually("a leader to be missed", () => !node.broker.controller.reachesLeader);
+  must(await cluster.until(node.broker.cluster.recover(node.broker.controller.state.clusterId!)));
+  node.crash();
+  const { disk } = node.store;
+  cluster.journal.freeBytesMin = 100_000_000;
+  disk.capacityBytes = disk.usedBytes() + 50_000_000;
+  await cluster.until(node.start(), 60_000);
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a"]);
+  const refused = await cluster.until(cluster.append(1, "t", ["b"]), 60_000);
+  expect(refused).toMatchObject({ code: "storage_full" });
+  disk.capacityBytes = Infinity;
+  await cluster.eventually("room", () => node.journal.healthState !== "full");
+  const written = await cluster.until(cluster.append(1, "t", ["b"]));
+  expect(written).toMatchObject({ ok: true, baseOffset: 1 + offsetsPassedOver });
+});
+
 test("a topic that the asked survivor has not heard of goes on too", async () => {
   const cluster = await BrokerCluster.of(5);
   cluster.network.isolate(2);

@@ -42,6 +42,27 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a recovery's jump needs free space",
+    file: "src/cluster/sole-survivor.ts",
+    find: "configuration, usesReserve: true }",
+    replace: "configuration }",
+    test: "test/broker/recovery.test.ts",
+  },
+  {
+    id: "a recovery's markers need free space",
+    file: "src/cluster/sole-survivor.ts",
+    find: "entries, usesReserve: true }",
+    replace: "entries }",
+    test: "test/transactions/recovery.test.ts",
+  },
+  {
+    id: "a recovery leaves a partition without a copy leaderless",
+    file: "src/cluster/recovery.ts",
+    find: "rows.map(({ logId, best })",
+    replace: "rows.filter(({ best }) => best).map(({ logId, best })",
+    test: recovery,
+  },
+  {
     id: "a recovery stamps behind the state's time",
     file: "src/cluster/sole-survivor.ts",
     find: "Math.max(lastTime, stateTime)",
@@ -72,7 +93,7 @@ export const nodeMutants: readonly Mutant[] = [
   {
     id: "the other copies of a recovered partition keep their voters",
     file: "src/cluster/recovery.ts",
-    find: "await this.#replaceOthers(plan);",
+    find: "await this.#replaceOthers(stay);",
     replace: "void plan;",
     test: "test/simulation/controller.test.ts",
   },

@@ -85,7 +85,13 @@ test("transactions whose markers a recovery has lost end as they did, for every 
   expect(lacksMarkers()).toBe(true);
   await done(survivor.broker.cluster.recover(survivor.broker.controller.state.clusterId!));
   survivor.crash();
+  // They are written on a full disk too.
+  const { disk } = survivor.store;
+  cluster.journal.freeBytesMin = 100_000_000;
+  disk.capacityBytes = disk.usedBytes() + 50_000_000;
   await cluster.until(survivor.start(), 60_000);
+  disk.capacityBytes = Infinity;
+  await cluster.eventually("room", () => survivor.journal.healthState !== "full");
 
   await done(staysOpen.end("abort"));
   for (const writer of [aborts, commits, goesOn]) {
