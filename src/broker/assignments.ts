@@ -51,6 +51,13 @@ export class Assignments {
     return move?.settled === false ? [] : this.of(logId);
   }
 
+  /** Nodes that may lead or know who does: those of of(), then that of a sole voter which is not wanted, as after a recovery. */
+  nodesToAsk(logId: string): readonly number[] {
+    const { topicId = "", partition = 0 } = placeOf(logId) ?? {};
+    const sole = this.#metadata.state.topicById(topicId)?.moves.get(partition)?.sole ?? [];
+    return [...this.of(logId), ...sole].map(({ nodeId }) => nodeId);
+  }
+
   /** of(), and the learners behind them. */
   withReaders(logId: string): readonly ReplicaIdentity[] {
     const place = placeOf(logId);

@@ -164,8 +164,7 @@ export class LeaderFinder {
   }
 
   async #askAround(): Promise<void> {
-    const { assignments } = this.#parts;
-    const nodes = assignments.of(this.logId).map(({ nodeId }) => nodeId);
+    const nodes = this.#parts.assignments.nodesToAsk(this.logId);
     const { here } = this;
     // The others too: after a restore the replica here may know no voters, and theirs sleep until they are asked.
     for (const nodeId of new Set([nodes[0], this.#nodeId, ...nodes])) {

@@ -71,7 +71,7 @@ function pages(
 
 /** The known leader, else another replica, which may know: the leader may be down, or have left the partition. */
 function believed({ assignments, logs, reachable }: ReportParts, logId: string): number | null {
-  const others = assignments.of(logId).flatMap(({ nodeId }) => (reachable(nodeId) ? nodeId : []));
+  const others = assignments.nodesToAsk(logId).filter((nodeId) => reachable(nodeId));
   const leader = logs.leaderOf(logId);
   return others.find((nodeId) => nodeId === leader) ?? others.at(0) ?? leader;
 }

@@ -63,6 +63,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
+    id: "nobody asks a sole voter that is not assigned",
+    file: "src/broker/assignments.ts",
+    find: "[...this.of(logId), ...sole]",
+    replace: "this.of(logId)",
+    test: recovery,
+  },
+  {
     id: "a recovery stamps behind the state's time",
     file: "src/cluster/sole-survivor.ts",
     find: "Math.max(lastTime, stateTime)",

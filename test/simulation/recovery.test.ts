@@ -250,13 +250,14 @@ test.each([
     lose([3, 4, 5]);
     expect(site.await(recover(2))).toMatchObject({ partitions: [{ best: null }] });
     site.run(10_000);
-    expect(site.await(write(2))).toMatchObject({ offset: offsetsPassedOver });
+    for (const [n, nodeId] of [1, 2].entries())
+      expect(site.await(write(nodeId))).toMatchObject({ offset: offsetsPassedOver + n });
     if (lostNodes === "return") return check();
     for (const lost of [3, 4, 5])
       site.await(node(1).broker!.cluster.removeNode(lost, { force: true }));
     site.run(5_000);
     demand(site, "it lies on the survivors", isSettled);
-    expect(site.await(write(1))).toMatchObject({ offset: offsetsPassedOver + 1 });
+    expect(site.await(write(1))).toMatchObject({ offset: offsetsPassedOver + 2 });
   },
   60_000,
 );
