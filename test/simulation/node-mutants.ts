@@ -60,14 +60,14 @@ export const nodeMutants: readonly Mutant[] = [
     file: "src/cluster/recovery.ts",
     find: "rows.map(({ logId, best })",
     replace: "rows.filter(({ best }) => best).map(({ logId, best })",
-    test: recovery,
+    test: "test/simulation/recovery-without-copy.test.ts",
   },
   {
     id: "nobody asks a sole voter that is not assigned",
     file: "src/broker/assignments.ts",
     find: "[...this.of(logId), ...sole]",
     replace: "this.of(logId)",
-    test: recovery,
+    test: "test/simulation/recovery-without-copy.test.ts",
   },
   {
     id: "a recovery stamps behind the state's time",
