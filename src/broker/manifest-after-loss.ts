@@ -35,7 +35,7 @@ export function manifestFinder({ stores }: BrokerTier, world: World, clusterId: 
 }
 
 /** The partition's state at its end, with all objects that belong to it. Null: the bucket adds nothing to what the log says; "foreign":
- *  it holds other records, from before the folder was put back to an older copy. Rejects with tier_unavailable.
+ *  it holds other records, from before the folder was put back to an older copy, or has lost some. Rejects with tier_unavailable.
  *  Cost: a listing; if it has objects, the log is read twice, and each index that the log does not name. */
 async function findManifest(
   log: LogRemains,
@@ -56,9 +56,14 @@ async function findManifest(
   const objects = newestRun([...named, ...beside]).filter((one) => one.nextOffset > deletedEnd);
   const end = objects.at(-1)?.nextOffset ?? 0;
   if (end < start.offset || objects.every(({ name }) => names.has(name))) return null;
-  if (keptFirst < objects[0].firstOffset) return "foreign";
+  const { firstOffset } = objects[0];
+  if (keptFirst < firstOffset) return "foreign";
+  // A sweep takes the oldest first. So no deletion has made a gap behind an object, and the disk may have its last copy.
+  const isBeforeGap = ({ nextOffset }: TierObject) =>
+    nextOffset >= Math.max(start.offset, deletedEnd) && nextOffset < firstOffset;
+  if (end > log.nextOffset && !log.wasFreed && found.some(isBeforeGap)) return "foreign";
   if (!(await holdsSameRecords(log, objects, buckets))) return "foreign";
-  state.takeObjects(objects, Math.max(deletedEnd, objects[0].firstOffset));
+  state.takeObjects(objects, Math.max(deletedEnd, firstOffset));
   const parts = (from: LogStart) => [...partsToStore(from, partsOf(state.snapshot()))];
   if (end <= log.nextOffset) return { index: log.lastIndex, start, parts: parts(start) };
   // A sweep leaves the objects of later terms alone.

@@ -17,6 +17,7 @@ import { entryKindOf, isMoved, rowKinds, unpackIdentity } from "./control-rows.t
 import type { Disk } from "./disk.ts";
 import { eachHead, flatSources, fullFilesOf } from "./flat-source.ts";
 import type { FlatFile } from "./flat-file.ts";
+import { hardStateRow } from "./flush.ts";
 import type { LogRow, RowHead } from "./frame.ts";
 import {
   firstWholeIndex,
@@ -113,6 +114,8 @@ export async function salvage(parts: SalvageParts): Promise<ReadonlyMap<string, 
     { files: [], nextFrame: 1, nextFile, spareReady: false },
   );
   await wal.begin([...checkpointRows(table), ...partitions.map(jumpOf)]);
+  // A start carries the last frame and all that is not committed to its own file. A second loss would take the jumps with it.
+  await wal.write([commitOfJumps(partitions)], { sync: true });
   await disk.remove(flat);
   return new Map(partitions.map(({ logId, nextOffset }) => [logId, nextOffset]));
 }
@@ -351,3 +354,6 @@ function jumpOf({ replica, lastIndex, nextOffset, lastTime, hardState }: Replica
     row: emptyEntry({ ...place, offsetCount: offsetsSkipped, time: lastTime }),
   };
 }
+
+const commitOfJumps = (logs: readonly ReplicaLog[]): LogRow =>
+  hardStateRow(logs.map((log) => [log, { ...log.hardState, commit: logIndex(log.lastIndex + 1) }]));

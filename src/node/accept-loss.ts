@@ -30,7 +30,7 @@ import { storedTopics } from "./topic-names.ts";
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
 const foreignObjects =
-  "The bucket holds other records than the disk at the same offsets: objects that the log does not name are not served";
+  "The bucket holds other records than the disk at the same offsets, or lacks some: objects that the log does not name are not served";
 const outcomeUnknown = "How a transaction ended cannot be known: check its records";
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";

@@ -24,6 +24,7 @@ const place = { topic: "t", partition: 0 };
 const tiered = { "remote.storage.enable": "true", "retention.ms": "-1" };
 const evicting = { ...tiered, "local.retention.bytes": "0" };
 const upTo = (end: number, first = 0) => Array.from({ length: end - first }, (_, i) => first + i);
+const firstOffsetOf = (key: string) => Number(/\/(\d{20})\./.exec(key)?.[1]);
 
 class Site {
   readonly dir = mkdtempSync(join(root, "node-"));
@@ -150,7 +151,7 @@ test.each([
     await write(node, more);
     await evict(node);
     await node.broker.records.deleteRecords("t", 0, first);
-    const isSwept = (key: string) => Number(/\/(\d{20})\./.exec(key)![1]) >= first;
+    const isSwept = (key: string) => firstOffsetOf(key) >= first;
     await until(() => site.ownSegments().length === 0 && site.bucket.objects.keys().every(isSwept));
   });
   site.loseNewest();
@@ -184,7 +185,7 @@ test.each([
     for (let i = 0; i < 2; i++) await write(node, 4).then(() => evict(node));
   });
   for (const key of site.bucket.objects.keys())
-    if (Number(/\/(\d{20})\./.exec(key)![1]) < first) site.bucket.objects.delete(key);
+    if (firstOffsetOf(key) < first) site.bucket.objects.delete(key);
   rmSync(site.dir, { recursive: true });
   cpSync(copy, site.dir, { recursive: true });
   await site.live((node) => write(node, 2));
@@ -192,6 +193,41 @@ test.each([
   site.loseNewest();
   await site.live(async (node) => expect(await read(node)).toEqual([0, 1]), { acceptLoss: true });
   expect(site.errors).toEqual([expect.stringContaining("The bucket holds other records")]);
+});
+
+test("records on the disk do not give way to a bucket that has lost one of their objects", async () => {
+  const site = new Site();
+  const stores = new Map([["", site.bucket]]);
+  const tier = { stores, onFault: () => undefined, objectBytes: 300, blockBytes: 100 };
+  await site.live(async (node) => {
+    await node.broker.topics.create({ name: "t", partitions: 1, configs: {} });
+    await write(node, 8);
+  });
+  const upload = async (node: RunningNode): Promise<void> => {
+    await write(node, 8);
+    await node.broker.topics.alterConfigs("t", tiered);
+    await until(() => site.bucket.objects.keys().some((key) => firstOffsetOf(key) >= 10));
+  };
+  await site.live(upload, { tier });
+  for (const key of site.bucket.objects.keys())
+    if (firstOffsetOf(key) === 2) site.bucket.objects.delete(key);
+  site.loseNewest();
+  await site.live(async (node) => expect(await read(node)).toEqual(upTo(8)), { acceptLoss: true });
+  expect(site.errors).toEqual([expect.stringContaining("or lacks some")]);
+});
+
+test("a second loss does not undo the first one's jump of offsets", async () => {
+  const site = new Site();
+  await site.live(({ broker }) => broker.topics.create({ name: "t", partitions: 1, configs: {} }));
+  await site.live(() => Promise.resolve());
+  for (const losses of [1, 2]) {
+    site.loseNewest();
+    const goOn = async (node: RunningNode): Promise<void> => {
+      await write(node, 1);
+      expect(await read(node)).toEqual([losses * offsetsSkipped]);
+    };
+    await site.live(goOn, { acceptLoss: true });
+  }
 });
 
 test("a state that takes objects does not claim to know their aborted transactions", () => {

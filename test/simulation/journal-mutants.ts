@@ -240,6 +240,20 @@ export const journalMutants: readonly Mutant[] = [
     test: "test/node/accept-loss-freed.test.ts",
   },
   {
+    id: "records on the disk give way to a bucket with a gap",
+    file: "src/broker/manifest-after-loss.ts",
+    find: "found.some(isBeforeGap)",
+    replace: "false",
+    test: "test/node/accept-loss-freed.test.ts",
+  },
+  {
+    id: "a second loss undoes the jump of the first",
+    file: "src/journal/salvage.ts",
+    find: "await wal.write([commitOfJumps(partitions)], { sync: true });",
+    replace: "",
+    test: "test/node/accept-loss-freed.test.ts",
+  },
+  {
     id: "a disk that is full while a file begins stops the journal for good",
     file: "src/journal/writer.ts",
     find: "      this.#stop(asFault(error));\n    }\n    return true;",
