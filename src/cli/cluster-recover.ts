@@ -121,8 +121,10 @@ async function untilRecovered(client: Client, terminal: Terminal): Promise<void>
   for (;;) {
     await terminal.pause(lookMs);
     const ready = await client.ask("/readyz", { accept: [503] }).catch(() => null);
-    if (isObject(ready?.json) && ready.json.ready === true) return;
-    if (systemWorld.monotonic() > end)
-      throw new Failure("The node is not ready yet; its log tells why: rivulet status");
+    const told = isObject(ready?.json) ? ready.json : {};
+    if (told.ready === true) return;
+    if (systemWorld.monotonic() <= end) continue;
+    const why = typeof told.reason === "string" ? told.reason : "its log tells why";
+    throw new Failure(`The recovery was accepted, but the node is not ready yet: ${why}`);
   }
 }

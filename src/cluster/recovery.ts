@@ -10,7 +10,8 @@
 // on under a raised recovery number, which is part of its name between nodes: a node that returns without it is not let
 // in before it has begun anew. The number is the time in ms, so that no two attempts share one. While the controller has a leader only partitions can be lost, by damage or with removed
 // nodes (lost-majority.ts): the best copy of each becomes its only voter, and its others are replaced. Promise: refused
-// where nothing is lost for good. Left to others: carrying out an order.
+// where nothing is lost for good, and while another command is at work among the nodes that answer: two sole voters of one log
+// would both take writes. Left to others: carrying out an order.
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { decodeConfiguration } from "../consensus/configuration.ts";
@@ -28,6 +29,7 @@ import { sameNumbers } from "./node-registry.ts";
 import { hasLostVote } from "./quarantine.ts";
 import { replaceBeside, type RecoveryOrder } from "./recovery-order.ts";
 import { refreshMetadata } from "./refresh-metadata.ts";
+import type { Reassignment } from "./topic-state.ts";
 
 const askMs = 5_000;
 const verbs = {
@@ -73,6 +75,10 @@ interface Copies {
   readonly lastNodeId?: number | null;
   /** It reaches a leader of the controller; left out by older programs, which refuse only when they are to halt. */
   readonly isLed?: true;
+  /** It carries out a recovery of partitions, or is about to restart by an order; left out by older programs. */
+  readonly isBusy?: boolean;
+  /** Logs that its metadata names and of which it has no copy; left out where it is led, and by older programs. */
+  readonly elsewhere?: readonly string[];
 }
 
 /** By node id. */
@@ -111,6 +117,10 @@ export interface RecoveryParts {
 
 export class Recovery {
   readonly #parts: RecoveryParts;
+  /** A recovery of partitions was asked for here, and has not given all its orders yet. */
+  #isOrdering = false;
+  /** It ends with the restart that the order causes. */
+  #hasOrder = false;
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
@@ -131,7 +141,7 @@ export class Recovery {
     calls.serve(verbs.order, ({ head }) => {
       const order = head as RecoveryOrder;
       if (order.othersStay !== true && parts.controller.reachesLeader) throw stillLed;
-      survivor.obey(order);
+      this.#obey(order);
       return Promise.resolve({ head: null });
     });
   }
@@ -183,16 +193,32 @@ export class Recovery {
     return plan;
   }
 
+  /** Each command shows itself before it looks for another, so of two at once at least one sees the other. */
   async #recoverPartitions(plan: RecoveryPlan): Promise<RecoveryPlan | Refusal> {
-    if (!(await this.#isStillLost(plan))) return changedMeanwhile("a partition");
-    const { nodeId, recovery, survivor } = this.#parts;
-    const stay = keptOf(plan.partitions, nodeId);
-    const orders = partitionOrders(plan, stay, recovery);
-    await this.#replaceOthers(stay);
-    for (const [to, order] of orders) if (to !== nodeId) await this.#tell(to, verbs.order, order);
-    const own = orders.get(nodeId);
-    if (own !== undefined) survivor.obey(own);
-    return plan;
+    if (this.#isBusy) return underWay;
+    this.#isOrdering = true;
+    try {
+      if (!(await this.#isStillLost(plan))) return changedMeanwhile("a partition");
+      const { nodeId, recovery } = this.#parts;
+      const stay = keptOf(plan.partitions, nodeId);
+      const orders = partitionOrders(plan, stay, recovery);
+      await this.#replaceOthers(stay);
+      for (const [to, order] of orders) if (to !== nodeId) await this.#tell(to, verbs.order, order);
+      const own = orders.get(nodeId);
+      if (own !== undefined) this.#obey(own);
+      return plan;
+    } finally {
+      this.#isOrdering = false;
+    }
+  }
+
+  get #isBusy(): boolean {
+    return this.#isOrdering || this.#hasOrder;
+  }
+
+  #obey(order: RecoveryOrder): void {
+    this.#parts.survivor.obey(order);
+    this.#hasOrder = true;
   }
 
   async #tell(to: number, verb: string, head: unknown): Promise<void> {
@@ -208,13 +234,21 @@ export class Recovery {
     await Promise.all([...journal.replicas()].map(({ replica }) => journal.enqueue({ replica })));
   }
 
-  /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once. */
+  /** Nodes are asked one after another, so a log whose leader changes its voters meanwhile can look lost once.
+   *  And another command may end meanwhile, which only the metadata shows. */
   async #isStillLost({ partitions }: RecoveryPlan): Promise<boolean> {
-    if (!(await refreshMetadata(this.#parts.controller))) return false;
+    const { controller, nodeId } = this.#parts;
+    if (!(await refreshMetadata(controller))) return false;
+    const moves = partitions.map(({ logId }) => moveOf(controller.state, logId));
     const again = await this.plan();
-    if (!again.ok || again.controller !== null) return false;
-    const lost = new Set(again.partitions.map(({ logId }) => logId));
-    return partitions.every(({ logId }) => lost.has(logId));
+    if (!again.ok || again.controller !== null || !(await refreshMetadata(controller)))
+      return false;
+    const [before, now] = [keptOf(partitions, nodeId), keptOf(again.partitions, nodeId)];
+    const holds = ({ logId }: RecoveryRow, n: number): boolean =>
+      now[logId]?.nodeId === before[logId].nodeId &&
+      now[logId].incarnation === before[logId].incarnation &&
+      moveOf(controller.state, logId) === moves[n];
+    return partitions.every(holds);
   }
 
   /** Entries tell changes of voters, not their outcome: a copy that followed the new sole voter would apply them to the voters
@@ -238,6 +272,8 @@ export class Recovery {
     }
     const witness = members.find((member) => told.get(member)?.isLed === true);
     if (!isLed && witness !== undefined) return ledElsewhere(witness);
+    const isRival = (other: number) => other !== nodeId && told.get(other)?.isBusy === true;
+    if (isLed && members.some(isRival)) return underWay;
     const silent = new Set(members.filter((member) => !told.has(member)));
     const partitions: RecoveryRow[] = [];
     for (const name of state.names) {
@@ -245,7 +281,7 @@ export class Recovery {
       for (let partition = 0; partition < assignments.length; partition += 1) {
         const logId = logIdOf({ topicId, partition });
         const copies = copiesOf(told, logId);
-        if (!isLed || isLost(copies, silent))
+        if (!isLed || isLostForGood(state, logId, { told, silent }))
           partitions.push({
             logId,
             topic: name,
@@ -280,9 +316,10 @@ export class Recovery {
 
   async #own(): Promise<Copies> {
     const { controller, journal } = this.#parts;
-    const own = { recovery: this.#latest, copies: this.#copiesHere() };
+    const own = { recovery: this.#latest, copies: this.#copiesHere(), isBusy: this.#isBusy };
     if (controller.reachesLeader) return { ...own, isLed: true };
-    return { ...own, lastNodeId: await lastNodeIdOf(controller, journal) };
+    const elsewhere = logIdsOf(controller.state).filter((logId) => !own.copies.has(logId));
+    return { ...own, elsewhere, lastNodeId: await lastNodeIdOf(controller, journal) };
   }
 
   /** Null: it is gone, starting or stopping, and so no survivor. */
@@ -319,23 +356,19 @@ export class Recovery {
       const part = this.#isGivenUp(log) ? "none" : standing.part;
       copies.set(logId, { replica, lastTerm, lastIndex, nextOffset, lastTime, ...standing, part });
     }
-    for (const name of state.names) {
-      const { topicId, assignments } = state.topic(name)!;
-      for (let partition = 0; partition < assignments.length; partition += 1) {
-        const logId = logIdOf({ topicId, partition });
-        const initialMembers = copies.has(logId) ? null : initialMembersOf(state, logId, nodeId);
-        if (initialMembers === null) continue;
-        const { incarnation, voters } = initialMembers;
-        const empty = {
-          lastTerm: 0,
-          lastIndex: 0,
-          nextOffset: 0,
-          lastTime: 0,
-          part: "leads",
-        } as const;
-        const known = voters.length === 0 ? [] : [voters];
-        copies.set(logId, { replica: { nodeId, incarnation }, ...empty, voters: known });
-      }
+    for (const logId of logIdsOf(state)) {
+      const initialMembers = copies.has(logId) ? null : initialMembersOf(state, logId, nodeId);
+      if (initialMembers === null) continue;
+      const { incarnation, voters } = initialMembers;
+      const empty = {
+        lastTerm: 0,
+        lastIndex: 0,
+        nextOffset: 0,
+        lastTime: 0,
+        part: "leads",
+      } as const;
+      const known = voters.length === 0 ? [] : [voters];
+      copies.set(logId, { replica: { nodeId, incarnation }, ...empty, voters: known });
     }
     return copies;
   }
@@ -360,6 +393,11 @@ const stillLed = new Fault(
   "Cannot recover the cluster: its controller has a leader",
 );
 
+const underWay = refuse(
+  "policy_violation",
+  "Cannot recover: another recovery is under way. If a partition gets no leader, run the command again",
+);
+
 function ledElsewhere(witness: number): Refusal {
   const detail = `${stillLed.message}, which node ${witness} reaches. Ask there, and check this node's connections`;
   return refuse("policy_violation", detail);
@@ -380,13 +418,45 @@ function copiesOf(told: Told, logId: string): readonly Copy[] {
   return [...told.values()].flatMap(({ copies }) => copies.get(logId) ?? []);
 }
 
-/** Partitions that survivors hold and this node's metadata, which may be behind theirs, does not name. */
+/** isLost(), with what the metadata knows beyond the copies. */
+function isLostForGood(
+  state: Controller["state"],
+  logId: string,
+  { told, silent }: { readonly told: Told; readonly silent: ReadonlySet<number> },
+): boolean {
+  // An earlier recovery may have chosen it, and it is restarting: no other copy knows that it leads alone then.
+  if (moveOf(state, logId)?.sole.some(({ nodeId }) => silent.has(nodeId)) === true) return false;
+  // Such a node has not heard of its replica yet, and makes it when it does.
+  const behind = [...told]
+    .filter(
+      ([nodeId, { copies }]) =>
+        !copies.has(logId) && initialMembersOf(state, logId, nodeId) !== null,
+    )
+    .map(([nodeId]) => nodeId);
+  return isLost(copiesOf(told, logId), new Set([...silent, ...behind]));
+}
+
+function moveOf(state: Controller["state"], logId: string): Reassignment | undefined {
+  const { topicId, partition } = placeOf(logId)!;
+  return state.topicById(topicId)?.moves.get(partition);
+}
+
+function logIdsOf(state: Controller["state"]): readonly string[] {
+  return state.names.flatMap((name) => {
+    const { topicId, assignments } = state.topic(name)!;
+    return assignments.map((_, partition) => logIdOf({ topicId, partition }));
+  });
+}
+
+/** Partitions that survivors hold or know of, and this node's metadata, which may be behind theirs, does not name. */
 function unheardOf(
   told: Told,
   known: readonly RecoveryRow[],
   state: Controller["state"],
 ): readonly RecoveryRow[] {
-  const logIds = new Set([...told.values()].flatMap(({ copies }) => [...copies.keys()]));
+  const logIds = new Set(
+    [...told.values()].flatMap(({ copies, elsewhere = [] }) => [...copies.keys(), ...elsewhere]),
+  );
   for (const { logId } of known) logIds.delete(logId);
   return [...logIds].flatMap((logId) => {
     const place = placeOf(logId);

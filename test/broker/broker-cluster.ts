@@ -87,7 +87,8 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     const initialMembers = isBorn ? null : this.#initialMembers;
     const survivor = {
       isRecovering: order !== null,
-      keeps: () => false,
+      keeps: (logId: string): boolean =>
+        survivor.isRecovering && order!.alone.some(([chosen]) => chosen === logId),
       halt: () => undefined,
       expect: () => undefined,
       latestNotice: 0,

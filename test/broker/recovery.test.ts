@@ -131,23 +131,30 @@ test("a survivor whose disk is full recovers, serves reads, and takes writes whe
   expect(written).toMatchObject({ ok: true, baseOffset: 1 + offsetsPassedOver });
 });
 
-test("a topic that the asked survivor has not heard of goes on too", async () => {
-  const cluster = await BrokerCluster.of(5);
-  cluster.network.isolate(2);
-  const topic = { name: "t", partitions: 1, replicationFactor: 5 };
-  await cluster.until(cluster.broker(1).topics.create(topic), 60_000);
-  expect(await cluster.until(cluster.append(1, "t", ["a"]))).toMatchObject({ ok: true });
-  for (const lost of [3, 4, 5]) cluster.node(lost).crash();
-  await cluster.world.run(5_000);
-  cluster.network.heal();
-  await cluster.world.run(3_000);
-  const { names, clusterId } = cluster.node(2).broker.controller.state;
-  expect(names).toEqual([]);
-  await cluster.until(cluster.broker(2).cluster.recover(clusterId!));
-  for (const node of cluster.living) node.crash();
-  await cluster.until(Promise.all([cluster.node(1).start(), cluster.node(2).start()]), 60_000);
-  expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual(["a"]);
-});
+test.each([
+  { replicas: [1, 2, 3, 4, 5], left: ["a"] },
+  { replicas: [3, 4, 5], left: [] },
+])(
+  "a topic that the asked survivor has not heard of goes on too: %j",
+  async ({ replicas, left }) => {
+    const cluster = await BrokerCluster.of(5);
+    cluster.network.isolate(2);
+    const topic = { name: "t", replicas: [[...replicas]] };
+    await cluster.until(cluster.broker(1).topics.create(topic), 60_000);
+    expect(await cluster.until(cluster.append(1, "t", ["a"]))).toMatchObject({ ok: true });
+    for (const lost of [3, 4, 5]) cluster.node(lost).crash();
+    await cluster.world.run(5_000);
+    cluster.network.heal();
+    await cluster.world.run(3_000);
+    const { names, clusterId } = cluster.node(2).broker.controller.state;
+    expect(names).toEqual([]);
+    await cluster.until(cluster.broker(2).cluster.recover(clusterId!));
+    for (const node of cluster.living) node.crash();
+    await cluster.until(Promise.all([cluster.node(1).start(), cluster.node(2).start()]), 60_000);
+    must(await cluster.until(cluster.append(1, "t", ["b"]), 60_000));
+    expect(await cluster.until(cluster.read(1, "t"), 60_000)).toEqual([...left, "b"]);
+  },
+);
 
 test.each([0, -10, 60_000])(
   "a survivor that has a leader's state, and not yet the entries up to it, takes writes and the retries of lost ones (its clock is %d minutes ahead)",

@@ -1,6 +1,7 @@
 // `cluster recover` against a scripted door.
 
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { systemWorld } from "../../src/world.ts";
 import { runLine } from "./memory-terminal.ts";
 
 test.each([
@@ -22,6 +23,25 @@ test.each([
   const line = `cluster recover --accept-loss --url ${door.url.origin}`;
   const { code } = await runLine(line, { typed: true, input: "c\n" });
   expect({ posts, code }).toEqual({ posts: recoveries, code: 1 - recoveries });
+});
+
+test("a node that does not get ready says why, and that the recovery was accepted", async () => {
+  let now = 0;
+  using _ = spyOn(systemWorld, "monotonic").mockImplementation(() => now);
+  using door = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ url }) {
+      if (!url.endsWith("/readyz"))
+        return Response.json({ clusterId: "c", nodes: [1], controller: null, partitions: [] });
+      now += 61_000;
+      return Response.json({ ready: false, reason: "storage is full" }, { status: 503 });
+    },
+  });
+  const { err } = await runLine(
+    `cluster recover --accept-loss --cluster-id c --url ${door.url.origin}`,
+  );
+  expect(err).toContain("was accepted, but the node is not ready yet: storage is full");
 });
 
 test("intact partitions are named apart from those that may have lost writes", async () => {

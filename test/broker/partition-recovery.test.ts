@@ -1,0 +1,84 @@
+// `cluster recover` while the controller has a leader: however often it is given, one replica goes on.
+
+import { expect, test } from "bun:test";
+
+import { offsetsPassedOver } from "../../src/cluster/sole-survivor.ts";
+import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
+import { must } from "./harness.ts";
+
+function recover(cluster: BrokerCluster, nodeId: number) {
+  const { broker } = cluster.node(nodeId);
+  return broker.cluster.recover(broker.controller.state.clusterId!);
+}
+
+async function restart(cluster: BrokerCluster, nodes: readonly BrokerNode[]): Promise<void> {
+  for (const node of nodes) node.crash();
+  await cluster.until(Promise.all(nodes.map((node) => node.start())), 60_000);
+}
+
+const ordered = ({ nodes }: BrokerCluster) => nodes.filter(({ order }) => order !== null);
+
+/** The only node that may hold "t" is removed. */
+async function withoutCopy(): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(4, { regions: ["eu", "eu", "eu", "us"] });
+  const topic = { name: "t", replicas: [[4]], configs: { "placement.only": "us" } };
+  must(await cluster.until(cluster.broker(1).topics.create(topic)));
+  must(await cluster.until(cluster.append(1, "t", ["lost"])));
+  cluster.node(4).crash();
+  await cluster.world.run(5_000);
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true }), 60_000));
+  await cluster.world.run(1_000);
+  return cluster;
+}
+
+test("a partition without a copy goes on empty, on one node though the command is given again", async () => {
+  const cluster = await withoutCopy();
+  expect(await cluster.until(recover(cluster, 2))).toMatchObject({ partitions: [{ best: null }] });
+  expect(await cluster.until(recover(cluster, 3))).toMatchObject({ code: "policy_violation" });
+  await restart(cluster, ordered(cluster));
+  for (const [n, nodeId] of [2, 3].entries())
+    expect(await cluster.until(cluster.append(nodeId, "t", ["a"]))).toMatchObject({
+      baseOffset: offsetsPassedOver + n,
+    });
+});
+
+test.each([0, 5])("of two commands %d ms apart at most one gives an order", async (ms) => {
+  const cluster = await withoutCopy();
+  const first = recover(cluster, 2);
+  await cluster.world.run(ms);
+  await cluster.until(Promise.all([first, recover(cluster, 3)]));
+  if (ordered(cluster).length === 0) must(await cluster.until(recover(cluster, 2)));
+  expect(ordered(cluster).length).toBe(1);
+});
+
+test("no second copy is chosen while the node of the first restarts", async () => {
+  const cluster = await BrokerCluster.of(3);
+  const created = cluster.broker(1).topics.create({ name: "t", replicas: [[3, 2, 1]] });
+  const logId = `${must(await cluster.until(created)).topicId}/0`;
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  const damaged = cluster.nodes.slice(0, 2);
+  for (const node of damaged) await cluster.until(node.loseVote(logId));
+  await restart(cluster, damaged);
+  await cluster.world.run(10_000);
+  must(await cluster.until(recover(cluster, 1)));
+  expect(ordered(cluster).map(({ nodeId }) => nodeId)).toEqual([3]);
+  cluster.node(3).crash();
+  await cluster.world.run(5_000);
+  expect(await cluster.until(recover(cluster, 1))).toMatchObject({
+    detail: expect.stringContaining("as long as node 3 may come back"),
+  });
+});
+
+test("a partition is not lost because its node has not heard of it yet", async () => {
+  const cluster = await BrokerCluster.of(3);
+  cluster.network.cut(1, 3);
+  must(
+    await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[3]] }), 60_000),
+  );
+  await cluster.world.run(3_000);
+  expect(cluster.node(3).broker.controller.state.names).toEqual([]);
+  expect(await cluster.until(cluster.broker(2).cluster.recoveryPlan())).toMatchObject({
+    detail: expect.stringContaining("nothing is lost for good"),
+  });
+});
