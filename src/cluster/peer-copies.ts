@@ -1,6 +1,7 @@
 // Asks other nodes where their replicas of some logs end, and which voters those know.
 //
-// Promise: nothing is opened or changed. Left to others: what follows (replica-verdict.ts).
+// Promise: nothing is opened or changed; a damaged replica is told too, for its log has still come that far. Left to others:
+// what follows (replica-verdict.ts).
 
 import { decodeConfiguration } from "../consensus/configuration.ts";
 import { raftIdOf } from "../consensus/identity.ts";
@@ -19,8 +20,6 @@ export interface PeerCopy extends LogCopy {
   readonly logId: string;
   /** A quorum has confirmed since the question that it leads: no other copy has more that is committed. */
   readonly leads: boolean;
-  /** It has lost a record or its vote. Its log has still come as far as it says. */
-  readonly isDamaged: boolean;
 }
 
 /** Cost of a call: O(replicas). */
@@ -28,12 +27,7 @@ export function serveCopies({ calls, journal, nodeId }: StartingNode, host: Repl
   const describe = async (state: ReplicaState): Promise<PeerCopy> => {
     const replica = host.replica(state.logId);
     const leads = replica?.ready === true && (await replica.readBarrier(barrierMsMax)).ok;
-    return {
-      ...copyOf(state, nodeId),
-      logId: state.logId,
-      leads,
-      isDamaged: state.damage.length > 0,
-    };
+    return { ...copyOf(state, nodeId), logId: state.logId, leads };
   };
   calls.serve(verb, async ({ head }) => {
     const wanted = new Set(head as readonly string[]);

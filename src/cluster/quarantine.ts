@@ -220,9 +220,7 @@ export class Quarantine {
   #verdict({ logId, own, others, settled }: Candidate, answers: Answers): Verdict {
     // A recovery that has left this node alone with the metadata has accepted the loss.
     const isWarned = this.#hasLost && !this.#parts.controller.alone;
-    const copies = others
-      .flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? [])
-      .filter(({ isDamaged }) => isWarned || !isDamaged);
+    const copies = others.flatMap(({ nodeId }) => answers.get(nodeId)?.get(logId) ?? []);
     const isSilent = others.some(({ nodeId }) => answers.get(nodeId) === null);
     const isComplete = !isSilent || copies.some(({ leads }) => leads);
     const found = verdictOn(own, copies);
@@ -299,7 +297,8 @@ export class Quarantine {
 
   async #giveUp({ logId, own, stored }: Candidate): Promise<void> {
     const { host, journal } = this.#parts;
-    if (stored?.damage.length === 0) {
+    // A damaged record is no such mark: that replica still votes, and may be mended.
+    if (stored !== null && !hasLostVote(stored)) {
       const why = "it may have forgotten votes. Did its folder come back from an older copy?";
       await journal.noteLoss(stored.replica, why);
       // It is open if the warning came late.

@@ -250,6 +250,37 @@ test("a restored learner that is warned late is replaced", async () => {
   expect((await cluster.until(cluster.append(2, "t", ["x"], { timeoutMs: 3_000 }))).ok).toBe(false);
 });
 
+test("a restored learner that is warned late votes no more, also if it has a damaged record", async () => {
+  const { cluster, node, copy } = await promotedSinceCopy([1, 2], [1, 2, 4]);
+  const voted = assignedTo(node);
+  const { number: log } = node.host.replica(`${node.broker.topics.named("t")!.topicId}/0`)!;
+  // Nodes 1 and 4 alone have "b".
+  cluster.node(2).crash();
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  const { replica: metadata } = cluster.leading("controller")!.broker.controller;
+  await cluster.until(metadata.transferLeadership(3));
+  await cluster.world.run(1_000);
+  cluster.node(1).crash();
+  cluster.network.isolate(4, [2]);
+  await cluster.until(cluster.node(2).start());
+  node.crash();
+  node.store = copy;
+  copy.flip({ log, index: 5 });
+  cluster.network.isolate(4);
+  await cluster.until(node.start());
+  await cluster.until(cluster.read(4, "t", { consistency: "local" }));
+  expect(node.journal.state(log).damage).toMatchObject([{ baseOffset: 0, offsetCount: 1 }]);
+  cluster.network.heal();
+  cluster.network.isolate(4, [2]);
+  await cluster.eventually("its successor", () => assignedTo(node) > voted);
+  await cluster.world.run(3_000);
+  cluster.network.heal();
+  await cluster.until(cluster.append(2, "t", ["c"], { timeoutMs: 10_000 }));
+  await cluster.until(cluster.node(1).start());
+  await cluster.world.run(10_000);
+  expect(await cluster.until(cluster.read(2, "t"))).toEqual(["a", "b"]);
+}, 60_000);
+
 test("two restored nodes do not elect each other without the copy that has the records", async () => {
   const cluster = await BrokerCluster.of(5);
   const restored = [cluster.node(4), cluster.node(5)];
@@ -360,6 +391,38 @@ test("a restored sole voter heeds a longer copy that is damaged", async () => {
   must(await cluster.until(cluster.append(3, "t", ["c"])));
   expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
 });
+
+test.each(["record", "vote"])(
+  "a restored sole voter that nobody warns heeds a longer copy that has lost a %s",
+  async (lost) => {
+    const cluster = await BrokerCluster.of(3);
+    const [first, second, node] = cluster.nodes;
+    must(await cluster.until(first.broker.topics.create({ name: "t", replicas: [[3]] })));
+    must(await cluster.until(cluster.append(1, "t", ["a"])));
+    const logId = `${first.broker.topics.named("t")!.topicId}/0`;
+    const { lastIndex: index } = node.host.replica(logId)!;
+    const copy = node.store.copy();
+    const move = { topic: "t", partition: 0, nodes: [3, 1] };
+    await cluster.until(first.broker.cluster.reassign([move]));
+    await cluster.eventually("the move", () => first.broker.controller.state.unsettled === 0);
+    must(await cluster.until(cluster.append(1, "t", ["b"])));
+    await cluster.world.run(1_000);
+    const { number: log } = first.host.replica(logId)!;
+    if (lost === "vote") await cluster.until(first.loseVote(logId));
+    for (const one of cluster.nodes) one.crash();
+    node.store = copy;
+    if (lost === "record") first.store.flip({ log, index });
+    await cluster.until(Promise.all([first.start(), second.start()]));
+    await cluster.until(cluster.read(1, "t", { consistency: "local" }));
+    await cluster.world.run(3_000);
+    expect(first.journal.state(log).damage).toHaveLength(1);
+    await cluster.until(node.start());
+    await cluster.world.run(3_000);
+    must(await cluster.until(cluster.append(3, "t", ["c"]), 60_000));
+    expect(await cluster.until(cluster.read(3, "t"))).toEqual(["a", "b", "c"]);
+  },
+  60_000,
+);
 
 test("a recovery does not count on a voter that the quarantine has given up", async () => {
   const cluster = await restoredBesideDamage([3, 1, 2]);

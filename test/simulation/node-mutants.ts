@@ -161,6 +161,13 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/simulation/controller.test.ts",
   },
   {
+    id: "a restored replica with a damaged record keeps its vote",
+    file: "src/cluster/quarantine.ts",
+    find: "stored !== null && !hasLostVote(stored)",
+    replace: "stored?.damage.length === 0",
+    test: "test/broker/restored-folders.test.ts",
+  },
+  {
     id: "a survivor gets no notice of its order",
     file: "src/cluster/recovery.ts",
     find: "await this.#tell(to, verbs.notice, orders.get(to));",

@@ -424,9 +424,9 @@ export const testedMutants: readonly (Mutant & { readonly test: string })[] = [
   },
   {
     id: "a restored voter overlooks a longer copy that is damaged",
-    file: "src/cluster/quarantine.ts",
-    find: "isWarned || !isDamaged",
-    replace: "!isDamaged",
+    file: "src/cluster/peer-copies.ts",
+    find: "stored.map(describe)",
+    replace: "stored.filter(({ damage }) => damage.length === 0).map(describe)",
     test: "test/broker/restored-folders.test.ts",
   },
   {
