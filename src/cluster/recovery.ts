@@ -10,8 +10,8 @@
 // on under a raised recovery number, which is part of its name between nodes: a node that returns without it is not let
 // in before it has begun anew. The number is the time in ms, so that no two attempts share one. While the controller has a leader only partitions can be lost, by damage or with removed
 // nodes (lost-majority.ts): the best copy of each becomes its only voter, and its others are replaced. Promise: refused
-// where nothing is lost for good, and while another command is at work among the nodes that answer: two sole voters of one log
-// would both take writes. Left to others: carrying out an order.
+// where nothing is lost for good, while a member with a replica of the partition is silent, and while another command is at work
+// among the nodes that answer: two sole voters of one log would both take writes. Left to others: carrying out an order.
 
 import type { ReplicaIdentity } from "../consensus/identity.ts";
 import { decodeConfiguration } from "../consensus/configuration.ts";
@@ -286,7 +286,8 @@ export class Recovery {
             logId,
             topic: name,
             partition,
-            best: bestOf(copies),
+            // Of equal copies all commands choose the same: without a halt, they may not know of each other.
+            best: bestOf(isLed ? copies.toSorted(byNodeId) : copies),
             isIntact: isIntact(copies),
           });
       }
@@ -418,20 +419,20 @@ function copiesOf(told: Told, logId: string): readonly Copy[] {
   return [...told.values()].flatMap(({ copies }) => copies.get(logId) ?? []);
 }
 
+const byNodeId = (a: Copy, b: Copy): number => a.replica.nodeId - b.replica.nodeId;
+
 /** isLost(), with what the metadata knows beyond the copies. */
 function isLostForGood(
   state: Controller["state"],
   logId: string,
   { told, silent }: { readonly told: Told; readonly silent: ReadonlySet<number> },
 ): boolean {
-  // An earlier recovery may have chosen it, and it is restarting: no other copy knows that it leads alone then.
-  if (moveOf(state, logId)?.sole.some(({ nodeId }) => silent.has(nodeId)) === true) return false;
+  const isHolder = (nodeId: number): boolean => initialMembersOf(state, logId, nodeId) !== null;
+  // Its copy may be the best. Another command may choose it, or has: no other copy knows that it leads alone then.
+  if ([...silent].some(isHolder)) return false;
   // Such a node has not heard of its replica yet, and makes it when it does.
   const behind = [...told]
-    .filter(
-      ([nodeId, { copies }]) =>
-        !copies.has(logId) && initialMembersOf(state, logId, nodeId) !== null,
-    )
+    .filter(([nodeId, { copies }]) => !copies.has(logId) && isHolder(nodeId))
     .map(([nodeId]) => nodeId);
   return isLost(copiesOf(told, logId), new Set([...silent, ...behind]));
 }
@@ -474,8 +475,7 @@ function unheardOf(
 }
 
 function nothingLost(silent: ReadonlySet<number>): Refusal {
-  const detail =
-    "Cannot recover: the cluster has a leader, and every partition can have one, so nothing is lost for good";
+  const detail = "Cannot recover: the cluster has a leader, and nothing is lost for good";
   const away = [...silent].join(" and ");
   const hint = "A node that is lost: rivulet cluster remove NODE";
   if (away === "") return refuse("policy_violation", `${detail}. ${hint}`);

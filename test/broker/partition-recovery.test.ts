@@ -70,6 +70,47 @@ test("no second copy is chosen while the node of the first restarts", async () =
   });
 });
 
+/** The replicas of "t" are equal, and have all lost their votes. */
+async function allDamaged(replicas: readonly number[]): Promise<BrokerCluster> {
+  const cluster = await BrokerCluster.of(4);
+  const created = cluster.broker(1).topics.create({ name: "t", replicas: [[...replicas]] });
+  const logId = `${must(await cluster.until(created)).topicId}/0`;
+  must(await cluster.until(cluster.append(1, "t", ["a"])));
+  await cluster.world.run(1_000);
+  const damaged = replicas.map((nodeId) => cluster.node(nodeId));
+  for (const node of damaged) await cluster.until(node.loseVote(logId));
+  await restart(cluster, damaged);
+  await cluster.world.run(10_000);
+  return cluster;
+}
+
+test("no copy is chosen until the node of each answers or is removed", async () => {
+  const cluster = await allDamaged([2, 3, 4]);
+  cluster.network.cut(3, 4);
+  await cluster.world.run(5_000);
+  expect(
+    await cluster.until(Promise.all([recover(cluster, 3), recover(cluster, 4)])),
+  ).toMatchObject([
+    { detail: expect.stringContaining("as long as node 4 may come back") },
+    { detail: expect.stringContaining("as long as node 3 may come back") },
+  ]);
+  cluster.node(4).crash();
+  await cluster.world.run(5_000);
+  must(await cluster.until(cluster.broker(1).cluster.removeNode(4, { force: true }), 60_000));
+  must(await cluster.until(recover(cluster, 1)));
+  await restart(cluster, ordered(cluster));
+  must(await cluster.until(cluster.append(1, "t", ["b"])));
+  expect(await cluster.until(cluster.read(1, "t"))).toEqual(["a", "b"]);
+});
+
+test("of equal copies the same one is chosen, whichever node is asked", async () => {
+  const cluster = await allDamaged([2, 3, 4]);
+  for (const { broker } of cluster.nodes)
+    expect(await cluster.until(broker.cluster.recoveryPlan())).toMatchObject({
+      partitions: [{ best: { replica: { nodeId: 2 } } }],
+    });
+});
+
 test("a partition is not lost because its node has not heard of it yet", async () => {
   const cluster = await BrokerCluster.of(3);
   cluster.network.cut(1, 3);

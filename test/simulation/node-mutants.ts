@@ -70,10 +70,17 @@ export const nodeMutants: readonly Mutant[] = [
     test: "test/broker/partition-recovery.test.ts",
   },
   {
-    id: "a second copy is chosen while the first restarts",
+    id: "a partition is recovered while a node with a copy is silent",
     file: "src/cluster/recovery.ts",
-    find: "sole.some(({ nodeId }) => silent.has(nodeId))",
-    replace: "sole.some(() => false)",
+    find: "[...silent].some(isHolder)",
+    replace: "false",
+    test: "test/broker/partition-recovery.test.ts",
+  },
+  {
+    id: "of equal copies each command chooses its own",
+    file: "src/cluster/recovery.ts",
+    find: "copies.toSorted(byNodeId)",
+    replace: "copies",
     test: "test/broker/partition-recovery.test.ts",
   },
   {
