@@ -4,10 +4,10 @@
 //   bucket            | object | object | object | object |       the newest run without a gap
 //   log that is left                       | ......... |          where it ends before them, it goes on behind them
 //
-// Promise: only reads the bucket; no record on the disk gives way to another one of the same offset; a deletion that the log
-// still records holds. Left to others: saving the state.
+// Promise: only reads the bucket, and no listing makes a later sweep delete an object; where anything speaks against the objects that
+// the log does not name, none is taken; a deletion that the log still records holds.
+// Left to others: what speaks against them (objects-in-doubt.ts), saving the state.
 
-import { Buffer } from "node:buffer";
 import { logStartOf } from "../consensus/payload.ts";
 import { openFirst, partsOf, partsToStore } from "../consensus/state-parts.ts";
 import { joinBytes } from "../bytes/join.ts";
@@ -19,14 +19,24 @@ import { PartitionState } from "../partition/partition-state.ts";
 import { ownBytesOf } from "../partition/record-machine.ts";
 import type { TierObject } from "../partition/tier-manifest.ts";
 import { logIndex, offset, term } from "../quantities.ts";
-import { baseOffsetAt, eachBatch } from "../records/batch-layout.ts";
 import { Buckets, type ListedObject } from "../tier/buckets.ts";
-import { decodeIndex } from "../tier/object-format.ts";
 import type { World } from "../world.ts";
+import { doubtOf } from "./objects-in-doubt.ts";
 import type { BrokerTier } from "./tiering.ts";
 
 /** Indexes that are read at once. */
 const readsAtOnce = 32;
+
+export interface FoundManifest {
+  /** The partition's state at its end. Null: nothing says that it was tiered. */
+  readonly copy: StateCopy | null;
+  /** Objects that the log did not name, and does now. */
+  readonly taken: readonly TierObject[];
+  /** Why none was taken. */
+  readonly doubt: string | null;
+  /** The oldest objects of the manifest, as far as no bucket lists them. They stay in it: a listing may be wrong. */
+  readonly missing: readonly TierObject[];
+}
 
 /** findManifest() in the buckets of that cluster. */
 export function manifestFinder({ stores }: BrokerTier, world: World, clusterId: string) {
@@ -34,67 +44,86 @@ export function manifestFinder({ stores }: BrokerTier, world: World, clusterId: 
   return (log: LogRemains) => findManifest(log, buckets);
 }
 
-/** The partition's state at its end, with all objects that belong to it. Null: the bucket adds nothing to what the log says; "foreign":
- *  it holds other records, from before the folder was put back to an older copy, or has lost some. Rejects with tier_unavailable.
- *  Cost: a listing; if it has objects, the log is read twice, and each index that the log does not name. */
-async function findManifest(
-  log: LogRemains,
-  buckets: Buckets,
-): Promise<StateCopy | "foreign" | null> {
+/** Rejects with tier_unavailable. Cost: a listing, the log, each index that the log does not name, and as doubtOf(). */
+async function findManifest(log: LogRemains, buckets: Buckets): Promise<FoundManifest> {
   const listed = await buckets.list(log.logId);
-  if (listed.length === 0) return null;
-  const { state, start, deletedEnd } = replay(log);
-  const named = state.manifest?.objects ?? [];
-  const names = new Set(named.map(({ name }) => name));
-  const unnamed = listed.filter(({ name }) => !names.has(name)).sort((a, b) => a.term - b.term);
+  const known = replay(log);
+  const { start, deletedEnd } = known;
+  const named = known.state.manifest?.objects ?? [];
+  const [names, there] = [named, listed].map((some) => new Set(some.map(({ name }) => name)));
+  const unnamed = listed.filter(({ name }) => !names.has(name));
+  unnamed.sort((a, b) => a.term - b.term || a.serial - b.serial);
   const found = await describe(log.logId, unnamed, buckets);
   // A named object that is gone may have moved to another bucket. Those that are there give way to none.
-  const there = new Set(listed.map(({ name }) => name));
   const kept = named.filter(({ name }) => there.has(name));
   const [keptFirst, keptEnd] = [kept.at(0)?.firstOffset ?? Infinity, kept.at(-1)?.nextOffset ?? 0];
   const beside = found.filter((one) => one.nextOffset <= keptFirst || one.firstOffset >= keptEnd);
-  const objects = newestRun([...named, ...beside]).filter((one) => one.nextOffset > deletedEnd);
-  const end = objects.at(-1)?.nextOffset ?? 0;
-  if (end < start.offset || objects.every(({ name }) => names.has(name))) return null;
-  const { firstOffset } = objects[0];
-  if (keptFirst < firstOffset) return "foreign";
-  // A sweep takes the oldest first. So no deletion has made a gap behind an object, and the disk may have its last copy.
-  const isBeforeGap = ({ nextOffset }: TierObject) =>
-    nextOffset >= Math.max(start.offset, deletedEnd) && nextOffset < firstOffset;
-  if (end > log.nextOffset && !log.wasFreed && found.some(isBeforeGap)) return "foreign";
-  if (!(await holdsSameRecords(log, objects, buckets))) return "foreign";
-  state.takeObjects(objects, Math.max(deletedEnd, firstOffset));
-  const parts = (from: LogStart) => [...partsToStore(from, partsOf(state.snapshot()))];
-  if (end <= log.nextOffset) return { index: log.lastIndex, start, parts: parts(start) };
-  // A sweep leaves the objects of later terms alone.
-  const prevTerm = term(Math.max(log.lastTerm, unnamed.at(-1)!.term));
-  const behind = { index: logIndex(log.lastIndex + 2), prevTerm, offset: offset(end) };
-  return { index: log.lastIndex + 1, start: behind, parts: parts(behind) };
+  const run = newestRun([...named, ...beside]).filter((one) => one.nextOffset > deletedEnd);
+  const isNew = run.some(({ name }) => !names.has(name)) && run.at(-1)!.nextOffset >= start.offset;
+  const firstOnDisk = Math.max(start.offset, deletedEnd);
+  const doubt = isNew
+    ? await doubtOf(run, { log, buckets, named, kept, found, firstOnDisk })
+    : null;
+  const objects = isNew && doubt === null ? run : named;
+  const firstThere = objects.findIndex(({ name }) => there.has(name));
+  const isTiered = known.state.manifest !== null || objects.length > 0;
+  return {
+    copy: isTiered ? copyWith(objects, { ...known, log, term: unnamed.at(-1)?.term ?? 0 }) : null,
+    taken: objects.filter(({ name }) => !names.has(name)),
+    doubt,
+    missing: firstThere < 0 ? objects : objects.slice(0, firstThere),
+  };
 }
 
 /** `start`: the local one. `deletedEnd`: records before it are known to be deleted. */
 function replay(log: LogRemains) {
   const state = new PartitionState();
-  let start = log.logStart;
+  /** As the log records it up to here. The files that are left may begin later. */
+  let start: LogStart | null = null;
   let deletedEnd = 0;
-  const advance = (to: LogStart): void => void (start = startsLater(to, start) ? to : start);
   if (log.state !== null) {
     const { logStart, rest } = openFirst(joinBytes(log.state()));
     state.restore(ownBytesOf(rest));
-    advance(logStart);
+    start = logStart;
+    if (state.manifest?.objects.length === 0) deletedEnd = start.offset;
   }
   for (const entry of log.entries()) {
     if (entry.index <= log.replayAfter) continue;
     state.apply(entry);
-    if (entry.kind === entryKinds.logStart) advance(logStartOf(entry));
+    if (entry.kind === entryKinds.logStart) start = laterOf(start, logStartOf(entry));
     const command = entry.kind === entryKinds.command ? decodeCommand(entry) : null;
+    if (command?.kind !== "tier") continue;
     // A manifest that was opened behind the offset does not show it.
-    if (command?.kind === "tier" && command.change.kind === "trim")
-      deletedEnd = Math.max(deletedEnd, command.change.offset);
+    if (command.change.kind === "trim") deletedEnd = Math.max(deletedEnd, command.change.offset);
+    if (command.change.kind === "clear") deletedEnd = Math.max(deletedEnd, start?.offset ?? 0);
   }
   const { startOffset = 0, originOffset = 0 } = state.manifest ?? {};
   if (startOffset > originOffset) deletedEnd = Math.max(deletedEnd, startOffset);
-  return { state, start, deletedEnd };
+  return { state, start: laterOf(start, log.logStart), deletedEnd };
+}
+
+const laterOf = (a: LogStart | null, b: LogStart): LogStart =>
+  a !== null && startsLater(a, b) ? a : b;
+
+/** `term`: the highest of an object that the log does not name. */
+function copyWith(
+  objects: readonly TierObject[],
+  known: ReturnType<typeof replay> & { readonly log: LogRemains; readonly term: number },
+): StateCopy {
+  const { state, start, deletedEnd, log } = known;
+  const first = objects.at(0)?.firstOffset ?? start.offset;
+  // A sweep deletes unnamed objects from the origin to the start, and those whose upload it knows. They may now be a last copy.
+  const origin =
+    first > deletedEnd ? first : Math.min(first, state.manifest?.originOffset ?? first);
+  const startOffset = Math.max(deletedEnd, first);
+  state.takeManifest({ originOffset: origin, startOffset, objects, uploads: [] });
+  const parts = (from: LogStart) => [...partsToStore(from, partsOf(state.snapshot()))];
+  const end = objects.at(-1)?.nextOffset ?? 0;
+  if (end <= log.nextOffset) return { index: log.lastIndex, start, parts: parts(start) };
+  // A sweep leaves the objects of later terms alone.
+  const prevTerm = term(Math.max(log.lastTerm, known.term));
+  const behind = { index: logIndex(log.lastIndex + 2), prevTerm, offset: offset(end) };
+  return { index: log.lastIndex + 1, start: behind, parts: parts(behind) };
 }
 
 async function describe(logId: string, listed: readonly ListedObject[], buckets: Buckets) {
@@ -113,25 +142,4 @@ function newestRun(objects: readonly TierObject[]): TierObject[] {
   const run: TierObject[] = [];
   for (let one = byEnd.get(end); one !== undefined; one = byEnd.get(one.firstOffset)) run.push(one);
   return run.toReversed();
-}
-
-/** By the last batch that both have: logs that have parted stay apart. */
-async function holdsSameRecords(log: LogRemains, objects: readonly TierObject[], buckets: Buckets) {
-  const end = objects.at(-1)!.nextOffset;
-  let last: Buffer | null = null;
-  for (const { kind, batch, baseOffset } of log.entries()) {
-    if (baseOffset >= end) break;
-    if (kind !== entryKinds.data || batch === null) continue;
-    for (const one of eachBatch(batch.bytes))
-      if (one.ok && one.baseOffset < end)
-        last = Buffer.from(batch.bytes.subarray(one.at, one.at + one.totalBytes));
-  }
-  if (last === null) return true;
-  const wanted = baseOffsetAt(last, 0);
-  const object = objects.findLast(({ firstOffset }) => firstOffset <= wanted);
-  // Retention leaves such a gap only behind records that had left the disk.
-  if (object === undefined) return log.wasFreed;
-  const blocks = decodeIndex(await buckets.index(log.logId, object));
-  const block = blocks.find(({ nextOffset }) => nextOffset > wanted)!;
-  return Buffer.from(await buckets.block(log.logId, object, block)).includes(last);
 }

@@ -5,7 +5,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Broker } from "../broker/broker.ts";
-import { manifestFinder } from "../broker/manifest-after-loss.ts";
+import { manifestFinder, type FoundManifest } from "../broker/manifest-after-loss.ts";
 import { outcomesOf, type Outcome } from "../broker/outcomes-after-loss.ts";
 import type { BrokerTier } from "../broker/tiering.ts";
 import { endTransactions } from "../broker/transactions-after-loss.ts";
@@ -29,8 +29,12 @@ import { storedTopics } from "./topic-names.ts";
 
 const olderMetadataLost =
   "Older changes of topics are lost too. Topics may be missing, and configs may have earlier values: check retention.ms and cleanup.policy now";
-const foreignObjects =
-  "The bucket holds other records than the disk at the same offsets, or lacks some: objects that the log does not name are not served";
+const objectsInDoubt =
+  "The bucket may hold records from before a restore, or lack some: objects that the log does not name are not served. They stay there until the log start passes them";
+const objectsTaken =
+  "Tiered records were found again. If the folder was ever put back to an older copy, they may be from before that";
+const objectsMissing =
+  "No bucket lists the oldest tiered records, and reads of them may fail. Check --tier, or put them back. If they had been deleted, delete them again";
 const outcomeUnknown = "How a transaction ended cannot be known: check its records";
 const stepRefused =
   "A transaction may stay open, or its producer unfenced. While this file is there, each start tries again and fences all transactional producers";
@@ -82,10 +86,10 @@ export async function acceptLoss(
     lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
     holdsRecords: (logId) => withRecords.has(logId),
     findState: async (remains) => {
-      const found = findManifest && (await findManifest(remains));
-      if (found !== "foreign") return found;
-      log.write("error", foreignObjects, { partition: names.get(remains.logId)! });
-      return null;
+      if (findManifest === null) return null;
+      const found = await findManifest(remains);
+      tellOf(found, names.get(remains.logId)!, log);
+      return found.copy;
     },
     onRead: (logs) => writeWhole(dir, lossFile(dir), JSON.stringify(outcomesOf(logs))),
     onHole: (logId) => {
@@ -100,6 +104,19 @@ export async function acceptLoss(
     };
     log.write("warn", "Records may be lost", facts);
   }
+}
+
+/** `partition`: TOPIC-NUMBER. */
+function tellOf({ taken, doubt, missing }: FoundManifest, partition: string, log: Log): void {
+  if (doubt !== null) log.write("error", objectsInDoubt, { partition, reason: doubt });
+  if (taken.length > 0) {
+    const offsets = { fromOffset: taken[0].firstOffset, nextOffset: taken.at(-1)!.nextOffset };
+    log.write("warn", objectsTaken, { partition, ...offsets });
+  }
+  if (missing.length === 0) return;
+  const path = `/v1/topics/${partition.replace(/-(\d+)$/, "/partitions/$1")}/records`;
+  const request = `DELETE ${path}?before=${missing.at(-1)!.nextOffset}`;
+  log.write("error", objectsMissing, { partition, request });
 }
 
 /** The copy of the metadata as the journal stores a state, and its topics. Null: this cluster has none. */

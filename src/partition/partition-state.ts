@@ -20,7 +20,7 @@ import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
 import { changeManifest, followLocalStart, logStartWith, type Manifest } from "./tier-manifest.ts";
-import type { TierObject } from "./tier-manifest.ts";
+import { tieredEnd } from "./tier-manifest.ts";
 import { neverSealed, rankOf, type Seal } from "./seal.ts";
 
 /** A partition that never saw a transaction is saved as programs without them read it. */
@@ -166,12 +166,11 @@ export class PartitionState {
     this.#restoreTransactions(state);
   }
 
-  /** After an accepted loss, before the replica runs: these objects hold the log from `startOffset` on. Which of their
-   *  transactions were aborted is read from them. */
-  takeObjects(objects: readonly TierObject[], startOffset: number): void {
-    const originOffset = Math.min(this.#manifest?.originOffset ?? Infinity, objects[0].firstOffset);
-    this.#manifest = { uploads: [], ...this.#manifest, originOffset, startOffset, objects };
-    const end = objects.at(-1)!.nextOffset;
+  /** After an accepted loss, before the replica runs. If it has other objects, their aborted transactions are read from them. */
+  takeManifest(manifest: Manifest): void {
+    const end = manifest.objects === this.#manifest?.objects ? null : tieredEnd(manifest);
+    this.#manifest = manifest;
+    if (end === null) return;
     this.#aborted.forgetBefore(end);
     const { all, completeFrom } = this.#aborted;
     this.#aborted = new AbortedTransactions(all, Math.max(completeFrom, end));

@@ -42,7 +42,8 @@ class Site {
       tier: { stores: new Map([["", this.bucket]]), onFault: () => undefined },
       log: {
         level: "error",
-        write: (level, text) => void (level === "error" && this.errors.push(text)),
+        write: (level, text, fields) =>
+          void (level === "error" && this.errors.push(`${text} ${JSON.stringify(fields)}`)),
       },
       ...more,
     })) as RunningNode;
@@ -192,7 +193,49 @@ test.each([
   await site.live(() => Promise.resolve());
   site.loseNewest();
   await site.live(async (node) => expect(await read(node)).toEqual([0, 1]), { acceptLoss: true });
-  expect(site.errors).toEqual([expect.stringContaining("The bucket holds other records")]);
+  expect(site.errors).toEqual([expect.stringContaining("from before a restore")]);
+});
+
+test("objects of a former history do not take the place of tiered records, and stay", async () => {
+  const site = new Site();
+  const copy = mkdtempSync(join(root, "copy-"));
+  await site.live(({ broker }) =>
+    broker.topics.create({ name: "t", partitions: 1, configs: tiered }),
+  );
+  cpSync(site.dir, copy, { recursive: true });
+  await site.live((node) => write(node, 4).then(() => evict(node)));
+  rmSync(site.dir, { recursive: true });
+  cpSync(copy, site.dir, { recursive: true });
+  await site.live((node) => write(node, 2).then(() => evict(node)));
+  site.loseNewest();
+  const keys = [...site.bucket.objects.keys()];
+  const goOn = async (node: RunningNode): Promise<void> => {
+    await write(node, 1).then(() => evict(node));
+    expect(await read(node)).toEqual([offsetsSkipped]);
+    expect([...site.bucket.objects.keys()]).toEqual(expect.arrayContaining(keys));
+  };
+  await site.live(goOn, { acceptLoss: true });
+  expect(site.errors).toEqual([expect.stringContaining("from before a restore")]);
+});
+
+test.each([4, 8, 12])("the start tells how to repeat a lost deletion up to %d", async (first) => {
+  const site = new Site();
+  await site.live(async (node) => {
+    await node.broker.topics.create({ name: "t", partitions: 1, configs: tiered });
+    for (let i = 0; i < 2; i++) await write(node, 4).then(() => evict(node));
+  });
+  await site.live(async (node) => {
+    await write(node, 4).then(() => evict(node));
+    await node.broker.records.deleteRecords("t", 0, first);
+    await until(() => site.bucket.objects.keys().every((key) => firstOffsetOf(key) >= first));
+  });
+  site.loseNewest();
+  const cure = async (node: RunningNode): Promise<void> => {
+    const [, path] = /DELETE (\S+=\d+)/.exec(site.errors.join())!;
+    expect((await fetch(node.url + path, { method: "DELETE" })).status).toBe(200);
+    expect(await read(node)).toEqual(upTo(12, first));
+  };
+  await site.live(cure, { acceptLoss: true });
 });
 
 test("records on the disk do not give way to a bucket that has lost one of their objects", async () => {
@@ -213,7 +256,7 @@ test("records on the disk do not give way to a bucket that has lost one of their
     if (firstOffsetOf(key) === 2) site.bucket.objects.delete(key);
   site.loseNewest();
   await site.live(async (node) => expect(await read(node)).toEqual(upTo(8)), { acceptLoss: true });
-  expect(site.errors).toEqual([expect.stringContaining("or lacks some")]);
+  expect(site.errors).toEqual([expect.stringContaining("lacks an object")]);
 });
 
 test("a second loss does not undo the first one's jump of offsets", async () => {
@@ -232,7 +275,8 @@ test("a second loss does not undo the first one's jump of offsets", async () => 
 
 test("a state that takes objects does not claim to know their aborted transactions", () => {
   const [state, restored] = [new PartitionState(), new PartitionState()];
-  state.takeObjects([{ firstOffset: 0, nextOffset: 9 } as TierObject], 0);
+  const objects = [{ firstOffset: 0, nextOffset: 9 } as TierObject];
+  state.takeManifest({ originOffset: 0, startOffset: 0, objects, uploads: [] });
   restored.restore(state.snapshot());
   expect(restored.aborted.completeFrom).toBe(9);
 });
