@@ -115,6 +115,8 @@ test("a partition whose leader does not tell ends where the session has seen it 
   await world.run(1_000);
   await ask(4, "GET /v1/topics/t/records");
   const session = { "rivulet-session": (await write(3)).headers.get("rivulet-session")! };
+  // Nor is another one elected, for whom the description would wait.
+  cluster.node(2).diskMs.append = 60_000;
   cluster.network.isolate(3);
   expect((await ask(4, "GET /v1/topics/t/partitions", session)).json).toMatchObject({
     items: [{ inSyncReplicas: [], highWatermark: 3 }],
