@@ -15,24 +15,37 @@ import type { Timer, World } from "../world.ts";
 
 const busyBytes = 250e6;
 
-const stages = [
+interface Stage {
+  readonly part: "beside" | "all";
+  readonly aboveBytes: number;
+  readonly growthBytes: number;
+  readonly restMs: number;
+  readonly onlyWhenShort?: true;
+}
+
+const stages: readonly Stage[] = [
   // The Workers' heaps, and as much of this one as its collector finds due, while the work goes on.
   { part: "beside", aboveBytes: busyBytes, growthBytes: 24e6, restMs: 0 },
   // 60 to 300 ms in which this thread does nothing else. Without a rest they took half of its time, and freed little.
   // One step of a dear body may add 40 MB before the next look.
   { part: "all", aboveBytes: 450e6, growthBytes: 25e6, restMs: 400 },
+  // A dear body beside a crowd: 45 MB came during one rest.
+  { part: "all", aboveBytes: 475e6, growthBytes: 8e6, restMs: 100, onlyWhenShort: true },
   // Under a steady load what dies old, as all in the journal's cache does, lies for many minutes.
   { part: "all", aboveBytes: busyBytes, growthBytes: 16e6, restMs: 60_000 },
-] as const;
+];
 
-/** While callers are cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and emptied again and
- *  again is garbage too. */
+/** Within `sinceMs` after a caller was cut off for want of room, the worst that applies counts. `forMs`: a cache that is filled and
+ *  emptied again and again is garbage too.
+ *
+ *  At 3 less is held for callers, and whoever is cut off by that does not count (../sockets/crowd.ts). So after half a minute it
+ *  falls to 2, which shows whether the crowd is still there; long work rests meanwhile. */
 const shortages = [
-  { shortage: 1, aboveBytes: 345e6, forMs: 30_000 },
-  { shortage: 3, aboveBytes: 390e6, forMs: 3_000 },
+  { shortage: 1, aboveBytes: 345e6, sinceMs: 30_000, forMs: 30_000 },
+  { shortage: 2, aboveBytes: 390e6, sinceMs: 60_000, forMs: 3_000 },
+  { shortage: 3, aboveBytes: 390e6, sinceMs: 30_000, forMs: 3_000 },
+  { shortage: 3, aboveBytes: 440e6, sinceMs: 60_000, forMs: 3_000 },
 ] as const;
-/** So long after one was cut off. */
-const crowdedMs = 30_000;
 
 /** How often it is looked, from how many bytes on: a crowd of callers brings a gigabyte a second. */
 const lookMs = (bytes: number): number =>
@@ -43,7 +56,7 @@ export interface Memory {
   bytes(): number;
   /** Callers that were cut off so far. */
   dropped(): number;
-  collect(part: (typeof stages)[number]["part"]): void;
+  collect(part: Stage["part"]): void;
 }
 
 const ownMemory: Memory = {
@@ -72,14 +85,17 @@ export function watchMemory(world: World, memory: Memory = ownMemory): MemoryWat
     shortage.note({ bytes, dropped: memory.dropped(), now: world.monotonic() });
     for (const [i, floor] of floors.entries()) floors[i] = Math.min(floor, bytes);
     const due = stages.findLastIndex(
-      ({ aboveBytes, growthBytes, restMs }, i) =>
+      ({ aboveBytes, growthBytes, restMs, onlyWhenShort }, i) =>
+        (!onlyWhenShort || shortage.level > 0) &&
         world.monotonic() >= ranAt[i] + restMs &&
         bytes > Math.max(aboveBytes, floors[i] + growthBytes),
     );
     if (due >= 0) {
       memory.collect(stages[due].part);
-      ranAt[due] = world.monotonic();
-      floors[due] = bytes = memory.bytes();
+      bytes = memory.bytes();
+      // It has done what those before it of its part would do.
+      for (const [i, { part }] of stages.slice(0, due + 1).entries())
+        if (part === stages[due].part) [ranAt[i], floors[i]] = [world.monotonic(), bytes];
     }
     timer = world.setTimer(lookMs(bytes), look);
   };
@@ -91,14 +107,14 @@ class Shortage {
   level = 0;
   #dropped = 0;
   /** Monotonic ms. */
-  #crowdedUntil = -Infinity;
+  #droppedAt = -Infinity;
   readonly #until = shortages.map(() => -Infinity);
 
   note({ bytes, dropped, now }: { bytes: number; dropped: number; now: number }): void {
-    if (dropped > this.#dropped) this.#crowdedUntil = now + crowdedMs;
+    if (dropped > this.#dropped) this.#droppedAt = now;
     this.#dropped = dropped;
-    for (const [i, { aboveBytes, forMs }] of shortages.entries())
-      if (bytes > aboveBytes && now < this.#crowdedUntil) this.#until[i] = now + forMs;
+    for (const [i, { aboveBytes, sinceMs, forMs }] of shortages.entries())
+      if (bytes > aboveBytes && now < this.#droppedAt + sinceMs) this.#until[i] = now + forMs;
     this.level = shortages.findLast((_, i) => now <= this.#until[i])?.shortage ?? 0;
   }
 }

@@ -39,7 +39,7 @@ export const isVeryShort = (world: World): boolean => shortageOf(world) > 1;
 
 /** The `max` of a crowd that holds bytes. */
 export const lessWhenShort = (world: World, bytesMax: number) => (): number =>
-  isVeryShort(world) ? Math.min(bytesMax, limits.shortBytesMax) : bytesMax;
+  shortageOf(world) > 2 ? Math.min(bytesMax, limits.shortBytesMax) : bytesMax;
 
 export class Crowd {
   readonly #max: () => number;

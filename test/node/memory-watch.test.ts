@@ -63,8 +63,34 @@ test("memory is short only while callers are cut off, and stays so for a while",
   expect(after(1_000)).toBe(3);
   bytes = 300e6;
   expect([after(1_000), after(5_000), after(30_000)]).toEqual([3, 1, 0]);
+  world.advance(25_000);
   bytes = 900e6;
   expect(after(1_000)).toBe(0);
+});
+
+test("half a minute after the last caller was cut off, they get their room back, and long work still rests", () => {
+  const world = new StillWorld();
+  let bytes = 420e6;
+  using watch = watchMemory(world, { bytes: () => bytes, dropped: () => 1, collect() {} });
+  const after = (ms: number): number => (world.advance(ms), watch.shortage());
+  expect([after(29_000), after(5_000)]).toEqual([3, 2]);
+  bytes = 450e6;
+  expect([after(100), after(30_000)]).toEqual([3, 0]);
+});
+
+test.each([
+  [0, 2],
+  [1, 10],
+])("near the limit, collections rest less only where callers are cut off: %d", (dropped, times) => {
+  const world = new StillWorld();
+  let [bytes, count] = [480e6, 0];
+  using _ = watchMemory(world, {
+    bytes: () => (bytes += 1e6),
+    dropped: () => dropped,
+    collect: (part) => void (part === "all" && (count += 1)),
+  });
+  for (let ms = 0; ms < 1_000; ms += 10) world.advance(10);
+  expect(count).toBe(times);
 });
 
 test("full collections that free little leave the thread time between them", () => {
