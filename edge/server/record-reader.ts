@@ -21,15 +21,16 @@ export interface DecodedPartition extends FetchedPartition {
 }
 
 /** What a replica must have to show again what was read before `next`. A transaction's records need its marker, and those of all
- *  that were open beside it: only the high watermark is known to lie behind them all. */
+ *  that were open beside it: only the high watermark is known to lie behind them all. Other records need the markers of
+ *  the transactions that were open before them. */
 export function sessionOffset(
-  { batches, highWatermark }: FetchedPartition,
+  { batches, highWatermark, markersEnd = 0 }: FetchedPartition,
   next: number,
   isolation: Isolation | undefined,
 ): number {
   if (isolation === "uncommitted" || next >= highWatermark) return next;
   const needsMarker = batches.some((one) => isTransactionData(one) && baseOffsetAt(one, 0) < next);
-  return needsMarker ? highWatermark : next;
+  return needsMarker ? highWatermark : Math.max(next, markersEnd);
 }
 
 export class RecordReader {

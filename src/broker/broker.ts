@@ -222,6 +222,8 @@ export interface FetchedPartition {
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
   readonly leaderEpoch: number;
+  /** Every transaction that has ended has its marker before this offset; left out: none is known. */
+  readonly markersEnd?: number | undefined;
 }
 
 export interface FetchResponse {

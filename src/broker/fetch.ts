@@ -402,7 +402,8 @@ class Position {
     const { log } = this;
     if (this.refusal !== null) return { ...this.refusal, partition };
     if (log === null || log.isOver) return { ...unknownPartition(topic, partition), partition };
-    const { highWatermark, lastStableOffset, logStartOffset, leaderEpoch } = this.#bounds;
+    const { highWatermark, lastStableOffset, logStartOffset, leaderEpoch, markersEnd } =
+      this.#bounds;
     const aborted = this.#reads.at(-1)?.aborted;
     const isHiding = aborted !== undefined && this.#request.plain === true;
     const batches = isHiding ? emptied({ batches: this.#batches, aborted }) : this.#batches;
@@ -415,6 +416,7 @@ class Position {
       lastStableOffset,
       logStartOffset,
       leaderEpoch,
+      markersEnd,
     };
   }
 

@@ -8,12 +8,14 @@ export function latest(one: PartitionBounds, other: PartitionBounds): PartitionB
   const isLatest =
     one.logStartOffset >= other.logStartOffset &&
     one.highWatermark >= other.highWatermark &&
-    one.lastStableOffset >= other.lastStableOffset;
+    one.lastStableOffset >= other.lastStableOffset &&
+    (one.markersEnd ?? 0) >= (other.markersEnd ?? 0);
   if (isLatest) return one;
   return {
     ...(one.highWatermark >= other.highWatermark ? one : other),
     logStartOffset: Math.max(one.logStartOffset, other.logStartOffset),
     lastStableOffset: Math.max(one.lastStableOffset, other.lastStableOffset),
+    markersEnd: Math.max(one.markersEnd ?? 0, other.markersEnd ?? 0) || undefined,
   };
 }
 

@@ -84,6 +84,7 @@ const boundsIn = shape<PartitionBounds>({
   lastStableOffset: offset,
   logEndOffset: offset,
   leaderEpoch: number,
+  markersEnd: optional(offset),
   tier: optional(shape({ localStartOffset: offset, endOffset: offset })),
 });
 

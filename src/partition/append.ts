@@ -98,6 +98,8 @@ export interface PartitionBounds {
   /** In-flight appends included. */
   readonly logEndOffset: number;
   readonly leaderEpoch: number;
+  /** Every transaction that has ended has its marker before this offset. Left out: none has, or an older node tells. */
+  readonly markersEnd?: number | undefined;
   /** Left out: no record lies in a bucket. `endOffset` is behind the last that does. */
   readonly tier?: { readonly localStartOffset: number; readonly endOffset: number } | undefined;
 }

@@ -64,6 +64,7 @@ export class PartitionState {
   #time = 0;
   #aborted = new AbortedTransactions();
   #appliedEnd = 0;
+  #markersEnd = 0;
   #manifest: Manifest | null = null;
   #seal = firstSeal;
 
@@ -83,6 +84,12 @@ export class PartitionState {
   /** Offset behind the last entry that apply() saw; a restored state may reach further. */
   get appliedEnd(): number {
     return this.#appliedEnd;
+  }
+
+  /** No transaction's marker lies at or behind this offset. A snapshot does not say where they lie: after one with transactions it
+   *  is Infinity, and then where the next entry begins. */
+  get markersEnd(): number {
+    return this.#markersEnd;
   }
 
   /** The fence token that conditional appends must show; null for none. */
@@ -105,6 +112,7 @@ export class PartitionState {
     assert(entry.time >= this.#time, () => `Entry time ran back: ${this.#time} to ${entry.time}`);
     this.#time = entry.time;
     if (this.#appliedEnd === 0) this.#forgetFrom(entry.baseOffset);
+    this.#markersEnd = Math.min(this.#markersEnd, entry.baseOffset);
     this.keys.expire(entry.time);
     this.producers.expire(entry.time);
     if (entry.kind === entryKinds.command) this.#applyCommand(entry);
@@ -188,6 +196,7 @@ export class PartitionState {
 
   #restoreTransactions({ transactions }: PartitionSnapshot): void {
     this.#appliedEnd = 0;
+    this.#markersEnd = transactions === undefined ? 0 : Infinity;
     this.#aborted = new AbortedTransactions([], transactions?.completeFrom);
     if (transactions === undefined) return;
     this.producers.restoreTransactions(numbersOf(transactions.producers));
@@ -231,6 +240,7 @@ export class PartitionState {
       assert(header.ok, () => `Entry ${entry.index} holds no batch at ${at}`);
       const { baseOffset, maxTimestamp, control } = header;
       const marker = control ? { ...markerAt(bytes, at), serial: serials[markers++] } : undefined;
+      if (control) this.#markersEnd = baseOffset + 1;
       if (marker?.type === "abort") this.#abort(header);
       this.producers.apply(header, { baseOffset, maxTimestamp, time: entry.time, marker });
     }

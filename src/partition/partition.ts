@@ -195,6 +195,7 @@ export class Partition {
       lastStableOffset: lastStableOffset(this.replica, this.#machine.state),
       logEndOffset: this.#logEnd(),
       leaderEpoch: confirmedTerm,
+      markersEnd: Math.min(this.#machine.state.markersEnd, highWatermark) || undefined,
     };
     const endOffset = tieredEnd(this.manifest);
     if (endOffset === null) return bounds;

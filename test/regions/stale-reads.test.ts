@@ -167,15 +167,19 @@ test.each([
   expect(json.records).toHaveLength(2);
 });
 
-test("the session of a page without a transaction's records ends where the page does", async () => {
+test("the session of a page without a transaction's records ends with the page, or with the last marker", async () => {
   const { ask, write, world, topicId } = await openDoors();
   await write(2);
   const commit = { records: [1, 2].map(() => ({ topic: "t", value: "z" })) };
   await ask(1, "POST /v1/transactions", { "idempotency-key": "k" }, commit);
   await world.run(500);
+  await write(3);
+  await world.run(500);
   const sessionOf = async (query: string) =>
     (await ask(1, `${records}?${query}`)).headers.get("rivulet-session");
-  expect(await sessionOf("maxRecords=2")).toBe(`${topicId}.0-2`);
+  expect(await sessionOf("maxRecords=2")).toBe(`${topicId}.0-5`);
+  const behind = await ask(1, "GET /v1/topics/t/partitions/0/records?offset=5&maxRecords=1");
+  expect(behind.headers.get("rivulet-session")).toBe(`${topicId}.0-6`);
   expect(await sessionOf("maxRecords=3&isolation=uncommitted")).toBe(`${topicId}.0-3`);
 });
 
@@ -209,4 +213,25 @@ test("a poll that retention has passed goes on at the log start, though a depose
   using _deposed = spyOn(verbs, "currentBounds").mockReturnValue(before);
   const { json } = await ask(2, "POST /v1/groups/g/poll", {}, { ...poll, token, waitMs: 1_000 });
   expect(json.records.map(({ offset }) => offset)).toEqual([2, 3, 4]);
+});
+
+test("the session of plain records covers the end of the transaction that was open before them", async () => {
+  const { ask, begin, doors, world, cluster, topicId } = await openDoors();
+  const commit = { records: [1, 2].map(() => ({ topic: "t", value: "z" })) };
+  const writing = begin(1, "POST /v1/transactions", { "idempotency-key": "k" }, commit);
+  const endAt = (node: number) => cluster.node(node).host.replica(`${topicId}/0`)?.highWatermark;
+  const known = () => cluster.broker(1).records.bounds("t", [0]) as readonly PartitionBounds[];
+  while (known()[0].logEndOffset < 2) await world.run(1);
+  const plain = begin(1, "POST /v1/topics/t/records", {}, { records: [{ value: "x" }] });
+  await cluster.eventually("the plain record", () => endAt(2) === 3);
+  cluster.node(2).diskMs.append = 60_000;
+  await cluster.until(Promise.all([writing, plain]));
+  await world.run(300);
+  expect<unknown>([endAt(1), endAt(2)]).toEqual([4, 3]);
+  const url = "http://localhost/v1/topics/t/partitions/0/records?offset=2&as=raw";
+  const reading = doors[0].fetch(new Request(url));
+  const { headers } = await cluster.until(Promise.resolve(reading));
+  const session = { "rivulet-session": headers.get("rivulet-session")! };
+  const { json } = await ask(2, records, { ...session, ...at("local") });
+  expect(json.records.map(({ value }) => value)).toEqual(["z", "z", "x"]);
 });

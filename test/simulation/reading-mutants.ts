@@ -105,8 +105,15 @@ export const readingMutants: readonly Mutant[] = [
     id: "at home: a session does not cover the end of a transaction that it has read",
     file: "edge/server/record-reader.ts",
     test: "test/regions/stale-reads.test.ts",
-    find: "needsMarker ? highWatermark : next",
+    find: "needsMarker ? highWatermark : Math.max(next, markersEnd)",
     replace: "next",
+  },
+  {
+    id: "at home: a session does not cover the end of a transaction that was open before its records",
+    file: "src/partition/partition-state.ts",
+    test: "test/regions/stale-reads.test.ts",
+    find: "if (control) this.#markersEnd = baseOffset + 1;",
+    replace: "",
   },
   {
     id: "at home: a cut leaves the last commits in memory",
