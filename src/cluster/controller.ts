@@ -33,7 +33,7 @@ import {
   type Outcome,
   type CommandResult,
 } from "./controller-route.ts";
-import { askForPeers } from "./peer-list.ts";
+import { learnPeers } from "./peer-list.ts";
 import { RecentlyApplied } from "./recently-applied.ts";
 import { Successions } from "./successions.ts";
 import { isSame } from "./topic-state.ts";
@@ -63,6 +63,8 @@ export interface ControllerAccess extends ClusterAccess {
   readonly connect?: (peers: readonly Peer[]) => void;
   /** The latest incarnation of the replica here that a peer has spoken to since the start. */
   readonly wantedIncarnation?: () => number;
+  /** While it is halted, a recovery may choose the replica here: that is not given up then. */
+  readonly survivor?: { readonly isHalted: boolean } | null;
   /** A peer remembers that the disk had more than the replica here. */
   readonly isWarned?: () => boolean;
   /** The nodes that this one connects with; its metadata may not name them yet. */
@@ -357,16 +359,20 @@ export class Controller implements StateMachine {
 
   /** One at a time. What fails is noticed again, by the reconciler or by the peer that speaks to the replica. */
   async #renew(): Promise<void> {
-    if (this.#access === null || this.#renewing) return;
+    const access = this.#access;
+    const mayBeChosen = (): boolean => access?.survivor?.isHalted === true;
+    if (access === null || this.#renewing || mayBeChosen()) return;
     this.#renewing = true;
     try {
-      await this.#beginAnew(await this.#replaced(this.#access));
       for (;;) {
-        const arrived = await this.#arrive();
-        if (arrived.ok || arrived.code !== "request_timed_out") return;
-        // It was replaced in its turn: no leader will fill it.
-        if (this.#wantedIncarnation > this.replica.identity.incarnation)
-          await this.#beginAnew(await this.#replaced(this.#access));
+        const incarnation = await this.#replaced(access);
+        if (mayBeChosen()) return;
+        await this.#beginAnew(incarnation);
+        do {
+          const arrived = await this.#arrive();
+          if (arrived.ok || arrived.code !== "request_timed_out") return;
+          // If it was replaced in its turn, no leader will fill it.
+        } while (this.#wantedIncarnation <= this.replica.identity.incarnation);
       }
     } catch {
       // The damage stays, and is told by the host.
@@ -405,18 +411,6 @@ export class Controller implements StateMachine {
     else for (const change of changesBetween(before, state)) this.#tell(change);
   }
 
-  /** The leader may be a node that joined while this one was away. */
-  async #learnPeers(access: ControllerAccess): Promise<void> {
-    const { calls, nodeId, reachable, connect, peerIds } = access;
-    const { voters, learners } = this.replica.members;
-    const others = [...voters, ...learners].map((member) => member.nodeId);
-    const to = [...others, ...(peerIds?.() ?? [])].find(
-      (other) => other !== nodeId && reachable(other),
-    );
-    const peers = to === undefined ? [] : await askForPeers(calls, to);
-    if (peers.length > 0) connect?.(peers);
-  }
-
   /** The incarnation that the others give to this node's replica instead of its damaged one. Rejects with
    *  storage_damaged when nobody does. */
   async #replaced(access: ControllerAccess): Promise<number> {
@@ -427,7 +421,7 @@ export class Controller implements StateMachine {
     let command = { kind: "replaceControllerReplica", ...identity, quarantined } as const;
     const deadline = access.world.monotonic() + joinMsMax;
     for (;;) {
-      await this.#learnPeers(access);
+      await learnPeers(access, this.replica.members);
       const replaced = await this.#route!.submitElsewhere(command);
       if (replaced.ok && replaced.change.kind === "nodeChanged") {
         const { controllerIncarnation: incarnation } = replaced.change.node;

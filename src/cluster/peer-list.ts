@@ -13,6 +13,7 @@
 // reaches for theirs, again and again, until it does; bounded. Left to others: the connections (transport), whether a
 // node may connect (a removed one may not).
 
+import type { Replica } from "../consensus/replica.ts";
 import { limits } from "../limits.ts";
 import type { Calls } from "../transport/calls.ts";
 import { withNewerKey } from "../transport/member-keys.ts";
@@ -22,6 +23,7 @@ import type { Change, ClusterState } from "./cluster-state.ts";
 import type { PeerAddress } from "./commands.ts";
 import { addressOf, peersOf } from "./member-service.ts";
 import type { NodeState } from "./node-registry.ts";
+import type { ClusterAccess } from "./controller-route.ts";
 
 /** Longer than the reconciler waits before it leaves a removed node out of the controller's log. */
 const lingerMs = 5_000;
@@ -223,3 +225,20 @@ function isPeer(value: unknown): value is Peer {
 }
 
 const isPort = (port: number): boolean => port >= 1 && port <= 65_535;
+
+/** Connects with the peers of any node that is reached: the leader may be one that joined while this node was away. */
+export async function learnPeers(
+  access: Pick<ClusterAccess, "calls" | "nodeId" | "reachable"> & {
+    readonly connect?: (peers: readonly Peer[]) => void;
+    readonly peerIds?: () => readonly number[];
+  },
+  { voters, learners }: Replica["members"],
+): Promise<void> {
+  const { calls, nodeId, reachable, connect, peerIds } = access;
+  const others = [...voters, ...learners].map((member) => member.nodeId);
+  const to = [...others, ...(peerIds?.() ?? [])].find(
+    (other) => other !== nodeId && reachable(other),
+  );
+  const peers = to === undefined ? [] : await askForPeers(calls, to);
+  if (peers.length > 0) connect?.(peers);
+}

@@ -92,6 +92,8 @@ export interface Survivor {
   keeps(logId: string): boolean;
   /** For a while its replicas say nothing to those of other nodes, so that they commit nothing. */
   halt(): void;
+  /** From halt() until it goes on, or has stopped for its order. */
+  readonly isHalted: boolean;
   /** Writes the order down as a notice, and stays halted until the outcome is known. Throws Fault where the halt is over,
    *  or another recovery is under way. */
   expect(order: RecoveryOrder): void;

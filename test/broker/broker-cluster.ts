@@ -87,6 +87,7 @@ export class BrokerNode extends VirtualNode<LocalBroker> {
     const initialMembers = isBorn ? null : this.#initialMembers;
     const survivor = {
       isRecovering: order !== null,
+      isHalted: false,
       keeps: (logId: string): boolean =>
         survivor.isRecovering && order!.alone.some(([chosen]) => chosen === logId),
       halt: () => undefined,

@@ -434,6 +434,20 @@ export const nodeMutants: readonly Mutant[] = [
     test: recovery,
   },
   {
+    id: "recovery: a halted survivor gives up the metadata that its order names",
+    file: "src/cluster/controller.ts",
+    find: "access?.survivor?.isHalted === true",
+    replace: "false",
+    test: "test/simulation/second-recovery.test.ts",
+  },
+  {
+    id: "recovery: a replacement of the metadata that began before the halt goes on",
+    file: "src/cluster/controller.ts",
+    find: "if (mayBeChosen()) return;",
+    replace: "",
+    test: "test/simulation/second-recovery.test.ts",
+  },
+  {
     id: "returned: a survivor is unknown though uncommitted metadata names it",
     file: "src/cluster/late-survivor.ts",
     find: "last += 1",

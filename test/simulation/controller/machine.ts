@@ -36,6 +36,8 @@ export class Machine {
   address: number;
   /** --replace */
   replaces: number | undefined;
+  /** How long it goes on running when it has asked for a restart. */
+  stopMs = 20;
   /** Null while it is down or starting. */
   broker: LocalBroker | null = null;
   /** Why it has stopped by itself. */
@@ -172,7 +174,7 @@ export class Machine {
     if (next === "stop") throw why;
     this.broker = null;
     // Answers that are under way leave first.
-    world.setTimer(20, () => {
+    world.setTimer(this.stopMs, () => {
       this.kill();
       this.start(next === "renew" ? why : null);
     });
