@@ -140,7 +140,7 @@ function readNearest(call: ReadCall): Answering {
   const { from = "earliest", offset, cursor, last, timestamp, before } = call.query;
   const isFromStart =
     from === "earliest" && (offset ?? cursor ?? last ?? timestamp ?? before) === undefined;
-  if (!isFromStart || !call.services.broker.cluster.spansRegions())
+  if (!isFromStart || call.consistency === "any" || !call.services.broker.cluster.spansRegions())
     return read(call, call.consistency);
   // Where the log starts is history too, unless it has just moved.
   return Promise.resolve(read(call, "local")).then((answer) => {

@@ -36,7 +36,7 @@ import type { StatsVerbs } from "./stats.ts";
 import type { InTransaction, TransactionVerbs } from "./transactions.ts";
 import type { SchemaSettings } from "../cluster/topic-settings.ts";
 
-export { readEnd } from "../partition/append.ts";
+export { isLocalRead, readEnd } from "../partition/append.ts";
 export type { Acks, Conditions, Idempotency, Isolation, ReadConsistency, Where };
 export type { ControllerStatus, LogStatus };
 

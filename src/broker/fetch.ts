@@ -14,7 +14,7 @@ import { Durations } from "../durations.ts";
 import { refuse, type Refusal } from "../errors.ts";
 import { limits } from "../limits.ts";
 import { AbortedTransactions } from "../partition/aborted-transactions.ts";
-import { emptyBounds, readEnd, type PartitionBounds } from "../partition/append.ts";
+import { emptyBounds, isLocalRead, readEnd, type PartitionBounds } from "../partition/append.ts";
 import { isPlain, type LargeBatches } from "../partition/large-batches.ts";
 import type { FetchedBatches } from "../partition/reader.ts";
 import { baseOffsetAt, nextOffsetAt, recordCountAt } from "../records/batch-layout.ts";
@@ -68,7 +68,7 @@ export class Fetching {
     const { regions, world } = this.#parts;
     const began = world.monotonic();
     const { consistency, where } = request;
-    const isFar = regions.map.areSeveral && consistency !== "local" && where !== "here";
+    const isFar = regions.map.areSeveral && !isLocalRead(consistency) && where !== "here";
     const opening = pending.open();
     if (opening !== null) await opening;
     await (isFar ? pending.fillAtHome(regions) : pending.fill());

@@ -16,6 +16,7 @@
 import { refusalOf, type Refusal } from "../errors.ts";
 import {
   emptyBounds,
+  isLocalRead,
   readEnd,
   type Isolation,
   type AppendOutcome,
@@ -31,18 +32,13 @@ import {
   type FoundRecord,
   type SoughtRecord,
 } from "../partition/reader.ts";
-import type { World } from "../world.ts";
 import { AdvanceWatch } from "./advance-watch.ts";
-import type { Assignments } from "./assignments.ts";
-import type { SecondVoter } from "./second-voter.ts";
-import type { Shutdown } from "./shutdown.ts";
 import { LeaderFinder } from "./leader-finder.ts";
 import { isOlder, outOfRange } from "./log-bounds.ts";
-import { OrderedAppends, type ForwardBudget, type LogAppend } from "./ordered-appends.ts";
+import type { LogParts } from "./log-parts.ts";
+import { OrderedAppends, type LogAppend } from "./ordered-appends.ts";
 import { confirmCall, leaderIn, verbs, type Verb } from "./partition-verbs.ts";
-import type { PeerCalls } from "./peer-calls.ts";
 import { Neighbour } from "./regions/neighbour.ts";
-import type { Regions } from "./regions/regions.ts";
 import { unknownLog } from "./unknown-names.ts";
 
 /** How long anything but an append may take, an election included, ms. */
@@ -51,25 +47,6 @@ const requestMs = 10_000;
 const lookMs = 1_000;
 /** How long a request that only this node may answer waits for an election, ms. */
 const hereMs = 1_000;
-
-/** What the logs of a node share. */
-export interface LogParts {
-  readonly world: World;
-  readonly nodeId: number;
-  readonly shutdown: Shutdown;
-  readonly assignments: Assignments;
-  readonly peers: PeerCalls;
-  readonly reachable: (nodeId: number) => boolean;
-  readonly budget: ForwardBudget;
-  /** Left out: it is switched off. */
-  readonly secondVoter?: SecondVoter;
-  /** Left out: there is one. */
-  readonly regions?: Regions;
-  /** The replica here, opened or created if one belongs here; null: none does. Rejects as opening does. */
-  readonly host: (logId: string) => Partition | null | Promise<Partition | null>;
-  /** What the journal says of a replica that is not open; null: it holds none. */
-  readonly peek: (logId: string) => { readonly bounds: PartitionBounds } | null;
-}
 
 const reads: ReadonlySet<object> = new Set([verbs.bounds, verbs.fetch, verbs.findRecord]);
 
@@ -200,7 +177,7 @@ export class PartitionLog {
     const told = this.#leaderBounds;
     const own = here?.bounds() ?? this.neighbour?.bounds ?? null;
     if (own === null) return told ?? this.#parts.peek(this.logId)?.bounds ?? emptyBounds;
-    const isLocal = consistency === "local" && own.highWatermark >= this.#shownEnd;
+    const isLocal = isLocalRead(consistency) && own.highWatermark >= this.#endMin(consistency);
     if (told === null || isLocal || this.isLedHere) return own;
     const isAhead =
       told.highWatermark > own.highWatermark || told.lastStableOffset > own.lastStableOffset;
@@ -245,7 +222,7 @@ export class PartitionLog {
     if (refusal !== null) return refusal;
     const { here } = this;
     const verb = verbs.findRecord;
-    if (consistency === "local" && (await this.#boundsAtHome()) !== null) {
+    if (isLocalRead(consistency) && (await this.#boundsAtHome(consistency)) !== null) {
       const found = await (here ? verb.run(here, sought) : this.neighbour?.ask(verb, sought));
       if (found && this.here === here) return found;
     }
@@ -374,20 +351,25 @@ export class PartitionLog {
   #currentBounds(consistency?: ReadConsistency): Bounds | Promise<Bounds> {
     const { here } = this;
     if (consistency === "linearizable") return this.#askBounds(requestMs, consistency);
-    if (consistency !== "local")
+    if (!isLocalRead(consistency))
       return (
         this.cutOff ??
         (here?.isConfirmedLeader === true ? here.leaderBounds() : this.#askBoundsTogether())
       );
-    const home = this.#boundsAtHome();
+    const home = this.#boundsAtHome(consistency);
     if (home instanceof Promise) return home.then((late) => late ?? this.#askBoundsTogether());
     return home ?? this.#askBoundsTogether();
   }
 
+  /** What a replica must have for a local read. Who was promised nothing is better served with less than not at all. */
+  #endMin(consistency: ReadConsistency | undefined): number {
+    return consistency === "any" && this.here === null && this.cutOff !== null ? 0 : this.#shownEnd;
+  }
+
   /** Of the replica that a local read uses; null: there is none that has what was promised. */
-  #boundsAtHome(): PartitionBounds | null | Promise<Bounds | null> {
+  #boundsAtHome(consistency?: ReadConsistency): PartitionBounds | null | Promise<Bounds | null> {
     const { here } = this;
-    const shownEnd = this.#shownEnd;
+    const shownEnd = this.#endMin(consistency);
     if (here !== null) return here.replica.highWatermark < shownEnd ? null : here.leaderBounds();
     const asking = this.neighbour?.ask(verbs.bounds, { consistency: "local" });
     return Promise.resolve(asking).then((near) =>
@@ -399,8 +381,11 @@ export class PartitionLog {
   #fetch(from: LogFetch): Read | Promise<Read> {
     const { here } = this;
     if (here === null)
-      return from.consistency === "local" ? this.#fetchNear(from) : this.#fetchLed(from);
-    const reading = this.#fetchWith(here, from);
+      return isLocalRead(from.consistency) ? this.#fetchNear(from) : this.#fetchLed(from);
+    const reading = this.#fetchWith(
+      here,
+      from.consistency === "any" ? { ...from, consistency: "local" } : from,
+    );
     if (!(reading instanceof Promise)) return reading;
     return reading.then((read) => {
       if (this.here === here) return read;
@@ -444,8 +429,8 @@ export class PartitionLog {
   }
 
   async #fetchNear(from: LogFetch): Promise<Read> {
-    const shownEnd = this.#shownEnd;
-    const read = await this.neighbour?.ask(verbs.fetch, from);
+    const shownEnd = this.#endMin(from.consistency);
+    const read = await this.neighbour?.ask(verbs.fetch, { ...from, consistency: "local" });
     const isBehind = read?.ok === true && read.bounds.highWatermark < shownEnd;
     if (isBehind) read.release();
     if (!read || isBehind) return await this.#fetchLed(from);

@@ -21,7 +21,8 @@ import type { PartitionReport } from "../partition/report.ts";
 import { SecondVoter } from "./second-voter.ts";
 import { Shutdown } from "./shutdown.ts";
 import { askLeaders, type PartitionReports } from "./leader-reports.ts";
-import { PartitionLog, type LogParts } from "./partition-log.ts";
+import type { LogParts } from "./log-parts.ts";
+import { PartitionLog } from "./partition-log.ts";
 import { PeerCalls } from "./peer-calls.ts";
 import { Regions, type RegionsParts } from "./regions/regions.ts";
 

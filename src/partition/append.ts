@@ -116,8 +116,13 @@ export const emptyBounds: PartitionBounds = {
 /** Whose answer a read takes. `leader`: the leader's, up to its high watermark; a leader that was deposed and does not
  *  know it yet may answer for up to an election timeout. `local`: this node's replica, up to its own high watermark, which
  *  may lag behind (the leader's, where this node has no replica). `linearizable`: the leader's, after a majority has
- *  confirmed it. */
-export type ReadConsistency = "leader" | "local" | "linearizable";
+ *  confirmed it. `any`: `local` for a reader without a session, who in a region that is cut off also takes a replica with less
+ *  than this node has shown before; it is never sent to another node. */
+export type ReadConsistency = "leader" | "local" | "any" | "linearizable";
+
+export function isLocalRead(consistency: ReadConsistency | undefined): boolean {
+  return consistency === "local" || consistency === "any";
+}
 
 /** Who may answer what a partition's leader decides. `here`: this node, if it leads; else not_leader_or_follower, whose
  *  members {leader, leaderEpoch} say who does (0: unknown), and nothing was tried. Where nobody leads yet, the request

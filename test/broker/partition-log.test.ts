@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { Assignments } from "../../src/broker/assignments.ts";
 import { Shutdown } from "../../src/broker/shutdown.ts";
-import { PartitionLog, type LogParts } from "../../src/broker/partition-log.ts";
+import type { LogParts } from "../../src/broker/log-parts.ts";
+import { PartitionLog } from "../../src/broker/partition-log.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
 import { Neighbour } from "../../src/broker/regions/neighbour.ts";
 import { PeerCalls } from "../../src/broker/peer-calls.ts";

@@ -116,6 +116,13 @@ export const readingMutants: readonly Mutant[] = [
     replace: "",
   },
   {
+    id: "at home: a read without a session is held to what others were shown",
+    file: "edge/server/session.ts",
+    test: "test/regions/stale-reads.test.ts",
+    find: 'call.consistency = "any"',
+    replace: 'call.consistency = "local"',
+  },
+  {
     id: "at home: a cut leaves the last commits in memory",
     file: "src/broker/regions/regions.ts",
     test: "test/regions/stale-reads.test.ts",

@@ -5,7 +5,7 @@
 
 import type { Refusal } from "../../errors.ts";
 import type { PartitionBounds } from "../../partition/append.ts";
-import type { LogParts } from "../partition-log.ts";
+import type { LogParts } from "../log-parts.ts";
 import type { CallShape } from "../partition-verbs.ts";
 
 const passedOverMs = 1_000;
