@@ -23,6 +23,13 @@ export async function openDoors(partitions = 1, settings = {}) {
     await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas })),
   );
   const doors = cluster.nodes.map(({ broker, slabs }) => createDoor({ broker, slabs, world }));
+  /** With a new door: the former one would ask the broker that crashed. */
+  async function restart(nodeId: number): Promise<void> {
+    const node = cluster.node(nodeId);
+    node.crash();
+    await cluster.until(node.start());
+    doors[nodeId - 1] = createDoor({ broker: node.broker, slabs: node.slabs, world });
+  }
   await world.run(4_000);
 
   /** Time does not pass by itself meanwhile. */
@@ -66,5 +73,5 @@ export async function openDoors(partitions = 1, settings = {}) {
     );
   // Node 4 finds the leaders.
   await ask(4, "GET /v1/topics/t/records");
-  return { cluster, world, topicId, doors, begin, ask, write };
+  return { cluster, world, topicId, doors, begin, ask, write, restart };
 }

@@ -184,14 +184,13 @@ test("the session of a page without a transaction's records ends with the page, 
 });
 
 test("a region that is cut off reads on after its replica has crashed", async () => {
-  const { ask, write, world, cluster } = await openDoors();
+  const { ask, write, world, cluster, restart } = await openDoors();
   await write(3);
   await world.run(500);
   const session = { "rivulet-session": (await ask(4, records)).headers.get("rivulet-session")! };
   cluster.network.cutOff("us");
   await world.run(3_100);
-  cluster.node(2).crash();
-  await cluster.until(cluster.node(2).start());
+  await restart(2);
   await world.run(5_000);
   for (const headers of [{}, session])
     for (const node of [4, 2]) {
