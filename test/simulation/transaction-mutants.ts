@@ -69,7 +69,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     id: "transactions: an abort is listed without its marker",
     file: "src/partition/committed-reader.ts",
-    find: "aborted = known.among(read.batches)",
+    find: "aborted = known.among(batches)",
     replace: "aborted = known.all",
     test: "test/transactions/partition.test.ts",
   },
