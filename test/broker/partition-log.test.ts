@@ -138,7 +138,7 @@ test("a read asks the leader when a move has put an empty replica here meanwhile
   const { log, world } = damagedFollower();
   const reading = Promise.resolve(log.fetch({ offset: 0, maxBytes: 1_000 }));
   log.host({
-    ...log.here,
+    ...(log.here as object),
     bounds: () => emptyBounds,
     fetch: () => nothing,
   } as unknown as Partition);

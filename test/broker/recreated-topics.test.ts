@@ -69,10 +69,10 @@ test("a node that has confirmed does not bring the former topic back after a pow
   await cluster.world.run(1_000);
   const node = cluster.node(4);
   expect(node.host.logIds()).not.toContain(`${topicId}/0`);
-  const { submit } = node.broker.controller;
+  const submit = node.broker.controller.submit.bind(node.broker.controller);
   const confirmed = Promise.withResolvers<void>();
-  node.broker.controller.submit = function (command) {
-    const submitted = submit.call(this, command);
+  node.broker.controller.submit = (command) => {
+    const submitted = submit(command);
     // Its word gets out, and nothing more gets in.
     for (const other of [1, 2, 3]) cluster.network.clog(other, 4);
     confirmed.resolve();

@@ -153,7 +153,7 @@ function storeWithSlowMerges(world: VirtualWorld) {
       if (faults.deaths > deaths || (verb === "deadFiles" && faults.removals-- > 0))
         throw new Fault("storage_failed", `Cannot call ${verb}: the test says so`);
       const answer = await port.call(verb, ...args);
-      if (args[0] === "merge" && (answer as { done: boolean }).done === false)
+      if (args[0] === "merge" && (answer as { done?: boolean }).done === false)
         await sleep(world, 4_000);
       return answer;
     };

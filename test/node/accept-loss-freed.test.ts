@@ -86,7 +86,7 @@ async function write({ broker }: RunningNode, count: number, bytes = 100): Promi
 
 async function offsetAt({ broker }: RunningNode, at: "earliestLocal" | "latest"): Promise<number> {
   const [found] = await broker.records.listOffsets([{ ...place, at }]);
-  return "offset" in found ? Number(found.offset) : NaN;
+  return "offset" in found ? found.offset : NaN;
 }
 
 async function evict(node: RunningNode): Promise<void> {
@@ -157,7 +157,9 @@ test.each([
   });
   site.loseNewest();
   site.bucket.mode = "down";
-  await expect(site.live(read, { acceptLoss: true })).rejects.toMatchObject({
+  expect(
+    await site.live(read, { acceptLoss: true }).catch((thrown: unknown) => thrown),
+  ).toMatchObject({
     code: "tier_unavailable",
   });
   site.bucket.mode = "healthy";

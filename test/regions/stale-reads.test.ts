@@ -226,7 +226,7 @@ test("the session of plain records covers the end of the transaction that was op
   cluster.node(2).diskMs.append = 60_000;
   await cluster.until(Promise.all([writing, plain]));
   await world.run(300);
-  expect<unknown>([endAt(1), endAt(2)]).toEqual([4, 3]);
+  expect([endAt(1), endAt(2)].map(Number)).toEqual([4, 3]);
   const url = "http://localhost/v1/topics/t/partitions/0/records?offset=2&as=raw";
   const reading = doors[0].fetch(new Request(url));
   const { headers } = await cluster.until(Promise.resolve(reading));
