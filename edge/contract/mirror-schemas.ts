@@ -18,6 +18,15 @@ const completeAt: Schema = {
   description:
     "The topics that are mirrored here have all that was readable at the source then; ms since the Unix epoch",
 };
+const groupsAhead = listOf(
+  answer({
+    groupId: text,
+    kind: { ...text, enum: ["consumer", "share"] },
+    topic: text,
+    partition: { type: "integer" },
+    sourceOffset: { type: "integer", description: "Where the source last had the group" },
+  }),
+);
 const mirror = {
   name: text,
   from: listOf(text),
@@ -43,6 +52,10 @@ export const mirrorShapes = {
         endOffsets: { ...listOf({ type: "integer" }), type: ["array", "null"] },
       }),
     ),
+    groupsAhead: {
+      ...groupsAhead,
+      description: "Further here than at the source, or with members here and no offset",
+    },
   }),
   MirrorSwitch: request({ back: endpoint }, ["back"]),
   MirrorPromotion: request({ back: endpoint, acceptLoss: { type: "boolean" } }, [
@@ -50,6 +63,14 @@ export const mirrorShapes = {
     "acceptLoss",
   ]),
   MirrorTakeover: answer({ topics: listOf(text), completeAt }),
+  MirrorPromoted: answer({
+    topics: listOf(text),
+    completeAt,
+    groupsAhead: {
+      ...groupsAhead,
+      description: "Could not be moved back, so they may skip records",
+    },
+  }),
 } as const satisfies Record<string, Schema>;
 
 export interface EndpointBody {

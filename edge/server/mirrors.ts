@@ -69,11 +69,14 @@ export const mirrorRoutes: readonly Route[] = [
     action: "describe",
     answers: { 200: { description: "As both clusters tell now", shape: "MirrorStatus" } },
     async handle(call) {
-      const { topics, problems, ...status } = await (await mirrorsOf(call)).status(call.name);
+      const { topics, problems, groupsAhead, ...status } = await (
+        await mirrorsOf(call)
+      ).status(call.name);
       return call.json(200, {
         ...status,
         problems: shown(call, problems),
         topics: shown(call, topics),
+        groupsAhead: shown(call, groupsAhead),
       });
     },
   }),
@@ -116,7 +119,7 @@ export const mirrorRoutes: readonly Route[] = [
     summary: "Take the topics over from a dead source, without what was not copied",
     action: "alter",
     bodies: { "application/json": "MirrorPromotion" },
-    answers: { 200: { description: "They are owned here", shape: "MirrorTakeover" } },
+    answers: { 200: { description: "They are owned here", shape: "MirrorPromoted" } },
     async handle(call) {
       const body = await call.jsonBody("MirrorPromotion");
       if (!body.ok) return call.refuse(body);

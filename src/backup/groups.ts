@@ -2,7 +2,8 @@
 
 import { isBeingRestored } from "../cluster/topic-owner.ts";
 import { Fault, granted } from "../errors.ts";
-import { committedOf, configsOf, startOffsetsOf } from "../mirror/clients.ts";
+import { configsOf } from "../mirror/clients.ts";
+import { committedOf, startOffsetsOf } from "../mirror/groups.ts";
 import { mapBounded } from "../mirror/site.ts";
 import type { Asked } from "../mirror/source.ts";
 import type { SavedGroup } from "./manifest.ts";

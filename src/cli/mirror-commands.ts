@@ -43,7 +43,8 @@ export const mirrorCommands: readonly Command[] = [
     summary: "Take a mirror's topics over, without loss",
     about:
       "The source stops taking writes, this cluster copies the rest and goes on at the next offset, and the source\n" +
-      "becomes its mirror. To switch back, run the same there. Once begun it goes on without this command.",
+      "becomes its mirror. To switch back, run the same there. Once begun it goes on without this command.\n" +
+      "Refuses while a group that has members here may skip records.",
     options: [...usual, ...back],
     examples: [["rivulet mirror switch dr --url http://us:7480", "us owns them afterwards"]],
     load: async () => (await import("./mirror.ts")).switchMirror,
@@ -54,7 +55,7 @@ export const mirrorCommands: readonly Command[] = [
     summary: "Take a mirror's topics over from a dead source",
     about:
       "Goes on with what was copied. If the source returns it becomes a mirror, and keeps the records that only it\n" +
-      "has in TOPIC.diverged-EPOCH.",
+      "has in TOPIC.diverged-EPOCH. Exits with 1, having promoted, if a group with members here may skip records.",
     options: [...usual, "acceptLoss", ...back],
     examples: [["rivulet mirror promote dr --accept-loss", "says up to when it has everything"]],
     load: async () => (await import("./mirror.ts")).promoteMirror,

@@ -14,7 +14,17 @@ interface Mirror {
   readonly problems: readonly { readonly topic: string | null; readonly detail: string }[];
 }
 
-interface Status extends Mirror {
+interface WithGroups {
+  /** Left out by version 0.1. */
+  readonly groupsAhead?: readonly {
+    groupId: string;
+    topic: string;
+    partition: number;
+    sourceOffset: number;
+  }[];
+}
+
+interface Status extends Mirror, WithGroups {
   readonly topics: readonly {
     topic: string;
     state: string;
@@ -23,7 +33,7 @@ interface Status extends Mirror {
   }[];
 }
 
-type Takeover = Pick<Mirror, "completeAt"> & { readonly topics: readonly string[] };
+type Takeover = Pick<Mirror, "completeAt"> & WithGroups & { readonly topics: readonly string[] };
 
 const lookMs = 200;
 /** Five minutes at least. */
@@ -77,6 +87,10 @@ function statusLines(status: Status): readonly string[] {
       ? tableLines([["topic", "state", "owner epoch", "lag"], ...rows])
       : ["No topic yet: it must match, and the mirror's key must be allowed to read it."]),
     ...(status.topics.some(({ state }) => state !== "owned") ? [completeText(status)] : []),
+    ...aheadLines(
+      status,
+      "These groups may be further here than at the source. A switch or promotion moves them back, unless they have members here:",
+    ),
     ...problemLines(status),
   ];
 }
@@ -117,6 +131,7 @@ async function tellSwitched(call: Invocation, status: Status, count: number): Pr
   return left.length === 0 ? 0 : 1;
 }
 
+/** Exit code 1 if a group may skip records. */
 export async function promoteMirror(call: Invocation): Promise<number> {
   if (!call.options.acceptLoss) {
     const status = await statusOf(call);
@@ -125,11 +140,14 @@ export async function promoteMirror(call: Invocation): Promise<number> {
     );
   }
   const taken = await takeOver(call, "promote");
-  return await tell(
-    call,
+  const ahead = aheadLines(
     taken,
-    `Took over ${plural(taken.topics.length, "topic")}. ${completeText(taken)}`,
+    "These groups were not moved back, and may skip records. Unless they have read them here, stop their members and run\n" +
+      "rivulet groups reset GROUP --topic TOPIC --partition N --to OFFSET",
   );
+  const took = `Took over ${plural(taken.topics.length, "topic")}. ${completeText(taken)}`;
+  await tell(call, taken, [took, ...ahead].join("\n"));
+  return ahead.length === 0 ? 0 : 1;
 }
 
 export async function deleteMirror(call: Invocation): Promise<number> {
@@ -190,6 +208,20 @@ const problemLines = ({ problems }: Mirror): string[] =>
   problems.map(
     ({ topic, detail }) => `Problem${topic === null ? "" : ` with ${topic}`}: ${detail}`,
   );
+
+function aheadLines({ groupsAhead = [] }: WithGroups, heading: string): readonly string[] {
+  const rows = groupsAhead.map(({ groupId, topic, partition, sourceOffset }) => [
+    groupId,
+    topic,
+    `${partition}`,
+    `${sourceOffset}`,
+  ]);
+  if (rows.length === 0) return [];
+  return [
+    heading,
+    ...tableLines([["group", "topic", "partition", "offset at the source"], ...rows]),
+  ];
+}
 
 const completeText = ({ completeAt }: Pick<Mirror, "completeAt">): string =>
   completeAt === null

@@ -8,6 +8,7 @@ import { isMirrored } from "../cluster/topic-owner.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
 import { unpackFromPeer } from "../transport/message-pack.ts";
 import { sleep } from "../world.ts";
+import { checkNoneSkips, groupsIn, moveBack } from "./groups.ts";
 import { takeOver, type Link } from "./ownership.ts";
 import { bytesOf } from "./pages.ts";
 import {
@@ -38,7 +39,8 @@ import {
   release,
   type Asked,
 } from "./source.ts";
-import { summaryOf, topicStatuses } from "./status.ts";
+import { stallRemovals } from "./stalls.ts";
+import { aheadOf, summaryOf, topicStatuses } from "./status.ts";
 import { Supervisor } from "./supervisor.ts";
 import { mirrorTable, reportTable, type Endpoint, type Mirror, type NewMirror } from "./tables.ts";
 
@@ -84,16 +86,22 @@ export class Mirrors {
       ...summary,
       ...("ok" in told && { problems: [{ topic: null, detail: told.detail }] }),
       topics,
+      groupsAhead: aheadOf(this.#parts, name),
     };
   }
 
   /** Its topics stay as they are: a new mirror goes on with them, and promote() still takes them over. */
   async delete(name: string): Promise<void> {
     await this.#linkOf(name);
-    await changeRows(this.#parts, [mirrorTable.remove(name), reportTable.remove(name)]);
+    await changeRows(this.#parts, [
+      mirrorTable.remove(name),
+      reportTable.remove(name),
+      ...stallRemovals(this.#parts, name),
+    ]);
   }
 
-  /** Begins the switch, which the supervisor ends. Nothing stops unless the source can mirror this cluster at `back`. */
+  /** Begins the switch, which the supervisor ends. Nothing stops unless the source can mirror this cluster at `back`,
+   *  nor while members here would make a group skip records: non_empty_group. */
   async switchOver(name: string, back: Endpoint) {
     const { mirror, remote } = await this.#linkOf(name);
     const { topics, acls } = mirror;
@@ -111,23 +119,36 @@ export class Mirrors {
           "precondition_failed",
           `Cannot switch yet: ${topic} is not here. Try again in a moment`,
         );
+    // A topic that the source has deleted, or that a third cluster owns, would wait for its release for ever.
+    const own = clusterIdOf(this.#parts);
+    const offered = told.filter(({ other }) => other === null || other.clusterId === own);
+    const originIds = new Set(offered.map(({ originId }) => originId));
+    const begun = topicsOf(this.#parts, name)
+      .filter(isMirrored)
+      .filter(({ owner }) => owner!.wanted === null && originIds.has(owner!.originId));
+    const names = new Set(begun.map((topic) => topic.name));
+    await checkNoneSkips(
+      this.#parts,
+      groupsIn(this.#parts, await remote.ask("clients", { topics }), names),
+    );
     await remote.ask("link", {
       clusterId: clusterIdOf(this.#parts),
       mirror: { name, topics, acls, from: back },
     });
-    // A topic that the source has deleted, or that a third cluster owns, would wait for its release for ever.
-    const own = clusterIdOf(this.#parts);
-    const offered = told.filter(({ other }) => other === null || other.clusterId === own);
-    return await this.#want(name, "switch", new Set(offered.map(({ originId }) => originId)));
+    return await this.#want(name, "switch", originIds);
   }
 
-  /** Takes the topics over as they are. The source hears of it, and of `back`, when it answers again. */
+  /** Takes the topics over as they are. The source hears of it, and of `back`, when it answers again. `groupsAhead`: those
+   *  that could not be moved back to where the source last had them. */
   async promote(name: string, back: Endpoint) {
     const parts = this.#parts;
     checkEndpoint(back);
     granted(await parts.broker.cluster.catchUp());
     const mirror = parts.security.rows(mirrorTable).get(name);
     if (mirror === undefined && topicsOf(parts, name).length === 0) throw unknownMirror(name);
+    const groupsAhead = await moveBack(parts, aheadOf(parts, name));
+    if (groupsAhead.length > 0)
+      parts.warn("Groups may skip records after a promotion", { mirror: name, groupsAhead });
     const begun = await this.#want(name, "promote");
     if (mirror !== undefined)
       await changeRows(parts, [
@@ -141,7 +162,7 @@ export class Mirrors {
         if (isMirrored(parts.broker.controller.state.topic(topic.name) ?? topic)) throw thrown;
       }),
     );
-    return begun;
+    return { ...begun, groupsAhead };
   }
 
   /** To another cluster's mirror (protocol.ts); owned by the caller. */

@@ -9,15 +9,16 @@
 import { verbs } from "../broker/partition-verbs.ts";
 import { isMirrored } from "../cluster/topic-owner.ts";
 import { replicasOf, type TopicState } from "../cluster/topic-state.ts";
-import { refusalOf, granted } from "../errors.ts";
+import { Fault, refusalOf, granted } from "../errors.ts";
 import { sampleBefore, sampleIn, type Sample } from "./divergence.ts";
 import { isCompared } from "./history.ts";
 import type { Link } from "./ownership.ts";
 import { appendPage, type CopyTarget } from "./pages.ts";
 import { pollMs, positionsMax, type Page, type Position } from "./protocol.ts";
 import { logOf, mapBounded, topicsOf } from "./site.ts";
+import { Stalls } from "./stalls.ts";
 
-type Pull = CopyTarget & { readonly position: Omit<Position, "sample"> };
+type Pull = CopyTarget & { readonly topicId: string; readonly position: Omit<Position, "sample"> };
 
 const idleMs = 250;
 const warnEveryMs = 60_000;
@@ -30,17 +31,20 @@ export class Puller {
   readonly #samples = new WeakMap<Pull["log"], { end: number; sample: Promise<Sample | null> }>();
   /** Where logs will end once the last answer is appended. */
   readonly #comingEnds = new Map<Pull["log"], number>();
+  readonly #stalls: Stalls;
   #appended: Promise<unknown> = Promise.resolve();
   #rounds = 0;
   #quietUntil = -Infinity;
 
   constructor(link: Link) {
     this.#link = link;
+    this.#stalls = new Stalls(link);
   }
 
   /** Resolves to the pause before the next one, ms. */
   async round(): Promise<number> {
     const link = this.#link;
+    void this.#stalls.write();
     const led = topicsOf(link, link.mirror.name)
       .filter((topic) => isMirrored(topic) && isCompared(topic.owner!))
       .flatMap((topic) =>
@@ -53,7 +57,10 @@ export class Puller {
     while (led.length > 0) {
       const pulls = led.splice(0, positionsMax);
       const positions = await mapBounded(pulls, (pull) => this.#withSample(pull));
-      const { pages } = await link.remote.ask("fetch", { positions, waitMs });
+      const { pages } = await link.remote.ask("fetch", { positions, waitMs }).catch((thrown) => {
+        if (thrown instanceof Fault) for (const pull of pulls) this.#note(pull, thrown.message);
+        throw thrown;
+      });
       await this.#appended;
       this.#appended = Promise.all(
         pulls.map((pull, at) =>
@@ -89,6 +96,7 @@ export class Puller {
       log,
       epoch,
       offset,
+      topicId: topic.topicId,
       position: { topic: topic.name, partition, offset, originId, epoch, clusterId, regions },
     };
   }
@@ -110,11 +118,14 @@ export class Puller {
       position: { topic, partition },
     } = pull;
     if (page.problem !== null) return this.#rest(pull, page.problem);
+    const place = { topicId: pull.topicId, partition };
+    if (page.nextOffset === offset) this.#stalls.passed(place);
     if (page.nextOffset <= offset || log.bounds().logEndOffset !== offset) return;
     this.#expect(log, page, sample);
     try {
       granted(await log.atLeader(verbs.setSeal, { epoch, sealed: true }));
       await appendPage(this.#link, pull, page);
+      this.#stalls.passed(place);
     } catch (thrown) {
       this.#samples.delete(log);
       throw thrown;
@@ -139,8 +150,15 @@ export class Puller {
     this.#samples.set(log, { end, sample });
   }
 
-  #rest({ log: { logId }, position: { topic, partition } }: Pull, detail: string): void {
+  #note({ topicId, offset, position: { partition } }: Pull, detail: string): void {
+    this.#stalls.failed({ topicId, partition, offset, detail });
+  }
+
+  #rest(pull: Pull, detail: string): void {
     const { world, warn } = this.#link;
+    const { logId } = pull.log;
+    const { topic, partition } = pull.position;
+    this.#note(pull, detail);
     this.#resting.add(logId);
     world.setTimer(pollMs, () => this.#resting.delete(logId));
     if (world.monotonic() < this.#quietUntil) return;

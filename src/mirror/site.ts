@@ -7,7 +7,7 @@ import { unknownTopic } from "../broker/unknown-names.ts";
 import type { RowChange } from "../cluster/security-state.ts";
 import type { TopicOwner } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { granted } from "../errors.ts";
+import { Fault, granted } from "../errors.ts";
 import type { Seal } from "../partition/seal.ts";
 import type { Security } from "../security/security.ts";
 import type { World } from "../world.ts";
@@ -77,6 +77,18 @@ export async function changeOwner(
     await parts.broker.controller.submit({ kind: "setTopicOwner", topicId, partitions, owner }),
   );
   return { ...topic, owner };
+}
+
+/** Throws precondition_failed if one was taken over or deleted since: another node may have ended a switch while this one waited
+ *  for the source. */
+export async function checkSameOwners(
+  { broker }: MirrorParts,
+  topics: readonly TopicState[],
+): Promise<void> {
+  granted(await broker.cluster.catchUp());
+  for (const { name, topicId, owner } of topics)
+    if (broker.controller.state.topicById(topicId)?.owner?.epoch !== owner!.epoch)
+      throw new Fault("precondition_failed", `Cannot go on with ${name}: it has another owner now`);
 }
 
 /** Not by Security.change(): a certificate is longer than its rows may be. */

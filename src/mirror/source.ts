@@ -9,11 +9,12 @@ import { allows, rulesOf } from "../cluster/placement-rules.ts";
 import { isInternalTopic } from "../cluster/topic-names.ts";
 import { isMirroredConfig } from "../cluster/topic-owner.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
-import { Fault, refusalOf, granted } from "../errors.ts";
+import { Fault, faultOf, refusalOf, granted, type Refusal } from "../errors.ts";
 import { compilePattern } from "../name-pattern.ts";
 import { aclTable } from "../security/acls.ts";
-import { committedOf, configsOf, hasShareGroups, startOffsetsOf } from "./clients.ts";
+import { configsOf } from "./clients.ts";
 import { differs, sourceHasLost } from "./divergence.ts";
+import { committedOf, hasShareGroups, startOffsetsOf } from "./groups.ts";
 import { isSameTakeover } from "./history.ts";
 import { noPage, readPages } from "./pages.ts";
 import type { Answer, Page, Position, Question } from "./protocol.ts";
@@ -32,6 +33,14 @@ export interface Asked extends MirrorParts {
   readonly caller: Caller;
   readonly signal?: AbortSignal;
 }
+
+/** As one answer has found it. A silent store is not asked again: it takes 4 s for each 16 reads, and a mirror waits for 30. */
+interface Tier {
+  silence: Refusal | null;
+}
+
+/** A read that fails sooner was refused, which may be so for one object alone. */
+const silenceMs = 3_000;
 
 /** Which names a mirror's pattern takes. Throws invalid_regular_expression. */
 export function matcherOf(topics: string): (name: string) => boolean {
@@ -98,21 +107,34 @@ export async function fetchPages(
     const [page, problem] = [read.shift()!, problemOf(asked, position)];
     return problem === null ? page : noPage(problem);
   });
+  const tier: Tier = { silence: null };
   return {
-    pages: await mapBounded([...pages.keys()], (at) => ifSameLog(asked, positions[at], pages[at])),
+    pages: await mapBounded([...pages.keys()], (at) =>
+      ifSameLog({ ...asked, tier }, positions[at], pages[at]),
+    ),
   };
 }
 
 /** The page, unless it would continue a copy of other records. */
-async function ifSameLog(asked: Asked, position: Position, page: Page): Promise<Page> {
-  if (page.nextOffset <= position.offset) return page;
+async function ifSameLog(
+  asked: Asked & { readonly tier: Tier },
+  position: Position,
+  page: Page,
+): Promise<Page> {
+  const { world, tier } = asked;
+  const { sample } = position;
+  if (page.nextOffset <= position.offset || sample === null) return page;
+  const askedAt = world.monotonic();
   try {
-    return (await differs(asked, position, position.sample)) ? noPage(sourceHasLost) : page;
+    if (tier.silence !== null && !(await isOnDisk(asked, { ...position, offset: sample.offset })))
+      throw faultOf(tier.silence);
+    return (await differs(asked, position, sample)) ? noPage(sourceHasLost) : page;
   } catch (thrown) {
-    const { code, detail } = refusalOf(thrown);
+    const refusal = refusalOf(thrown);
+    if (refusal.code !== "tier_unavailable") return noPage(refusal.detail);
+    if (world.monotonic() - askedAt >= silenceMs) tier.silence = refusal;
     // A store that is down must not stop the copying of what is on the disk.
-    const goesOn = code === "tier_unavailable" && (await isOnDisk(asked, position));
-    return goesOn ? page : noPage(detail);
+    return (await isOnDisk(asked, position)) ? page : noPage(refusal.detail);
   }
 }
 

@@ -7,8 +7,9 @@ import { isMirrored, isMirroredConfig } from "../cluster/topic-owner.ts";
 import { effective } from "../cluster/topic-settings.ts";
 import type { TopicState } from "../cluster/topic-state.ts";
 import { Fault, refusalOf, granted } from "../errors.ts";
-import { copyClients } from "./clients.ts";
+import { copyClients, type CopiedClients } from "./clients.ts";
 import { sampleBefore, sourceHasLost } from "./divergence.ts";
+import { adviceFor, type Footholds } from "./groups.ts";
 import { isSameTakeover, lagOf } from "./history.ts";
 import { askRelease, createCopy, follow, takeOver, type Link } from "./ownership.ts";
 import type { SourceTopic } from "./protocol.ts";
@@ -23,21 +24,28 @@ import {
   topicsOf,
 } from "./site.ts";
 import { matcherOf } from "./source.ts";
-import { mirrorTable, reportTable, type Problem } from "./tables.ts";
+import { stallOf } from "./stalls.ts";
+import { aheadOf } from "./status.ts";
+import { mirrorTable, reportTable, type GroupOffset, type Problem } from "./tables.ts";
 
 const everyMs = { round: 1_000, roundOfSwitch: 100, clients: 5_000, report: 60_000 } as const;
 const near = { offsets: 1_000, rounds: 10 } as const;
 const problemsMax = 20;
 /** They leave room for those of topics. */
 const groupProblemsMax = 10;
+/** As JSON: the report is part of one entry. */
+const aheadCharsMax = 256 * 1_024;
 
-/** A topic that follows the source. `isReleased`: the source has given it up, and all of it is here. */
+/** A topic that follows the source. */
 interface Copy {
   readonly topic: TopicState;
   readonly ends: readonly number[];
   readonly sourceEnds: SourceTopic["ends"];
   /** The source's ends of this round or an earlier one, kept until the copy is that far. */
   readonly goal: SourceTopic["ends"];
+  /** A step of a switch is next, and groups must be in their places for it. */
+  readonly isDue: boolean;
+  /** The source has given it up, and all of it is here: that step is the takeover, not the release. */
   readonly isReleased: boolean;
 }
 
@@ -52,8 +60,9 @@ export class Supervisor {
   #copies: ReadonlyMap<string, Copy> = new Map();
   #completeAt = 0;
   #clientsDue = -Infinity;
-  /** Why groups were left out when clients were last copied. */
-  #groupProblems: readonly string[] = [];
+  /** When they were last copied; null: not since this node leads. */
+  #clients: CopiedClients | null = null;
+  readonly #footholds: Footholds = new Map();
 
   constructor(link: Link) {
     this.#link = link;
@@ -63,9 +72,14 @@ export class Supervisor {
   /** Resolves to the pause before the next one, ms. */
   async round(): Promise<number> {
     const link = this.#link;
-    if (!link.broker.controller.leads) return everyMs.round;
+    if (!link.broker.controller.leads) {
+      [this.#clients, this.#clientsDue] = [null, -Infinity];
+      this.#footholds.clear();
+      return everyMs.round;
+    }
     this.#problems = [];
     const wanted = topicsOf(link, link.mirror.name).filter(({ owner }) => owner!.wanted !== null);
+    if (wanted.length === 0) this.#footholds.clear();
     for (const topic of wanted)
       if (topic.owner!.wanted === "promote")
         await this.#attempt(topic.name, () => takeOver(link, topic));
@@ -98,11 +112,9 @@ export class Supervisor {
           detail: "The source has deleted it, or no longer lets the mirror read it",
         });
     this.#noteProgress({ at, topics }, copies);
-    const released = [...copies.values()].filter(({ isReleased }) => isReleased);
+    const due = [...copies.values()].filter(({ isDue }) => isDue);
     await this.#copyClients(copies);
-    await mapBounded(released, ({ topic }) =>
-      this.#attempt(topic.name, () => takeOver(link, topic)),
-    );
+    await mapBounded(due, (copy) => this.#attempt(copy.topic.name, () => this.#switch(copy)));
     if (mirror.back === null) return;
     const from = unsealed(link, mirror.back);
     await remote.ask("link", {
@@ -112,18 +124,39 @@ export class Supervisor {
     await changeRows(link, [mirrorTable.replace(mirror.name, mirror, { ...mirror, back: null })]);
   }
 
-  /** When it is due, and before each takeover. */
+  /** When it is due, and before each step of a switch. */
   async #copyClients(copies: ReadonlyMap<string, Copy>): Promise<void> {
     const { mirror, remote, world } = this.#link;
     if (copies.size === 0) return;
-    const isLast = copies.values().some(({ isReleased }) => isReleased);
-    if (isLast || world.monotonic() >= this.#clientsDue) {
+    if (copies.values().some(({ isDue }) => isDue) || world.monotonic() >= this.#clientsDue) {
       const told = await remote.ask("clients", { topics: mirror.topics });
-      this.#groupProblems = await copyClients(this.#link, copies, told);
+      // What is known of a topic that has failed in this round still holds.
+      const kept = this.#ahead().filter(({ topic }) => !copies.has(topic));
+      const { problems, ahead } = await copyClients(
+        this.#link,
+        { copies, footholds: this.#footholds },
+        told,
+      );
+      this.#clients = { problems, ahead: [...ahead, ...kept] };
       this.#clientsDue = world.monotonic() + everyMs.clients;
     }
-    for (const detail of this.#groupProblems.slice(0, groupProblemsMax))
+    for (const detail of this.#clients?.problems.slice(0, groupProblemsMax) ?? [])
       this.#problems.push({ topic: null, detail });
+  }
+
+  /** Groups are put in their places before the release, so that one which cannot be holds up the switch, and not the writers. */
+  async #switch({ topic, isReleased }: Copy): Promise<void> {
+    const ahead = this.#ahead().filter((one) => one.topic === topic.name);
+    if (ahead.length > 0) {
+      const who = isReleased ? "Nobody takes writes, and the" : "The";
+      throw conflict(`${who} switch waits: ${adviceFor(ahead.map(({ groupId }) => groupId))}`);
+    }
+    if (isReleased) await takeOver(this.#link, topic);
+    else await askRelease(this.#link, topic, topic.owner!.epoch + 1);
+  }
+
+  #ahead(): GroupOffset[] {
+    return aheadOf(this.#link, this.#link.mirror.name, this.#clients?.ahead);
   }
 
   async #step(source: SourceTopic): Promise<Copy | void> {
@@ -187,15 +220,19 @@ export class Supervisor {
     const isMoving = hasReachedGoal(source, ends, before);
     const goal = isMoving ? source.ends : (before?.goal ?? source.ends);
     const isReady = wanted === "switch" && isMoving && isNear(source, ends, before);
-    const isSuspect = (isReady && source.other === null) || isStalled(ends, before);
+    const stall = stallOf(link, { topic, ends, sourceEnds: source.ends });
+    // The source compares each page that it sends: where a leader knows why none comes, there is no need to ask.
+    const isSuspect =
+      (isReady && source.other === null) || (stall === null && isStalled(ends, before));
     const hasLost = isShorter(source, before) || (isSuspect && (await this.#differs(name, ends)));
-    if (hasLost) this.#problems.push({ topic: name, detail: sourceHasLost });
-    const isDue = !hasLost && (isReady || (wanted === "switch" && source.other !== null));
-    const final = isDue ? await askRelease(link, topic, epoch + 1) : null;
+    const detail = hasLost ? sourceHasLost : stall;
+    if (detail !== null) this.#problems.push({ topic: name, detail });
     // Configs and partitions are final only in a description that was made behind the release.
-    const isReleased =
-      final !== null && source.other !== null && lagOf(ends, { ends: final }) === 0;
-    return { topic, ends, sourceEnds: source.ends, goal, isReleased };
+    const isGivenUp = !hasLost && wanted === "switch" && source.other !== null;
+    const final = isGivenUp ? await askRelease(link, topic, epoch + 1) : null;
+    const isReleased = final !== null && lagOf(ends, { ends: final }) === 0;
+    const isDue = isReleased || (!hasLost && isReady && source.other === null);
+    return { topic, ends, sourceEnds: source.ends, goal, isDue, isReleased };
   }
 
   async #differs(topic: string, ends: readonly number[]): Promise<boolean> {
@@ -222,26 +259,39 @@ export class Supervisor {
     if (now.topics.every(({ ends }) => ends !== null)) this.#goal ??= now;
   }
 
-  /** Written when the problems change, as at the source's death, and else once a minute. */
+  /** Written when the problems change, as at the source's death, or the groups that are ahead, and else once a minute. */
   async #report(): Promise<void> {
     const { security, mirror, warn } = this.#link;
     const before = security.rows(reportTable).get(mirror.name) ?? {
       completeAt: null,
       problems: [],
     };
+    const ahead = this.#aheadToReport();
     const problems = this.#problems
       .sort((a, b) => (a.topic ?? "").localeCompare(b.topic ?? ""))
       .slice(0, problemsMax);
     const isNews = JSON.stringify(problems) !== JSON.stringify(before.problems);
-    if (!isNews && this.#completeAt < (before.completeAt ?? 0) + everyMs.report) return;
+    const isDue = this.#completeAt >= (before.completeAt ?? 0) + everyMs.report;
+    if (!isNews && !isDue && isNoted(ahead, before.ahead ?? [])) return;
     const completeAt = Math.max(this.#completeAt, before.completeAt ?? 0) || null;
     const unchanged = mirrorTable.replace(mirror.name, mirror, mirror);
     await changeRows(this.#link, [
       unchanged,
-      reportTable.put(mirror.name, { completeAt, problems }),
+      reportTable.put(mirror.name, { completeAt, problems, ...(ahead.length > 0 && { ahead }) }),
     ]);
     if (isNews && problems.length > 0)
       warn("A mirror has a problem", { mirror: mirror.name, ...problems[0] });
+  }
+
+  #aheadToReport(): GroupOffset[] {
+    if (this.#link.broker.levels.refusal("groups in a mirror's report", 3) !== null) return [];
+    const all = this.#ahead();
+    let chars = 0;
+    const some = all.filter((one) => (chars += JSON.stringify(one).length) <= aheadCharsMax);
+    const detail =
+      "Too many groups are ahead of the source's to note them all: after a promotion some may skip records";
+    if (some.length < all.length) this.#problems.push({ topic: null, detail });
+    return some;
   }
 
   async #attempt(topic: string | null, step: () => Promise<void>): Promise<void> {
@@ -250,6 +300,17 @@ export class Supervisor {
     );
   }
 }
+
+/** An offset that is noted too low repeats records, and skips none. */
+function isNoted(ahead: readonly GroupOffset[], noted: readonly GroupOffset[]): boolean {
+  const offsets = new Map(noted.map((one) => [keyOf(one), one.sourceOffset]));
+  return (
+    ahead.length === noted.length &&
+    ahead.every((one) => (offsets.get(keyOf(one)) ?? Infinity) <= one.sourceOffset)
+  );
+}
+
+const keyOf = ({ groupId, topic, partition }: GroupOffset) => `${topic}/${partition}/${groupId}`;
 
 const isShorter = ({ ends }: SourceTopic, before?: Copy): boolean =>
   ends !== null && before !== undefined && lagOf(ends, before) > 0;

@@ -34,14 +34,37 @@ export interface Problem {
   readonly detail: string;
 }
 
+/** Where a group is at the source. */
+export interface GroupOffset {
+  readonly groupId: string;
+  readonly kind: "consumer" | "share";
+  readonly topic: string;
+  readonly partition: number;
+  readonly sourceOffset: number;
+}
+
+/** Why a partition's copy gets nothing. It holds while the copy ends at that offset. */
+export interface Stall {
+  readonly topicId: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly detail: string;
+}
+
 export interface Report {
   /** All that was readable at the source then is here; ms since the epoch, null: that was never so. */
   readonly completeAt: number | null;
   readonly problems: readonly Problem[];
+  /** Of groups that are further here, or have members and no offset: for a promotion, which cannot ask. Since level 3. */
+  readonly ahead?: readonly GroupOffset[];
 }
 
 export const mirrorTable = table<Mirror>("mirrors");
 export const reportTable = table<Report>("mirrorReports");
+/** Under "mirror/node": what the partitions' leaders know, for the supervisor's report. */
+export const stallTable = table<{ readonly mirror: string; readonly stalls: readonly Stall[] }>(
+  "mirrorStalls",
+);
 /** Under the ACL's own key: those that a mirror added, and may remove. */
 export const mirroredAclTable = table<{ readonly mirror: string; readonly acl: Acl }>(
   "mirroredAcls",

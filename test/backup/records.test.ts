@@ -5,7 +5,7 @@ import type { Cluster } from "../../src/backup/cluster-client.ts";
 import { FolderStore } from "../../src/backup/folder-store.ts";
 import { planRestore, restore } from "../../src/backup/restore.ts";
 import { granted } from "../../src/errors.ts";
-import { committedOf } from "../../src/mirror/clients.ts";
+import { committedOf } from "../../src/mirror/groups.ts";
 import { newFolder, startSite, watched, type Folder } from "./site.ts";
 
 setDefaultTimeout(60_000);

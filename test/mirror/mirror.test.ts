@@ -1,11 +1,12 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { unpack } from "msgpackr";
-import { granted, refuse } from "../../src/errors.ts";
+import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { limits } from "../../src/limits.ts";
+import { copyAcls } from "../../src/mirror/acls.ts";
 import { follow, type Link } from "../../src/mirror/ownership.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
 import { changeOwner, logOf, setSeals } from "../../src/mirror/site.ts";
-import { mirrorTable } from "../../src/mirror/tables.ts";
+import { mirrorTable, stallTable } from "../../src/mirror/tables.ts";
 import { PartitionState } from "../../src/partition/partition-state.ts";
 import { encodeCommand } from "../../src/partition/entry-meta.ts";
 import { entryKinds, type LogEntry } from "../../src/journal/journal.ts";
@@ -15,10 +16,20 @@ import { aclText, addAcls, findAcls, removeAcls } from "../../src/security/acls.
 import { theNode } from "../../src/security/principals.ts";
 import { nextTurn, sleep } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
+import { produce } from "../broker/requests.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { simulate } from "./simulation.ts";
 import { beginTransaction, keyedBatch, Sites, type Site } from "./sites.ts";
-import { commit, committed, mirrored, partsOf, stateOf, twoSites, write } from "./two-sites.ts";
+import {
+  commit,
+  committed,
+  mirrored,
+  partsOf,
+  stateOf,
+  switchTo,
+  twoSites,
+  write,
+} from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 
@@ -214,13 +225,13 @@ test("a deposed controller that hears the source's offsets late moves no group b
   let isHeld = false;
   spyOn(a.mirrors, "answer").mockImplementation(async (route, body, by) => {
     const bytes = await answer(route, body, by);
-    if (isHeld || !a.owner?.other || !("groups" in unpack(bytes))) return bytes;
+    if (isHeld || !b.owner!.wanted || !("groups" in unpack(bytes))) return bytes;
     isHeld = true;
     await arrival.promise;
     return bytes;
   });
   await world.until(b.mirrors.switchOver("m", b.endpoint));
-  await b.cluster.eventually("the last question for offsets", () => isHeld);
+  await b.cluster.eventually("the switch's question for offsets", () => isHeld);
   const { leading, others } = Object.groupBy(b.cluster.nodes, ({ broker }) =>
     broker.controller.leads ? "leading" : "others",
   );
@@ -233,31 +244,49 @@ test("a deposed controller that hears the source's offsets late moves no group b
   expect(await committed(b)).toBe(2);
 });
 
-test("a switch tells of a rewound group that has members at the target", async () => {
-  const { world, a, b } = await mirrored();
-  await commit(a, 0);
-  await commit(b, 2);
-  const member = { groupId: "g", memberId: "m", clientId: "", clientHost: "", memberEpoch: 0 };
-  const unset = { instanceId: null, rackId: null, pattern: null, assignor: null };
-  const times = { rebalanceTimeoutMs: 60_000, sessionTimeoutMs: -1 };
-  const joined = b.broker.groups.ask<"consumerHeartbeat">(
-    {
-      kind: "consumerHeartbeat",
-      ...member,
-      ...unset,
-      ...times,
-      topics: ["t"],
-      owned: [],
-      wantsAssignment: false,
-    },
-    { where: "anywhere" },
+test.each(["switched", "deleted", "deposed"])(
+  "a node that hears the source's ACLs late brings no revoked one back: %s",
+  async (how) => {
+    const { world, a, b } = await mirrored();
+    const parts = { ...partsOf(b), mirror: b.security.rows(mirrorTable).get("m")! };
+    const scope = { topics: [stateOf(b)], groupIds: [] };
+    if (how === "deleted") await world.until(b.mirrors.delete("m"));
+    if (how === "switched") await switchTo(b);
+    const { controller } = b.broker;
+    if (how === "deposed") Object.defineProperty(controller, "leads", { value: false });
+    const late = copyAcls(parts, [aclOf("x", "read", "topic", "t")], scope);
+    expect(await world.until(late.catch(refusalOf))).toMatchObject({ code: "precondition_failed" });
+    expect([findAcls(a.security, {}), findAcls(b.security, {})]).toEqual([[], []]);
+  },
+);
+
+test("the status tells why a partition stands still, whichever node leads it, until it goes on", async () => {
+  const sites = new Sites();
+  const { world } = sites;
+  const [a, b] = [await sites.add("a"), await sites.add("b", 3)];
+  granted(await world.until(a.broker.topics.create({ name: "t", partitions: 3 })));
+  await b.mirror(a);
+  await world.run(3_000);
+  const partition = [0, 1, 2].find((one) => !isLedByController(b, one))!;
+  const checks = b.cluster.nodes.map(({ broker }) =>
+    spyOn(broker.forMirrors.large, "check").mockImplementation(() =>
+      Promise.resolve(refuse("invalid_record", "Not this one")),
+    ),
   );
-  granted(await world.until(joined));
-  await world.until(b.mirrors.switchOver("m", b.endpoint));
-  await b.cluster.eventually("the report", () => b.mirrors.list()[0].problems.length > 0);
-  expect(b.mirrors.list()[0].problems[0].detail).toMatch(/group g.* skips .*t-0 .*offset 0/);
-  expect([await write(b, "c"), await committed(b)]).toEqual([2, 2]);
+  await world.until(a.broker.records.produce(produce("t", keyedBatch(["a"]), { partition })));
+  await world.run(8_000);
+  expect((await world.until(b.mirrors.status("m"))).problems).toEqual([
+    { topic: "t", detail: `Partition ${partition} stands still at offset 0: Not this one` },
+  ]);
+  for (const check of checks) check.mockRestore();
+  await world.run(8_000);
+  expect([b.mirrors.list()[0].problems, b.security.rows(stallTable).size]).toEqual([[], 0]);
 });
+
+function isLedByController(site: Site, partition: number): boolean {
+  const { broker } = site.cluster.nodes.find((node) => node.broker.controller.leads)!;
+  return logOf({ ...partsOf(site), broker }, stateOf(site), partition).isLedHere;
+}
 
 test("a node that is late to follow the new owner takes what was copied since for no tail", async () => {
   const { world, a, b } = await mirrored();

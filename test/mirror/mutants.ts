@@ -1,4 +1,4 @@
-// Plants one fault at a time, which the named test must find: bun test/mirror/mutants.ts
+// Plants one fault at a time, which the named test must find: bun test/mirror/mutants.ts [REGEX of tests]
 
 import { join } from "node:path";
 
@@ -12,26 +12,42 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
   ["many batches", "mirror/pages", "await nextTurn(world);", ""],
   ["placement", "mirror/source", "allows(rules, label)", "true"],
   ["deletions", "mirror/source", "owner?.originId !== position.originId", "!owner"],
-  ["held back", "mirror/clients", "Math.min(one.offset", "Math.max(one.offset"],
+  ["held back", "mirror/groups", "Math.min(one.offset", "Math.max(one.offset"],
   ["switch back", "mirror/source", "await withOffsets(shares, startOffsetsOf)", "[]"],
-  ["not move back", "mirror/clients", "await startOffsetsOf(parts, groupId)", "[]"],
-  ["left at the end", "mirror/clients", 'from: "earliest"', 'from: "latest"'],
-  ["has begun at the end", "mirror/clients", "[...ahead, ...back]", "ahead"],
-  ["not move back", "mirror/clients", "copies.get(one.topic)!.isReleased", "true"],
-  ["rewound", "mirror/clients", "[...ahead, ...back]", "ahead"],
-  ["offsets late", "mirror/clients", "!== owner!.epoch", "=== -1"],
-  ["keep it ahead", "mirror/clients", "back.length === 0", "true"],
+  ["left at the end", "mirror/groups", 'from: "earliest"', 'from: "latest"'],
+  ["has begun at the end", "mirror/groups", "return movesBack ||", "return"],
+  ["not move back", "mirror/groups", "copyOf(one).isDue && isAhead", "isAhead"],
+  ["rewound", "mirror/groups", "return movesBack ||", "return"],
+  ["offsets late", "mirror/site", "!== owner!.epoch", "=== -1"],
+  ["is refused while", "mirror/groups", "groupIds.length > 0", "false"],
+  ["has no offset", "mirror/groups", " || isUnset(one)", ""],
+  [
+    "before the release",
+    "mirror/supervisor",
+    "if (ahead.length > 0) {",
+    "if (ahead.length > 0 && isReleased) {",
+  ],
+  ["is waited for", "mirror/groups", "?? Infinity) <= one.offset", "?? Infinity) < Infinity"],
+  ["reads on", "mirror/groups", "?? Infinity) <= one.offset", "?? Infinity) < 0"],
+  ["copy's log start", "mirror/groups", "floor: one.logStartOffset", "floor: 0"],
+  ["a promotion moves", "mirror/mirrors", "moveBack(parts, aheadOf(parts, name))", "[]"],
+  ["is a queue's", "mirror/clients", '"group_id_not_found",', ""],
+  ["ACLs late", "mirror/acls", "await checkSameOwners(parts, topics);", ""],
+  ["ACLs late", "mirror/acls", "!parts.broker.controller.leads", "false"],
+  ["ACLs late", "mirror/acls", "mirrorTable.replace(mirror, parts.mirror, parts.mirror),", ""],
+  ["stands still", "mirror/puller", "void this.#stalls.write();", ""],
+  ["silent store", "mirror/source", "tier.silence = refusal", "void 0"],
   ["holds up no other", "mirror/clients", "!lastingCodes.has(code)", "true"],
   ["just now", "mirror/clients", "!lastingCodes.has(code)", "false"],
   ["no lease", "broker/shares/share-offsets", "forget(groupId, places)", "forget(groupId)"],
-  ["is to begin", "mirror/clients", "shares?.fromEarliest ?? []", "[]"],
-  ["without share groups", "mirror/clients", "told.shares : null", "told.shares : told.shares"],
+  ["is to begin", "mirror/clients", "told.shares?.fromEarliest ?? []", "[]"],
+  ["without share groups", "mirror/groups", "hasShareGroups(parts) ?", "true ?"],
   ["switch waits", "partition/partition", "producers.firstOpenOffset === undefined", "true"],
   ["switch waits", "partition/partition", "this.#appender.seal.sealed &&", "false &&"],
   ["is behind", "mirror/supervisor", "lagOf(ends, { ends: final }) === 0", "true"],
   ["has lost", "mirror/divergence", "timestamp !== sample.timestamp", "false"],
-  ["has lost", "mirror/supervisor", "!hasLost &&", ""],
-  ["store is down", "mirror/source", 'code === "tier_unavailable"', "false"],
+  ["has lost", "mirror/supervisor", "!hasLost && isReady", "isReady"],
+  ["store is down", "mirror/source", 'refusal.code !== "tier_unavailable"', "true"],
   ["lacks records", "mirror/supervisor", "isMoving && isNear", "isNear"],
   ["some objects", "mirror/source", "(await isOnDisk(asked, position))", "true"],
   ["late to follow", "mirror/ownership", "!== topic.owner!.revision", "=== -1"],
@@ -48,8 +64,9 @@ const mutants: readonly (readonly [test: string, file: string, find: string, rep
 ];
 
 for (const [test, file, find, replace] of mutants) {
+  if (!new RegExp(process.argv[2] ?? "").test(test)) continue;
   const preload = join(import.meta.dir, "../levels/edited-source.ts");
-  const victims = ["mirror", "queues", "tiered-source"].map((name) =>
+  const victims = ["mirror", "groups", "queues", "tiered-source"].map((name) =>
     join(import.meta.dir, `${name}.test.ts`),
   );
   const { stderr } = Bun.spawnSync(

@@ -1,12 +1,13 @@
 // Share groups behind a mirror: a switch skips no job, and no group holds it up.
 
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { configsOf, startOffsetsOf } from "../../src/mirror/clients.ts";
+import { configsOf } from "../../src/mirror/clients.ts";
+import { startOffsetsOf } from "../../src/mirror/groups.ts";
 import { exchanges } from "../../src/mirror/protocol.ts";
 import { clients } from "../../src/mirror/source.ts";
 import { anonymous } from "../../src/authorize.ts";
 import type { LeasedRecord, LeaseRequest } from "../../src/broker/shares.ts";
-import { granted, refuse } from "../../src/errors.ts";
+import { granted, refusalOf, refuse } from "../../src/errors.ts";
 import { logOf } from "../../src/mirror/site.ts";
 import { addAcls, findAcls } from "../../src/security/acls.ts";
 import { theNode } from "../../src/security/principals.ts";
@@ -14,7 +15,7 @@ import { produce } from "../broker/requests.ts";
 import { aclOf } from "../security/secure-node.ts";
 import { loadShares, usualLease, valuesOf } from "../shares/queue.ts";
 import { keyedBatch, type Site } from "./sites.ts";
-import { commit, mirrored, partsOf, stateOf, write } from "./two-sites.ts";
+import { commit, mirrored, partsOf, stateOf, switchTo, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
 await loadShares();
@@ -36,11 +37,6 @@ const ackNext = async (site: Site) =>
   ack(site, await lease(site, { from: "earliest", maxRecords: 1 }));
 const startOffset = async (site: Site) =>
   (await site.cluster.until(startOffsetsOf(partsOf(site), "workers"))).at(0)?.offset;
-
-async function switchTo(site: Site): Promise<void> {
-  await site.cluster.until(site.mirrors.switchOver("m", site.endpoint));
-  await site.cluster.eventually("the takeover", () => site.owner!.other === null);
-}
 
 async function beginAt({ cluster, broker }: Site, groupId: string, value: string) {
   const changes = [{ name: "share.auto.offset.reset", value }];
@@ -104,15 +100,39 @@ test("a queue that has begun at the end of the copy skips nothing after a switch
   expect(valuesOf(await lease(b))).toEqual(["b"]);
 });
 
-test("a switch tells of a queue whose members keep it ahead of the source's", async () => {
-  const { a, b } = await mirrored();
+test("a switch waits, with the source taking writes, for a queue whose members keep it ahead", async () => {
+  const { world, a, b } = await mirrored();
   expect(await lease(b)).toEqual([]);
   await ackNext(a);
-  await b.cluster.until(b.mirrors.switchOver("m", b.endpoint));
   await heartbeat(b, 0);
-  await b.cluster.eventually("the report", () => b.mirrors.list()[0].problems.length > 0);
-  expect(b.mirrors.list()[0].problems[0].detail).toMatch(/workers.* skips .*t-0 .*offset 1/);
-  expect(await write(b, "c")).toBe(2);
+  const refused = await world.until(b.mirrors.switchOver("m", b.endpoint).catch(refusalOf));
+  expect(refused).toMatchObject({ code: "non_empty_group", members: { groups: ["workers"] } });
+  await heartbeat(b, -1);
+  await world.until(b.mirrors.switchOver("m", b.endpoint));
+  await heartbeat(b, 0);
+  await world.run(5_000);
+  expect(b.mirrors.list()[0].problems[0].detail).toMatch(/^The switch waits: .*: workers\./);
+  expect(await write(a, "c")).toBe(2);
+  await heartbeat(b, -1);
+  await b.cluster.eventually("the takeover", () => b.owner!.other === null);
+  expect(valuesOf(await lease(b))).toEqual(["b", "c"]);
+});
+
+test("a queue that has begun at the end of the copy skips nothing after a promotion", async () => {
+  const { world, a, b } = await mirrored();
+  expect(await lease(b)).toEqual([]);
+  await ackNext(a);
+  await world.run(7_000);
+  a.isCutOff = true;
+  expect((await world.until(b.mirrors.promote("m", b.endpoint))).groupsAhead).toEqual([]);
+  expect(valuesOf(await lease(b))).toEqual(["b"]);
+});
+
+test("a consumer group whose id is a queue's at the target holds up no switch", async () => {
+  const { a, b } = await mirrored();
+  await lease(b, { groupId: "g" });
+  await commit(a, 1);
+  await switchTo(b);
 });
 
 test("a queue that is behind the copy's log start goes on there", async () => {
@@ -121,6 +141,7 @@ test("a queue that is behind the copy's log start goes on there", async () => {
   await world.run(1_000);
   granted(await world.until(logOf(partsOf(b), stateOf(b), 0).here!.deleteRecords(2)));
   await ackNext(a);
+  await heartbeat(b, 0);
   await switchTo(b);
   expect(valuesOf(await lease(b))).toEqual(["c"]);
 });
@@ -148,7 +169,7 @@ test("a switch waits for a queue that cannot be set just now", async () => {
   );
   await world.until(b.mirrors.switchOver("m", b.endpoint));
   await world.run(7_000);
-  expect(await write(b, "c")).toBe("topic_is_mirrored");
+  expect([await write(b, "c"), a.owner]).toEqual(["topic_is_mirrored", undefined]);
   away.mockRestore();
   await b.cluster.eventually("the takeover", () => b.owner!.other === null);
   expect(valuesOf(await lease(b))).toEqual(["b"]);

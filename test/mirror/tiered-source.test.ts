@@ -6,11 +6,13 @@ import "../../src/broker/tier-rounds.ts";
 import { verbs } from "../../src/broker/partition-verbs.ts";
 import { granted } from "../../src/errors.ts";
 import { appendPage } from "../../src/mirror/pages.ts";
-import { logOf } from "../../src/mirror/site.ts";
+import { endsOf, logOf } from "../../src/mirror/site.ts";
 import { sleep } from "../../src/world.ts";
 import { batchOf } from "../broker/batches.ts";
+import { produce } from "../broker/requests.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
 import { Stream } from "../world/random.ts";
+import { keyedBatch } from "./sites.ts";
 import { partsOf, stateOf, twoSites, write } from "./two-sites.ts";
 
 setDefaultTimeout(120_000);
@@ -46,6 +48,30 @@ test.each(["down", "silent"] as const)(
   },
 );
 
+test("a silent store holds an answer up once, however many partitions it has", async () => {
+  const { world, a, b, bucket } = await tieredSource();
+  const partitions = [...Array(64).keys()];
+  granted(await world.until(a.broker.topics.addPartitions("t", partitions.length)));
+  const writeAll = () =>
+    world.until(
+      Promise.all(
+        partitions.map((partition) =>
+          a.broker.records.produce(produce("t", keyedBatch(["x"]), { partition })),
+        ),
+      ),
+    );
+  await writeAll();
+  await b.mirror(a);
+  await world.run(35_000);
+  bucket.mode = "silent";
+  a.isCutOff = true;
+  await world.run(2_000);
+  await writeAll();
+  a.isCutOff = false;
+  await world.run(12_000);
+  expect(await world.until(endsOf(partsOf(b), "t"))).toEqual(partitions.map(() => 2));
+});
+
 test("a source that has lost a record is not followed while its store fails for some objects", async () => {
   const { world, a, b, bucket } = await tieredSource();
   await b.mirror(a);
@@ -79,6 +105,12 @@ test("the source takes writes while a switch lacks records that lie in a store t
   await world.until(b.mirrors.switchOver("m", b.endpoint));
   await world.run(10_000);
   expect(await write(a, "c")).toBe(2);
+  expect(b.mirrors.list()[0].problems).toMatchObject([
+    {
+      topic: "t",
+      detail: expect.stringMatching(/^Partition 0 stands still at offset 0: Cannot read/),
+    },
+  ]);
   bucket.mode = mode;
   await world.run(10_000);
   expect(await write(b, "d")).toBe(3);

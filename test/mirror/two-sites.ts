@@ -1,6 +1,6 @@
 // Two clusters of one node, a and b, and the topic "t" of a, as the tests of mirrors use them.
 
-import { committedOf } from "../../src/mirror/clients.ts";
+import { committedOf } from "../../src/mirror/groups.ts";
 import { granted } from "../../src/errors.ts";
 import { produce } from "../broker/requests.ts";
 import { keyedBatch, Sites, type Site } from "./sites.ts";
@@ -26,6 +26,11 @@ export async function write({ cluster, broker }: Site, ...values: string[]) {
   return outcome.ok ? outcome.baseOffset : outcome.code;
 }
 
+export async function switchTo(site: Site): Promise<void> {
+  await site.cluster.until(site.mirrors.switchOver("m", site.endpoint));
+  await site.cluster.eventually("the takeover", () => site.owner!.other === null);
+}
+
 export const partsOf = ({ cluster: { world }, broker, security }: Site) => ({
   world,
   broker,
@@ -36,7 +41,8 @@ export const stateOf = ({ broker }: Site) => broker.controller.state.topic("t")!
 export const committed = async (site: Site) =>
   (await site.cluster.until(committedOf(partsOf(site), "g")))[0]?.offset;
 
-export async function commit(site: Site, offset: number): Promise<void> {
+/** For the group "g"; as nobody, unless `member` says who. */
+export async function commit(site: Site, offset: number, member = {}): Promise<void> {
   const topics = [
     {
       topic: "t",
@@ -48,7 +54,7 @@ export async function commit(site: Site, offset: number): Promise<void> {
   granted(
     await site.cluster.until(
       site.broker.groups.ask<"commitOffsets">(
-        { kind: "commitOffsets", groupId: "g", topics, ...nobody },
+        { kind: "commitOffsets", groupId: "g", topics, ...nobody, ...member },
         { where: "anywhere" },
       ),
     ),

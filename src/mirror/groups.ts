@@ -1,0 +1,248 @@
+// Where groups go on at the target: the committed offsets of consumer groups, the start offsets of share groups.
+//
+//   source's offset   v               v ahead: it may have read these here, or have begun at the copy's end, or have been
+//   copy    | 0 1 2 3 4 5 6 7 8 9 |     reset at the source. Nobody can tell, so before a takeover it moves back.
+//
+// Promise: an offset never passes the copy's end, is not set while its group has members here, and moves back only for a
+// takeover. A group that may skip records is named. Left to others: waiting for it (supervisor.ts).
+
+import { Fault, granted } from "../errors.ts";
+import type { TopicState } from "../cluster/topic-state.ts";
+import type { Answer } from "./protocol.ts";
+import { checkSameOwners, endsOf, mapBounded, type MirrorParts } from "./site.ts";
+import type { GroupOffset } from "./tables.ts";
+
+type Offsets = Answer<"clients">["groups"][number]["offsets"];
+type Place = Pick<GroupOffset, "topic" | "partition">;
+
+/** As the source tells of it. */
+export interface Group extends Pick<GroupOffset, "groupId" | "kind"> {
+  readonly offsets: Offsets;
+}
+
+/** By name: mirrored topics, with where their copies end, and whether they are about to be taken over. */
+export type Copies = ReadonlyMap<
+  string,
+  { readonly topic: TopicState; readonly ends: readonly number[]; readonly isDue: boolean }
+>;
+
+/** Where groups stood during this takeover while they were not ahead. One that has gone on from there has read what lies between. */
+export type Footholds = Map<string, number>;
+
+/** A group's offset here, by keyOf(); `floor`: as far as it can move back. */
+type Positions = Map<string, { readonly offset: number; readonly floor: number }>;
+
+const anywhere = { where: "anywhere" } as const;
+
+export async function committedOf({ broker }: MirrorParts, groupId: string): Promise<Offsets> {
+  const request = {
+    kind: "fetchOffsets",
+    groupId,
+    memberId: null,
+    memberEpoch: -1,
+    topics: null,
+  } as const;
+  const { topics } = granted(await broker.groups.ask<"fetchOffsets">(request, anywhere));
+  return topics.flatMap(({ topic, partitions }) =>
+    partitions
+      .filter(({ offset }) => offset >= 0)
+      .map(({ partition, offset, metadata }) => ({ topic, partition, offset, metadata })),
+  );
+}
+
+/** Not before an upgrade is finished, for which committed offsets and a switch must not wait. */
+export const hasShareGroups = ({ broker }: MirrorParts): boolean =>
+  broker.levels.refusal("share groups", 3) === null;
+
+/** Of a share group; none for a group of another kind. */
+export async function startOffsetsOf(parts: MirrorParts, groupId: string): Promise<Offsets> {
+  return (await progressOf(parts, groupId)).map(({ topic, partition, startOffset: offset }) => ({
+    topic,
+    partition,
+    offset,
+    metadata: "",
+  }));
+}
+
+/** Those with offsets in the topics, and only these offsets. */
+export function groupsIn(
+  parts: MirrorParts,
+  told: Answer<"clients">,
+  topics: Pick<ReadonlySet<string>, "has">,
+): Group[] {
+  const shares = hasShareGroups(parts) ? (told.shares?.groups ?? []) : [];
+  return [
+    ...told.groups.map((group) => ({ ...group, kind: "consumer" as const })),
+    ...shares.map((group) => ({ ...group, kind: "share" as const })),
+  ]
+    .map((group) => ({ ...group, offsets: group.offsets.filter(({ topic }) => topics.has(topic)) }))
+    .filter(({ offsets }) => offsets.length > 0);
+}
+
+/** Resolves to the source's offsets in the partitions where the group may still skip records: it is ahead, or has no offset. */
+export async function copyGroup(
+  parts: MirrorParts,
+  { copies, footholds }: { readonly copies: Copies; readonly footholds: Footholds },
+  group: Group,
+): Promise<GroupOffset[]> {
+  const { groupId, kind } = group;
+  const copyOf = ({ topic }: Place) => copies.get(topic)!;
+  const footholdOf = (one: Place) =>
+    `${copyOf(one).topic.topicId} ${copyOf(one).topic.owner!.epoch} ${one.partition} ${groupId}`;
+  const hasRead = (one: Offsets[number]) =>
+    (footholds.get(footholdOf(one)) ?? Infinity) <= one.offset;
+  const theirs = group.offsets.filter((one) => one.partition < copyOf(one).ends.length);
+  let ours = await positionsOf(parts, group);
+  const moved = theirs.flatMap((one) => {
+    const offset = Math.min(one.offset, copyOf(one).ends[one.partition]);
+    const movesBack = copyOf(one).isDue && isAhead(ours, one) && !hasRead(one);
+    return movesBack || offset > (ours.get(keyOf(one))?.offset ?? -1) ? { ...one, offset } : [];
+  });
+  if (moved.length > 0) {
+    await checkSameOwners(parts, [...new Set(moved.map((one) => copyOf(one).topic))]);
+    const set = kind === "share" ? setStartOffsets : commit;
+    if (await set(parts, copies, { ...group, offsets: moved }))
+      for (const one of moved) ours.set(keyOf(one), { offset: one.offset, floor: 0 });
+    else ours = await positionsOf(parts, group);
+  }
+  return theirs.flatMap((one) => {
+    const { topic, partition, offset: sourceOffset } = one;
+    const own = ours.get(keyOf(one))?.offset;
+    if (own === undefined || (isAhead(ours, one) && !hasRead(one)))
+      return { groupId, kind, topic, partition, sourceOffset };
+    if ((copyOf(one).isDue || footholds.has(footholdOf(one))) && !isAhead(ours, one))
+      footholds.set(footholdOf(one), Math.min(own, sourceOffset));
+    return [];
+  });
+}
+
+/** Throws non_empty_group if members would keep groups from being set to the source's offsets, and they may so skip records. */
+export async function checkNoneSkips(parts: MirrorParts, groups: readonly Group[]): Promise<void> {
+  const skips = await mapBounded(groups, async (group) => {
+    if (!(await hasMembers(parts, group))) return false;
+    const ours = await positionsOf(parts, group);
+    // A share group can be begun at the earliest record whoever is in it.
+    const isUnset = (one: Place) => group.kind === "consumer" && !ours.has(keyOf(one));
+    return group.offsets.some((one) => isAhead(ours, one) || isUnset(one));
+  });
+  const groupIds = groups.filter((_, at) => skips[at]).map(({ groupId }) => groupId);
+  if (groupIds.length > 0)
+    throw new Fault("non_empty_group", `Cannot switch: ${adviceFor(groupIds)}`, {
+      members: { groups: groupIds },
+    });
+}
+
+/** For a person, of groups that hold up a switch. */
+export function adviceFor(groupIds: readonly string[]): string {
+  const named = [...new Set(groupIds)].sort();
+  const more = named.length > 10 ? ` and ${named.length - 10} more` : "";
+  return (
+    `groups with members here may skip records that are not done at the source: ${named.slice(0, 10).join(", ")}${more}. ` +
+    "Stop these members, and the switch sets the source's offsets. If a group has read the records here, " +
+    "delete its offsets at the source instead: rivulet groups delete GROUP --topic TOPIC --url SOURCE"
+  );
+}
+
+/** Before a promotion: to where the source last had them. Resolves to the offsets that could not be set, for whatever reason:
+ *  nothing may hold up a promotion. */
+export async function moveBack(
+  parts: MirrorParts,
+  ahead: readonly GroupOffset[],
+): Promise<GroupOffset[]> {
+  const copies = new Map<string, NonNullable<ReturnType<Copies["get"]>>>();
+  await mapBounded([...new Set(ahead.map(({ topic }) => topic))], async (name) => {
+    const topic = parts.broker.controller.state.topic(name);
+    const ends = await endsOf(parts, name);
+    if (topic !== null && ends !== null) copies.set(name, { topic, ends, isDue: true });
+  });
+  const groups = Map.groupBy(ahead, ({ groupId }) => groupId);
+  const left = await mapBounded([...groups], async ([groupId, own]) => {
+    if (!own.every(({ topic }) => copies.has(topic))) return own;
+    const offsets = own.map(({ topic, partition, sourceOffset: offset }) => {
+      return { topic, partition, offset, metadata: "" };
+    });
+    const group = { groupId, kind: own[0].kind, offsets };
+    return await copyGroup(parts, { copies, footholds: new Map() }, group).catch(() => own);
+  });
+  return left.flat();
+}
+
+/** false: the group has members. */
+async function commit(
+  parts: MirrorParts,
+  copies: Copies,
+  { groupId, offsets }: Group,
+): Promise<boolean> {
+  const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topic, some]) => ({
+    topic,
+    topicId: copies.get(topic)!.topic.topicId,
+    // The source's leader epochs mean nothing here.
+    partitions: some.map(({ partition, offset, metadata }) => ({
+      partition,
+      offset,
+      metadata,
+      leaderEpoch: -1,
+    })),
+  }));
+  const nobody = { memberId: "", generation: -1, instanceId: null, knowsEpochs: true };
+  const done = await parts.broker.groups.ask<"commitOffsets">(
+    { kind: "commitOffsets", groupId, topics, ...nobody },
+    anywhere,
+  );
+  if (!done.ok && done.code === "unknown_member_id") return false;
+  for (const { code } of granted(done).topics.flatMap(({ partitions }) => partitions))
+    if (code !== null)
+      throw new Fault(code, `Cannot copy the offsets of group ${groupId}: ${code}`);
+  return true;
+}
+
+/** false: the group has members. */
+async function setStartOffsets(
+  parts: MirrorParts,
+  copies: Copies,
+  { groupId, offsets }: Group,
+): Promise<boolean> {
+  const shares = await parts.broker.shares();
+  const topics = [...new Set(offsets.map(({ topic }) => topic))];
+  const starts = offsets.map(({ topic, partition, offset: startOffset }) => {
+    return { topicId: copies.get(topic)!.topic.topicId, partition, startOffset };
+  });
+  // setOffsets() begins a new topic at its end. If it failed after that, the group would stay there, past all that waits.
+  const begun = await shares.begin({ groupId, topics, from: "earliest" });
+  const done = begun.ok ? await shares.setOffsets(groupId, starts) : begun;
+  if (done.ok || done.code === "non_empty_group") return done.ok;
+  throw new Fault(done.code, `Cannot copy the offsets of group ${groupId}: ${done.detail}`);
+}
+
+async function positionsOf(parts: MirrorParts, { groupId, kind }: Group): Promise<Positions> {
+  const own =
+    kind === "share"
+      ? (await progressOf(parts, groupId)).map((one) => {
+          return { ...one, offset: one.startOffset, floor: one.logStartOffset };
+        })
+      : (await committedOf(parts, groupId)).map((one) => ({ ...one, floor: 0 }));
+  return new Map(own.map((one) => [keyOf(one), one]));
+}
+
+async function progressOf({ broker }: MirrorParts, groupId: string) {
+  const told = await (await broker.shares()).progress(groupId);
+  return !told.ok && told.code === "group_id_not_found" ? [] : granted(told).partitions;
+}
+
+/** Members of a group of the other kind do not count: its offsets can never be copied, which is a problem of the mirror. */
+async function hasMembers({ broker }: MirrorParts, { groupId, kind }: Group): Promise<boolean> {
+  const told = await broker.groups.ask<"describeGroup">(
+    { kind: "describeGroup", groupId },
+    anywhere,
+  );
+  if (!told.ok && told.code === "group_id_not_found") return false;
+  const { type, members } = granted(told);
+  return members.length > 0 && (type === "share") === (kind === "share");
+}
+
+function isAhead(ours: Positions, theirs: Offsets[number]): boolean {
+  const own = ours.get(keyOf(theirs));
+  return own !== undefined && own.offset > Math.max(theirs.offset, own.floor);
+}
+
+const keyOf = ({ topic, partition }: Place): string => `${topic}/${partition}`;
