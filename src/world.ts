@@ -56,6 +56,18 @@ export function pause(
   });
 }
 
+/** As the promise, or undefined once `ms` have passed. Its work goes on then; no timer is left behind. */
+export function within<T>(
+  world: Pick<World, "setTimer">,
+  ms: number,
+  promise: Promise<T>,
+): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = world.setTimer(ms, () => resolve(undefined));
+    void promise.then(resolve, reject).then(() => timer.cancel());
+  });
+}
+
 /** Resolves at the end of this turn of the event loop, so that others are served. */
 export function nextTurn(world: Pick<World, "defer">): Promise<void> {
   return new Promise((resolve) => world.defer(resolve));

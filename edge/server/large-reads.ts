@@ -4,7 +4,7 @@
 // its own, so 200 callers made 800 MB of garbage in a second. The guess may be wrong, so it is made only while memory is short.
 
 import { Semaphore } from "../../src/semaphore.ts";
-import { shortageOf, type World } from "../../src/world.ts";
+import { shortageOf, within, type World } from "../../src/world.ts";
 import type { Turn, Turns } from "./turns.ts";
 
 export interface Read {
@@ -70,15 +70,9 @@ export class LargeReads {
     });
   }
 
-  #whileCounted(fetching: Promise<unknown>): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#world.setTimer(holdUpMsMax[this.isSparing ? "short" : "usual"], resolve);
-      const end = (): void => {
-        timer.cancel();
-        resolve();
-      };
-      fetching.then(end, end);
-    });
+  async #whileCounted(fetching: Promise<unknown>): Promise<void> {
+    const ms = holdUpMsMax[this.isSparing ? "short" : "usual"];
+    await within(this.#world, ms, fetching).catch(() => undefined);
   }
 
   async #among<T>({ address, source }: Read, work: (kind: Kind) => Promise<T>): Promise<T> {

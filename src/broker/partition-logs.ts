@@ -195,11 +195,16 @@ export class PartitionLogs {
   /** Drops whole entries from the front by age and size; false when it could not. The leader alone cuts: an idle log
    *  that nobody leads since a restart is woken by its preferred leader, and only when there is something to drop. */
   async cut(logId: string, keep: Keep): Promise<boolean> {
-    const { assignments, nodeId, partitions } = this.#parts;
-    const leader = this.leaderOf(logId) ?? assignments.of(logId)[0]?.nodeId;
-    if (leader !== nodeId || !(await partitions.retentionDue(logId, keep))) return true;
+    if (!(await this.isCutDue(logId, keep))) return true;
     const done = await (await this.host(logId))?.applyRetention(keep);
     return done === undefined || done.ok || done.code === "not_leader_or_follower";
+  }
+
+  /** Whether cut() would drop something. Opens no partition. */
+  async isCutDue(logId: string, keep: Keep): Promise<boolean> {
+    const { assignments, nodeId, partitions } = this.#parts;
+    const leader = this.leaderOf(logId) ?? assignments.of(logId)[0]?.nodeId;
+    return leader === nodeId && (await partitions.retentionDue(logId, keep));
   }
 
   /** The log itself goes on, by calls, as long as the metadata knows the log. Bytes die only where a committed record

@@ -11,7 +11,7 @@ import type { Controller } from "../cluster/controller.ts";
 import { topicIdOf } from "../consensus/identity.ts";
 import type { ReplicaHost } from "../consensus/replica.ts";
 import type { Journal } from "../journal/journal.ts";
-import type { Timer, World } from "../world.ts";
+import { within, type Timer, type World } from "../world.ts";
 import type { Keep } from "../partition/partition.ts";
 import type { PartitionLogs } from "./partition-logs.ts";
 import type { Sessions } from "./sessions.ts";
@@ -32,6 +32,12 @@ export interface RetentionParts {
   readonly nodeId: number;
   /** With a tier: the deleted topics that have left its buckets. */
   readonly purged?: ReadonlySet<string> | undefined;
+}
+
+interface Candidate {
+  readonly topic: Topic;
+  readonly logId: string;
+  readonly keep: Keep;
 }
 
 export class Retention {
@@ -74,44 +80,51 @@ export class Retention {
   }
 
   async #runOnce(): Promise<void> {
-    const { topics, sessions } = this.#parts;
-    // A node may lead partitions while it hears nothing of the metadata, and so of a longer retention.
-    if (!(await sessions.catchUp()).ok) return void (this.failures += 1);
-    for (const name of topics.names()) {
-      const topic = topics.byName(name);
-      if (this.#stopped) return;
-      if (topic !== null) await this.#cutTopic(topic);
+    if (await this.#isAnyDue()) {
+      // A node may lead partitions while it hears nothing of the metadata, and so of a longer retention.
+      if (!(await this.#parts.sessions.catchUp()).ok) return void (this.failures += 1);
+      for (const { topic, logId, keep } of this.#candidates())
+        if (!(await this.#cut(logId, keep)) && !topic.deleted) this.failures += 1;
     }
+    if (this.#stopped) return;
     await forgetDropped(this.#parts);
     this.rounds += 1;
   }
 
-  async #cutTopic(topic: Topic): Promise<void> {
-    for (let partition = 0; partition < topic.partitions; partition += 1) {
-      // The settings may change between two partitions: each takes the newest.
-      const keep = keepOf(topic.settings, this.#parts.host.clock);
-      if (keep === null || topic.deleted || this.#stopped) return;
-      if (topic.bytes(partition) === 0) continue;
-      const isCut = await this.#cut(topic.logId(partition), keep);
-      if (!isCut && !topic.deleted) this.failures += 1;
+  /** What cannot be looked at, or not in time, counts as due: its cut tells. */
+  async #isAnyDue(): Promise<boolean> {
+    const { world, logs } = this.#parts;
+    for (const { logId, keep } of this.#candidates()) {
+      const looking = logs.isCutDue(logId, keep).catch(() => true);
+      if ((await within(world, cutWaitMsMax, looking)) ?? true) return true;
+    }
+    return false;
+  }
+
+  /** The settings may change between two partitions: each takes the newest. */
+  *#candidates(): Generator<Candidate, void, undefined> {
+    const { topics, host } = this.#parts;
+    for (const name of topics.names()) {
+      const topic = topics.byName(name);
+      for (let partition = 0; topic !== null && partition < topic.partitions; partition += 1) {
+        const keep = keepOf(topic.settings, host.clock);
+        if (keep === null || topic.deleted || this.#stopped) break;
+        if (topic.bytes(partition) > 0) yield { topic, logId: topic.logId(partition), keep };
+      }
     }
   }
 
   /** False when the partition could not be cut, or not in time. */
-  #cut(logId: string, keep: Keep): Promise<boolean> {
+  async #cut(logId: string, keep: Keep): Promise<boolean> {
     const { world, logs } = this.#parts;
-    if (this.#cutting.has(logId)) return Promise.resolve(false);
+    if (this.#cutting.has(logId)) return false;
     this.#cutting.add(logId);
-    return new Promise((resolve) => {
-      const timer = world.setTimer(cutWaitMsMax, () => resolve(false));
-      const end = (isCut: boolean): void => {
-        timer.cancel();
-        this.#cutting.delete(logId);
-        resolve(isCut);
-      };
+    const cutting = logs
+      .cut(logId, keep)
       // The disk's fault shows in the journal's health; the next round tries again.
-      logs.cut(logId, keep).then(end, () => end(false));
-    });
+      .catch(() => false)
+      .finally(() => this.#cutting.delete(logId));
+    return (await within(world, cutWaitMsMax, cutting)) ?? false;
   }
 }
 

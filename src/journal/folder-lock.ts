@@ -26,6 +26,10 @@ export interface LockOwner {
   readonly startedAt: number;
 }
 
+interface Held {
+  readonly heldBy: LockOwner | null;
+}
+
 /** A held lock. Keep it referenced: a collected connection lets go. */
 export class FolderLock {
   readonly #dir: string;
@@ -50,51 +54,44 @@ export class FolderLock {
 
   release(): void {
     rmSync(join(this.#dir, "lock.json"), { force: true });
-    this.#connection.exec("ROLLBACK");
-    this.#connection.close();
+    letGo(this.#connection);
   }
 }
 
 /** Takes the lock, or returns who holds it (null: nobody said). Makes the folder. Throws Fault storage_failed when the
  *  folder cannot be made or written. */
-export function lockFolder(
-  dir: string,
-): { readonly lock: FolderLock } | { readonly heldBy: LockOwner | null } {
+export function lockFolder(dir: string): { readonly lock: FolderLock } | Held {
   makeFolder(dir);
-  const connection = openSqlite(join(dir, "lock.db"), "rw");
-  try {
-    // Who comes second is told at once.
-    connection.exec("PRAGMA busy_timeout=0");
-    // A journal file would need room, and a node must start on a full disk.
-    connection.exec("PRAGMA journal_mode=MEMORY");
-    connection.exec("BEGIN EXCLUSIVE");
-  } catch (error) {
-    connection.close();
-    if (error instanceof Fault && error.code === "overloaded") return { heldBy: readOwner(dir) };
-    throw error;
-  }
-  return { lock: new FolderLock(dir, connection) };
+  // A journal file would need room, and a node must start on a full disk.
+  const taken = take(dir, "rw", "PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE");
+  return "heldBy" in taken ? taken : { lock: new FolderLock(dir, taken) };
 }
 
 /** For who only reads the folder, also on a read-only mount: no node starts on it until release(). Or who holds it. lock.db exists. */
-export function shareFolder(
-  dir: string,
-): { readonly release: () => void } | { readonly heldBy: LockOwner | null } {
-  const connection = openSqlite(join(dir, "lock.db"), "ro");
-  const release = (): void => {
-    connection.rollBack();
-    connection.close();
-  };
+export function shareFolder(dir: string): { readonly release: () => void } | Held {
+  // The first read takes SQLite's shared lock.
+  const taken = take(dir, "ro", "BEGIN; SELECT count(*) FROM sqlite_schema");
+  return "heldBy" in taken ? taken : { release: () => letGo(taken) };
+}
+
+/** A connection that holds the lock which `sql` takes. */
+function take(dir: string, mode: "ro" | "rw", sql: string): Connection | Held {
+  const connection = openSqlite(join(dir, "lock.db"), mode);
   try {
+    // Who comes second is told at once.
     connection.exec("PRAGMA busy_timeout=0");
-    // The first read takes SQLite's shared lock.
-    connection.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+    connection.exec(sql);
+    return connection;
   } catch (error) {
-    release();
+    letGo(connection);
     if (error instanceof Fault && error.code === "overloaded") return { heldBy: readOwner(dir) };
     throw error;
   }
-  return { release };
+}
+
+function letGo(connection: Connection): void {
+  connection.rollBack();
+  connection.close();
 }
 
 /** Asks for the right to write before SQLite does, which says no more than a number. */

@@ -9,6 +9,7 @@ import { manifestFinder, type FoundManifest } from "../broker/manifest-after-los
 import { outcomesOf, type Outcome } from "../broker/outcomes-after-loss.ts";
 import type { BrokerTier } from "../broker/tiering.ts";
 import { endTransactions } from "../broker/transactions-after-loss.ts";
+import type { TopicPartition } from "../broker/transactions.ts";
 import { decodeState } from "../cluster/cluster-snapshot.ts";
 import { controllerLogId } from "../cluster/controller.ts";
 import { logIdOf } from "../cluster/initial-members.ts";
@@ -60,7 +61,7 @@ export async function acceptLoss(
     return;
   }
   const metadataCopy = copyOf(dir, identity?.clusterId ?? null);
-  const names = new Map<string, string>();
+  const places = new Map<string, TopicPartition>();
   const withRecords = new Set<string>();
   for (const { topicId, name, partitions } of [
     ...storedTopics(dir),
@@ -68,7 +69,7 @@ export async function acceptLoss(
   ])
     for (let partition = 0; partition < partitions; partition++) {
       const logId = logIdOf({ topicId, partition });
-      names.set(logId, `${name}-${partition}`);
+      places.set(logId, { topic: name, partition });
       if (!isInternalTopic(name)) withRecords.add(logId);
     }
   const clusterId = identity?.clusterId ?? metadataCopy?.clusterId ?? null;
@@ -81,14 +82,14 @@ export async function acceptLoss(
     files: new LibsqlFiles(join(folder, "segments")),
     openFlat: (name) => openFlatFile(join(folder, name)),
     metadataLogId: controllerLogId,
-    logIds: names.keys(),
+    logIds: places.keys(),
     metadataCopy,
     lastCatalogue: openCatalogue(join(folder, "catalogue.db")),
     holdsRecords: (logId) => withRecords.has(logId),
     findState: async (remains) => {
       if (findManifest === null) return null;
       const found = await findManifest(remains);
-      tellOf(found, names.get(remains.logId)!, log);
+      tellOf(found, places.get(remains.logId)!, log);
       return found.copy;
     },
     onRead: (logs) => writeWhole(dir, lossFile(dir), JSON.stringify(outcomesOf(logs))),
@@ -97,8 +98,9 @@ export async function acceptLoss(
     },
   });
   for (const [logId, fromOffset] of ends) {
+    const place = places.get(logId);
     const facts = {
-      partition: names.get(logId) ?? logId,
+      partition: place === undefined ? logId : nameOf(place),
       fromOffset,
       nextOffset: fromOffset + offsetsSkipped,
     };
@@ -106,15 +108,17 @@ export async function acceptLoss(
   }
 }
 
-/** `partition`: TOPIC-NUMBER. */
-function tellOf({ taken, doubt, missing }: FoundManifest, partition: string, log: Log): void {
+const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;
+
+function tellOf({ taken, doubt, missing }: FoundManifest, place: TopicPartition, log: Log): void {
+  const partition = nameOf(place);
   if (doubt !== null) log.write("error", objectsInDoubt, { partition, reason: doubt });
   if (taken.length > 0) {
     const offsets = { fromOffset: taken[0].firstOffset, nextOffset: taken.at(-1)!.nextOffset };
     log.write("warn", objectsTaken, { partition, ...offsets });
   }
   if (missing.length === 0) return;
-  const path = `/v1/topics/${partition.replace(/-(\d+)$/, "/partitions/$1")}/records`;
+  const path = `/v1/topics/${place.topic}/partitions/${place.partition}/records`;
   const request = `DELETE ${path}?before=${missing.at(-1)!.nextOffset}`;
   log.write("error", objectsMissing, { partition, request });
 }

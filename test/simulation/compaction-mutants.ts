@@ -13,15 +13,15 @@ export const compactionMutants: readonly Mutant[] = [
   {
     id: "retention cleans up by configs that have changed",
     file: "src/broker/retention.ts",
-    find: "!(await sessions.catchUp()).ok",
+    find: "!(await this.#parts.sessions.catchUp()).ok",
     replace: "false",
     test: "test/broker/stale-configs.test.ts",
   },
   {
     id: "retention waits for a partition without a majority",
     file: "src/broker/retention.ts",
-    find: "() => resolve(false));",
-    replace: "() => undefined);",
+    find: "(await within(world, cutWaitMsMax, cutting))",
+    replace: "(await cutting)",
     test: "test/broker/stale-configs.test.ts",
   },
   {
