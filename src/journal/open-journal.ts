@@ -30,9 +30,11 @@ import {
   type Term,
 } from "../quantities.ts";
 import { shortageOf, sleep, type World } from "../world.ts";
+import { checkpointRows } from "./checkpoint.ts";
 import { Compactor } from "./compactor.ts";
 import type { Disk } from "./disk.ts";
 import { damageRow } from "./control-rows.ts";
+import { encodeFrame } from "./frame.ts";
 import { FullFiles } from "./full-files.ts";
 import type { LogTable } from "./log-table.ts";
 import { followsState, queuedDrop, queuedWrite } from "./queued-write.ts";
@@ -163,9 +165,23 @@ class OpenJournal implements Journal {
     try {
       await this.#writer.begin(rows);
     } catch (error) {
-      if (!(error instanceof Fault) || error.code !== "storage_full") throw error;
-      await this.#writer.begin(rows);
+      if (!isFull(error)) throw error;
+      await this.#writer.begin(rows).catch((again: unknown) => {
+        throw isFull(again) ? this.#noRoomToStart(rows, again) : again;
+      });
     }
+  }
+
+  /** Wants room for the first frame, and as much beside it as the disk would have kept. */
+  #noRoomToStart(rows: Recovered["rows"], cause: Fault): Fault {
+    const { fileBytesMax, freeBytesMin } = this.#settings;
+    const place = { salt: 0n, number: 0, position: 0, flags: 0, apart: true };
+    const frame = encodeFrame([...checkpointRows(this.#table), ...rows], place);
+    const wantedBytes = frame.end + fileBytesMax / 4;
+    const detail =
+      `Cannot start: the disk is full. Nothing is lost. Free ${wantedBytes} bytes on it, but delete no file of the data folder, and start again. ` +
+      `Topics and records can then be deleted; new records are taken while ${freeBytesMin} bytes are free`;
+    return new Fault("storage_full", detail, { cause, members: { wantedBytes } });
   }
 
   /** Settles when the committed entries up to the index lie in segments, or after ten seconds. */
@@ -414,6 +430,9 @@ class OpenJournal implements Journal {
     await this.#disk.close();
   }
 }
+
+const isFull = (error: unknown): error is Fault =>
+  error instanceof Fault && error.code === "storage_full";
 
 function stateGivenUp({ logId }: ReplicaLog, { index, number }: StatePart): Fault {
   const detail = `Cannot save part ${number} of the state of ${logId} at ${index}: a write failed meanwhile, begin with part 0`;

@@ -48,8 +48,9 @@ test("what was answered last outlives a start that found no room to write it aga
   full.disk.capacityBytes = 0;
   const fault = await open(full).catch((error: unknown) => error);
   expect(fault).toMatchObject({ code: "storage_full" });
+  const wantedBytes = /Nothing is lost. Free (\d+) bytes/.exec(String(fault))?.[1];
   const after = full.crash("process");
-  after.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  after.disk.capacityBytes = after.disk.usedBytes() + Number(wantedBytes ?? 0);
   const found = await open(after);
   expect([...found.replicas()].map((one) => Number(one.lastIndex))).toEqual([1]);
 });
