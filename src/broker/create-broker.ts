@@ -381,7 +381,7 @@ function servicesOf(
     transactions,
     producing: new Producing({ world, regions, topics, shutdown, large, transactions, schemas }),
     fetching: new Fetching({ world, reads, regions, topics, room, shutdown, large }),
-    offsets: new Offsets(topics, logs),
+    offsets: new Offsets({ ...needs, topics, nodeId: options.nodeId }),
     sessions,
     fences: new Fences(topics),
     idempotentPlacement: new IdempotentPlacement(host.clock, topics),

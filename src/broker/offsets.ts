@@ -3,7 +3,11 @@
 // Promise: one refusal a partition, none for another's sake; a look-up by time answers the exact record, the first in
 // offset order whose timestamp is not below the one asked for. Left to others: finding it (the partition).
 
-import { refuse, type Refusal } from "../errors.ts";
+import type { ReplicaHost } from "../consensus/replica.ts";
+import { refuse, type Code, type Refusal } from "../errors.ts";
+import type { Journal } from "../journal/journal.ts";
+import { within, type World } from "../world.ts";
+import type { Assignments } from "./assignments.ts";
 import type {
   FoundOffset,
   OffsetsQuery,
@@ -28,21 +32,44 @@ type KnownBounds = ReadonlyMap<string, { readonly bounds: LogBounds }>;
 
 const noBounds: KnownBounds = new Map();
 
-export class Offsets {
-  readonly #topics: Topics;
-  readonly #logs: PartitionLogs;
+/** How long a deletion of records is waited for, ms. */
+const deleteMsMax = 10_000;
+const notDeletedInTime = refuse(
+  "request_timed_out",
+  `Cannot delete records: no majority of the replicas has stored that within ${deleteMsMax} ms. It may still happen`,
+  { sideEffects: "unknown" },
+);
+const withoutMajority: ReadonlySet<Code> = new Set([
+  "request_timed_out",
+  "leader_not_available",
+  "not_leader_or_follower",
+]);
 
-  constructor(topics: Topics, logs: PartitionLogs) {
-    this.#topics = topics;
-    this.#logs = logs;
+export interface OffsetsParts {
+  readonly world: World;
+  readonly nodeId: number;
+  readonly topics: Topics;
+  readonly logs: PartitionLogs;
+  readonly assignments: Pick<Assignments, "of">;
+  readonly host: Pick<ReplicaHost, "peers">;
+  readonly journal: Pick<Journal, "healthState">;
+}
+
+export class Offsets {
+  readonly #parts: OffsetsParts;
+
+  constructor(parts: OffsetsParts) {
+    this.#parts = parts;
   }
 
   list(wanted: readonly WantedOffset[], options: OffsetsQuery = {}): Promise<readonly Found[]> {
-    return Promise.all(wanted.map((one) => find(this.#topics.byName(one.topic), one, options)));
+    return Promise.all(
+      wanted.map((one) => find(this.#parts.topics.byName(one.topic), one, options)),
+    );
   }
 
   bounds(name: string, partitions: readonly number[] = []): readonly PartitionBounds[] | Refusal {
-    const topic = this.#topics.byName(name);
+    const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     return wantedOf(topic, partitions).map((one) => boundsOf(one, topic.bounds(one)));
   }
@@ -53,7 +80,7 @@ export class Offsets {
     partitions: readonly number[] = [],
     consistency?: ReadConsistency,
   ): readonly PartitionBounds[] | Refusal | Promise<readonly PartitionBounds[] | Refusal> {
-    const topic = this.#topics.byName(name);
+    const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     const wanted = wantedOf(topic, partitions);
     const here = consistency === "linearizable" ? null : boundsLedHere(topic, wanted);
@@ -61,7 +88,7 @@ export class Offsets {
     // Reports save calls where there are many partitions; one partition's readers share their calls.
     if ((consistency ?? "leader") !== "leader" || wanted.length === 1)
       return askLeaders(topic, wanted, noBounds, consistency);
-    const told = this.#logs.reports(wanted.map((one) => topic.logId(one)));
+    const told = this.#parts.logs.reports(wanted.map((one) => topic.logId(one)));
     if (
       told instanceof Promise ||
       wanted.some((one) => exactBounds(told, topic.logId(one)) === undefined)
@@ -71,9 +98,9 @@ export class Offsets {
   }
 
   async age(name: string, partitions: readonly number[]): Promise<ReplicaAge> {
-    const topic = this.#topics.byName(name);
+    const topic = this.#parts.topics.byName(name);
     const logs = topic ? wantedOf(topic, partitions).flatMap((one) => topic.log(one) ?? []) : [];
-    const ms = await this.#logs.regions.ageMs(logs);
+    const ms = await this.#parts.logs.regions.ageMs(logs);
     return { ms, lags: lags(logs, ms) };
   }
 
@@ -82,7 +109,7 @@ export class Offsets {
     partition: number,
     where?: Where,
   ): Promise<{ readonly ok: true; readonly producers: readonly KnownProducer[] } | Refusal> {
-    const topic = this.#topics.byName(name);
+    const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     const log = topic.log(partition);
     if (log === null) return unknownPartition(name, partition);
@@ -94,7 +121,7 @@ export class Offsets {
     partition: number,
     before: number,
   ): Promise<{ readonly ok: true; readonly logStartOffset: number } | Refusal> {
-    const topic = this.#topics.byName(name);
+    const topic = this.#parts.topics.byName(name);
     if (topic === null) return unknownTopic(name);
     if (!Number.isSafeInteger(before) || before < -1)
       return refuse(
@@ -107,7 +134,24 @@ export class Offsets {
       const detail = `Cannot delete records of ${name}: its cleanup.policy is compact. Write a tombstone, or set compact,delete (with retention.ms=-1, or old keys expire too)`;
       return refuse("policy_violation", detail);
     }
-    return await log.atLeader(verbs.deleteRecords, { before });
+    const deleting = log.atLeader(verbs.deleteRecords, { before }, deleteMsMax);
+    // A leader on this node would wait until it has a majority.
+    const outcome = (await within(this.#parts.world, deleteMsMax, deleting)) ?? notDeletedInTime;
+    if (outcome.ok || !withoutMajority.has(outcome.code)) return outcome;
+    const full = this.#fullNodesOf(log.logId).join(", ");
+    if (full === "") return outcome;
+    const detail =
+      `Cannot delete records of ${name}-${partition} yet: that needs a majority of its replicas, and the disk is full on node ${full}. ` +
+      "Start the nodes that are down, make room on the full disk, or delete a whole topic";
+    return refuse("storage_full", detail, { sideEffects: outcome.sideEffects });
+  }
+
+  /** A full replica that has missed records cannot store the deletion, which stands behind them in the log. */
+  #fullNodesOf(logId: string): readonly number[] {
+    const { host, journal, assignments, nodeId: own } = this.#parts;
+    const full = host.peers().flatMap(({ nodeId, isFull }) => (isFull ? nodeId : []));
+    if (journal.healthState === "full") full.push(own);
+    return assignments.of(logId).flatMap(({ nodeId }) => (full.includes(nodeId) ? nodeId : []));
   }
 }
 

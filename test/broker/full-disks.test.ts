@@ -2,6 +2,8 @@
 
 import { expect, setDefaultTimeout, test } from "bun:test";
 
+import type { HostedReplica } from "../../src/consensus/hosted-replica.ts";
+import { Fault } from "../../src/errors.ts";
 import { handOver } from "../../src/node/handover.ts";
 import { offset } from "../../src/quantities.ts";
 import { BrokerCluster, type BrokerNode } from "./broker-cluster.ts";
@@ -132,6 +134,37 @@ test("a topic is deleted beside a dead node and a full one that has missed many 
   await cluster.world.run(1_000);
   must(await cluster.until(leader.broker.topics.delete("t")));
   await cluster.eventually("the drop", () => followers[0].host.logIds().length === 1);
+});
+
+test.each(["the dead node starts", "the full disk gets room"])(
+  "a deletion beside a dead node and a full one that lags says what helps: %s",
+  async (help) => {
+    const { cluster, leader, followers } = await written(3);
+    const [full, dead] = followers;
+    await fill(cluster, [full]);
+    for (let i = 0; i < 15; i++)
+      must(await cluster.until(cluster.append(leader.nodeId, "t", ["b".repeat(100_000)])));
+    dead.crash();
+    await cluster.world.run(3_000);
+    const deleteAt = ({ broker }: BrokerNode) => broker.records.deleteRecords("t", 0, 9);
+    const detail = expect.stringContaining(`the disk is full on node ${full.nodeId}.`) as string;
+    const refusal = { code: "storage_full", sideEffects: "unknown", detail };
+    const answers = await cluster.until(Promise.all([leader, full].map(deleteAt)), 15_000);
+    expect(answers).toMatchObject([refusal, refusal]);
+    if (help === "the dead node starts") await cluster.until(dead.start());
+    else full.store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    expect(await cluster.until(deleteAt(leader))).toEqual({ ok: true, logStartOffset: 9 });
+  },
+);
+
+test("a deletion beside a replica that takes no part and a full one that lags says so", async () => {
+  const { cluster, leader, followers } = await written(3);
+  await fill(cluster, [followers[0]]);
+  must(await cluster.until(cluster.append(leader.nodeId, "t", ["b"])));
+  (replicaOn(followers[1]) as HostedReplica).end(new Fault("storage_damaged", "For the test"));
+  const answer = await cluster.until(leader.broker.records.deleteRecords("t", 0, 1), 15_000);
+  expect(answer).toMatchObject({ code: "storage_full" });
+  must(await cluster.until(leader.broker.topics.delete("t")));
 });
 
 test("a topic and records are deleted when all disks are full and one node is dead", async () => {

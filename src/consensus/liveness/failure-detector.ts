@@ -49,6 +49,8 @@ export interface PeerView {
   readonly hearsUs: boolean;
   /** It says of itself that it can lead. */
   readonly healthy: boolean;
+  /** It says that its disk takes no records. */
+  readonly isFull: boolean;
   /** Waking time since its last heartbeat, ms; Infinity before the first. */
   readonly silentMs: number;
   readonly oldestFlushMs: number;
@@ -239,6 +241,7 @@ export class FailureDetector {
         live,
         hearsUs: this.active(nodeId, nowMs),
         healthy: live && heartbeat!.healthy,
+        isFull: live && heartbeat!.isFull === true,
         silentMs: awake - heardAt,
         oldestFlushMs: heartbeat?.oldestFlushMs ?? 0,
         unheardMs: nowMs - hearsUsSinceMs,
