@@ -76,3 +76,15 @@ test("a partition without a majority does not stop the retention of others", asy
   await cluster.world.run(10_000);
   expect(await cluster.until(cluster.read(1, "a"))).toBe("offset_out_of_range");
 });
+
+test("a round in which nothing is due does not need the controller", async () => {
+  const cluster = await BrokerCluster.of(3, { settings });
+  granted(await cluster.until(cluster.broker(1).topics.create({ name: "t", replicas: [[1]] })));
+  const batch = batchOf({ value: "x", timestamp: cluster.world.now() });
+  granted((await cluster.until(cluster.broker(1).records.produce(produce("t", batch))))[0]);
+  // The first round cuts off the no-op before the record.
+  await cluster.world.run(3_000);
+  for (const nodeId of [2, 3]) cluster.node(nodeId).crash();
+  await cluster.world.run(20_000);
+  expect(cluster.broker(1).metrics()["retention_failures_total"]).toBe(0);
+});
