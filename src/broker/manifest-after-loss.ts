@@ -87,8 +87,12 @@ function replay(log: LogRemains) {
     start = logStart;
     if (state.manifest?.objects.length === 0) deletedEnd = start.offset;
   }
+  let lastIndex = log.replayAfter;
   for (const entry of log.entries()) {
     if (entry.index <= log.replayAfter) continue;
+    if (entry.index > lastIndex + 1 && entry.baseOffset > state.appliedEnd)
+      state.passOver(entry.baseOffset);
+    lastIndex = entry.index;
     state.apply(entry);
     if (entry.kind === entryKinds.logStart) start = laterOf(start, logStartOf(entry));
     const command = entry.kind === entryKinds.command ? decodeCommand(entry) : null;

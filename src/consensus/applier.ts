@@ -17,6 +17,7 @@ import {
   type LogStart,
   type ReadResult,
 } from "../journal/journal.ts";
+import { endOfLost } from "../journal/lost-entries.ts";
 import { logIndex, type LogIndex, type LocalReplicaId } from "../quantities.ts";
 import { nextTurn, type World } from "../world.ts";
 import { logStartOf } from "./payload.ts";
@@ -207,11 +208,25 @@ export class Applier {
       if (generation !== this.#generation) return null;
       if (!isDamagedEntry(error)) throw error;
       // The first that was wanted: whatever is whole before the damage comes without an error.
-      this.#unreadable = from.index;
-      if (!this.#parts.alone()) throw error;
-      this.#applied = from.index;
-      return null;
+      if (!this.#parts.alone()) {
+        this.#unreadable = from.index;
+        throw error;
+      }
     }
+    await this.#passOver(from.index);
+    return null;
+  }
+
+  async #passOver(index: LogIndex): Promise<void> {
+    const { journal, replica, machine } = this.#parts;
+    const generation = this.#generation;
+    if (this.#stopped !== null) throw this.#stopped;
+    const nextOffset = machine.passOver && (await endOfLost(journal, replica, index));
+    if (this.#stopped !== null) throw this.#stopped;
+    // What committed meanwhile may have been fed from memory.
+    if (generation !== this.#generation || this.#applied >= index) return;
+    if (typeof nextOffset === "number") machine.passOver?.(nextOffset);
+    this.#applied = index;
   }
 
   #apply(entries: readonly LogEntry[]): void {

@@ -109,6 +109,8 @@ export interface StateMachine {
   restore(index: LogIndex): StateSink;
   /** Applies committed entries of every kind, in order. The slices are borrowed for the call. */
   apply(entries: readonly LogEntry[]): void;
+  /** A sole voter's replay passes over damaged entries, which held records up to before this offset. May come repeatedly. */
+  passOver?(nextOffset: number): void;
   /** The state at the last applied entry, frozen: its parts, of at most limits.statePartBytesMax, are made when they
    *  are asked for, while further entries are applied. Walked once. (state-parts.ts has both for a state of one piece.)
    *  */

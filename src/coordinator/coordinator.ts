@@ -138,6 +138,10 @@ export class Coordinator<T extends MachineTypes> implements RecordMachine {
     this.#cutWhenLong();
   }
 
+  abort(producerId: number): void {
+    this.#states.commit(this.#changesOf({ producerId, type: "abort" }));
+  }
+
   snapshot(): Iterable<Uint8Array> {
     return this.#saved(this.#states.committed());
   }

@@ -3,8 +3,9 @@
 //
 //   lost    41 | 42 | 43        sent    41: a batch without records, over the offsets of all three | 42, 43: nothing
 //
-// Readers pass over such a batch, as over what compaction leaves. Promise: terms and offsets are those of the log. Left
-// to others: whether somebody else has the entries (consensus), telling people of the loss.
+// Readers pass over such a batch, as over what compaction leaves, but it aborts the transactions that are open there
+// (isLossAt). Promise: terms and offsets are those of the log. Left to others: whether somebody
+// else has the entries (consensus), telling people of the loss.
 
 import { privateSlice } from "../bytes/slab-pool.ts";
 import { Fault } from "../errors.ts";
@@ -19,6 +20,7 @@ import {
 import { logIndex, offset, type LocalReplicaId } from "../quantities.ts";
 import { writeEmptyBatch } from "../records/batch-builder.ts";
 import { batchHeaderBytes, stampBatch } from "../records/batch-layout.ts";
+import { markAsLoss } from "../records/control-batch.ts";
 import { cleanedBlock, type Block } from "./block.ts";
 import type { DamagedRange } from "./replica-log.ts";
 
@@ -32,7 +34,7 @@ export async function inPlaceOfLost(
   { lo, end }: { readonly lo: number; readonly end: number },
 ): Promise<ReadResult | null> {
   const state = journal.state(replica);
-  const lost = state.damage.find((one) => (one.index ?? Infinity) <= lo && lo <= one.lastIndex!);
+  const lost = damageAt(state, lo);
   if (lost === undefined) return null;
   const { nextOffset, time } = await whatFollows(journal, state, lost);
   const count = Math.min(lost.lastIndex! + 1, end, lo + entriesMax) - lo;
@@ -40,32 +42,60 @@ export async function inPlaceOfLost(
     const index = logIndex(lo + i);
     const firstOffset = index === lost.index ? lost.baseOffset! : nextOffset;
     const place = { index, term: journal.term(replica, index)!, baseOffset: offset(firstOffset) };
-    return emptyEntry({ ...place, offsetCount: nextOffset - firstOffset, time });
+    const entry = emptyEntry({ ...place, offsetCount: nextOffset - firstOffset, time });
+    if (entry.batch !== null) markAsLoss(entry.batch.bytes);
+    return entry;
   });
   return { entries, release: () => undefined };
 }
 
+/** The offset behind the lost entries around that index; null: they took none. Rejects as the journal's read. */
+export async function endOfLost(
+  journal: Journal,
+  replica: LocalReplicaId,
+  index: number,
+): Promise<number | null> {
+  const state = journal.state(replica);
+  const lost = damageAt(state, index);
+  if (lost === undefined) return null;
+  const { nextOffset } = await placeAt(journal, state, lost.lastIndex! + 1);
+  return nextOffset > lost.baseOffset! ? nextOffset : null;
+}
+
+const damageAt = ({ damage }: ReplicaState, index: number): ReplicaDamage | undefined =>
+  damage.find((one) => (one.index ?? Infinity) <= index && index <= one.lastIndex!);
+
 /** Where the entry behind the loss begins, and the time of the first whole one: times never run back in a log. */
 async function whatFollows(
   journal: Journal,
-  { replica, lastIndex, nextOffset: end, lastTime }: ReplicaState,
+  state: ReplicaState,
   lost: ReplicaDamage,
 ): Promise<{ readonly nextOffset: number; readonly time: number }> {
-  let nextOffset: number | null = null;
-  for (let index = lost.lastIndex! + 1; index <= lastIndex; index += 1) {
-    const bounds = { endIndex: logIndex(index + 1), maxBytes: 1, dataOnly: false };
-    try {
-      const page = await journal.read({ replica, from: { index: logIndex(index) }, ...bounds });
-      const [{ baseOffset, time }] = page.entries;
-      page.release();
-      return { nextOffset: nextOffset ?? baseOffset, time };
-    } catch (error) {
-      const found = error instanceof Fault ? error.members["offset"] : null;
-      if (typeof found !== "number") throw error;
-      nextOffset ??= found;
-    }
+  let index = lost.lastIndex! + 1;
+  const { nextOffset, time: own } = await placeAt(journal, state, index);
+  let time = own;
+  while (time === null) ({ time } = await placeAt(journal, state, ++index));
+  return { nextOffset, time };
+}
+
+/** Where that entry begins, or the log ends. `time` null: the entry is lost too. */
+async function placeAt(
+  journal: Journal,
+  { replica, lastIndex, nextOffset, lastTime }: ReplicaState,
+  index: number,
+): Promise<{ readonly nextOffset: number; readonly time: number | null }> {
+  if (index > lastIndex) return { nextOffset, time: lastTime };
+  const bounds = { endIndex: logIndex(index + 1), maxBytes: 1, dataOnly: false };
+  try {
+    const page = await journal.read({ replica, from: { index: logIndex(index) }, ...bounds });
+    const [{ baseOffset, time }] = page.entries;
+    page.release();
+    return { nextOffset: baseOffset, time };
+  } catch (error) {
+    const found = error instanceof Fault ? error.members["offset"] : null;
+    if (typeof found !== "number") throw error;
+    return { nextOffset: found, time: null };
   }
-  return { nextOffset: nextOffset ?? end, time: lastTime };
 }
 
 /** An entry that takes its offsets and has no record. Its batch is private memory. */

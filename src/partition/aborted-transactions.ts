@@ -76,3 +76,11 @@ export class AbortedTransactions {
     return [...found].sort((a, b) => a.firstOffset - b.firstOffset);
   }
 }
+
+/** All that are open, as aborted at that offset. `open`: first offsets by producer id. */
+export function abortedAt(
+  markerOffset: number,
+  open: ReadonlyMap<number, number>,
+): AbortedTransaction[] {
+  return [...open].map(([producerId, firstOffset]) => ({ producerId, firstOffset, markerOffset }));
+}

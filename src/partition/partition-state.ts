@@ -14,8 +14,8 @@ import { logStartOf } from "../consensus/payload.ts";
 import { Fault } from "../errors.ts";
 import { entryKinds, type LogEntry } from "../journal/journal.ts";
 import { batchBytesAt, field, inspectBatch, type BatchHeader } from "../records/batch-layout.ts";
-import { markerAt } from "../records/control-batch.ts";
-import { AbortedTransactions } from "./aborted-transactions.ts";
+import { isLossAt, markerAt } from "../records/control-batch.ts";
+import { abortedAt, AbortedTransactions, type AbortedTransaction } from "./aborted-transactions.ts";
 import { decodeCommand, decodeDataMeta } from "./entry-meta.ts";
 import { KeyTable } from "./idempotency.ts";
 import { ProducerTable } from "./producers.ts";
@@ -30,6 +30,8 @@ const abortedKept = 10_000;
 
 /** What an object of the manifest takes in a snapshot, about. */
 const tierObjectBytes = 200;
+
+const nobody: readonly number[] = [];
 
 /** `offset`: where the log ended when it was set. */
 type PlacedSeal = Seal & { readonly offset: number };
@@ -107,8 +109,18 @@ export class PartitionState {
     return this.#time;
   }
 
-  /** One committed entry. Cost: the number of batches plus receipts; nothing per record. */
-  apply(entry: LogEntry): void {
+  /** Entries are lost that held the offsets before this one, and perhaps markers. Every open transaction is aborted: else it
+   *  would end as its producer's next one does. Answers their producers. */
+  passOver(nextOffset: number): readonly number[] {
+    const open = this.producers.endOpen();
+    for (const aborted of abortedAt(nextOffset - 1, open)) this.#addAborted(aborted);
+    if (open.size > 0) this.#markersEnd = Math.max(this.#markersEnd, nextOffset);
+    return [...open.keys()];
+  }
+
+  /** One committed entry. Answers as passOver() where it stands for lost ones. Cost: the number of batches plus receipts;
+   *  nothing per record. */
+  apply(entry: LogEntry): readonly number[] {
     assert(entry.time >= this.#time, () => `Entry time ran back: ${this.#time} to ${entry.time}`);
     this.#time = entry.time;
     if (this.#appliedEnd === 0) this.#forgetFrom(entry.baseOffset);
@@ -119,6 +131,8 @@ export class PartitionState {
     if (entry.kind === entryKinds.data) this.#applyData(entry);
     if (entry.kind === entryKinds.logStart) this.#applyLogStart(logStartOf(entry).offset);
     this.#appliedEnd = entry.baseOffset + entry.offsetCount;
+    const isLoss = entry.offsetCount > 0 && entry.batch !== null && isLossAt(entry.batch.bytes, 0);
+    return isLoss ? this.passOver(this.#appliedEnd) : nobody;
   }
 
   /** Owned by the caller. Cost: a copy of the columns. */
@@ -248,8 +262,11 @@ export class PartitionState {
 
   #abort({ producerId, baseOffset: markerOffset }: BatchHeader): void {
     const firstOffset = this.producers.get(producerId)?.transaction?.firstOffset ?? -1;
-    if (firstOffset < 0) return;
-    this.#aborted.add({ producerId, firstOffset, markerOffset });
+    if (firstOffset >= 0) this.#addAborted({ producerId, firstOffset, markerOffset });
+  }
+
+  #addAborted(aborted: AbortedTransaction): void {
+    this.#aborted.add(aborted);
     this.#aborted.forgetBefore(this.#aborted.all.at(-abortedKept)?.markerOffset ?? 0);
   }
 }

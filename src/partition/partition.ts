@@ -522,10 +522,15 @@ class PartitionMachine implements StateMachine {
 
   apply(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
-      this.state.apply(entry);
+      for (const producerId of this.state.apply(entry)) this.records?.abort(producerId);
       if (entry.kind === entryKinds.data) this.records?.apply(entry);
       this.#appender?.applied(entry);
     }
+    this.#noticeAdvance();
+  }
+
+  passOver(nextOffset: number): void {
+    for (const producerId of this.state.passOver(nextOffset)) this.records?.abort(producerId);
     this.#noticeAdvance();
   }
 

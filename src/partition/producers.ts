@@ -213,6 +213,18 @@ export class ProducerTable {
     if (this.#states.size > limits.producersPerPartitionMax) this.#dropOldest();
   }
 
+  /** Ends every open transaction without a marker. Answers their first offsets by producer id, the oldest first. */
+  endOpen(): ReadonlyMap<number, number> {
+    const open = new Map(this.#open);
+    this.#open.clear();
+    for (const producerId of open.keys()) {
+      const state = this.#states.get(producerId)!;
+      const transaction = { ...state.transaction!, firstOffset: -1 };
+      this.#states.set(producerId, { ...state, transaction });
+    }
+    return open;
+  }
+
   /** Forgets producers that wrote nothing for 24 h of entry time. Cost: O(forgotten). */
   expire(time: number): void {
     for (const [producerId, state] of this.#states) {

@@ -17,6 +17,8 @@ import type { Partition } from "./partition.ts";
 export interface RecordMachine {
   /** Its slices are borrowed for the call. */
   apply(entry: LogEntry): void;
+  /** The producer's open transaction is aborted without a marker (PartitionState.passOver). */
+  abort(producerId: number): void;
   /** As StateMachine's: frozen, its parts made when they are asked for. */
   snapshot(): Iterable<Uint8Array>;
   /** Takes what snapshot() gave, cut anywhere. */

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { manifestFinder } from "../../src/broker/manifest-after-loss.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
+import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { logStartDraft } from "../../src/consensus/payload.ts";
 import { openFirst, partsOf, partsToStore } from "../../src/consensus/state-parts.ts";
 import { entryKinds, type LogEntry, type LogStart } from "../../src/journal/journal.ts";
@@ -14,6 +15,7 @@ import { Buckets } from "../../src/tier/buckets.ts";
 import { contentOf, parseKey } from "../../src/tier/object-format.ts";
 import { systemWorld as world } from "../../src/world.ts";
 import { SimulatedBucket } from "../tier/simulated-bucket.ts";
+import { transactionalBatch } from "../transactions/writer.ts";
 import { Stream } from "../world/random.ts";
 import { batchOf } from "./batches.ts";
 
@@ -71,6 +73,14 @@ class Remains {
       this.#append({ kind: entryKinds.data, offsetCount: 1, batch: batchAt("a", this.#end) });
   }
 
+  /** A transaction's record, and a hole of one offset behind it. */
+  beginBeforeHole(): Partial<LogRemains> {
+    const bytes = transactionalBatch("a", { producerId: 7, producerEpoch: 0 }, 0);
+    this.#append({ kind: entryKinds.data, offsetCount: 1, batch: privateSlice(bytes) });
+    this.write(2);
+    return { entries: () => this.#entries.toSpliced(1, 1) };
+  }
+
   evict(): void {
     this.#append(logStartDraft(startAt(this.#end, this.#entries.length + 1), offset(this.#end)));
   }
@@ -103,7 +113,8 @@ class Remains {
     });
     const state = new PartitionState();
     if (copy !== null) state.restore(openFirst(joinBytes(copy.parts.map((one) => one.bytes))).rest);
-    return { doubt, taken: rangesOf(taken), missing: rangesOf(missing), manifest: state.manifest };
+    const { manifest, aborted } = state;
+    return { doubt, taken: rangesOf(taken), missing: rangesOf(missing), manifest, aborted };
   }
 
   #append(draft: Partial<LogEntry>): void {
@@ -205,4 +216,12 @@ test("objects that were cleared do not come back, and are still swept", async ()
   const cleared = { taken: "", manifest: { originOffset: 0, startOffset: 4, objects: [] } };
   expect(await remains.find()).toMatchObject(cleared);
   expect(await remains.find(remains.saved())).toMatchObject(cleared);
+});
+
+test("the state that is saved with a manifest has aborted what was open at a hole", async () => {
+  const remains = new Remains();
+  const left = remains.beginBeforeHole();
+  remains.change({ kind: "open", offset: 0, upload: { writer: "a".repeat(16), serial: 1 } });
+  const { aborted } = await remains.find(left);
+  expect(aborted.all).toEqual([{ producerId: 7, firstOffset: 0, markerOffset: 1 }]);
 });

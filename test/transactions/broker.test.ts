@@ -161,3 +161,25 @@ test("a batch whose verification a marker overtakes opens nothing", async () => 
   expect(await late.prepare("late")()).toMatchObject({ code: "coordinator_not_available" });
   expect(records.bounds(topic)).toMatchObject([{ lastStableOffset: 1, highWatermark: 1 }]);
 });
+
+test("an offset whose abort marker is damaged does not come with its producer's next commit", async () => {
+  const { cluster, writerOf, offset, commit, restart } = await started();
+  const [node] = cluster.nodes;
+  await commit(1);
+  const { topicId } = node.broker.topics.describe(offsetsTopic) as { topicId: string };
+  const a = await writerOf("a");
+  await a.commitOffset("g", 2);
+  await a.end("abort");
+  expect(await offset()).toBe("1");
+  const { replica: log, lastIndex: index } = node.journal
+    .replicas()
+    .find(({ logId, nextOffset }) => logId.startsWith(topicId) && nextOffset > 0)!;
+  const other = { ...commitOf("g", 3), topics: [] };
+  const who = { transactionalId: "a", version: 2, ...a.producer } as const;
+  await cluster.until(node.broker.transactions.commitOffsets(who, other));
+  must(await a.end("commit"));
+  await cluster.world.run(1_000);
+  expect(node.store.flip({ log, index })).toBe(true);
+  await restart();
+  expect(await offset()).toBe("1");
+});

@@ -119,21 +119,26 @@ test("transactions whose markers a recovery has lost end as they did, for every 
   ]);
 }, 60_000);
 
-test("a marker that a sole voter has lost hides nothing that its producer commits later", async () => {
+/** Node 3 alone has "first" at offset 0, "aborted", its damaged marker at 2, "committed" and its marker. */
+async function withLostMarker(state: "saved behind it" | "saved before it" | "none") {
   const cluster = await BrokerCluster.of(3);
   const [{ broker }, heir, node] = cluster.nodes;
   const done = async (step: Promise<Answer>) => must(await cluster.until(step, 60_000));
+  const restart = async () => {
+    node.crash();
+    await cluster.until(node.start());
+  };
   cluster.journal.cacheBytesMax = 0;
-  node.crash();
-  await cluster.until(node.start());
+  await restart();
   must(await cluster.until(broker.topics.create({ name: topic, replicas: [[3]] })));
   const logId = `${broker.topics.named(topic)!.topicId}/0`;
   const writer = new Writer((ask) => ask(broker), { transactionalId: "w", version: 2 });
   await done(writer.init());
+  await done(cluster.append(1, topic, ["first"]));
   // So a new replica gets the state, which has seen the marker.
-  await done(cluster.append(1, topic, ["cut"]));
-  await cluster.until(node.cutLogs(topic));
+  if (state === "saved behind it") await cluster.until(node.cutLogs(topic));
   await done(writer.send("aborted"));
+  if (state === "saved before it") await done(broker.records.deleteRecords(topic, 0, 1));
   await done(writer.end("abort"));
   await cluster.world.run(1_000);
   const { number: log, lastIndex: index } = node.host.replica(logId)!;
@@ -141,22 +146,47 @@ test("a marker that a sole voter has lost hides nothing that its producer commit
   await done(writer.end("commit"));
   await cluster.world.run(1_000);
   expect(node.store.flip({ log, index })).toBe(true);
-  await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: [heir.nodeId] }]));
-  await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  const move = async () => {
+    await cluster.until(broker.cluster.reassign([{ topic, partition: 0, nodes: [heir.nodeId] }]));
+    await cluster.eventually("the move", () => broker.controller.state.unsettled === 0);
+  };
+  /** What Kafka's consumers and our own take from the offsets before `end`. */
+  const read = async (from: number, end: number): Promise<string[][]> => {
+    const pages: FetchedPartition[] = [];
+    for (let next = from; next < end; next = nextOffsetAt(pages.at(-1)!.batches.at(-1)!, 0)) {
+      const positions = [{ topic, partition: 0, offset: next, maxBytes: 1 << 20 }];
+      const request = { positions, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0 };
+      const fetched = await cluster.until(heir.broker.records.fetch(request));
+      if ("ok" in fetched) throw new Error(fetched.detail);
+      const [page] = fetched.partitions;
+      if (!page.ok) throw new Error(page.detail);
+      pages.push(page);
+    }
+    return [pages.flatMap(asKafkaReads), pages.flatMap(visibleBatches).flatMap(valuesIn)];
+  };
+  return { restart, move, read };
+}
 
-  const read: string[] = [];
-  for (let next = 1; next < 5;) {
-    const positions = [{ topic, partition: 0, offset: next, maxBytes: 1 << 20 }];
-    const request = { positions, maxBytes: 1 << 20, minBytes: 1, maxWaitMs: 0 };
-    const fetched = await cluster.until(heir.broker.records.fetch(request));
-    if ("ok" in fetched) throw new Error(fetched.detail);
-    const [page] = fetched.partitions;
-    if (!page.ok) throw new Error(page.detail);
-    read.push(...asKafkaReads(page));
-    next = nextOffsetAt(page.batches.at(-1)!, 0);
-  }
-  expect(read).toEqual(["committed"]);
-}, 60_000);
+test.each(["saved behind it", "none"] as const)(
+  "a new replica ends a transaction as aborted whose marker the sole voter has lost: state %s",
+  async (state) => {
+    const { move, read } = await withLostMarker(state);
+    await move();
+    expect(await read(1, 5)).toEqual([["committed"], ["committed"]]);
+  },
+  60_000,
+);
+
+test.each(["saved before it", "none"] as const)(
+  "a sole voter's replay ends a transaction as aborted whose marker it has lost: state %s",
+  async (state) => {
+    const { restart, read } = await withLostMarker(state);
+    await restart();
+    expect(await read(1, 2)).toEqual([[], []]);
+    expect(await read(3, 5)).toEqual([["committed"], ["committed"]]);
+  },
+  60_000,
+);
 
 test("a lost marker aborts where the state has forgotten aborts that came behind the log's end", () => {
   const state = new PartitionState();

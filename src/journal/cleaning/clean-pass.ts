@@ -13,7 +13,7 @@
 import { Fault } from "../../errors.ts";
 import { limits } from "../../limits.ts";
 import { eachBatch, maxTimestampAt, type BatchHeader } from "../../records/batch-layout.ts";
-import { readMarker } from "../../records/control-batch.ts";
+import { isLossAt, readMarker } from "../../records/control-batch.ts";
 import { filterBatch } from "../../records/filter-batch.ts";
 import { openInspected, type RecordCursor } from "../../records/record-iterator.ts";
 import { blockBytesMax, cleanedBlock, nextOffsetOf, runOf } from "../block.ts";
@@ -130,6 +130,10 @@ class CleanPass {
   #followTransactions(entry: LogEntry, open: Map<number, number[]>): void {
     for (const header of headersOf(entry)) {
       const { transactional, control, producerId, baseOffset } = header;
+      if (isLossAt(entry.batch!.bytes, header.at)) {
+        for (const batches of open.values()) this.#abort(batches);
+        open.clear();
+      }
       if (!transactional) continue;
       const batches = open.get(producerId) ?? [];
       if (!control) {
@@ -138,10 +142,13 @@ class CleanPass {
         continue;
       }
       const marker = this.#records(entry, header);
-      if (marker.next() && readMarker(marker)?.type === "abort")
-        for (const offset of batches) this.#aborted.add(offset);
+      if (marker.next() && readMarker(marker)?.type === "abort") this.#abort(batches);
       open.delete(producerId);
     }
+  }
+
+  #abort(baseOffsets: readonly number[]): void {
+    for (const offset of baseOffsets) this.#aborted.add(offset);
   }
 
   /** Moves the end and the dirty offset on, until the table is full. */
