@@ -39,11 +39,7 @@ const notDeletedInTime = refuse(
   `Cannot delete records: no majority of the replicas has stored that within ${deleteMsMax} ms. It may still happen`,
   { sideEffects: "unknown" },
 );
-const withoutMajority: ReadonlySet<Code> = new Set([
-  "request_timed_out",
-  "leader_not_available",
-  "not_leader_or_follower",
-]);
+const withoutMajority: ReadonlySet<Code> = new Set(["request_timed_out", "not_leader_or_follower"]);
 
 export interface OffsetsParts {
   readonly world: World;

@@ -136,11 +136,16 @@ test("a topic is deleted beside a dead node and a full one that has missed many 
   await cluster.eventually("the drop", () => followers[0].host.logIds().length === 1);
 });
 
-test.each(["the dead node starts", "the full disk gets room"])(
-  "a deletion beside a dead node and a full one that lags says what helps: %s",
-  async (help) => {
+test.each([
+  ["follower", "it starts"],
+  ["follower", "the full disk gets room"],
+  ["leader", "the full disk gets room"],
+])(
+  "a deletion beside a full node that lags and a dead %s says what helps: %s",
+  async (role, help) => {
     const { cluster, leader, followers } = await written(3);
-    const [full, dead] = followers;
+    const [full, other] = followers;
+    const [dead, fit] = role === "leader" ? [leader, other] : [other, leader];
     await fill(cluster, [full]);
     for (let i = 0; i < 15; i++)
       must(await cluster.until(cluster.append(leader.nodeId, "t", ["b".repeat(100_000)])));
@@ -149,11 +154,11 @@ test.each(["the dead node starts", "the full disk gets room"])(
     const deleteAt = ({ broker }: BrokerNode) => broker.records.deleteRecords("t", 0, 9);
     const detail = expect.stringContaining(`the disk is full on node ${full.nodeId}.`) as string;
     const refusal = { code: "storage_full", sideEffects: "unknown", detail };
-    const answers = await cluster.until(Promise.all([leader, full].map(deleteAt)), 15_000);
+    const answers = await cluster.until(Promise.all([fit, full].map(deleteAt)), 15_000);
     expect(answers).toMatchObject([refusal, refusal]);
-    if (help === "the dead node starts") await cluster.until(dead.start());
+    if (help === "it starts") await cluster.until(dead.start());
     else full.store.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
-    expect(await cluster.until(deleteAt(leader))).toEqual({ ok: true, logStartOffset: 9 });
+    expect(await cluster.until(deleteAt(fit))).toEqual({ ok: true, logStartOffset: 9 });
   },
 );
 

@@ -171,9 +171,9 @@ test("an offset whose abort marker is damaged does not come with its producer's 
   await a.commitOffset("g", 2);
   await a.end("abort");
   expect(await offset()).toBe("1");
-  const { replica: log, lastIndex: index } = node.journal
-    .replicas()
-    .find(({ logId, nextOffset }) => logId.startsWith(topicId) && nextOffset > 0)!;
+  const { replica: log, lastIndex: index } = [...node.journal.replicas()].find(
+    ({ logId, nextOffset }) => logId.startsWith(topicId) && nextOffset > 0,
+  )!;
   const other = { ...commitOf("g", 3), topics: [] };
   const who = { transactionalId: "a", version: 2, ...a.producer } as const;
   await cluster.until(node.broker.transactions.commitOffsets(who, other));
