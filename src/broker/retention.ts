@@ -106,7 +106,8 @@ export class Retention {
     const { topics, host } = this.#parts;
     for (const name of topics.names()) {
       const topic = topics.byName(name);
-      for (let partition = 0; topic !== null && partition < topic.partitions; partition += 1) {
+      if (topic === null) continue;
+      for (let partition = 0; partition < topic.partitions; partition += 1) {
         const keep = keepOf(topic.settings, host.clock);
         if (keep === null || topic.deleted || this.#stopped) break;
         if (topic.bytes(partition) > 0) yield { topic, logId: topic.logId(partition), keep };

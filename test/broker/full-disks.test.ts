@@ -26,6 +26,8 @@ async function written(count: number, replicationFactor = count) {
 const replicaOn = ({ host, broker }: BrokerNode) =>
   host.replica(`${broker.topics.named("t")!.topicId}/0`)!;
 
+const deleteAt = ({ broker }: BrokerNode) => broker.records.deleteRecords("t", 0, 9);
+
 /** Returns as soon as the node has noticed, before it has told anybody. */
 async function fill(cluster: BrokerCluster, nodes: readonly BrokerNode[]): Promise<void> {
   for (const { store } of nodes) store.disk.capacityBytes = store.disk.usedBytes() + 900_000;
@@ -151,7 +153,6 @@ test.each([
       must(await cluster.until(cluster.append(leader.nodeId, "t", ["b".repeat(100_000)])));
     dead.crash();
     await cluster.world.run(3_000);
-    const deleteAt = ({ broker }: BrokerNode) => broker.records.deleteRecords("t", 0, 9);
     const detail = expect.stringContaining(`the disk is full on node ${full.nodeId}.`) as string;
     const refusal = { code: "storage_full", sideEffects: "unknown", detail };
     const answers = await cluster.until(Promise.all([fit, full].map(deleteAt)), 15_000);

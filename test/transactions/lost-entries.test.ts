@@ -5,7 +5,6 @@ import { expect, test } from "bun:test";
 import { PartitionCopy, type CopyParts } from "../../src/backup/partition-copy.ts";
 import type { CutTopic } from "../../src/backup/protocol.ts";
 import { visibleBatches } from "../../src/broker/fetch.ts";
-import type { FetchedPartition } from "../../src/broker/broker.ts";
 import { joinBytes } from "../../src/bytes/join.ts";
 import { privateSlice } from "../../src/bytes/slab-pool.ts";
 import { granted } from "../../src/errors.ts";
@@ -69,7 +68,7 @@ async function committedRead(log: readonly LogEntry[], aborts: "kept" | "forgott
   const values: string[] = [];
   for (const { baseOffset } of log) {
     const page = await new CommittedReader(parts).fetch({ offset: baseOffset, maxBytes: 1 });
-    values.push(...valuesOf(visibleBatches(granted(page) as unknown as FetchedPartition)));
+    values.push(...valuesOf(visibleBatches(granted(page))));
   }
   return values;
 }
